@@ -13,6 +13,7 @@ use crate::access::Access;
 use crate::admission::Plugins;
 use crate::clock::{SharedSources, SystemSources};
 use crate::compaction;
+use crate::health::Parts;
 use crate::kinds::service::ServiceRanges;
 
 /// Port range of Services of type NodePort, as upstream.
@@ -49,6 +50,8 @@ pub struct Config {
     pub compaction_interval: Duration,
     /// Serve `metrics.k8s.io` from the summaries of kubelets.
     pub resource_metrics: bool,
+    /// The parts of this process, for the health checks.
+    pub parts: Parts,
     pub plugins: Plugins,
     pub rows: Vec<Arc<Resource>>,
     pub sources: SharedSources,
@@ -75,6 +78,7 @@ impl Config {
             min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,
             compaction_interval: compaction::INTERVAL,
             resource_metrics: false,
+            parts: Arc::new(Vec::new),
             plugins: Plugins::default(),
             rows: resources::resource::builtin(),
             sources: Arc::new(SystemSources),

@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::body::Body;
+use base::task::Panic;
 use certs::{LiveServer, TokenKeys};
 use http::Request;
 use resources::resource::Resource;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
+use crate::background::Background;
 use crate::bootstrap::{self, BootstrapError, Existing, Peers};
 use crate::cache::ReflectorError;
 use crate::chain::handle;
@@ -50,7 +51,7 @@ pub enum Error {
 /// [`ApiServer::serve`] runs. Dropping it ends its background tasks and all watches.
 pub struct ApiServer {
     state: Arc<State>,
-    tasks: TaskTracker,
+    tasks: Background,
     peers: Peers,
 }
 
@@ -83,7 +84,7 @@ impl ApiServer {
         };
         let watcher = registry.reflector.start().await?;
         let stopping = CancellationToken::new();
-        let tasks = TaskTracker::new();
+        let tasks = Background::default();
         tasks.spawn(registry.reflector.clone().run(watcher, stopping.clone()));
         let compaction = config.compaction_interval;
         tasks.spawn(compaction::run(config.store.clone(), compaction, stopping.clone()));
@@ -104,8 +105,8 @@ impl ApiServer {
             kubelets: KubeletClient::new(config.kubelet_client_tls),
             token_keys,
             min_request_timeout: config.min_request_timeout,
-            components: Default::default(),
-            tasks: tasks.clone(),
+            parts: config.parts,
+            tasks: tasks.tracker.clone(),
             stopping,
         });
         let peers = Peers {
@@ -157,15 +158,9 @@ impl ApiServer {
         Ok(())
     }
 
-    /// Shows a component of this process, such as `kube-scheduler`, as healthy until `work` ends.
-    pub fn host<F: Future>(&self, name: &str, work: F) -> impl Future<Output = F::Output> + use<F> {
-        let running: Arc<str> = name.into();
-        let all = &self.state.components;
-        all.lock().expect("no code panics while it holds the list").push(Arc::downgrade(&running));
-        async move {
-            let _running = running;
-            work.await
-        }
+    /// Waits until a background task has panicked. Caches would be stale from then on, so the process has to end.
+    pub async fn failed(&self) -> Panic {
+        self.tasks.failed().await
     }
 
     /// The ranges that the cluster was founded with, if the configured ones contradict them.
@@ -250,8 +245,8 @@ impl ApiServer {
     /// Ends watches and background tasks, and waits for the latter.
     pub async fn shutdown(&self) {
         self.state.stopping.cancel();
-        self.tasks.close();
-        self.tasks.wait().await;
+        self.tasks.tracker.close();
+        self.tasks.tracker.wait().await;
     }
 }
 

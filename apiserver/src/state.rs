@@ -1,6 +1,6 @@
 //! Shared state of all request handlers.
 
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use certs::LiveTokenKeys;
@@ -13,6 +13,7 @@ use crate::authn::{Authentication, Authenticator};
 use crate::encryption::Encryption;
 use crate::flow_control::FlowControl;
 use crate::kubelet::KubeletClient;
+use crate::parts::Parts;
 use crate::metrics::Metrics;
 use crate::permission::{Authorizer, Decision, forbidden};
 use crate::registry::Registry;
@@ -29,8 +30,7 @@ pub struct State {
     pub token_keys: LiveTokenKeys,
     /// Minimum duration of a watch without `timeoutSeconds`.
     pub min_request_timeout: Duration,
-    /// Names of the components that run in this process.
-    pub components: Mutex<Vec<Weak<str>>>,
+    pub parts: Parts,
     /// Tasks that outlive their request.
     pub tasks: TaskTracker,
     /// Cancelled when the server stops: watches and followed logs end.

@@ -9,7 +9,7 @@ use client::light::Pod;
 use kube::Api;
 use scheduler::verdict::Verdict;
 
-use crate::component::read_configuration;
+use crate::alone::component::read_configuration;
 
 /// Time for listing the cluster.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -74,7 +74,7 @@ async fn judge(arguments: &Arguments) -> anyhow::Result<(Option<Box<str>>, Vec<V
     let configuration = read_configuration(arguments.config.as_deref())?;
     let path = match &arguments.kubeconfig {
         Some(path) => path.clone(),
-        None => crate::up::default_data_dir()?.join("admin.kubeconfig"),
+        None => crate::data_dir::default_data_dir()?.join("admin.kubeconfig"),
     };
     let client = Kubeconfig::read(&path).context("--kubeconfig")?.client("coracle")?;
     let pod = Api::<Pod>::namespaced(client.clone(), namespace)

@@ -7,8 +7,8 @@ use clap::{Subcommand, ValueEnum};
 use kubelet_lite::image::{ImageRecord, Store};
 use serde_json::json;
 
-use crate::rootless;
-use crate::up::{default_data_dir, images_path, runtime_path};
+use crate::data_dir::{default_data_dir, images_path, runtime_path};
+use crate::host::rootless;
 
 /// Flags of `coracle image`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]

@@ -2,28 +2,16 @@
 //! volumes are bound to it.
 
 use std::path::Path;
-use std::sync::OnceLock;
 
 use anyhow::ensure;
 use certs::x509::Certificate;
 
-use super::store_path;
+use crate::data_dir::store_path;
 
 pub const FILE: &str = "node-name";
 
-static GIVEN_NAME: OnceLock<String> = OnceLock::new();
-
-/// Fixes [`host_name`] for the life of the process.
-pub fn set_host_name(name: &str) {
-    GIVEN_NAME.get_or_init(|| name.to_owned());
-}
-
-/// The node's name once it is fixed; before, this host's name as a valid node name: RFC 1123, lower case.
+/// This host's name as a valid node name: RFC 1123, lower case.
 pub fn host_name() -> String {
-    GIVEN_NAME.get().cloned().unwrap_or_else(of_host)
-}
-
-fn of_host() -> String {
     node_name(&nix::unistd::gethostname().unwrap_or_default().to_string_lossy())
 }
 
@@ -36,7 +24,7 @@ fn node_name(host: &str) -> String {
 
 /// The name that a data directory has kept, or else the host's.
 pub fn recall(data_dir: &Path) -> anyhow::Result<String> {
-    let (host, kept) = (of_host(), kept(data_dir)?);
+    let (host, kept) = (host_name(), kept(data_dir)?);
     if let Some(kept) = kept.as_ref().filter(|kept| **kept != host) {
         let file = data_dir.join(FILE);
         tracing::info!("this host is called {host}; its node stays {kept} ({})", file.display());
@@ -46,7 +34,7 @@ pub fn recall(data_dir: &Path) -> anyhow::Result<String> {
 
 /// The same for another process than the cluster's, which does without a damaged record.
 pub fn node_name_of(data_dir: &Path) -> String {
-    kept(data_dir).ok().flatten().unwrap_or_else(of_host)
+    kept(data_dir).ok().flatten().unwrap_or_else(host_name)
 }
 
 fn kept(data_dir: &Path) -> anyhow::Result<Option<String>> {
@@ -73,9 +61,9 @@ pub fn certified_name(certificate: &Certificate) -> Option<String> {
     Some(certificate.subject().common_name()?.strip_prefix("system:node:")?.to_owned())
 }
 
-/// Records [`host_name`] for the next start.
-pub fn remember(data_dir: &Path) -> anyhow::Result<()> {
-    let (path, name) = (data_dir.join(FILE), host_name());
+/// Records the node's name for the next start.
+pub fn remember(data_dir: &Path, name: &str) -> anyhow::Result<()> {
+    let path = data_dir.join(FILE);
     if !base::textfile::read(&path).is_ok_and(|kept| kept.trim() == name) {
         certs::write_public(&path, name.as_bytes())?;
     }

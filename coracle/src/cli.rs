@@ -4,8 +4,10 @@ use std::ffi::OsString;
 
 use clap::{Parser, Subcommand};
 
-use crate::logging::LogOptions;
-use crate::{apiserver, clean, completion, image, kubelet, token, up, version};
+use crate::{completion, version};
+use cluster::alone::{apiserver, kubelet};
+use cluster::logging::LogOptions;
+use cluster::{clean, image, token, up};
 
 /// A whole Kubernetes cluster in one binary.
 ///
@@ -33,8 +35,8 @@ struct SmallCli {
 
 #[derive(Subcommand)]
 enum SmallCommand {
-    Witness(up::server::witness::Arguments),
-    Dns(crate::coredns::Options),
+    Witness(cluster::server::witness::Arguments),
+    Dns(cluster::alone::dns::Options),
 }
 
 impl Cli {
@@ -62,13 +64,13 @@ pub enum Command {
     ///
     /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server
     /// and --token. Three servers, or two and a witness, survive the loss of one.
-    Server(Box<up::server::Arguments>),
+    Server(Box<cluster::server::Arguments>),
     /// Run a node that joins a cluster of servers, by a URL and a token
-    Agent(Box<up::server::agent::Arguments>),
+    Agent(Box<cluster::server::agent::Arguments>),
     /// Decide which of two servers goes on alone when they lose each other
     ///
     /// It stores no objects and has no keys of the cluster. Both servers name it with --witness.
-    Witness(up::server::witness::Arguments),
+    Witness(cluster::server::witness::Arguments),
     /// Run one member of the store alone, with etcd's flags
     ///
     /// Also under the name `etcd`, by a link to this binary. `coracle store --help` lists every flag.
@@ -88,13 +90,13 @@ pub enum Command {
     /// Run the controllers alone
     ///
     /// Also under the name `kube-controller-manager`. Replicas elect a leader, with upstream's too.
-    ControllerManager(Box<crate::component::ControllerOptions>),
+    ControllerManager(Box<cluster::alone::component::ControllerOptions>),
     /// Run the scheduler alone
     ///
     /// Also under the name `kube-scheduler`. Replicas elect a leader, with upstream's too.
-    Scheduler(Box<crate::component::SchedulerOptions>),
+    Scheduler(Box<cluster::alone::component::SchedulerOptions>),
     /// Tell for each node why it refuses a pod, or how it scores
-    Explain(crate::explain::Arguments),
+    Explain(cluster::explain::Arguments),
     /// Run a node that joins an existing cluster
     ///
     /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests
@@ -104,7 +106,7 @@ pub enum Command {
     ///
     /// Also under the name `kube-proxy`, with that program's flags and configuration file. Its rules stay
     /// when it ends, until `--cleanup`.
-    Proxy(crate::kube_proxy::Options),
+    Proxy(cluster::alone::proxy::Options),
     /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///
     /// Also under the names `cfssl` and `cfssljson`, by a link to this binary. `coracle certs --help`
@@ -114,13 +116,13 @@ pub enum Command {
     /// Serve DNS alone, as a Corefile says
     ///
     /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
-    Dns(crate::coredns::Options),
+    Dns(cluster::alone::dns::Options),
     /// Run the pod network between hosts alone, for pods that CNI plug-ins attach
     ///
     /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
-    Network(Box<crate::flanneld::Options>),
+    Network(Box<cluster::alone::pod_network::Options>),
     #[command(flatten)]
-    Kubeadm(crate::kubeadm::Command),
+    Kubeadm(cluster::kubeadm::Command),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Import, list and remove the container images of the node
@@ -132,7 +134,7 @@ pub enum Command {
     /// Checks the kernel, namespaces, cgroups, routes, ports, disk, clock, proxy variables and firewalls, for the
     /// user who runs it. If the cluster runs, two pods in a namespace of their own try DNS, a Service and the
     /// API. The exit code is 1 if there is a problem, and 0 if there are only warnings.
-    Doctor(crate::doctor::Arguments),
+    Doctor(cluster::doctor::Arguments),
     /// Remove what killed clusters have left on this host
     ///
     /// After `kill -9` the pods of a cluster go on running, and its next start adopts them. If its data
@@ -150,7 +152,7 @@ pub enum Command {
     Version(version::Arguments),
 }
 
-/// Placeholder: [`crate::store`] parses the arguments of `store`, in the syntax of etcd's flags.
+/// Placeholder: [`cluster::alone::store`] parses the arguments of `store`, in the syntax of etcd's flags.
 #[derive(Debug, clap::Args)]
 pub struct StoreArguments {
     #[arg(value_name = "FLAGS", trailing_var_arg = true, allow_hyphen_values = true)]
@@ -168,7 +170,7 @@ pub struct CertsArguments {
 mod tests {
     use clap::CommandFactory;
 
-    use super::Cli;
+    use crate::cli::Cli;
 
     #[test]
     fn the_command_line_is_consistent() {

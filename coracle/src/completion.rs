@@ -28,7 +28,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut script = Vec::new();
     // clap does not parse the arguments of `store` and `certs`, so their flags are added here.
     let mut command = Cli::command().mut_subcommand("store", |store| {
-        crate::store::command(store.mut_arg("_flags", |flags| flags.hide(true)))
+        cluster::alone::store::command(store.mut_arg("_flags", |flags| flags.hide(true)))
     });
     command = command.mut_subcommand("certs", certs);
     generate(shell, &mut command, "coracle", &mut script);

@@ -1,11 +1,8 @@
-//! Exit codes: 0 done, 1 failed, 2 wrong usage.
+//! The end of the process after help or wrong usage.
 
 use std::process::ExitCode;
 
-/// A usage error that clap cannot detect.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct Usage(pub String);
+pub use cluster::exit::{Usage, of_result, usage};
 
 /// Prints help and version to standard output (exit code 0), and usage errors to standard error (2).
 pub fn of_usage(error: &clap::Error) -> ExitCode {
@@ -15,15 +12,4 @@ pub fn of_usage(error: &clap::Error) -> ExitCode {
         (false, Ok(())) => ExitCode::SUCCESS,
         (false, Err(_)) => ctl::end_by_sigpipe(),
     }
-}
-
-pub fn usage() -> ExitCode {
-    ExitCode::from(2)
-}
-
-/// Prints an error with its causes and turns it into an exit code.
-pub fn of_result(result: anyhow::Result<()>) -> ExitCode {
-    let Err(error) = result else { return ExitCode::SUCCESS };
-    eprintln!("error: {error:#}");
-    if error.is::<Usage>() { usage() } else { ExitCode::FAILURE }
 }

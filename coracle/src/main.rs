@@ -3,38 +3,22 @@
 //! A pod's shim must fork before any thread exists, so `main` checks for it first, before an async runtime
 //! is created.
 
-mod admission_plugins;
 mod allocator;
-mod apiserver;
 mod broken_pipe;
-mod clean;
 mod cli;
 mod completion;
-mod component;
-mod coredns;
-mod doctor;
-mod etcd;
 mod exit;
-mod explain;
-mod flanneld;
 mod go_flags;
-mod image;
-mod insecure_port;
-mod kube_proxy;
 mod kubeadm;
-mod kubelet;
-mod logging;
 mod operate;
 mod program;
-mod rootless;
-mod shell;
 mod snapshots;
-mod store;
-mod token;
-mod up;
 mod version;
 
 use std::process::ExitCode;
+
+use cluster::clean;
+use cluster::host::shell;
 
 /// Hidden command that runs the shim process of one pod.
 const SHIM: &str = "shim";

@@ -6,16 +6,19 @@ use std::process::ExitCode;
 use clap::Parser;
 
 use crate::cli::Cli;
-use crate::exit::{self, Usage};
-use crate::{program, rootless, up};
+use crate::exit;
+use crate::program;
+use cluster::exit::Usage;
+use cluster::host::rootless;
+use cluster::up;
 
 pub fn run(command: &lifecycle::Command) -> anyhow::Result<()> {
     let host = lifecycle::Host {
-        node_name: up::host_name(),
-        default_data_dir: up::default_data_dir,
+        node_name: cluster::node_name::host_name(),
+        default_data_dir: cluster::data_dir::default_data_dir,
         check_arguments,
         enter_user_namespace: |data_dir| {
-            rootless::enter_for_files(&up::runtime_path(data_dir));
+            rootless::enter_for_files(&cluster::data_dir::runtime_path(data_dir));
         },
     };
     lifecycle::run(command, &host)
@@ -32,7 +35,7 @@ fn check_arguments(words: &[String]) -> anyhow::Result<()> {
     let mut line = vec![OsString::from("coracle")];
     line.extend(words.iter().map(OsString::from));
     if words.first().is_some_and(|command| command == "agent" || command == "kubelet") {
-        line = crate::kubelet::translate(line)?;
+        line = cluster::alone::kubelet::translate(line)?;
     }
     Cli::try_parse_from(line).map(drop).map_err(|error| {
         if !error.use_stderr() {

@@ -8,9 +8,9 @@ use clap::Parser;
 
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
-use crate::{
-    apiserver, clean, completion, exit, image, kubelet, logging, store, token, up, version,
-};
+use crate::{completion, exit, logging, version};
+use cluster::alone::{apiserver, kubelet, store};
+use cluster::{clean, image, token, up};
 
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
@@ -60,7 +60,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "kube-apiserver" {
         return run_apiserver(arguments);
     }
-    let arguments = match crate::component::translate(&name, arguments) {
+    let arguments = match cluster::alone::component::translate(&name, arguments) {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal.into())),
     };
@@ -94,13 +94,13 @@ fn dispatch(cli: Cli) -> ExitCode {
     | Command::Kubelet(_)
     | Command::Image(_) = cli.command
     {
-        crate::shell::reset();
+        cluster::host::shell::reset();
     }
     let result = match cli.command {
         Command::Up(options) => up::run(*options),
-        Command::Server(arguments) => up::server::run(*arguments),
-        Command::Agent(arguments) => up::server::agent::run(*arguments),
-        Command::Witness(arguments) => up::server::witness::run(arguments),
+        Command::Server(arguments) => cluster::server::run(*arguments),
+        Command::Agent(arguments) => cluster::server::agent::run(*arguments),
+        Command::Witness(arguments) => cluster::server::witness::run(arguments),
         // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(
             "put the options after `store`: it takes etcd's, which include --log-level and \
@@ -115,17 +115,17 @@ fn dispatch(cli: Cli) -> ExitCode {
         .into()),
         Command::Ctl(arguments) => return run_ctl(*arguments),
         Command::Apiserver(options) => apiserver::run(&options),
-        Command::ControllerManager(options) => crate::component::run_controllers(*options),
-        Command::Scheduler(options) => crate::component::run_scheduler(*options),
-        Command::Explain(arguments) => crate::explain::run(&arguments),
-        Command::Proxy(options) => crate::kube_proxy::run(&options),
+        Command::ControllerManager(options) => cluster::alone::component::run_controllers(*options),
+        Command::Scheduler(options) => cluster::alone::component::run_scheduler(*options),
+        Command::Explain(arguments) => cluster::explain::run(&arguments),
+        Command::Proxy(options) => cluster::alone::proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
-        Command::Kubeadm(command) => crate::kubeadm::run(command),
+        Command::Kubeadm(command) => cluster::kubeadm::run(command),
         Command::Token(arguments) => token::run(&arguments),
-        Command::Dns(options) => crate::coredns::run(&options),
-        Command::Network(options) => crate::flanneld::run(&options),
+        Command::Dns(options) => cluster::alone::dns::run(&options),
+        Command::Network(options) => cluster::alone::pod_network::run(&options),
         Command::Image(arguments) => image::run(arguments),
-        Command::Doctor(arguments) => crate::doctor::run(&arguments),
+        Command::Doctor(arguments) => cluster::doctor::run(&arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Lifecycle(command) => crate::operate::run(&command),
         Command::Completion(arguments) => completion::run(&arguments),
@@ -152,7 +152,7 @@ fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
     match kubelet::Cli::try_parse_from(arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
-            crate::shell::reset();
+            cluster::host::shell::reset();
             exit::of_result(kubelet::run(&cli.options))
         }
         Err(error) => exit::of_usage(&error),
@@ -161,15 +161,17 @@ fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
 
 fn run_certs(program: certs_tool::Program, words: Vec<OsString>) -> ExitCode {
     let host = certs_tool::Host {
-        default_data_dir: up::default_data_dir().ok(),
-        node_name: up::host_name(),
-        address: Some(up::advertised_address(std::net::Ipv4Addr::UNSPECIFIED.into())),
+        default_data_dir: cluster::data_dir::default_data_dir().ok(),
+        node_name: cluster::node_name::host_name(),
+        address: Some(cluster::host::address::advertised_address(
+            std::net::Ipv4Addr::UNSPECIFIED.into(),
+        )),
     };
     certs_tool::run(program, words, &host)
 }
 
 fn run_ctl(arguments: ctl::Arguments) -> ExitCode {
-    let default_data_dir = up::default_data_dir().ok();
+    let default_data_dir = cluster::data_dir::default_data_dir().ok();
     ctl::run(arguments, &ctl::Host { snapshots: &StoreSnapshots, default_data_dir })
 }
 
@@ -180,7 +182,7 @@ fn called_name(path: &OsString) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::called_name;
+    use crate::program::called_name;
 
     #[test]
     fn the_directory_does_not_matter() {

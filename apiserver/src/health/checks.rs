@@ -14,7 +14,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Result of one check; the error is a text for people.
 struct Outcome {
-    name: &'static str,
+    name: String,
     result: Result<(), String>,
 }
 
@@ -34,7 +34,7 @@ pub async fn serve(state: &State, path: &str, query: &Query) -> Option<Response<
         });
     }
     let excluded: Vec<&str> = query.all("exclude").collect();
-    outcomes.retain(|outcome| !excluded.contains(&outcome.name));
+    outcomes.retain(|outcome| !excluded.contains(&outcome.name.as_str()));
     let failed = outcomes.iter().any(|outcome| outcome.result.is_err());
     Some(match (failed, query.has("verbose")) {
         (false, false) => text(200, "ok".to_owned()),
@@ -44,21 +44,24 @@ pub async fn serve(state: &State, path: &str, query: &Query) -> Option<Response<
 }
 
 async fn outcomes(state: &State, endpoint: &str) -> Vec<Outcome> {
-    let ok = |name| Outcome { name, result: Ok(()) };
+    let check = |name: &str, result| Outcome { name: name.to_owned(), result };
     let mut outcomes =
-        vec![ok("ping"), ok("log"), Outcome { name: "etcd", result: store(state).await }];
+        vec![check("ping", Ok(())), check("log", Ok(())), check("etcd", store(state).await)];
+    for part in (state.parts)() {
+        outcomes.push(check(&format!("part/{}", part.name), part.down.map_or(Ok(()), Err)));
+    }
     // A restart does not bring a plug-in back, and loses the keys that it has handed out.
     let kms = state
         .encryption
         .as_ref()
         .filter(|_| endpoint != "livez")
         .and_then(|keys| keys.kms_health());
-    outcomes.extend(kms.map(|result| Outcome { name: "kms-providers", result }));
+    outcomes.extend(kms.map(|result| check("kms-providers", result)));
     if endpoint == "readyz" {
-        outcomes.push(Outcome { name: "informer-sync", result: caches(state) });
+        outcomes.push(check("informer-sync", caches(state)));
         let stopping = state.stopping.is_cancelled();
         let result = if stopping { Err("process is shutting down".to_owned()) } else { Ok(()) };
-        outcomes.push(Outcome { name: "shutdown", result });
+        outcomes.push(check("shutdown", result));
     }
     outcomes
 }

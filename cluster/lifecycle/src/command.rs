@@ -57,6 +57,6 @@ pub fn run(command: &Command, host: &Host) -> anyhow::Result<()> {
 
 /// Parses a duration in Go's syntax.
 pub fn duration(text: &str) -> Result<Duration, &'static str> {
-    let parsed = store::maintenance::go_duration(text).filter(|duration| duration.as_secs() > 0);
+    let parsed = base::duration::parse(text).ok().filter(|duration| duration.as_secs() > 0);
     parsed.ok_or("a duration of a second or more is expected, such as 90s or 24h")
 }

@@ -6,7 +6,7 @@ use anyhow::Context;
 use dns::standalone::{Error, Standalone};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::up::{Signals, StopSignal};
+use crate::host::signals::{Signals, StopSignal};
 
 #[derive(Debug, clap::Args)]
 pub struct Options {
@@ -32,8 +32,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
         println!("{}", dns::plugins().join("\n"));
         return Ok(());
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.context("cannot start the async runtime")?.block_on(serve(options))
+    crate::host::runtime::block_on(serve(options))
 }
 
 async fn serve(options: &Options) -> anyhow::Result<()> {

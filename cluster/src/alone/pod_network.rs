@@ -12,8 +12,10 @@ use pod_network::{Config, Role};
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use crate::etcd::EtcdOptions;
-use crate::up::{Signals, advertised_address, host_name};
+use crate::api::etcd::EtcdOptions;
+use crate::host::address::advertised_address;
+use crate::host::signals::Signals;
+use crate::node_name::host_name;
 
 #[derive(Debug, clap::Args)]
 pub struct Options {
@@ -32,7 +34,7 @@ pub struct Options {
     net_config_path: Option<PathBuf>,
     /// URLs of etcd, separated by commas
     #[arg(long, value_name = "URLS", value_delimiter = ',', default_value = "http://127.0.0.1:2379",
-        value_parser = crate::etcd::endpoint)]
+        value_parser = crate::api::etcd::endpoint)]
     etcd_endpoints: Vec<String>,
     /// Prefix of the configuration and the leases in etcd
     #[arg(long, value_name = "PATH", default_value = "/coreos.com/network")]
@@ -69,7 +71,7 @@ pub struct Options {
 
 pub fn run(options: &Options) -> anyhow::Result<()> {
     anyhow::ensure!(
-        crate::rootless::is_root(),
+        crate::host::rootless::is_root(),
         "routes and interfaces need root: run it with sudo"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use anyhow::Context;
 use apiserver::ApiServer;
 use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
+
+use crate::supervisor::Stage;
 
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct InsecurePort {
@@ -43,9 +44,6 @@ impl InsecurePort {
     }
 }
 
-/// Serves the port until `stop`.
-pub async fn serve(server: Arc<ApiServer>, listener: TcpListener, stop: CancellationToken) {
-    if let Err(error) = server.serve_insecure(listener, stop).await {
-        tracing::error!(%error, "the insecure port is not served");
-    }
+pub fn serve(stage: &Stage, server: Arc<ApiServer>, listener: TcpListener) {
+    stage.vital("apiserver", async move |stop| server.serve_insecure(listener, stop).await);
 }

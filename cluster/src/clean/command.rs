@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use kubelet_lite::containers::leftovers::Leftover;
 
-use super::record::{self, Entry};
-use super::removal::{self, Removal, remove_cluster, remove_temporary, remove_traces, tags_of};
+use super::record;
+use super::record::Entry;
+use super::removal;
+use super::removal::{Removal, remove_cluster, remove_temporary, remove_traces, tags_of};
 use super::rootless;
 use super::survey::{Cluster, survey};
 use super::verdict::Verdict;
@@ -27,7 +29,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
             let from_environment = || std::env::var_os("CORACLE_DATA_DIR").map(PathBuf::from);
             let directory = match directory.or_else(from_environment) {
                 Some(directory) => std::path::absolute(directory)?,
-                None => up::default_data_dir()?,
+                None => crate::data_dir::default_data_dir()?,
             };
             clean_directory(&directory)
         }
@@ -37,7 +39,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
 
 /// Removes what all dead clusters have left.
 async fn clean_host() -> anyhow::Result<()> {
-    let _lock = up::lock_host()?;
+    let _lock = crate::node::pod_network::lock_host()?;
     let (mut removed, mut result) = (0, Ok(()));
     for cluster in survey(None) {
         if !matches!(cluster.verdict, Verdict::Dead | Verdict::Unclaimed) {
@@ -72,12 +74,12 @@ async fn clean_host() -> anyhow::Result<()> {
 /// Removes what the killed cluster of a directory has left, and keeps its data.
 fn clean_directory(directory: &Path) -> anyhow::Result<()> {
     let runtime_dir = directory.join("runtime");
-    let is_data_dir = up::is_data_dir(directory);
-    let lock = is_data_dir.then(|| up::lock_data_dir(directory)).transpose()?;
+    let is_data_dir = crate::data_dir::is_data_dir(directory);
+    let lock = is_data_dir.then(|| crate::data_dir::lock(directory)).transpose()?;
     if is_data_dir {
-        crate::rootless::enter_for_removal(&runtime_dir);
+        crate::host::rootless::enter_for_removal(&runtime_dir);
     }
-    if up::is_temporary(directory) {
+    if crate::data_dir::is_temporary(directory) {
         drop(lock);
         remove_temporary(directory)?;
         println!("removed {}", directory.display());

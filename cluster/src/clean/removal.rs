@@ -11,7 +11,8 @@ use network::Names;
 use super::record;
 use super::survey::Cluster;
 use super::verdict::Verdict;
-use crate::up::{KubeconfigCopy, PodNetwork};
+use crate::host::sudo_user::KubeconfigCopy;
+use crate::node::pod_network::PodNetwork;
 
 /// Result of an attempt to remove a cluster's traces.
 pub struct Removal {

@@ -13,9 +13,11 @@ use std::path::{Path, PathBuf};
 use kubelet_lite::containers::leftovers::{self, Shim};
 use network::Names;
 
-use super::record::{self, Entry, Record};
+use super::record;
+use super::record::{Entry, Record};
 use super::verdict::{Data, Facts, Process, Verdict, verdict};
-use crate::up::{DataDirLock, PodNetwork};
+use crate::data_dir::DataDirLock;
+use crate::node::pod_network::PodNetwork;
 
 /// Inode of the kernel's first PID namespace, from which all processes are visible.
 const FIRST_PID_NAMESPACE: u64 = 0xEFFF_FFFC;

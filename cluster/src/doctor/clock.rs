@@ -47,8 +47,8 @@ fn judge(
 
 #[cfg(test)]
 mod tests {
-    use super::super::finding::Status;
     use super::*;
+    use crate::doctor::finding::Status;
 
     #[test]
     fn a_clock_is_wrong_if_it_is_before_what_has_happened() {

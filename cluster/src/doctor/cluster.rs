@@ -64,7 +64,8 @@ pub fn check(path: &Path, report: &mut dyn FnMut(Finding)) -> bool {
 fn examine(path: &Path, report: &mut dyn FnMut(Finding)) -> anyhow::Result<bool> {
     let api = Api::of_server(path)?;
     let nodes = api.get("/api/v1/nodes").context("cannot list the nodes")?;
-    let (finding, real) = judge_nodes(elements(&nodes["items"]), &crate::up::node_name_of(path));
+    let (finding, real) =
+        judge_nodes(elements(&nodes["items"]), &crate::node_name::node_name_of(path));
     report(finding);
     let Some(node) = real else { return Ok(false) };
     let namespace = json!({"metadata": {"generateName": "coracle-doctor-"}});

@@ -10,7 +10,8 @@ use serde_json::json;
 use super::finding::{Finding, Status};
 use super::{clock, cluster, containers, disk, firewall, kernel, ports, proxies, routes};
 use crate::exit::Usage;
-use crate::up::{self, PodNetwork};
+use crate::node::pod_network::PodNetwork;
+use crate::up;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Output {
@@ -34,7 +35,7 @@ pub struct Arguments {
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let path = arguments.data_dir.clone().map_or_else(up::default_data_dir, Ok)?;
+    let path = arguments.data_dir.clone().map_or_else(crate::data_dir::default_data_dir, Ok)?;
     let path =
         std::path::absolute(&path).with_context(|| format!("cannot use {}", path.display()))?;
     let is_missing = path.try_exists().is_ok_and(|exists| !exists);
@@ -67,10 +68,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 fn examine(path: &Path, host_only: bool, report: &mut dyn FnMut(Finding)) {
-    let is_root = crate::rootless::is_root();
+    let is_root = crate::host::rootless::is_root();
     // First: it forks, which a process with threads must not.
     let abilities = containers::check(is_root);
-    let (running, network) = (data_dir::running(path), PodNetwork::read(&up::runtime_path(path)));
+    let (running, network) =
+        (data_dir::running(path), PodNetwork::read(&crate::data_dir::runtime_path(path)));
     let network = network.inspect_err(|error| tracing::warn!("{error:#}")).ok().flatten();
     kernel::check(is_root).into_iter().chain(abilities).for_each(&mut *report);
     routes::check(path, network.as_ref()).into_iter().for_each(&mut *report);
@@ -85,7 +87,7 @@ fn examine(path: &Path, host_only: bool, report: &mut dyn FnMut(Finding)) {
     };
     let has_run_pods = !host_only && cluster::check(path, &mut note);
     // Last: a node adds its rules with its first pod.
-    let sandboxes = std::fs::read_dir(up::runtime_path(path).join("sandboxes"));
+    let sandboxes = std::fs::read_dir(crate::data_dir::runtime_path(path).join("sandboxes"));
     let has_pods =
         data_dir::holder(path).is_some() && sandboxes.is_ok_and(|mut all| all.next().is_some());
     let names = network.filter(|_| has_run_pods || has_pods).map(|network| network.names());

@@ -4,7 +4,8 @@ use kubelet_lite::containers::{self, delegation};
 use kubelet_lite::runtime::detect;
 
 use super::finding::{Finding, quoted};
-use crate::rootless::{self, Abilities, NoIds};
+use crate::host::rootless;
+use crate::host::rootless::{Abilities, NoIds};
 
 const NAMESPACES: &str = "namespaces";
 const CGROUPS: &str = "cgroups";

@@ -78,8 +78,8 @@ fn judge(path: &Path, facts: &Facts) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::finding::Status;
     use super::*;
+    use crate::doctor::finding::Status;
 
     #[test]
     fn what_keeps_pods_from_running_is_a_problem() {

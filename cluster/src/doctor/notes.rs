@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use super::finding::{Finding, Status};
 use super::{clock, containers, disk, kernel, proxies, routes};
-use crate::rootless::{self, Abilities};
-use crate::up::{self, PodNetwork};
+use crate::host::rootless;
+use crate::host::rootless::Abilities;
+use crate::node::pod_network::PodNetwork;
+use crate::up;
 
 /// Interval at which the host's routes are read again: a VPN connects at any time.
 const ROUTES_INTERVAL: Duration = Duration::from_secs(30);
@@ -42,6 +44,6 @@ pub async fn follow_routes(data_dir: PathBuf, warn: impl Fn(String)) {
 }
 
 fn shadowed(data_dir: &Path) -> Vec<Finding> {
-    let network = PodNetwork::read(&up::runtime_path(data_dir)).ok().flatten();
+    let network = PodNetwork::read(&crate::data_dir::runtime_path(data_dir)).ok().flatten();
     network.map(|network| routes::shadowed(data_dir, &network)).unwrap_or_default()
 }

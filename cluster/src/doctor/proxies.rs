@@ -53,8 +53,8 @@ pub fn check(variable: &dyn Fn(&str) -> Option<String>) -> Finding {
 
 #[cfg(test)]
 mod tests {
-    use super::super::finding::Status;
     use super::*;
+    use crate::doctor::finding::Status;
 
     #[test]
     fn variables_are_judged_and_not_shown() {

@@ -7,13 +7,14 @@ use ipnet::Ipv4Net;
 use network::cidr::{self, overlaps};
 
 use super::finding::Finding;
-use crate::up::{self, PodNetwork};
+use crate::node::pod_network::PodNetwork;
+use crate::up;
 
 const CHECK: &str = "routes";
 
 pub fn check(data_dir: &Path, network: Option<&PodNetwork>) -> Vec<Finding> {
     let mut faults = network.map(|network| shadowed(data_dir, network)).unwrap_or_default();
-    if up::advertised_address(Ipv4Addr::UNSPECIFIED.into()).is_loopback() {
+    if crate::host::address::advertised_address(Ipv4Addr::UNSPECIFIED.into()).is_loopback() {
         let cause = "this host has no default route, so images cannot be pulled and pods reach no other host";
         faults.push(Finding::warning(CHECK, cause, "ip route  # connect to a network"));
     }
@@ -24,7 +25,7 @@ pub fn check(data_dir: &Path, network: Option<&PodNetwork>) -> Vec<Finding> {
                 Some(network) => format!(
                     "the host routes neither the pods' {} nor the Services' {} elsewhere",
                     network.cluster_cidr,
-                    up::service_range_of(data_dir)
+                    crate::up::service_range_of(data_dir)
                 ),
                 None => "the host has a default route; a new cluster takes ranges that it does not route".to_owned(),
             },
@@ -36,7 +37,7 @@ pub fn check(data_dir: &Path, network: Option<&PodNetwork>) -> Vec<Finding> {
 /// Warnings about addresses that the cluster takes from the host.
 pub fn shadowed(data_dir: &Path, network: &PodNetwork) -> Vec<Finding> {
     match cidr::foreign_routes() {
-        Ok(routes) => judge(network.cluster_cidr, up::service_range_of(data_dir), &routes),
+        Ok(routes) => judge(network.cluster_cidr, crate::up::service_range_of(data_dir), &routes),
         Err(error) => {
             vec![Finding::warning(
                 CHECK,

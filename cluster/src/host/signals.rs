@@ -56,6 +56,7 @@ impl Signals {
         step: impl Future<Output = anyhow::Result<T>>,
     ) -> anyhow::Result<T> {
         tokio::select! {
+            biased;
             outcome = step => outcome,
             signal = self.next() => anyhow::bail!("stopped by {signal} before it was ready"),
         }

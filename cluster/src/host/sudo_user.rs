@@ -23,7 +23,7 @@ impl KubeconfigCopy {
     pub fn for_sudo_user(data_dir: &Path) -> Option<Self> {
         let id = |name: &str| std::env::var(name).ok()?.parse::<u32>().ok();
         let (user, group) = (Uid::from_raw(id("SUDO_UID")?), Gid::from_raw(id("SUDO_GID")?));
-        if !crate::rootless::is_root() || user.is_root() {
+        if !super::rootless::is_root() || user.is_root() {
             return None;
         }
         // Set by sudo 1.9.14 and later.
@@ -77,7 +77,7 @@ impl KubeconfigCopy {
 
 /// One file per data directory: `coracle.kubeconfig` for the default one, else with its path.
 fn file_name(data_dir: &Path) -> String {
-    if super::default_data_dir().is_ok_and(|default| default == data_dir) {
+    if crate::data_dir::default_data_dir().is_ok_and(|default| default == data_dir) {
         return "coracle.kubeconfig".to_owned();
     }
     let path = data_dir.to_string_lossy();
@@ -92,7 +92,7 @@ mod tests {
     #[test]
     fn every_data_directory_has_its_own_file() {
         assert_eq!(file_name(Path::new("/tmp/restored")), "coracle-tmp-restored.kubeconfig");
-        let default = super::super::default_data_dir().expect("there is a home");
+        let default = crate::data_dir::default_data_dir().expect("there is a home");
         assert_eq!(file_name(&default), "coracle.kubeconfig");
     }
 }

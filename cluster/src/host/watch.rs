@@ -9,7 +9,7 @@ use kubelet_lite::node::host::HostState;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::listeners::{default_source, source_towards};
+use super::address::{default_source, source_towards};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Difference between the two clocks that is a step; NTP slews far less in one interval.

@@ -2,18 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use ::objects::fields::text;
 use anyhow::{Context, ensure};
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use objects::fields::text;
 use serde_json::json;
 
 use super::cluster::Cluster;
 use super::config::Configuration;
 use super::objects;
+use crate::server::SHARED_FILES;
 use crate::token::secret::DEFAULT_GROUP;
-use crate::up::server::SHARED_FILES;
 
 const NAME: &str = "kubeadm-certs";
 const EXTERNAL_ETCD: [(&str, &str); 3] = [

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::cluster::Cluster;
 use super::config::{Configuration, server_url, texts};
-use crate::up::server::pin_of;
+use crate::server::pin_of;
 
 const CLUSTER_INFO: &str = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
 /// Time for the cluster to sign with a new token.

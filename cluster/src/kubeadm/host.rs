@@ -4,10 +4,10 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
+use ::objects::fields::{text, text_or};
 use anyhow::{Context, bail, ensure};
 use certs::cluster::{LeafSpec, Settings};
 use certs::{ClusterPki, HostNames};
-use objects::fields::{text, text_or};
 
 use super::cluster::{Cluster, code};
 use super::config::{Configuration, texts};
@@ -34,7 +34,7 @@ impl Host {
         Ok(Self {
             is_system_wide: data_dir.is_none() && rustix::process::geteuid().is_root(),
             data_dir: std::path::absolute(
-                data_dir.cloned().map_or_else(up::default_data_dir, Ok)?,
+                data_dir.cloned().map_or_else(crate::data_dir::default_data_dir, Ok)?,
             )?,
         })
     }
@@ -66,8 +66,8 @@ impl Host {
 
     /// Makes the data directory, which must be empty or Coracle's.
     pub fn claim(&self) -> anyhow::Result<()> {
-        if !up::is_data_dir(&self.data_dir) {
-            up::claim_data_dir(&self.data_dir)?;
+        if !crate::data_dir::is_data_dir(&self.data_dir) {
+            crate::data_dir::claim(&self.data_dir)?;
         }
         Ok(())
     }
@@ -192,7 +192,7 @@ impl Host {
 /// The values have passed as the server's flags; empty ones mean its defaults.
 fn settings(config: &Configuration) -> Settings {
     let cluster = &config.cluster;
-    let lifetime = |field| up::duration(text(cluster, field)).ok()?.try_into().ok();
+    let lifetime = |field| crate::flags::duration(text(cluster, field)).ok()?.try_into().ok();
     let defaults = Settings::default();
     Settings {
         key_algorithm: certs::cluster::key_algorithm(text(cluster, "encryptionAlgorithm"))

@@ -1,12 +1,13 @@
 //! `init`: the first server of a cluster.
 
+use ::objects::fields::{flag, items, text};
 use client::https::Kubeconfig;
-use objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::config::{Configuration, Role, texts};
 use super::host::Host;
-use super::phases::{self, Phase};
+use super::phases;
+use super::phases::Phase;
 use super::{arguments, certificates, join_command, objects, process, translate};
 use crate::exit::Usage;
 

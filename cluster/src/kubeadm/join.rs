@@ -11,9 +11,10 @@ use super::cluster::{Cluster, code};
 use super::config::{CLIENT_CA_FILE, Configuration, texts, yaml};
 use super::discovery::{Discovered, discover};
 use super::host::Host;
-use super::phases::{self, Phase};
+use super::phases;
+use super::phases::Phase;
 use super::{arguments, certificates, process, translate};
-use crate::up::AGENT_KUBECONFIG;
+use crate::data_dir::AGENT_KUBECONFIG;
 
 const KUBELET_CONFIG: &str = "kubelet.yaml";
 

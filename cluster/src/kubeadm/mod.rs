@@ -16,5 +16,6 @@ mod process;
 mod reset;
 mod translate;
 
-pub use command::{Command, run, run_by_name};
+pub use self::config::yaml;
+pub use command::{Command, run};
 pub use discovery::join_command;

@@ -82,7 +82,7 @@ pub fn token(entry: &Value) -> anyhow::Result<(Token, Value)> {
     let token = given("token")
         .map_or_else(|| Ok(Token::random()), Token::parse)
         .map_err(anyhow::Error::msg)?;
-    let ttl = store::maintenance::go_duration(given("ttl").unwrap_or("24h")).unwrap_or_default();
+    let ttl = base::duration::parse(given("ttl").unwrap_or("24h")).unwrap_or_default();
     let end = given("expires")
         .map(str::to_owned)
         .or(expiration(ttl).context("bootstrapTokens: ttl is too long")?);

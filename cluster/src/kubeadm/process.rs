@@ -10,7 +10,7 @@ use anyhow::{bail, ensure};
 
 use super::config::Configuration;
 use super::host::Host;
-use crate::up::DataDirLock;
+use crate::data_dir::DataDirLock;
 
 const LOG: &str = "coracle.log";
 const QUOTED_LINES: usize = 5;

@@ -7,7 +7,8 @@ use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
 use super::host::Host;
-use super::phases::{self, Phase};
+use super::phases;
+use super::phases::Phase;
 use super::process;
 use crate::up;
 
@@ -45,7 +46,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         return Ok(());
     }
     ensure!(
-        up::is_data_dir(&host.data_dir),
+        crate::data_dir::is_data_dir(&host.data_dir),
         "{directory} is no data directory of Coracle; check --data-dir"
     );
     if arguments.dry_run {

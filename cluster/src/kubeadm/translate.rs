@@ -6,7 +6,23 @@ use objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::config::{Configuration, texts};
-use crate::cli::Cli;
+use crate::logging::LogOptions;
+use crate::server;
+
+/// The command lines that a configuration becomes.
+#[derive(Parser)]
+struct Cli {
+    #[command(flatten)]
+    log: LogOptions,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(clap::Subcommand)]
+enum Command {
+    Server(Box<server::Arguments>),
+    Agent(Box<server::agent::Arguments>),
+}
 
 /// Fields of the ClusterConfiguration that are one flag each.
 const PLAIN: [(&str, &str); 8] = [
@@ -53,7 +69,7 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     let line = if config.is_server() {
         line
     } else {
-        crate::kubelet::translate(line).context(KUBELET_FLAGS)?
+        crate::alone::kubelet::translate(line).context(KUBELET_FLAGS)?
     };
     let Err(error) = Cli::try_parse_from(line) else { return Ok(words) };
     let error = error.to_string();
@@ -111,7 +127,7 @@ fn add_extra_flags(flags: &mut Flags, cluster: &Value) -> anyhow::Result<()> {
     let field = "apiServer.extraArgs";
     let given =
         extra(cluster, field).into_iter().map(|(name, value)| format!("--{name}={value}").into());
-    let translated = crate::apiserver::translate(given.collect()).context(field)?;
+    let translated = crate::alone::apiserver::translate(given.collect()).context(field)?;
     flags.0.extend(translated.iter().map(|flag| (field, flag.to_string_lossy().into_owned())));
     for (field, known) in SHARED {
         for (name, value) in

@@ -1,19 +1,18 @@
 //! A node's network beyond its own bridge: ranges for nodes that join, routes to them, or CNI plug-ins.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use controller_manager::PodRanges;
 use kube::Client;
-use network::cidr::DEFAULT_CLUSTER_CIDR;
+use kubelet_lite::node::host::HostState;
 use network::overlay::SubnetEnv;
-use objects::Identity;
+use pod_network::Role;
 use pod_network::kubernetes::Cluster;
-use pod_network::{Role, bootstrap};
 use tokio_util::sync::CancellationToken;
 
-use super::control_plane::{ControlPlane, Group};
-use super::{NodePlan, Options, PodNetwork, advertised_address};
+use super::pod_network::PodNetwork;
+use crate::host::address::advertised_address;
+use crate::host::watch::{HostWatch, rerun};
 
 /// Flags of `up` and `kubelet`.
 #[derive(Clone, Debug, clap::Args)]
@@ -48,95 +47,54 @@ impl NetworkOptions {
     }
 }
 
-impl Options {
-    /// `--cluster-cidr` with `--node-cidr-mask-size`.
-    pub fn pod_ranges(&self) -> Option<PodRanges> {
-        self.cluster_cidr?.divided(self.node_cidr_mask_size).ok()
-    }
-
-    pub(super) fn check_pod_ranges(&self) -> Result<(), String> {
-        let Some(ranges) = self.cluster_cidr else { return Ok(()) };
-        for services in self.service_ranges.get().iter() {
-            if ranges.iter().any(|pods| pods.contains(&services) || services.contains(&pods)) {
-                return Err(format!("--cluster-cidr overlaps the Services' {services}"));
-            }
-        }
-        ranges.divided(self.node_cidr_mask_size).map(drop)
-    }
-}
-
 /// The built-in network between hosts, on one node.
-pub struct Overlay(pod_network::Config);
+#[derive(Clone)]
+pub struct Overlay {
+    pub flags: NetworkOptions,
+    pub network: PodNetwork,
+    pub client: Client,
+    pub node_name: String,
+    pub host: HostWatch,
+}
 
 impl Overlay {
-    /// `None` where CNI plug-ins attach the pods, and without root.
-    pub fn of(options: &NetworkOptions, network: &PodNetwork, address: IpAddr) -> Option<Self> {
-        let is_used = options.cni_conf_dir.is_none() && !network::node_netns::is_separate();
-        let (bridge, subnet) = (network.names().bridge(), network.pod_cidr);
+    /// Starts anew when the host's address changes. Ends at once where CNI plug-ins attach the pods, and without root.
+    pub async fn run(self, stop: CancellationToken) {
+        if self.flags.cni_conf_dir.is_some() {
+            return;
+        }
+        if network::node_netns::is_separate() {
+            return tracing::warn!(
+                "without root, this node's pods and those of other hosts do not reach each other"
+            );
+        }
+        let work = |host: HostState, stop| {
+            let cluster = Cluster {
+                client: self.client.clone(),
+                node_name: self.node_name.clone(),
+                file: None,
+            };
+            pod_network::kubernetes::run(self.config(host.address), cluster, stop)
+        };
+        rerun(self.host.clone(), |host| host.address, stop, work).await;
+    }
+
+    fn config(&self, address: IpAddr) -> pod_network::Config {
+        let Self { flags, network, .. } = self;
         // Behind NAT the node's address is that of no interface.
         let interfaces = [address, advertised_address(Ipv4Addr::UNSPECIFIED.into())];
-        is_used.then(|| {
-            Self(pod_network::Config {
-                role: Role::Kubelet {
-                    bridge,
-                    subnet,
-                    network: network.cluster_cidr,
-                    ipv6: network.ipv6,
-                    directory: network.directory.clone(),
-                },
-                interfaces: interfaces.map(|address| address.to_string()).into(),
-                public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
-                subnet_file: options.subnet_file.clone(),
-                bgp_password_file: options.bgp_password_file.clone(),
-            })
-        })
-    }
-
-    pub async fn run(self, client: Client, node_name: String, stop: CancellationToken) {
-        pod_network::kubernetes::run(self.0, Cluster { client, node_name, file: None }, stop).await;
-    }
-}
-
-/// Lets the controller manager assign ranges once the cluster's own nodes have registered theirs, and
-/// brings up the network between hosts when another node asks for it.
-pub fn start(
-    group: &Group,
-    options: &Options,
-    cluster: &ControlPlane,
-    plans: &[NodePlan],
-    runtime_dir: &Path,
-) {
-    let kept = PodNetwork::read(runtime_dir).ok().flatten();
-    let range = options.pod_ranges().or(kept.as_ref().map(PodNetwork::ranges));
-    let range = range.unwrap_or(DEFAULT_CLUSTER_CIDR.into());
-    let own = plans.iter().find(|plan| !plan.runtime.pretends()).map(|plan| plan.name.clone());
-    let (connector, ready, ranges) =
-        (cluster.connector.clone(), cluster.ready.clone(), cluster.cluster_cidr.clone());
-    let (flags, host, stop) = (options.network.clone(), cluster.host.clone(), group.token());
-    // Thousands of simulated nodes are not worth another cache of them.
-    let expects_hosts = plans.len() <= 1 && flags.cni_conf_dir.is_none();
-    let is_first = own.is_none() || options.host.ranges.is_none();
-    group.spawn(async move {
-        stop.run_until_cancelled(ready.cancelled()).await?;
-        ranges.send_replace(Some(range));
-        let admin = expects_hosts.then(|| connector(Identity::new("system:apiserver", &["system:masters"])))?;
-        if is_first {
-            stop.run_until_cancelled(bootstrap::needed(&admin, own.clone())).await?;
+        pod_network::Config {
+            role: Role::Kubelet {
+                bridge: network.names().bridge(),
+                subnet: network.pod_cidr,
+                network: network.cluster_cidr,
+                ipv6: network.ipv6,
+                directory: network.directory.clone(),
+            },
+            interfaces: interfaces.map(|address| address.to_string()).into(),
+            public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
+            subnet_file: flags.subnet_file.clone(),
+            bgp_password_file: flags.bgp_password_file.clone(),
         }
-        if let Err(error) = stop.run_until_cancelled(bootstrap::create_config_map(&admin, range.ipv4, range.ipv6)).await? {
-            tracing::warn!(%error, "cannot create the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
-        }
-        let (name, kept) = (own?, kept?);
-        super::host_watch::rerun(host, |host| host.address, stop, |host, stop| {
-            let (overlay, client) = (Overlay::of(&flags, &kept, host.address), connector(Identity::node(&name)));
-            let name = name.clone();
-            async move {
-                match overlay {
-                    Some(overlay) => overlay.run(client, name, stop).await,
-                    None => tracing::warn!("without root, this node's pods and those of other hosts do not reach each other"),
-                }
-            }
-        }).await;
-        Some(())
-    });
+    }
 }

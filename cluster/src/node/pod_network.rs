@@ -17,7 +17,7 @@ use network::{Names, ipv6, node_netns};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 
-use super::NetworkOptions;
+use super::overlay::NetworkOptions;
 use crate::clean;
 
 /// File of the network namespace, used as the lock: it is shared by exactly the processes that share
@@ -165,7 +165,7 @@ impl PodNetwork {
             runtime_dir: runtime_dir.to_owned(),
             pid: std::process::id(),
             network_namespace: clean::network_namespace(),
-            temporary: runtime_dir.parent().is_some_and(super::is_temporary),
+            temporary: runtime_dir.parent().is_some_and(crate::data_dir::is_temporary),
         };
         clean::hold_record(chosen.names().tag(), &record).await?;
         if let Some(kept) = kept.filter(|kept| *kept != chosen) {

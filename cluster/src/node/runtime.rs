@@ -11,8 +11,10 @@ use kubelet_lite::cri::{BuiltinNetwork, CgroupDriver, Cri, CriConfig};
 use kubelet_lite::pod::image_gc::ImageGc;
 use kubelet_lite::pod::policy::Policy;
 
-use super::pod_network::{self, AssignedRanges, PodNetwork};
-use super::{NetworkOptions, NodePlan, host_name};
+use super::overlay::NetworkOptions;
+use super::plan::NodePlan;
+use super::pod_network;
+use super::pod_network::{AssignedRanges, PodNetwork};
 use crate::exit::Usage;
 
 const CONTAINERD: &str = "/run/containerd/containerd.sock";
@@ -59,7 +61,7 @@ pub struct RuntimeOptions {
     #[arg(long, value_name = "PERCENT", default_value_t = 80, value_parser = value_parser!(u64).range(..=100))]
     image_gc_low_threshold: u64,
     /// Time after its pull for which an image is not removed
-    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = super::duration)]
+    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = crate::flags::duration)]
     minimum_image_ttl_duration: Duration,
     /// Images that are never removed, separated by commas
     #[arg(long, value_name = "IMAGES", value_delimiter = ',', value_parser = image)]
@@ -129,6 +131,7 @@ impl RuntimeOptions {
     /// A node whose pods run in a CRI runtime.
     pub async fn cri_node(
         &self,
+        name: String,
         runtime_dir: &Path,
         assigned: &AssignedRanges,
         options: &NetworkOptions,
@@ -161,7 +164,7 @@ impl RuntimeOptions {
             network: options.cni().is_none().then_some(network),
         };
         match Cri::connect(config).await {
-            Ok(runtime) => Ok(NodePlan { name: host_name(), runtime, pod_cidr: own.pod_cidrs() }),
+            Ok(runtime) => Ok(NodePlan { name, runtime, pod_cidr: own.pod_cidrs(), is_real: true }),
             Err(error) => {
                 // Pods of an earlier start may be on the bridge.
                 if !runtime_dir.join("cni").exists() {

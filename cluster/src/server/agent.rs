@@ -9,11 +9,13 @@ use client::https;
 use super::join;
 use super::options::{node_name, server_url};
 use super::token::TokenFlags;
+use crate::alone::kubelet;
+use crate::data_dir;
+use crate::data_dir::AGENT_KUBECONFIG;
+use crate::data_dir::default_data_dir;
 use crate::exit::Usage;
-use crate::kubelet;
-use crate::up::data_dir::{self, AGENT_KUBECONFIG};
-use crate::up::node_name::FILE as NAME_FILE;
-use crate::up::{default_data_dir, host_name};
+use crate::node_name::FILE as NAME_FILE;
+use crate::node_name::host_name;
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args(for_agent))]
@@ -71,9 +73,9 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
             bail!(Usage("the first start needs --server, and --token or --token-file: the file agent-token of a server".to_owned()));
         };
         let (token, servers) = (token.for_agents(), [server]);
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let authorities = runtime
-            .block_on(join::retry(&servers, async |server| join::discover(server, &token).await))?;
+        let authorities = crate::host::runtime::block_on(join::retry(&servers, async |server| {
+            join::discover(server, &token).await
+        }))?;
         let file = Kubeconfig {
             cluster: "coracle",
             user: "bootstrap",

@@ -15,20 +15,25 @@ use super::protocol::{Listed, call};
 use super::roster::Roster;
 use super::state::State;
 use super::{Server, member, witness};
-use crate::up::data_dir::DataDir;
-use crate::up::{default_data_dir, lock_data_dir, run_in, store_path};
+use crate::data_dir::{default_data_dir, lock, store_path};
+use crate::host::runtime;
+use crate::supervisor::Supervisor;
+use crate::up::directory::DataDir;
+use crate::up::life;
 
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let Arguments { command, flags, up: mut options } = arguments;
     if let Some(command) = command {
-        return tokio::runtime::Runtime::new()?.block_on(perform(command));
+        return runtime::serve(perform(command));
     }
     let started = Instant::now();
     flags.apply(&mut options)?;
     let data_dir = DataDir::open(&options)?;
     crate::up::service_ranges::recall(&mut options, data_dir.path())?;
-    let server = Server::new(flags, &options, &data_dir)?;
-    let result = run_in(&options, &data_dir, Some(&server), started);
+    options.host.name = super::life::name(&flags, data_dir.path())?;
+    let supervisor = Supervisor::default();
+    let server = Server::new(flags, &options, &data_dir, &supervisor)?;
+    let result = life::run(&server, &supervisor, &options, &data_dir, started);
     if server.is_outvoted() {
         return witness::join_again(data_dir.path());
     }
@@ -122,7 +127,7 @@ async fn remove(cluster: &ClusterFlags, name: &str) -> anyhow::Result<()> {
 
 async fn recover(data_dir: &Path) -> anyhow::Result<()> {
     let name = own_name(data_dir)?;
-    let _lock = lock_data_dir(data_dir)?;
+    let _lock = lock(data_dir)?;
     ensure!(
         Embedded::exists_in(&store_path(data_dir)),
         "{} has no store to recover",

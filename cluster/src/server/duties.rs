@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -9,11 +10,10 @@ use controller_manager::LocalVolumes;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use super::leading::Work;
 use super::roster::{Record, Roster};
 use super::state::State;
 use crate::up::control_plane::ControlPlane;
-use crate::up::host_name;
+use crate::up::leading::Work;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time for the kubelet to register its Node, and the pause between looks.
@@ -34,6 +34,7 @@ pub struct Duties {
 impl Duties {
     pub async fn run(
         self,
+        own: String,
         roster: Roster,
         mut serving: watch::Receiver<Vec<SocketAddr>>,
         data_dir: PathBuf,
@@ -43,7 +44,7 @@ impl Duties {
                 let mut changes = roster.watch().await?;
                 loop {
                     let records = roster.list().await?;
-                    let others = self.assign(&host_name(), &records, &serving.borrow_and_update());
+                    let others = self.assign(&own, &records, &serving.borrow_and_update());
                     State::update(&data_dir, |state| state.others = others)?;
                     tokio::select! {
                         change = changes.items.recv() => drop(change.context("the watch has ended")?),
@@ -79,7 +80,7 @@ pub fn provisioner(cluster: &ControlPlane, volumes: LocalVolumes) -> anyhow::Res
     let disabled =
         controller_manager::unselected(&["local-path".to_owned()]).map_err(anyhow::Error::msg)?;
     let (connector, admin) = (cluster.connector.clone(), cluster.admin());
-    Ok(Box::new(move |stop| {
+    Ok(Arc::new(move |stop| {
         let mut config = controller_manager::Config::new(connector.clone());
         (config.local_volumes, config.disabled) = (Some(volumes.clone()), disabled.clone());
         let class =
@@ -89,12 +90,16 @@ pub fn provisioner(cluster: &ControlPlane, volumes: LocalVolumes) -> anyhow::Res
 }
 
 /// Labels this server's Node as soon as it exists. A kubelet may not give itself a role.
-pub async fn label_node(admin: kube::Client, labels: &[(String, String)]) -> anyhow::Result<()> {
+pub async fn label_node(
+    admin: kube::Client,
+    name: &str,
+    labels: &[(String, String)],
+) -> anyhow::Result<()> {
     let labels: serde_json::Value = labels.iter().cloned().collect();
     let patch = kube::api::Patch::Merge(serde_json::json!({"metadata": {"labels": labels}}));
     let (nodes, begun) = (kube::api::Request::new("/api/v1/nodes"), std::time::Instant::now());
     loop {
-        match admin.request_text(nodes.patch(&host_name(), &Default::default(), &patch)?).await {
+        match admin.request_text(nodes.patch(name, &Default::default(), &patch)?).await {
             Err(kube::Error::Api(status))
                 if status.code != 422 && begun.elapsed() < REGISTRATION_TIMEOUT =>
             {

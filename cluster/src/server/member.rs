@@ -11,8 +11,8 @@ use super::join;
 use super::protocol::Applicant;
 use super::roster::{Roster, catch_up};
 use super::state::State;
-use crate::up::data_dir::DataDir;
-use crate::up::store_path;
+use crate::data_dir::store_path;
+use crate::up::directory::DataDir;
 
 /// Servers that can join at the same time, abandoned attempts included.
 const MAX_LEARNERS: usize = 8;

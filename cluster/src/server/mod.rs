@@ -7,7 +7,6 @@ pub mod agent;
 mod commands;
 mod duties;
 mod join;
-mod leading;
 mod life;
 mod listener;
 mod member;
@@ -23,8 +22,7 @@ mod vip;
 pub mod witness;
 
 pub use self::commands::run;
-pub use self::leading::{Work, lead};
-pub use self::life::Server;
-pub use self::options::{Arguments, Host};
+use self::life::Server;
+pub use self::options::Arguments;
 pub use self::protocol::SHARED_FILES;
 pub use self::token::pin_of;

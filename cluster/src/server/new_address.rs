@@ -6,7 +6,7 @@ use std::time::Duration;
 use store::Embedded;
 
 use super::roster::{Record, Roster};
-use crate::up::host_watch::HostWatch;
+use crate::host::watch::HostWatch;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 

@@ -7,7 +7,9 @@ use serde_json::Value;
 
 use super::token::TokenFlags;
 use crate::exit::Usage;
-use crate::up::{AssignedRanges, Options};
+use crate::node::pod_network::AssignedRanges;
+use crate::up::Options;
+use crate::up::options::Host;
 
 /// Longest node name: it is also the value of a label.
 const MAX_NAME: usize = 63;
@@ -91,25 +93,11 @@ pub struct ServerFlags {
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "etcd_servers", value_parser = host_and_port)]
     pub witness: Option<String>,
     /// Labels to register the node with: a=b,c=d
-    #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = crate::kubelet::label)]
+    #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = crate::alone::kubelet::label)]
     node_labels: Vec<(String, String)>,
     /// Taints to register the node with: key=value:effect, separated by commas
-    #[arg(long, value_name = "TAINTS", value_delimiter = ',', value_parser = crate::kubelet::taint)]
+    #[arg(long, value_name = "TAINTS", value_delimiter = ',', value_parser = crate::alone::kubelet::taint)]
     node_taints: Vec<Value>,
-}
-
-/// Settings by which a server differs from `coracle up`, which has the default.
-#[derive(Clone, Debug, Default)]
-pub struct Host {
-    pub is_server: bool,
-    pub address: Option<IpAddr>,
-    pub vip: Option<IpAddr>,
-    pub api_names: Vec<String>,
-    pub labels: Vec<(String, String)>,
-    pub taints: Vec<Value>,
-    /// The node's pod range if there are other servers; the first chooses its own.
-    pub ranges: Option<AssignedRanges>,
-    pub dns_replicas: Option<dns::addon::Replicas>,
 }
 
 impl ServerFlags {
@@ -161,7 +149,7 @@ impl ServerFlags {
 }
 
 pub fn server_url(text: &str) -> Result<String, &'static str> {
-    let url = crate::etcd::endpoint(text).ok();
+    let url = crate::api::etcd::endpoint(text).ok();
     let url = url.filter(|url| url.starts_with("https://") && !url.contains(['@', '?']));
     url.ok_or("a URL such as https://10.0.0.1:6443 is expected")
 }
@@ -207,11 +195,15 @@ fn host_and_port(text: &str) -> Result<String, &'static str> {
 mod tests {
     use clap::Parser;
 
-    use crate::cli::{Cli, Command};
+    #[derive(Debug, Parser)]
+    struct Line {
+        #[command(flatten)]
+        all: super::Arguments,
+    }
 
     fn refusal(line: &str) -> String {
-        match Cli::try_parse_from(format!("coracle server {line}").split(' ')) {
-            Ok(Cli { command: Command::Server(mut all), .. }) => {
+        match Line::try_parse_from(format!("server {line}").split(' ')) {
+            Ok(Line { mut all }) => {
                 all.flags.apply(&mut all.up).err().map(|usage| usage.0).unwrap_or_default()
             }
             other => other.expect_err("no other command").to_string(),

@@ -1,12 +1,13 @@
 //! `--vip`: an address for the API that one server holds at a time.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use network::floating::Floating;
 
-use super::leading::Work;
+use crate::up::leading::Work;
 
 /// Time after which the kernel removes the address of a killed server.
 const LIFETIME: Duration = Duration::from_secs(3);
@@ -14,14 +15,14 @@ const RENEW_EVERY: Duration = Duration::from_secs(1);
 
 /// The index of the interface for `vip`.
 pub fn interface(vip: IpAddr, own: IpAddr) -> anyhow::Result<u32> {
-    ensure!(crate::rootless::is_root(), "--vip needs root");
+    ensure!(crate::host::rootless::is_root(), "--vip needs root");
     ensure!(vip != own, "--vip {vip} is this host's own address; choose a free one");
     network::interfaces::on_link(vip)
         .with_context(|| format!("--vip {vip} is in no subnet of this host (see `ip address`)"))
 }
 
 pub fn work(vip: IpAddr, interface: u32) -> Work {
-    Box::new(move |stop| {
+    Arc::new(move |stop| {
         Box::pin(async move { _ = stop.run_until_cancelled(hold(vip, interface)).await })
     })
 }

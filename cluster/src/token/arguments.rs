@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::exit::Usage;
-use crate::up::duration;
+use crate::flags::duration;
 
 use super::secret::{DEFAULT_GROUP, Token, USAGES};
 
@@ -68,7 +68,7 @@ impl Arguments {
         if let Some(path) = &self.kubeconfig {
             return Ok(path.clone());
         }
-        let data_dir = self.data_dir.clone().map_or_else(crate::up::default_data_dir, Ok)?;
+        let data_dir = self.data_dir.clone().map_or_else(crate::data_dir::default_data_dir, Ok)?;
         let path = data_dir.join("admin.kubeconfig");
         if path.exists() {
             return Ok(path);

@@ -10,7 +10,8 @@ use kube::Api;
 use kube::api::{DeleteParams, ListParams, PostParams};
 
 use super::arguments::{Arguments, Command, Create};
-use super::secret::{self, GROUP_PREFIX, Token};
+use super::secret;
+use super::secret::{GROUP_PREFIX, Token};
 use crate::kubeadm::join_command;
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -19,8 +20,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         return Ok(());
     }
     let kubeconfig = Kubeconfig::read(&arguments.kubeconfig()?)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(async {
+    crate::host::runtime::block_on(async {
         let secrets = Api::namespaced(kubeconfig.client("coracle")?, "kube-system");
         match &arguments.command {
             Command::Create(create) => create_token(&secrets, create, &kubeconfig).await,

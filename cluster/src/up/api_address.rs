@@ -5,24 +5,29 @@ use std::path::Path;
 
 use client::{EventRecorder, EventType};
 
-use super::control_plane::{ControlPlane, Group};
-use super::{PodNetwork, announce, host_name};
+use super::announce;
+use super::control_plane::ControlPlane;
+use crate::node::pod_network::PodNetwork;
+use crate::supervisor::Stage;
 
-pub fn follow(group: &Group, cluster: &ControlPlane, runtime_dir: &Path, events: EventRecorder) {
+pub fn follow(stage: &Stage, cluster: &ControlPlane, runtime_dir: &Path, events: EventRecorder) {
     let (mut host, mut current) = (cluster.host.clone(), cluster.node_address);
+    let node = announce::node_reference(&cluster.name);
     let (apiserver, port) = (cluster.apiserver.clone(), cluster.port);
     let network = PodNetwork::read(runtime_dir).ok().flatten();
     let bridge = network.map(|network| IpAddr::V4(network::ipam::gateway(network.pod_cidr)));
-    group.spawn(group.token().run_until_cancelled_owned(async move {
-        while let Ok(new) = host.wait_for(|now| now.address != current).await.map(|now| now.address)
-        {
-            // Loopback is no endpoint, and the bridge is there without any network.
-            let endpoint = bridge.filter(|_| new.is_loopback()).unwrap_or(new);
-            apiserver.advertise(SocketAddr::new(endpoint, port));
-            let node = announce::node_reference(&host_name());
-            let message = format!("the node's address has changed from {current} to {new}");
-            events.event_about(node, EventType::Normal, "AddressChanged", message);
-            current = new;
-        }
-    }));
+    stage.vital("address", |stop| {
+        stop.run_until_cancelled_owned(async move {
+            while let Ok(new) =
+                host.wait_for(|now| now.address != current).await.map(|now| now.address)
+            {
+                // Loopback is no endpoint, and the bridge is there without any network.
+                let endpoint = bridge.filter(|_| new.is_loopback()).unwrap_or(new);
+                apiserver.advertise(SocketAddr::new(endpoint, port));
+                let message = format!("the node's address has changed from {current} to {new}");
+                events.event_about(node.clone(), EventType::Normal, "AddressChanged", message);
+                current = new;
+            }
+        })
+    });
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use anyhow::{Context, anyhow};
 use store::{Embedded, Store};
 
-use super::data_dir::DataDir;
-use super::node_name::host_name;
-use super::{Options, Urls};
+use super::Options;
+use super::directory::DataDir;
+use super::listeners::Urls;
 
 /// Limit of a store request in bytes, above the API server's limit of 3 MiB for a body.
 const MAX_REQUEST_BYTES: usize = 4 * 1024 * 1024;
@@ -68,7 +68,7 @@ pub fn member_config(
 ) -> store::Config {
     store::Config {
         data_dir: (!options.memory).then(|| data_dir.store()),
-        name: host_name(),
+        name: options.host.name.clone(),
         client_urls: client_url.into_iter().collect(),
         peer_urls: peer_url.into_iter().collect(),
         max_request_bytes: MAX_REQUEST_BYTES,

@@ -8,28 +8,25 @@ use apiserver::ApiServer;
 use certs::LiveTokenKeys;
 use certs::rotation::Expiry;
 use client::Connector;
-use ipnet::Ipv4Net;
 use kubelet_lite::RuntimeKind;
 use objects::Identity;
 use store::Embedded;
+use store::server::{serve_clients, serve_peers};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::Options;
-use super::authority::FilesAuthority;
 use super::cluster_store::ClusterStore;
-use super::data_dir::DataDir;
-use super::host_watch::HostWatch;
+use super::directory::DataDir;
+use super::leading::{Work, lead};
 use super::listeners::EtcdListeners;
 use super::rotation::PkiStatus;
-use super::server::{Work, lead};
 use super::tls::Tls;
-use crate::insecure_port;
-
-/// The default range of Service addresses, as with kubeadm.
-pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
+use crate::api::authority::FilesAuthority;
+use crate::api::insecure_port;
+use crate::host::watch::HostWatch;
+use crate::supervisor::{Stage, Supervisor};
 
 /// Listeners of the control plane.
 pub struct Sockets {
@@ -45,6 +42,9 @@ pub struct Sockets {
 
 /// The running control plane.
 pub struct ControlPlane {
+    pub supervisor: Supervisor,
+    /// Name of this host's node.
+    pub name: String,
     pub connector: Connector,
     /// The node's address at the start; `host` has the present one.
     pub node_address: IpAddr,
@@ -57,15 +57,16 @@ pub struct ControlPlane {
     pub ready: CancellationToken,
     /// Range of all pods, for the controller manager.
     pub cluster_cidr: watch::Sender<Option<controller_manager::PodRanges>>,
-    pub(super) apiserver: Arc<ApiServer>,
-    pub(super) store: ClusterStore,
+    pub apiserver: Arc<ApiServer>,
+    pub store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.
-    components: Group,
-    pub(super) listeners: Group,
+    components: Stage,
+    pub listeners: Stage,
 }
 
 impl ControlPlane {
     pub async fn start(
+        supervisor: &Supervisor,
         options: &Options,
         data_dir: &DataDir,
         sockets: Sockets,
@@ -81,6 +82,7 @@ impl ControlPlane {
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
             proxy_client_tls: Some(tls.proxy_client.clone()),
             resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
+            parts: supervisor.health(),
             shares_store: options.host.is_server,
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
@@ -94,15 +96,15 @@ impl ControlPlane {
         options.service_ranges.confirm(data_dir.path(), &apiserver)?;
         let connector = client::connector(apiserver.router());
 
-        let components = Group::default();
+        let components = supervisor.stage();
         let cluster_cidr = watch::Sender::default();
         let start = |name: &'static str, work: Work| match options.host.is_server {
             true => {
                 let client =
                     connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
-                components.spawn(lead(client, name, work, components.token()));
+                lead(&components, name, client, &options.host.name, work);
             }
-            false => components.spawn(apiserver.host(name, work(components.token()))),
+            false => components.part(name, work, |work, stop| work(stop)),
         };
         if !options.workloads.no_controller_manager {
             let mut controllers = controller_manager::Config::new(connector.clone());
@@ -114,32 +116,40 @@ impl ControlPlane {
             });
             // A server's provisioner stays with its data, wherever the Lease goes.
             controllers.local_volumes =
-                options.workloads.local_volumes(data_dir).filter(|_| !options.host.is_server);
+                options.local_volumes(data_dir).filter(|_| !options.host.is_server);
             start(
                 "kube-controller-manager",
-                Box::new(move |stop| Box::pin(controller_manager::run(controllers.clone(), stop))),
+                Arc::new(move |stop| Box::pin(controller_manager::run(controllers.clone(), stop))),
             );
         }
         if !options.workloads.no_scheduler {
             let connector = connector.clone();
             start(
                 "kube-scheduler",
-                Box::new(move |stop| {
+                Arc::new(move |stop| {
                     Box::pin(scheduler::run(scheduler::Config::new(connector.clone()), stop))
                 }),
             );
         }
 
-        let listeners = Group::default();
+        let listeners = supervisor.stage();
+        let (watched, api) = (store.clone(), apiserver.clone());
+        listeners.vital("store", |stop| {
+            stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
+        });
+        listeners.vital("apiserver", |stop| {
+            stop.run_until_cancelled_owned(async move { Err(api.failed().await) })
+        });
         if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {
             serve_etcd(&listeners, etcd, store, tls);
         }
         if let Some(insecure) = insecure {
-            let serving = insecure_port::serve(apiserver.clone(), insecure, listeners.token());
-            listeners.spawn(serving);
+            insecure_port::serve(&listeners, apiserver.clone(), insecure);
         }
         let ready = CancellationToken::new();
         let started = Self {
+            supervisor: supervisor.clone(),
+            name: options.host.name.clone(),
             connector,
             node_address,
             host,
@@ -165,32 +175,25 @@ impl ControlPlane {
 
     /// Serves the API on a listener.
     pub fn serve_on(&self, listener: TcpListener, tls: &Tls) {
-        let (apiserver, token, tls) =
-            (self.apiserver.clone(), self.listeners.token(), tls.apiserver.clone());
-        self.listeners.spawn(async move { apiserver.serve(listener, tls, token).await });
-    }
-
-    /// Waits until the store fails; it does not recover.
-    pub async fn failed(&self) -> anyhow::Error {
-        self.store.failed().await
+        let (apiserver, tls) = (self.apiserver.clone(), tls.apiserver.clone());
+        self.listeners
+            .vital("apiserver", async move |stop| apiserver.serve(listener, tls, stop).await);
     }
 
     pub async fn stop(self) {
         self.components.stop().await;
         self.listeners.stop().await;
         self.apiserver.shutdown().await;
+        self.store.shutdown().await;
     }
 }
 
-pub fn serve_etcd(group: &Group, listeners: EtcdListeners, store: &Arc<Embedded>, tls: &Tls) {
-    let (clients, peers) = (tls.etcd_clients.clone(), tls.etcd_peers.clone());
-    group.spawn(store::server::serve_clients(
-        store.clone(),
-        listeners.client,
-        clients,
-        group.token(),
-    ));
-    group.spawn(store::server::serve_peers(store.clone(), listeners.peer, peers, group.token()));
+pub fn serve_etcd(stage: &Stage, listeners: EtcdListeners, store: &Arc<Embedded>, tls: &Tls) {
+    let EtcdListeners { client, peer } = listeners;
+    stage.vital("store", |stop| {
+        serve_clients(store.clone(), client, tls.etcd_clients.clone(), stop)
+    });
+    stage.vital("store", |stop| serve_peers(store.clone(), peer, tls.etcd_peers.clone(), stop));
 }
 
 /// Expiry of the certificates, for the API server's metrics.
@@ -202,41 +205,4 @@ fn certificate_ends(endings: watch::Receiver<Vec<Expiry>>) -> apiserver::Certifi
         });
         ends.collect()
     })
-}
-
-/// A group of tasks that are cancelled together.
-#[derive(Default)]
-pub struct Group {
-    token: CancellationToken,
-    tasks: std::sync::Mutex<Vec<JoinHandle<()>>>,
-}
-
-impl Group {
-    pub fn token(&self) -> CancellationToken {
-        self.token.clone()
-    }
-
-    pub fn spawn<F>(&self, task: F)
-    where
-        F: Future + Send + 'static,
-        F::Output: Send,
-    {
-        let task = tokio::spawn(async move {
-            task.await;
-        });
-        self.tasks.lock().expect("no code panics while it holds the task list").push(task);
-    }
-
-    /// Cancels all tasks and waits until they have ended.
-    pub async fn stop(&self) {
-        self.token.cancel();
-        let tasks = std::mem::take(
-            &mut *self.tasks.lock().expect("no code panics while it holds the task list"),
-        );
-        for task in tasks {
-            if let Err(error) = task.await {
-                tracing::error!(%error, "a component panicked");
-            }
-        }
-    }
 }

@@ -1,19 +1,24 @@
 //! Binds the listeners of `coracle up` before anything else starts, so that a port in use changes nothing.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr};
 
 use anyhow::{anyhow, bail};
 use tokio::net::TcpListener;
 
 use super::Options;
+use crate::host::address::local_url;
 
 /// Default port of a kubelet. If another cluster on this host uses it, any free port is taken: clients
 /// read the port from the Node object.
 const KUBELET_PORT: u16 = 10250;
 
 pub struct Listeners {
-    pub apiserver: TcpListener,
+    /// `None` once a server has taken over the port, which it opens and closes itself.
+    pub apiserver: Option<TcpListener>,
+    /// Port of the API.
+    pub port: u16,
+    pub urls: Urls,
     pub kubelet: TcpListener,
     /// `None` unless `--insecure-port` is given.
     pub insecure: Option<TcpListener>,
@@ -21,6 +26,13 @@ pub struct Listeners {
     pub etcd: Option<EtcdListeners>,
     /// Messages about default ports that were in use, and the ports taken instead.
     pub notes: Vec<String>,
+}
+
+/// URLs of the cluster for programs on this host.
+pub struct Urls {
+    pub apiserver: String,
+    pub client: Option<String>,
+    pub peer: Option<String>,
 }
 
 pub struct EtcdListeners {
@@ -58,7 +70,13 @@ impl Listeners {
             Ok(listener) => listener,
             Err(_) => TcpListener::bind((ip, 0)).await?,
         };
-        Ok(Self { apiserver, kubelet, insecure, etcd, notes })
+        let urls = Urls {
+            apiserver: local_url(&apiserver)?,
+            client: etcd.as_ref().map(|etcd| local_url(&etcd.client)).transpose()?,
+            peer: etcd.as_ref().map(|etcd| local_url(&etcd.peer)).transpose()?,
+        };
+        let port = apiserver.local_addr()?.port();
+        Ok(Self { apiserver: Some(apiserver), port, urls, kubelet, insecure, etcd, notes })
     }
 }
 
@@ -108,38 +126,6 @@ fn refusal(address: SocketAddr, flag: &str, error: &std::io::Error) -> String {
         ),
         _ => format!("cannot listen on {address} ({flag}): {error}"),
     }
-}
-
-/// URL of a listener for programs on this host.
-pub fn local_url(listener: &TcpListener) -> std::io::Result<String> {
-    let address = listener.local_addr()?;
-    let ip = match address.ip() {
-        IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::from([127, 0, 0, 1]),
-        IpAddr::V6(ip) if ip.is_unspecified() => IpAddr::V6(std::net::Ipv6Addr::LOCALHOST),
-        ip => ip,
-    };
-    Ok(format!("https://{}", SocketAddr::new(ip, address.port())))
-}
-
-/// Address at which other hosts reach this one: `bind_address`, or, if that is unspecified, the source
-/// address of the default route. Sends no packet.
-pub fn advertised_address(bind_address: IpAddr) -> IpAddr {
-    if !bind_address.is_unspecified() {
-        return bind_address;
-    }
-    default_source().unwrap_or(IpAddr::from([127, 0, 0, 1]))
-}
-
-/// Source address of the default route, by way of an address of TEST-NET-1.
-pub fn default_source() -> Option<IpAddr> {
-    source_towards(IpAddr::from([192, 0, 2, 1]))
-}
-
-/// Source address of the route to an IPv4 address. Connecting a datagram socket only looks up the route.
-pub fn source_towards(target: IpAddr) -> Option<IpAddr> {
-    let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
-    socket.connect((target, 9)).ok()?;
-    Some(socket.local_addr().ok()?.ip()).filter(|source| !source.is_unspecified())
 }
 
 #[cfg(test)]

@@ -1,45 +1,32 @@
 //! Nodes of `coracle up`: one that runs containers, or any number that simulate pods (hollow nodes).
 
 use std::net::Ipv4Addr;
-use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
-use ipnet::Ipv4Net;
-use kubelet_lite::containers::{self, Containers, ContainersConfig};
 use kubelet_lite::layout::Layout;
-use kubelet_lite::runtime::hollow::Hollow;
-use kubelet_lite::runtime::{Runtime, detect};
+use kubelet_lite::runtime::Runtime;
 use kubelet_lite::{Kubelet, KubeletConfig, KubeletServer, RuntimeKind, volume};
-use network::{Names, node_netns};
+use network::node_netns;
 use tokio::net::TcpListener;
 
-use super::Options;
-use super::announce;
-use super::control_plane::{ControlPlane, Group};
-use super::data_dir::DataDir;
-use super::node_name::host_name;
-use super::pod_network::{self, AssignedRanges, PodNetwork};
+use super::control_plane::ControlPlane;
+use super::directory::DataDir;
 use super::tls::Tls;
-use crate::rootless;
-
-/// Address range of simulated pods. It is never routed, so any private range works.
-const HOLLOW_NETWORK: (Ipv4Addr, u8) = (Ipv4Addr::new(10, 128, 0, 0), 10);
+use super::{Options, announce};
+use crate::host::rootless;
+use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
+use crate::node::pod_network::AssignedRanges;
+use crate::supervisor::Stage;
 
 /// The running nodes.
 pub struct Nodes {
     names: Vec<String>,
     layouts: Vec<Layout>,
-    kubelets: Group,
-    server: Group,
+    kubelets: Stage,
+    server: Stage,
     runtimes: Vec<Arc<dyn Runtime>>,
-}
-
-/// Name, runtime and pod range of a node to start.
-pub struct NodePlan {
-    pub name: String,
-    pub runtime: Arc<dyn Runtime>,
-    pub pod_cidr: String,
+    are_real: bool,
 }
 
 impl Nodes {
@@ -55,7 +42,7 @@ impl Nodes {
             serve_pods(cluster, tls).context("cannot serve the API to pods")?;
         }
         let port = listener.local_addr()?.port();
-        let kubelets = Group::default();
+        let kubelets = cluster.supervisor.stage();
         let (mut handles, mut layouts) = (Vec::new(), Vec::new());
         for plan in &plans {
             let root = match plans.len() {
@@ -84,21 +71,19 @@ impl Nodes {
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());
             handles.push(handle);
-            kubelets.spawn(kubelet.run(kubelets.token()));
+            kubelets.part("kubelet", kubelet, Kubelet::run);
         }
         super::overlay::start(&kubelets, options, cluster, &plans, &data_dir.runtime());
-        let server = Group::default();
+        let server = cluster.supervisor.stage();
         if !plans.is_empty() {
             let nodes = kubelet_lite::Nodes::new(handles);
-            server.spawn(KubeletServer::serve(
-                listener,
-                tls.kubelet.clone(),
-                nodes,
-                server.token(),
-            ));
+            server.vital("kubelet-listener", |stop| {
+                KubeletServer::serve(listener, tls.kubelet.clone(), nodes, stop)
+            });
         }
+        let are_real = plans.iter().any(|plan| plan.is_real);
         let (names, runtimes) = plans.into_iter().map(|plan| (plan.name, plan.runtime)).unzip();
-        Ok(Self { names, layouts, kubelets, server, runtimes })
+        Ok(Self { names, layouts, kubelets, server, runtimes, are_real })
     }
 
     pub fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
@@ -108,11 +93,11 @@ impl Nodes {
     /// True if pods are simulated although no flag asked for it: this host cannot run containers.
     pub fn fall_back_to_simulation(&self, options: &Options) -> bool {
         let is_automatic = options.runtime == RuntimeKind::Auto && options.nodes == 1;
-        is_automatic && self.runtimes.iter().any(|runtime| runtime.pretends())
+        is_automatic && !self.are_real
     }
 
     pub fn run_containers(&self) -> bool {
-        self.runtimes.iter().any(|runtime| !runtime.pretends())
+        self.are_real
     }
 
     /// Remark about real containers that differ from root's.
@@ -163,6 +148,7 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
             .context("cannot create the network of the pods")?;
         apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
     }
+    let name = options.host.name.clone();
     match runtime_kind(requested)? {
         RuntimeKind::None => Ok(Vec::new()),
         kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
@@ -171,14 +157,14 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
             let ranges = options.host.ranges.clone().unwrap_or(ranges);
             let (directory, Options { containers, network, .. }) = (data_dir.runtime(), options);
             Ok(vec![match kind {
-                RuntimeKind::Cri => containers.cri_node(&directory, &ranges, network).await?,
-                _ => containers_node(&directory, &ranges, network, containers).await?,
+                RuntimeKind::Cri => containers.cri_node(name, &directory, &ranges, network).await?,
+                _ => containers_node(name, &directory, &ranges, network, containers).await?,
             }])
         }
         RuntimeKind::Hollow => {
             Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {
-                Some(range) => vec![hollow_node(host_name(), range)],
-                None => hollow_nodes(options.nodes),
+                Some(range) => vec![NodePlan::hollow(name, range)],
+                None => hollow_nodes(&name, options.nodes),
             })
         }
         kind @ RuntimeKind::Auto => {
@@ -187,70 +173,15 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
     }
 }
 
-/// Resolves `auto` to a runtime that works on this host.
-pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
-    let namespaces = || match rootless::refusal() {
-        Some(reason) => Err(format!("without root: {reason}")),
-        None => containers::check(),
-    };
-    let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };
-    let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &detect::overlayfs)];
-    let choice = detect::choose(requested, &checks)?;
-    tracing::info!("{}", choice.line);
-    Ok(choice.kind)
-}
-
-/// A node that runs real containers, with images and sandboxes in `runtime_dir`.
-pub async fn containers_node(
-    runtime_dir: &Path,
-    assigned: &AssignedRanges,
-    options: &super::NetworkOptions,
-    runtime: &super::RuntimeOptions,
-) -> anyhow::Result<NodePlan> {
-    super::relocation::stop_moved_pods(runtime_dir).await?;
-    let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
-    let shim = std::env::current_exe().context("cannot find this program's own file")?;
-    let config = ContainersConfig::new(
-        runtime_dir.to_owned(),
-        network.cluster_id.clone(),
-        network.cluster_cidr,
-        network.pod_cidr,
-        shim,
-    );
-    let config = ContainersConfig { handlers: runtime.handlers(), ..config };
-    let names = Names::of(&config.cluster_id);
-    let runtime = match Containers::open(ContainersConfig {
-        cni: options.cni(),
-        ipv6: network.ipv6,
-        ..config
-    })
-    .await
-    {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            pod_network::release(&names).await;
-            return Err(error).context("cannot run containers");
-        }
-    };
-    Ok(NodePlan { name: host_name(), runtime, pod_cidr: network.pod_cidrs() })
-}
-
-fn hollow_nodes(count: u32) -> Vec<NodePlan> {
-    let (network, prefix) = HOLLOW_NETWORK;
-    let all = Ipv4Net::new_assert(network, prefix);
-    let ranges = all.subnets(24).into_iter().flatten();
+fn hollow_nodes(host: &str, count: u32) -> Vec<NodePlan> {
+    let ranges = HOLLOW_NETWORK.subnets(24).into_iter().flatten();
     (0..count)
         .zip(ranges)
         .map(|(number, range)| {
-            let name = if count == 1 { host_name() } else { format!("hollow-{}", number + 1) };
-            hollow_node(name, range)
+            let name = if count == 1 { host.to_owned() } else { format!("hollow-{}", number + 1) };
+            NodePlan::hollow(name, range)
         })
         .collect()
-}
-
-fn hollow_node(name: String, range: Ipv4Net) -> NodePlan {
-    let runtime = Arc::new(Hollow::new(range.network(), range.prefix_len()));
-    NodePlan { name, runtime, pod_cidr: range.to_string() }
 }
 
 #[cfg(test)]
@@ -259,7 +190,7 @@ mod tests {
 
     #[test]
     fn hollow_nodes_have_names_and_ranges_of_their_own() {
-        let plans = hollow_nodes(5000);
+        let plans = hollow_nodes("host", 5000);
         assert_eq!(plans.len(), 5000);
         let ranges: std::collections::HashSet<_> =
             plans.iter().map(|plan| plan.pod_cidr.as_str()).collect();

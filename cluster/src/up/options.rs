@@ -5,14 +5,17 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use certs::x509::KeyAlgorithm;
+use controller_manager::PodRanges;
 use kubelet_lite::RuntimeKind;
 
-use super::host_watch::Addressing;
-use crate::admission_plugins::AdmissionPlugins;
-use crate::apiserver::AccessOptions;
-use crate::etcd::EtcdOptions;
+use crate::api::access::AccessOptions;
+use crate::api::admission_plugins::AdmissionPlugins;
+use crate::api::etcd::EtcdOptions;
+use crate::api::insecure_port::InsecurePort;
 use crate::exit::Usage;
-use crate::insecure_port::InsecurePort;
+use crate::flags::duration;
+use crate::host::watch::Addressing;
+use crate::node::pod_network::AssignedRanges;
 
 /// Shortest lifetime: a third of it must suffice to reload a renewed certificate.
 const SHORTEST_LIFETIME: Duration = Duration::from_secs(9);
@@ -35,16 +38,16 @@ pub struct Options {
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
     #[command(flatten)]
-    pub containers: super::RuntimeOptions,
+    pub containers: crate::node::runtime::RuntimeOptions,
     /// Addresses of all pods: an IPv4 range, and for dual stack an IPv6 range after a comma
     /// [default: 10.244.0.0/16, or the next that is free here]
     #[arg(long, alias = "pod-network-cidr", value_name = "CIDR")]
-    pub cluster_cidr: Option<controller_manager::PodRanges>,
+    pub cluster_cidr: Option<PodRanges>,
     /// Prefix length of each node's part of the IPv4 range [default: 24]
     #[arg(long, value_name = "N", requires = "cluster_cidr")]
     pub node_cidr_mask_size: Option<u8>,
     #[command(flatten)]
-    pub network: super::NetworkOptions,
+    pub network: crate::node::overlay::NetworkOptions,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     pub bind_address: IpAddr,
@@ -99,13 +102,36 @@ pub struct Options {
     #[arg(long, conflicts_with = "encryption_provider_config")]
     pub encrypt_secrets: bool,
     #[arg(skip)]
-    pub host: super::server::Host,
+    pub host: Host,
+}
+
+/// Settings by which a server differs from `coracle up`, which has the default.
+#[derive(Clone, Debug, Default)]
+pub struct Host {
+    /// Name of the node, as the data directory keeps it.
+    pub name: String,
+    pub is_server: bool,
+    pub address: Option<IpAddr>,
+    pub vip: Option<IpAddr>,
+    pub api_names: Vec<String>,
+    pub labels: Vec<(String, String)>,
+    pub taints: Vec<serde_json::Value>,
+    /// The node's pod range if there are other servers; the first chooses its own.
+    pub ranges: Option<AssignedRanges>,
+    pub dns_replicas: Option<dns::addon::Replicas>,
 }
 
 impl Options {
+    /// True if the flags rule out real containers.
+    pub fn is_simulated(&self) -> bool {
+        self.nodes > 1 || matches!(self.runtime, RuntimeKind::Hollow | RuntimeKind::None)
+    }
+
     /// Address at which other hosts reach this one.
     pub fn node_address(&self) -> IpAddr {
-        self.host.address.unwrap_or_else(|| super::advertised_address(self.bind_address))
+        self.host
+            .address
+            .unwrap_or_else(|| crate::host::address::advertised_address(self.bind_address))
     }
 
     pub fn addressing(&self) -> Addressing {
@@ -168,6 +194,21 @@ impl Options {
 }
 
 impl Options {
+    /// `--cluster-cidr` with `--node-cidr-mask-size`.
+    pub fn pod_ranges(&self) -> Option<PodRanges> {
+        self.cluster_cidr?.divided(self.node_cidr_mask_size).ok()
+    }
+
+    fn check_pod_ranges(&self) -> Result<(), String> {
+        let Some(ranges) = self.cluster_cidr else { return Ok(()) };
+        for services in self.service_ranges.get().iter() {
+            if ranges.iter().any(|pods| pods.contains(&services) || services.contains(&pods)) {
+                return Err(format!("--cluster-cidr overlaps the Services' {services}"));
+            }
+        }
+        ranges.divided(self.node_cidr_mask_size).map(drop)
+    }
+
     fn check_lifetimes(&self) -> Result<(), Usage> {
         let bounds = [
             ("--cert-lifetime", self.cert_lifetime, SHORTEST_LIFETIME, LONGEST_LIFETIME),
@@ -193,14 +234,6 @@ impl Options {
             }
         }
         Ok(())
-    }
-}
-
-/// Parses a non-zero duration in Go's syntax, as upstream's flags.
-pub fn duration(text: &str) -> Result<Duration, String> {
-    match store::maintenance::go_duration(text) {
-        Some(duration) if !duration.is_zero() => Ok(duration),
-        Some(_) | None => Err("a duration such as 8760h or 90m is expected".to_owned()),
     }
 }
 

@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use anyhow::bail;
-use k8s_openapi::api::core::v1::{Node, ServiceAccount};
+use client::light::{Node, ServiceAccount};
 use kube::Api;
-use objects::Identity;
 
 use super::Options;
 use super::control_plane::ControlPlane;
-use super::node::Nodes;
+use super::nodes::Nodes;
 
 /// Polling interval. A check reads the cache in this process and takes microseconds.
 const CHECK_INTERVAL: Duration = Duration::from_millis(2);
@@ -22,7 +21,7 @@ pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> a
     if options.workloads.no_controller_manager {
         return Ok(());
     }
-    let client = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
+    let client = cluster.admin();
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), "default");
     let api_nodes: Api<Node> = Api::all(client);
     let ready = async {
@@ -54,13 +53,6 @@ async fn is_ready(accounts: &Api<ServiceAccount>, api: &Api<Node>, nodes: &Nodes
 }
 
 fn node_is_ready(node: &Node) -> bool {
-    let conditions = node.status.as_ref().and_then(|status| status.conditions.as_ref());
-    let ready = conditions
-        .into_iter()
-        .flatten()
-        .any(|condition| condition.type_ == "Ready" && condition.status == "True");
-    let taints = node.spec.as_ref().and_then(|spec| spec.taints.as_ref());
-    let tainted =
-        taints.into_iter().flatten().any(|taint| taint.key == "node.kubernetes.io/not-ready");
-    ready && !tainted
+    node.is_ready()
+        && node.spec.taints.iter().all(|taint| taint.key != "node.kubernetes.io/not-ready")
 }

@@ -1,4 +1,4 @@
-//! A data directory that was moved: its volumes, and pods that have outlived the last process.
+//! The volumes of a data directory that was moved.
 //!
 //! No former place is recorded. Each start compares, so a crash in between loses nothing.
 
@@ -6,11 +6,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use kubelet_lite::containers::leftovers::Shim;
 
+use super::Options;
 use super::cluster_store::ClusterStore;
-use super::data_dir::DataDir;
-use super::{Options, PodNetwork, host_name};
+use super::directory::DataDir;
 
 /// Binds the volumes in the data directory to its path and its node, before any component reads them.
 pub async fn claim_volumes(
@@ -27,7 +26,8 @@ pub async fn claim_volumes(
     relink(&data_dir.kubelet(), &volumes).context("cannot update the pods' links to volumes")?;
     // A server may have an empty directory left from an attempt at a volume that another has provisioned.
     let takes_over = !options.host.is_server;
-    let place = lifecycle::Place { data_dir: data_dir.path(), node: &host_name(), takes_over };
+    let place =
+        lifecycle::Place { data_dir: data_dir.path(), node: &options.host.name, takes_over };
     let placed = lifecycle::place_volumes(&*store.shared(), place, &names)
         .await
         .context("cannot update the volumes of the class standard")?;
@@ -55,22 +55,4 @@ fn relink(kubelet: &Path, volumes: &Path) -> std::io::Result<()> {
 
 fn children(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path())
-}
-
-/// Stops pods that were started under another path, so that the kubelet starts them again: their shims
-/// could neither start containers nor record exits. The bridge goes with them.
-pub async fn stop_moved_pods(runtime_dir: &Path) -> anyhow::Result<()> {
-    let Some(network) = PodNetwork::read(runtime_dir)? else { return Ok(()) };
-    let sandboxes: Vec<PathBuf> = children(&runtime_dir.join("sandboxes")).collect();
-    let is_moved = |shim: &Shim| {
-        sandboxes.iter().any(|own| own.file_name() == shim.sandbox.file_name())
-            && !shim.sandbox.exists()
-    };
-    if sandboxes.is_empty() || !Shim::all().iter().any(is_moved) {
-        return Ok(());
-    }
-    tracing::warn!("the data directory was moved while its pods ran: they are started again");
-    crate::clean::stop_pods(&network, runtime_dir)
-        .await
-        .context("cannot stop the pods from before the data directory was moved")
 }

@@ -21,8 +21,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::watch;
 
-use super::host_watch::HostWatch;
-use super::sudo_user::KubeconfigCopy;
+use crate::host::sudo_user::KubeconfigCopy;
+use crate::host::watch::HostWatch;
 
 /// Polling interval. A check reads the modification times of two directories.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,6 +48,7 @@ pub struct PkiStatus {
     pub endings: watch::Receiver<Vec<Expiry>>,
 }
 
+#[derive(Clone)]
 pub struct Rotation {
     config: Arc<PkiConfig>,
     /// The PKI in use since the last round.

@@ -14,8 +14,8 @@ use kubelet_lite::RuntimeKind;
 use network::cidr::{self, DEFAULT_CLUSTER_CIDR, overlaps};
 
 use super::Options;
-use super::control_plane::SERVICE_CIDR;
 use crate::exit::Usage;
+use crate::node::services::SERVICE_CIDR;
 
 const FILE: &str = "service-ranges";
 const FLAG: &str = "--service-cluster-ip-range";
@@ -94,10 +94,8 @@ pub fn service_range_of(data_dir: &Path) -> Ipv4Net {
 /// A range for a new cluster whose default one would hide machines from this host. Servers keep the default,
 /// because all of a cluster must agree on it before they join.
 fn choose(options: &Options, data_dir: &Path) -> anyhow::Result<Option<ServiceRanges>> {
-    let is_new = !super::store_path(data_dir).exists() && !options.etcd.is_external();
-    let is_simulated =
-        options.nodes > 1 || matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None);
-    if !is_new || is_simulated || options.host.is_server {
+    let is_new = !crate::data_dir::store_path(data_dir).exists() && !options.etcd.is_external();
+    if !is_new || options.is_simulated() || options.host.is_server {
         return Ok(None);
     }
     let routes = cidr::foreign_routes().context("cannot read this host's routes")?;

@@ -4,20 +4,20 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use anyhow::Context;
-use kubelet_lite::RuntimeKind;
 use network::node_netns;
 use objects::Identity;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, ingress, load_balancer};
 use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
 
-use super::control_plane::{ControlPlane, Group, SERVICE_CIDR};
+use super::Options;
+use super::control_plane::ControlPlane;
 use super::service_ranges::RangeOption;
 use super::tls::Tls;
-use super::{Options, PodNetwork, host_name};
 use crate::exit::Usage;
-use crate::rootless;
+use crate::host::rootless;
+use crate::node::services::{Ways, add_route, embedding};
+use crate::supervisor::Stage;
 
 /// The user of all that kube-proxy's role does not allow.
 const CONTROLLER: &str = "system:coracle:network";
@@ -48,12 +48,12 @@ pub struct Services {
     bind_address: IpAddr,
     ingress: Option<ingress::Listeners>,
     embedding: Option<Embedding>,
-    tasks: Group,
+    tasks: Stage,
 }
 
 impl Services {
     /// Checks the flags and takes the ports, before anything has started.
-    pub async fn bind(all: &Options) -> anyhow::Result<Self> {
+    pub async fn bind(all: &Options, tasks: Stage) -> anyhow::Result<Self> {
         check(all).map_err(|text| Usage(text.to_owned()))?;
         let (options, bind_address) = (all.services.clone(), all.bind_address);
         let bind = async |port: u16, flag: &str| {
@@ -74,7 +74,7 @@ impl Services {
             bind_address,
             ingress,
             embedding: None,
-            tasks: Group::default(),
+            tasks,
         })
     }
 
@@ -113,38 +113,31 @@ impl Services {
         let [client, controller] = [proxy::USER, CONTROLLER]
             .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let tasks = &self.tasks;
-        let notices = Notices::start(client.clone(), &host_name(), tasks.token());
+        let notices = Notices::start(client.clone(), &cluster.name, tasks.token());
+        let ways = Ways { notices: notices.clone(), embedding: embedding.clone() };
         if !self.options.no_proxy {
-            tasks.spawn(serve(client, notices.clone(), embedding.clone(), tasks.token()));
-            let controller = controller.clone();
-            tasks.spawn(async move { ConfigMap::create(&controller).await });
+            ways.start_proxy(tasks, client);
+            tasks.job("proxy", controller.clone(), async |client, _| {
+                ConfigMap::create(&client).await
+            });
         }
         if let Some(pool) = pool {
             if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {
                 tracing::error!("--load-balancer-pool is unused: pods have {pods}");
             } else {
-                let (node, bridge) =
-                    ((cluster.connector)(Identity::node(&host_name())), embedding.names.bridge());
-                tasks.spawn(load_balancer::allocate(
-                    controller.clone(),
-                    notices.clone(),
-                    pool,
-                    tasks.token(),
-                ));
-                tasks.spawn(load_balancer::announce(node, notices.clone(), bridge, tasks.token()));
+                let with = (controller.clone(), notices.clone(), pool);
+                tasks.part("load-balancer", with, |(client, notices, pool), stop| {
+                    load_balancer::allocate(client, notices, pool, stop)
+                });
+                ways.start_announcer(tasks, (cluster.connector)(Identity::node(&cluster.name)));
             }
         }
         if let Some(listeners) = listeners {
-            tasks.spawn(ingress::run(
-                controller.clone(),
-                notices.clone(),
-                listeners,
-                embedding.gate.clone(),
-                tasks.token(),
-            ));
+            tasks.vital("ingress", |stop| {
+                ingress::run(controller.clone(), notices, listeners, embedding.gate, stop)
+            });
         }
-        let admin = (cluster.connector)(Identity::new("system:apiserver", &["system:masters"]));
-        tasks.spawn(proxy::policy::run(controller, Some(admin), notices, embedding, tasks.token()));
+        ways.start_policies(tasks, controller, Some(cluster.admin()));
     }
 
     /// Leaves the rules in place, for pods that go on running.
@@ -165,9 +158,7 @@ impl Services {
 
 fn check(all: &Options) -> Result<(), &'static str> {
     let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
-    let is_simulated =
-        all.nodes > 1 || matches!(all.runtime, RuntimeKind::Hollow | RuntimeKind::None);
-    if is_simulated && (ingress || pool.is_some()) {
+    if all.is_simulated() && (ingress || pool.is_some()) {
         return Err("--ingress and --load-balancer-pool need --runtime containers");
     }
     match pool {
@@ -179,59 +170,4 @@ fn check(all: &Options) -> Result<(), &'static str> {
         }
         Some(_) | None => Ok(()),
     }
-}
-
-/// Services and policies on a node that has joined. Like its pods, the rules outlive the process.
-pub fn start_on_joined_node(tasks: &Group, client: kube::Client, node: &str, runtime_dir: &Path) {
-    let Some(embedding) = embedding(runtime_dir) else { return };
-    let notices = Notices::start(client.clone(), node, tasks.token());
-    let (bridge, stop) = (embedding.names.bridge(), tasks.token());
-    tasks.spawn(load_balancer::announce(client.clone(), notices.clone(), bridge, stop.clone()));
-    tasks.spawn(proxy::policy::run(
-        client.clone(),
-        None,
-        notices.clone(),
-        embedding.clone(),
-        stop.clone(),
-    ));
-    tasks.spawn(serve(client, notices, embedding, stop));
-}
-
-/// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
-async fn serve(
-    client: kube::Client,
-    notices: Notices,
-    cluster: Embedding,
-    stop: CancellationToken,
-) {
-    let opened = stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await;
-    let Some(config_map) = opened else { return };
-    let Some(cluster) = stop.run_until_cancelled(cluster.with_service_ranges(&client)).await else {
-        return;
-    };
-    add_route(&cluster).await;
-    let config = config_map.subscribe();
-    let options = proxy::Options { client, notices, config, embedding: Some(cluster) };
-    tokio::join!(proxy::run(options, stop.clone()), stop.run_until_cancelled(config_map.follow()));
-}
-
-async fn add_route(cluster: &Embedding) {
-    if let Err(error) = cluster.add_route().await {
-        tracing::warn!(%error, "this host does not reach cluster IPs");
-    }
-}
-
-fn embedding(runtime_dir: &Path) -> Option<Embedding> {
-    let network = PodNetwork::read(runtime_dir).ok()??;
-    Some(Embedding {
-        names: network.names(),
-        pod_range: network.pod_cidr,
-        ipv6_pod_range: network.ipv6.map(|ranges| ranges.node),
-        directory: runtime_dir.to_owned(),
-        cluster_ranges: network.ranges().iter().collect(),
-        service_range: SERVICE_CIDR,
-        ipv6_service_range: None,
-        api: None,
-        gate: proxy::policy::Gate::closed(),
-    })
 }

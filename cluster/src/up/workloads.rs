@@ -3,9 +3,8 @@
 use controller_manager::LocalVolumes;
 use tokio_util::sync::CancellationToken;
 
-use super::control_plane::{ControlPlane, Group};
-use super::data_dir::DataDir;
-use super::node_name::host_name;
+use super::Options;
+use super::directory::DataDir;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Workloads {
@@ -20,20 +19,17 @@ pub struct Workloads {
     no_local_volumes: bool,
 }
 
-impl Workloads {
-    pub fn local_volumes(self, data_dir: &DataDir) -> Option<LocalVolumes> {
-        let is_on = !self.no_local_volumes && !self.no_controller_manager;
-        is_on
-            .then(|| LocalVolumes { node: host_name(), directory: data_dir.path().join("volumes") })
-    }
-
-    /// In the background: a claim that comes first gets the class afterwards.
-    pub fn install_class(self, data_dir: &DataDir, cluster: &ControlPlane, group: &Group) {
-        let Some(volumes) = self.local_volumes(data_dir) else { return };
-        group.spawn(install_class(volumes, cluster.admin(), group.token()));
+impl Options {
+    pub fn local_volumes(&self, data_dir: &DataDir) -> Option<LocalVolumes> {
+        let is_on = !self.workloads.no_local_volumes && !self.workloads.no_controller_manager;
+        is_on.then(|| LocalVolumes {
+            node: self.host.name.clone(),
+            directory: data_dir.path().join("volumes"),
+        })
     }
 }
 
+/// A claim that comes first gets the class afterwards.
 pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: CancellationToken) {
     if let Some(Err(error)) = stop.run_until_cancelled(volumes.install_class(&admin)).await {
         tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");

@@ -73,9 +73,8 @@ async fn probe(state: &State, name: &str) -> KeyValue {
 }
 
 fn absence(state: &State, program: &str) -> Option<String> {
-    let own = state.components.lock().expect("no code panics while it holds the list");
-    if own.iter().any(|running| running.upgrade().is_some_and(|name| &*name == program)) {
-        return None;
+    if let Some(own) = (state.parts)().into_iter().find(|part| part.name == program) {
+        return own.down;
     }
     let leases = state.registry.resource("coordination.k8s.io", "leases");
     let lease =

@@ -230,7 +230,7 @@ mod tests {
 
     #[test]
     fn no_option_is_hidden_by_the_tables() {
-        let command = super::super::Cli::command();
+        let command = crate::alone::apiserver::Cli::command();
         let options = command.get_arguments().filter_map(|argument| argument.get_long());
         let hidden: Vec<&str> = options.filter(|name| is_known(name)).collect();
         assert!(hidden.is_empty(), "{hidden:?}");

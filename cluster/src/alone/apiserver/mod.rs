@@ -1,6 +1,5 @@
 //! `coracle apiserver`, also under the name `kube-apiserver`: the API alone, on an external etcd.
 
-mod access;
 mod flags;
 mod options;
 mod run;
@@ -9,7 +8,6 @@ use clap::Parser;
 
 use crate::logging::LogOptions;
 
-pub use self::access::{AccessOptions, FrontProxyOptions};
 pub use self::flags::translate;
 pub use self::options::Options;
 pub use self::run::run;

@@ -8,12 +8,12 @@ use std::time::Duration;
 use apiserver::ServiceRanges;
 use certs::PairFiles;
 
-use super::access::{AccessOptions, FrontProxyOptions};
-use crate::admission_plugins::AdmissionPlugins;
-use crate::etcd::EtcdOptions;
+use crate::api::access::{AccessOptions, FrontProxyOptions};
+use crate::api::admission_plugins::AdmissionPlugins;
+use crate::api::etcd::EtcdOptions;
+use crate::api::insecure_port::InsecurePort;
 use crate::exit::Usage;
-use crate::insecure_port::InsecurePort;
-use crate::up::advertised_address;
+use crate::host::address::advertised_address;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
@@ -134,8 +134,7 @@ fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<PairFile
 
 /// A duration in Go's syntax, which may be zero.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    store::maintenance::go_duration(text)
-        .ok_or_else(|| "a duration such as 5m or 90s is expected".to_owned())
+    base::duration::parse(text).map_err(|_| "a duration such as 5m or 90s is expected".to_owned())
 }
 
 /// `30000-32767`, or as upstream `30000+2767`.
@@ -158,8 +157,8 @@ fn port_range(text: &str) -> Result<RangeInclusive<u16>, String> {
 mod tests {
     use clap::Parser;
 
-    use super::super::Cli;
     use super::*;
+    use crate::alone::apiserver::Cli;
 
     fn parse(arguments: &[&str]) -> Result<Options, String> {
         let cli = Cli::try_parse_from(std::iter::once(&"kube-apiserver").chain(arguments))

@@ -19,11 +19,11 @@ use certs::{
 use tokio::net::TcpListener;
 
 use super::Options;
-use crate::insecure_port;
-use crate::up::{Group, Signals, host_name, local_url};
-
-/// Time for remaining tasks to end at exit.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+use crate::api::insecure_port;
+use crate::host::address::local_url;
+use crate::host::signals::Signals;
+use crate::node_name::host_name;
+use crate::supervisor::Supervisor;
 
 /// Lifetime of the self-signed certificate, as upstream.
 const SELF_SIGNED_YEARS: u32 = 1;
@@ -33,13 +33,7 @@ const ALPN: [&str; 2] = ["h2", "http/1.1"];
 pub fn run(options: &Options) -> anyhow::Result<()> {
     let started = Instant::now();
     options.check()?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .context("cannot start the async runtime")?;
-    let result = runtime.block_on(serve(options, started));
-    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-    result
+    crate::host::runtime::serve(serve(options, started))
 }
 
 async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
@@ -53,8 +47,9 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
     let advertised = options.advertised(port);
     let tls = tls(options, advertised).context("cannot use the certificates")?;
     let kubelets = kubelet_client(options).context("cannot use the certificates for kubelets")?;
+    let supervisor = Supervisor::default();
     let server = tokio::select! {
-        server = start(options, advertised, kubelets) => Arc::new(server?),
+        server = start(options, &supervisor, advertised, kubelets) => Arc::new(server?),
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before it was ready")),
     };
     if let Some(ranges) = server.other_service_ranges() {
@@ -62,28 +57,26 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
             "--service-cluster-ip-range differs from the ServiceCIDR kubernetes, {ranges}"
         );
     }
-    let listeners = Group::default();
-    let (serving, token) = (server.clone(), listeners.token());
-    listeners.spawn(async move { serving.serve(listener, tls, token).await });
-    listeners.spawn(server.peers().run(listeners.token()));
+    let (stage, serving, watched) = (supervisor.stage(), server.clone(), server.clone());
+    stage.vital("apiserver", async move |stop| serving.serve(listener, tls, stop).await);
+    stage.vital("apiserver", |stop| {
+        stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
+    });
+    stage.part("endpoints", server.peers(), apiserver::Peers::run);
     if let Some(insecure) = insecure {
-        listeners.spawn(insecure_port::serve(server.clone(), insecure, listeners.token()));
+        insecure_port::serve(&stage, server.clone(), insecure);
     }
     announce(started.elapsed(), &url, options.insecure.note());
-    let signal = signals.next().await;
-    tracing::info!("received {signal}: stopping; repeat it to stop at once");
     let stop = async {
-        listeners.stop().await;
+        stage.stop().await;
         server.shutdown().await;
     };
-    tokio::select! {
-        () = stop => Ok(()),
-        signal = signals.next() => Err(anyhow!("stopped at once by a second {signal}")),
-    }
+    supervisor.run(&mut signals, "repeat it to stop at once", stop).await
 }
 
 async fn start(
     options: &Options,
+    supervisor: &Supervisor,
     advertised: SocketAddr,
     kubelets: Option<LiveClient>,
 ) -> anyhow::Result<ApiServer> {
@@ -106,6 +99,7 @@ async fn start(
         proxy_client_tls,
         token_keys,
         shares_store: true,
+        parts: supervisor.health(),
         min_request_timeout: Duration::from_secs(options.min_request_timeout.into()),
         compaction_interval: options.etcd_compaction_interval,
         ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)

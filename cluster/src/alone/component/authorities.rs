@@ -10,7 +10,7 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, Client};
 use tokio_util::sync::CancellationToken;
 
-use crate::apiserver::FrontProxyOptions;
+use crate::api::access::FrontProxyOptions;
 
 const PUBLISHED: &str = "extension-apiserver-authentication";
 

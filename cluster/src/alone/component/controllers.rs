@@ -13,8 +13,9 @@ use super::accounts;
 use super::election::Election;
 use super::run::Replica;
 use super::secure_port::SecurePort;
+use crate::api::authority::FilesAuthority;
 use crate::exit::Usage;
-use crate::up::{FilesAuthority, duration};
+use crate::flags::duration;
 
 const PROGRAM: &str = "kube-controller-manager";
 const PORT: u16 = 10257;

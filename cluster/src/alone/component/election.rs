@@ -7,7 +7,8 @@ use scheduler::configuration::LeaderElection;
 
 use crate::exit::Usage;
 use crate::explain::object_name;
-use crate::up::{duration, host_name};
+use crate::flags::duration;
+use crate::node_name::host_name;
 
 /// Longest `--leader-elect-lease-duration`.
 const MAX_LEASE: Duration = Duration::from_secs(24 * 3600);

@@ -59,7 +59,7 @@ pub fn translate(name: &str, mut arguments: Vec<OsString>) -> Result<Vec<OsStrin
         if matches!(name, "v" | "logging-format") {
             // The same in all of upstream's programs.
             let value = if name == flag { arguments.next() } else { None };
-            translated.extend(crate::apiserver::translate(
+            translated.extend(crate::alone::apiserver::translate(
                 [argument].into_iter().chain(value).collect(),
             )?);
         } else {

@@ -1,8 +1,6 @@
 //! Life of one replica: serve health, win the election, work, hand over.
 
-use std::time::Duration;
-
-use anyhow::{Context, bail};
+use anyhow::bail;
 use client::https::Kubeconfig;
 use client::leader::{self, Candidate};
 use futures::future::BoxFuture;
@@ -11,10 +9,8 @@ use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 
 use super::secure_port::SecurePort;
-use crate::up::{Group, Signals};
-
-/// Time for remaining tasks to end at exit.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+use crate::host::signals::Signals;
+use crate::supervisor::Supervisor;
 
 pub struct Replica<'a> {
     /// Name of upstream's program.
@@ -32,16 +28,14 @@ type Prepare<'a> = Box<
 
 impl Replica<'_> {
     pub fn run(self, prepare: Prepare) -> anyhow::Result<()> {
-        let runtime = tokio::runtime::Runtime::new().context("cannot start the async runtime")?;
-        let result = runtime.block_on(self.serve(prepare));
-        runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-        result
+        crate::host::runtime::serve(self.serve(prepare))
     }
 
     async fn serve(self, prepare: Prepare<'_>) -> anyhow::Result<()> {
-        let (mut signals, group) = (Signals::install()?, Group::default());
+        let (mut signals, supervisor) = (Signals::install()?, Supervisor::default());
+        let stage = supervisor.stage();
         let (mut metrics, leading) = (Registry::default(), <Gauge>::default());
-        let mut work = prepare(&mut metrics, group.token())?;
+        let mut work = prepare(&mut metrics, stage.token())?;
         if let Some(election) = &self.election {
             let named =
                 metrics.sub_registry_with_label(("name".into(), election.name.clone().into()));
@@ -51,7 +45,7 @@ impl Replica<'_> {
                 leading.clone(),
             );
         }
-        self.port.serve(self.program, self.default_port, metrics, &group)?;
+        self.port.serve(self.program, self.default_port, metrics, &stage)?;
         let client = self.kubeconfig.client(self.program)?;
         let mut candidate = self.election.map(|config| Candidate::new(client, config));
         if let Some(candidate) = &mut candidate {
@@ -71,10 +65,11 @@ impl Replica<'_> {
         };
         tokio::select! {
             () = &mut work => bail!("the work ended unexpectedly"),
+            failure = supervisor.failed() => return Err(failure),
             () = lost => bail!("lost the Lease, so another replica may be working; start again"),
             signal = signals.next() => tracing::info!("received {signal}: stopping"),
         }
-        tokio::join!(group.stop(), work);
+        tokio::join!(stage.stop(), work);
         if let Some(candidate) = candidate {
             candidate.release().await;
         }

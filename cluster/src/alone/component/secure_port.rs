@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::authorities::Authorities;
 use super::delegation::{Delegation, Guard};
-use crate::up::Group;
+use crate::supervisor::Stage;
 
 const ALPN: [&str; 2] = ["h2", "http/1.1"];
 
@@ -54,7 +54,7 @@ impl SecurePort {
         program: &'static str,
         default_port: u16,
         metrics: Registry,
-        group: &Group,
+        stage: &Stage,
     ) -> anyhow::Result<()> {
         let address = SocketAddr::new(self.bind_address, self.secure_port.unwrap_or(default_port));
         if address.port() == 0 {
@@ -66,19 +66,12 @@ impl SecurePort {
         })?;
         listener.set_nonblocking(true)?;
         let (guard, settings) = (self.delegation.guard(program)?, self.authorities.settings(None)?);
-        let published = self.authorities.published(guard.authenticator.clone(), group.token());
+        let published = self.authorities.published(guard.authenticator.clone(), stage.token());
         let shared = Arc::new((guard, metrics));
         let router =
             Router::new().fallback(move |request: Request| answer(shared.clone(), request));
-        let (server, cancel) = (
-            Server { listener, tls, router, authorities: self.authorities, published },
-            group.token(),
-        );
-        group.spawn(async move {
-            if let Err(error) = server.run(settings.into(), cancel).await {
-                tracing::error!(%error, "the secure port is closed");
-            }
-        });
+        let server = Server { listener, tls, router, authorities: self.authorities, published };
+        stage.vital("secure-port", |stop| server.run(settings.into(), stop));
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::Options;
-use crate::up::{AssignedRanges, PodNetwork};
+use crate::node::pod_network::{AssignedRanges, PodNetwork};
 
 /// Time for the controller manager to assign a range. One that assigns none must not keep the node out.
 const RANGE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -46,12 +46,12 @@ pub struct Options {
     #[arg(long, value_name = "auto|containers|cri|hollow", default_value = "auto")]
     pub runtime: RuntimeKind,
     #[command(flatten)]
-    pub containers: crate::up::RuntimeOptions,
+    pub containers: crate::node::runtime::RuntimeOptions,
     /// Addresses of simulated pods [default: a /24 of 10.128.0.0/10 by the node's name]
     #[arg(long, value_name = "CIDR")]
     pub pod_cidr: Option<Ipv4Net>,
     #[command(flatten)]
-    pub network: crate::up::NetworkOptions,
+    pub network: crate::node::overlay::NetworkOptions,
     /// Greatest number of pods on the node
     #[arg(long, value_name = "N")]
     pub max_pods: Option<u32>,
@@ -189,8 +189,8 @@ pub fn taint(text: &str) -> Result<Value, String> {
 mod tests {
     use clap::Parser;
 
-    use super::super::Cli;
     use super::*;
+    use crate::alone::kubelet::Cli;
 
     fn parse(arguments: &[&str]) -> Result<Options, String> {
         let arguments = ["kubelet", "--kubeconfig", "/k/conf"].iter().chain(arguments);

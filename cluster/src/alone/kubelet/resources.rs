@@ -149,7 +149,7 @@ fn grace_period(text: &str) -> Result<(Signal, Duration), String> {
 }
 
 fn duration(text: &str) -> Result<Duration, &'static str> {
-    store::maintenance::go_duration(text).ok_or("a duration such as 90s is expected")
+    base::duration::parse(text).or(Err("a duration such as 90s is expected"))
 }
 
 fn stage(text: &str) -> Result<(i32, u32), &'static str> {
@@ -175,8 +175,8 @@ fn reserved(text: &str) -> Result<Capacity, String> {
 mod tests {
     use clap::Parser;
 
-    use super::super::Cli;
     use super::*;
+    use crate::alone::kubelet::Cli;
 
     #[test]
     fn reservations_add_up_and_periods_are_divided() {

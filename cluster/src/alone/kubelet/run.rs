@@ -16,37 +16,30 @@ use kubelet_lite::certificate::{
     CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join,
 };
 use kubelet_lite::node::host::HostState;
-use kubelet_lite::runtime::hollow::Hollow;
 use kubelet_lite::{Kubelet, KubeletConfig, Nodes, RuntimeKind};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Options;
-use super::serving::{self, Serving};
-use crate::up::host_watch::{self, Addressing, HostWatch, rerun};
-use crate::up::{
-    Group, NodePlan, Overlay, PodNetwork, Signals, advertised_address, certified_name,
-    containers_node, host_name, runtime_kind,
-};
+use super::serving;
+use super::serving::Serving;
+use crate::host::address::advertised_address;
+use crate::host::signals::Signals;
+use crate::host::watch;
+use crate::host::watch::{Addressing, HostWatch, rerun};
+use crate::node::overlay::Overlay;
+use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
+use crate::node::pod_network::PodNetwork;
+use crate::node_name::{certified_name, host_name};
+use crate::supervisor::{Stage, Supervisor};
 
-/// Time for remaining tasks to end at exit.
-const SHUTDOWN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(1);
-
-/// Address range of simulated pods. It is never routed.
-const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);
-/// Number of nodes in that range, with 256 addresses each.
+/// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
 const HOLLOW_NODES: u32 = 1 << 14;
 
 pub fn run(options: &Options) -> anyhow::Result<()> {
     options.check()?;
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build()
-        .context("cannot start the async runtime")?;
-    let result = runtime.block_on(serve(options));
-    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-    result
+    crate::host::runtime::serve(serve(options))
 }
 
 async fn serve(options: &Options) -> anyhow::Result<()> {
@@ -57,14 +50,19 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
     let node_ip = options.node_ip.unwrap_or_else(|| advertised_address(options.address));
     let is_fixed = options.node_ip.is_some() || !options.address.is_unspecified();
     let addressing = if is_fixed { Addressing::Fixed } else { Addressing::WithOthers };
-    let host = host_watch::start(node_ip, addressing);
+    let host = watch::start(node_ip, addressing);
     let address = SocketAddr::new(options.address, options.port);
     let listener = TcpListener::bind(address).await.map_err(|error| {
         anyhow!("cannot listen on {address}: {error}; choose with --address and --port")
     })?;
-    let tasks = Group::default();
-    serving::health(&tasks, SocketAddr::new(options.healthz_bind_address, options.healthz_port))
-        .await?;
+    let supervisor = Supervisor::default();
+    let tasks = supervisor.stage();
+    serving::health(
+        &supervisor,
+        &tasks,
+        SocketAddr::new(options.healthz_bind_address, options.healthz_port),
+    )
+    .await?;
     if let Some(path) = options.pod_manifest_path.as_ref().filter(|path| !path.exists()) {
         tracing::warn!("no static pods until {} exists", path.display());
     }
@@ -78,12 +76,7 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
         started = node.start(&tasks, listener, joined) => started?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
     }
-    let signal = signals.next().await;
-    tracing::info!("received {signal}: stopping; pods keep running");
-    tokio::select! {
-        () = tasks.stop() => Ok(()),
-        signal = signals.next() => Err(anyhow!("stopped at once by a second {signal}")),
-    }
+    supervisor.run(&mut signals, "pods keep running", tasks.stop()).await
 }
 
 struct Node<'a> {
@@ -96,14 +89,14 @@ struct Node<'a> {
 impl Node<'_> {
     async fn start(
         &self,
-        tasks: &Group,
+        tasks: &Stage,
         listener: TcpListener,
         joined: Joined,
     ) -> anyhow::Result<()> {
         let client = joined.kubeconfig.client("kubelet")?;
         let plan = self.plan(&client).await?;
         let port = listener.local_addr()?.port();
-        let runs_containers = !plan.runtime.pretends();
+        let runs_containers = plan.is_real;
         let mut config = self.config(plan, client.clone(), port);
         self.options.resources.apply(&mut config);
         config.registers_pod_cidr = match runs_containers {
@@ -116,32 +109,48 @@ impl Node<'_> {
         });
         if runs_containers && !self.options.no_proxy {
             let runtime = self.options.root_dir.join("runtime");
-            crate::up::services::start_on_joined_node(tasks, client.clone(), &self.name, &runtime);
+            crate::node::services::start_on_joined_node(
+                tasks,
+                client.clone(),
+                &self.name,
+                &runtime,
+            );
         }
         let kubelet = Kubelet::new(config);
         let nodes = Nodes::new(vec![kubelet.handle()]);
-        let mut registered = kubelet.registered();
-        tasks.spawn(kubelet.run(tasks.token()));
-        self.follow_authority(tasks, client.clone());
+        let registered = kubelet.registered();
+        tasks.part("kubelet", kubelet, Kubelet::run);
+        tasks.part(
+            "certificates",
+            (client.clone(), self.paths.authority()),
+            async |(client, path), stop| {
+                stop.run_until_cancelled(follow_authority(client, &path)).await;
+            },
+        );
         if joined.renews && self.options.rotate_certificates {
             let rotation =
                 self.rotation(Store::client(&self.paths.certificates), client.clone())?;
-            let work = move |_, stop| rotation.clone().run(stop, watch::Sender::new(false));
-            tasks.spawn(rerun(self.host.clone(), |host| host.time_jumps, tasks.token(), work));
+            tasks.part("certificates", (self.host.clone(), rotation), |(host, rotation), stop| {
+                let work = move |_, stop| rotation.clone().run(stop, watch::Sender::new(false));
+                rerun(host, |host| host.time_jumps, stop, work)
+            });
         } else {
             tracing::warn!("the client certificate is not renewed automatically");
         }
         self.serve(tasks, listener, nodes, client)?;
-        let (name, token) = (self.name.clone(), tasks.token());
-        tasks.spawn(async move {
-            if became_true(&token, &mut registered).await {
-                // A closed pipe must not stop the node.
-                use std::io::Write;
-                let mut output = std::io::stdout().lock();
-                let _ = writeln!(output, "node {name} is registered, port {port}");
-                let _ = output.flush();
-            }
-        });
+        tasks.job(
+            "kubelet",
+            (self.name.clone(), port, registered),
+            async |(name, port, mut registered), stop| {
+                if became_true(&stop, &mut registered).await {
+                    // A closed pipe must not stop the node.
+                    use std::io::Write;
+                    let mut output = std::io::stdout().lock();
+                    let _ = writeln!(output, "node {name} is registered, port {port}");
+                    let _ = output.flush();
+                }
+            },
+        );
         Ok(())
     }
 
@@ -182,17 +191,16 @@ impl Node<'_> {
                 )
                 .await;
                 if kind == RuntimeKind::Cri {
-                    return containers.cri_node(&runtime_dir, &assigned, network).await;
+                    return containers
+                        .cri_node(self.name.clone(), &runtime_dir, &assigned, network)
+                        .await;
                 }
-                containers_node(&runtime_dir, &assigned, network, containers).await
+                containers_node(self.name.clone(), &runtime_dir, &assigned, network, containers)
+                    .await
             }
             RuntimeKind::Hollow => {
                 let range = self.options.pod_cidr.unwrap_or_else(|| hollow_range(&self.name));
-                Ok(NodePlan {
-                    name: self.name.clone(),
-                    runtime: Arc::new(Hollow::new(range.network(), range.prefix_len())),
-                    pod_cidr: range.to_string(),
-                })
+                Ok(NodePlan::hollow(self.name.clone(), range))
             }
             kind @ (RuntimeKind::Auto | RuntimeKind::None) => {
                 Err(anyhow!("runtime {kind} is not supported here"))
@@ -201,28 +209,19 @@ impl Node<'_> {
     }
 
     /// Starts the network to other hosts. Returns the address of the cluster's DNS.
-    async fn join_network(&self, tasks: &Group, client: &Client) -> anyhow::Result<Option<IpAddr>> {
+    async fn join_network(&self, tasks: &Stage, client: &Client) -> anyhow::Result<Option<IpAddr>> {
         let Some(own) = PodNetwork::read(&self.options.root_dir.join("runtime"))? else {
             return Ok(None);
         };
-        let parts = (self.options.network.clone(), own.clone(), client.clone(), self.name.clone());
-        let work = move |host: HostState, stop| {
-            let (flags, own, client, name) = parts.clone();
-            async move {
-                if let Some(overlay) = Overlay::of(&flags, &own, host.address) {
-                    overlay.run(client, name, stop).await;
-                }
-            }
+        let overlay = Overlay {
+            flags: self.options.network.clone(),
+            network: own.clone(),
+            client: client.clone(),
+            node_name: self.name.clone(),
+            host: self.host.clone(),
         };
-        tasks.spawn(rerun(self.host.clone(), |host| host.address, tasks.token(), work));
+        tasks.job("pod-network", overlay, Overlay::run);
         Ok(super::network::cluster_dns(client, &self.name, self.options, &own).await)
-    }
-
-    fn follow_authority(&self, tasks: &Group, client: Client) {
-        let (path, token) = (self.paths.authority(), tasks.token());
-        tasks.spawn(async move {
-            token.run_until_cancelled(follow_authority(client, &path)).await;
-        });
     }
 
     fn rotation(&self, store: Store, client: Client) -> anyhow::Result<Rotation> {
@@ -238,7 +237,7 @@ impl Node<'_> {
     /// Serves the kubelet API as soon as there is a serving certificate.
     fn serve(
         &self,
-        tasks: &Group,
+        tasks: &Stage,
         listener: TcpListener,
         nodes: Nodes,
         client: Client,
@@ -256,7 +255,8 @@ impl Node<'_> {
         };
         let (token, own) = (tasks.token(), self.options.own_pair());
         if own.is_some() || !self.options.rotate_server_certificates {
-            tasks.spawn(serving.with(own.map_or_else(|| serving.self_signed(), Ok)?, token)?);
+            let serving = serving.with(own.map_or_else(|| serving.self_signed(), Ok)?, token)?;
+            tasks.vital("kubelet-listener", |_| serving);
             return Ok(());
         }
         let store = Store::server(&self.paths.certificates);
@@ -264,18 +264,20 @@ impl Node<'_> {
         let (rotation, name) = (self.rotation(store, client)?, self.name.clone());
         let available = watch::Sender::new(false);
         let issued = available.subscribe();
-        let work = move |host: HostState, stop| {
-            let spec = CertificateSpec::serving(&name, &[host.address]);
-            Rotation { spec, bootstrap: None, ..rotation.clone() }.run(stop, available.clone())
-        };
-        tasks.spawn(rerun(self.host.clone(), |host| *host, token.clone(), work));
-        tasks.spawn(async move {
-            if let Err(error) = serving.with_requested(pair, issued, token).await {
-                tracing::error!(
-                    "cannot serve the kubelet API, so `kubectl logs` fails for this node: {error:#}"
-                );
-            }
+        let with = (self.host.clone(), rotation, name, available);
+        tasks.part("certificates", with, |(host, rotation, name, available), stop| {
+            rerun(
+                host,
+                |host| *host,
+                stop,
+                move |host: HostState, stop| {
+                    let spec = CertificateSpec::serving(&name, &[host.address]);
+                    Rotation { spec, bootstrap: None, ..rotation.clone() }
+                        .run(stop, available.clone())
+                },
+            )
         });
+        tasks.vital("kubelet-listener", |stop| serving.with_requested(pair, issued, stop));
         Ok(())
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use axum::Router;
+use axum::http::StatusCode;
 use axum::routing::get;
 use certs::{Authorities, ClientFiles, LiveServer, PairFiles, Protocol, ServerFiles};
 use http_server::{Limits, Security};
@@ -15,7 +16,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::up::Group;
+use crate::supervisor::{Stage, Supervisor};
 
 /// Time for the cluster to issue a serving certificate before a self-signed one stands in. Upstream's
 /// control plane approves none by itself, and verifies none unless it is told to.
@@ -88,20 +89,31 @@ fn tls(pair: PairFiles, authorities: &Path) -> anyhow::Result<LiveServer> {
 }
 
 /// `/healthz` over plain HTTP, for which kubeadm waits. Port 0 turns it off.
-pub async fn health(tasks: &Group, address: SocketAddr) -> anyhow::Result<()> {
+pub async fn health(
+    supervisor: &Supervisor,
+    tasks: &Stage,
+    address: SocketAddr,
+) -> anyhow::Result<()> {
     if address.port() == 0 {
         return Ok(());
     }
     let listener = TcpListener::bind(address).await.map_err(|error| {
         anyhow!("cannot listen on {address}: {error}; choose with --healthz-bind-address and --healthz-port")
     })?;
-    let router: Router = Router::new().route("/healthz", get(async || "ok"));
-    tasks.spawn(http_server::serve(
-        listener,
-        Security::Plain,
-        Limits::DEFAULT,
-        move |_| router.clone(),
-        tasks.token(),
-    ));
+    let supervisor = supervisor.clone();
+    let check = move || match supervisor.parts().into_iter().find(|part| part.down.is_some()) {
+        Some(part) => (StatusCode::INTERNAL_SERVER_ERROR, format!("[-]part/{} failed", part.name)),
+        None => (StatusCode::OK, "ok".to_owned()),
+    };
+    let router: Router = Router::new().route("/healthz", get(move || async move { check() }));
+    tasks.vital("healthz", |stop| {
+        http_server::serve(
+            listener,
+            Security::Plain,
+            Limits::DEFAULT,
+            move |_| router.clone(),
+            stop,
+        )
+    });
     Ok(())
 }

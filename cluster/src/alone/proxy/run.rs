@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
 use client::https::Kubeconfig;
 use proxy::Notices;
 use proxy::config::{Config, Mode};
@@ -11,7 +11,9 @@ use tokio::sync::watch;
 
 use super::Options;
 use crate::exit::Usage;
-use crate::up::{Group, Signals, host_name};
+use crate::host::signals::Signals;
+use crate::node_name::host_name;
+use crate::supervisor::Supervisor;
 
 /// Time between readings of `--config`. A mounted ConfigMap changes by a swap of links, which a watch of
 /// the file would miss.
@@ -29,8 +31,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     if options.cleanup {
         return Ok(proxy::remove_all(config.ipvs.excluded)?);
     }
-    let runtime = tokio::runtime::Runtime::new().context("cannot start the async runtime")?;
-    runtime.block_on(serve(options, config))
+    crate::host::runtime::serve(serve(options, config))
 }
 
 async fn serve(options: &Options, config: Config) -> anyhow::Result<()> {
@@ -39,24 +40,22 @@ async fn serve(options: &Options, config: Config) -> anyhow::Result<()> {
         bail!(Usage("give --kubeconfig, or clientConnection.kubeconfig in --config".to_owned()));
     };
     let client = Kubeconfig::read(kubeconfig)?.client("kube-proxy")?;
-    let (node, tasks) = (config.node_name.clone().unwrap_or_else(host_name), Group::default());
+    let (node, supervisor) =
+        (config.node_name.clone().unwrap_or_else(host_name), Supervisor::default());
+    let tasks = supervisor.stage();
     tracing::info!(node, mode = %config.mode, "serving Services");
     let notices = Notices::start(client.clone(), &node, tasks.token());
     let (current, config) = watch::channel(config);
-    tasks.spawn(proxy::run(
-        proxy::Options { client, notices, config, embedding: None },
-        tasks.token(),
-    ));
+    tasks.part("proxy", (client, notices, config), |(client, notices, config), stop| {
+        proxy::run(proxy::Options { client, notices, config, embedding: None }, stop)
+    });
     tokio::select! {
-        signal = signals.next() => tracing::info!("received {signal}: stopping; the rules stay"),
-        () = reload(options, current), if options.config.is_some() => {}
+        outcome = supervisor.run(&mut signals, "the rules stay", tasks.stop()) => outcome,
+        never = reload(options, current), if options.config.is_some() => match never {},
     }
-    tasks.stop().await;
-    Ok(())
 }
 
-/// Never returns.
-async fn reload(options: &Options, current: watch::Sender<Config>) {
+async fn reload(options: &Options, current: watch::Sender<Config>) -> std::convert::Infallible {
     let mut reported = None;
     loop {
         tokio::time::sleep(RELOAD_PERIOD).await;

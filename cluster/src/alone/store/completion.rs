@@ -2,7 +2,8 @@
 
 use clap::{Arg, ArgAction, Command};
 
-use super::flags::{self, Kind};
+use super::flags;
+use super::flags::Kind;
 
 /// Flags that clap gives to every command of `coracle`.
 const EVERYWHERE: [&str; 3] = ["log-level", "log-format", "version"];

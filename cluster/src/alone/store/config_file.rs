@@ -10,7 +10,8 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
-use super::flags::{self, Flag};
+use super::flags;
+use super::flags::Flag;
 
 /// One setting of the file.
 #[derive(Debug)]

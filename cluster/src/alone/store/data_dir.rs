@@ -22,7 +22,7 @@ pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<Path
     let path = match (&settings.data_dir, program) {
         (Some(path), _) => path.clone(),
         (None, ProgramName::Etcd) => PathBuf::from(format!("{}.etcd", settings.name)),
-        (None, ProgramName::Coracle) => default_path(&up::default_data_dir()?),
+        (None, ProgramName::Coracle) => default_data_dir(&crate::data_dir::default_data_dir()?),
     };
     check(&path, settings.requires_certificates())?;
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path);
@@ -32,9 +32,9 @@ pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<Path
 
 /// `<data directory of up>-store`: `/var/lib/coracle-store` for root. Earlier versions used `store` in the
 /// data directory of `up`; a member that was created there, and not by `up`, is found again.
-fn default_path(cluster: &Path) -> PathBuf {
+fn default_data_dir(cluster: &Path) -> PathBuf {
     let former = cluster.join(STORE);
-    if former.join(IDENTITY).exists() && !up::is_data_dir(cluster) {
+    if former.join(IDENTITY).exists() && !crate::data_dir::is_data_dir(cluster) {
         return former;
     }
     let mut name = cluster.as_os_str().to_owned();
@@ -53,8 +53,9 @@ fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
         );
     }
     if path.join(IDENTITY).exists() {
-        let cluster =
-            path.parent().filter(|parent| path.ends_with(STORE) && up::is_data_dir(parent));
+        let cluster = path
+            .parent()
+            .filter(|parent| path.ends_with(STORE) && crate::data_dir::is_data_dir(parent));
         if let Some(cluster) = cluster.filter(|_| !guarded) {
             let (cluster, pki) = (cluster.display(), cluster.join("pki/etcd"));
             let pki = pki.display();
@@ -70,7 +71,7 @@ fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    if up::is_data_dir(path) {
+    if crate::data_dir::is_data_dir(path) {
         bail!(
             "{shown} is the data directory of a cluster: start it with `coracle up --data-dir {shown}`, or \
              choose another directory with --data-dir"
@@ -131,10 +132,10 @@ mod tests {
     fn the_default_is_apart_from_up_but_a_member_is_found_where_it_was() {
         let parent = directory(&[]);
         let cluster = parent.path().join("coracle");
-        assert_eq!(default_path(&cluster), parent.path().join("coracle-store"));
+        assert_eq!(default_data_dir(&cluster), parent.path().join("coracle-store"));
         let former = directory(&["store/member.json"]);
-        assert_eq!(default_path(former.path()), former.path().join("store"));
+        assert_eq!(default_data_dir(former.path()), former.path().join("store"));
         let of_up = directory(&["store/member.json", "format"]);
-        assert_ne!(default_path(of_up.path()), of_up.path().join("store"));
+        assert_ne!(default_data_dir(of_up.path()), of_up.path().join("store"));
     }
 }

@@ -2,7 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::flags::{self, Support};
+use super::flags;
+use super::flags::Support;
 use super::settings::ProgramName;
 
 const COLUMN: usize = 2;

@@ -15,7 +15,8 @@ use store::server::{self, ClientRoutes, ConnectionLimits, Security as Demand};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::bind::{self, Bound, SocketFile};
+use super::bind;
+use super::bind::{Bound, SocketFile};
 use super::settings::{ProgramName, Settings};
 use super::tls::MemberTls;
 use super::urls::Url;
@@ -28,7 +29,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_THREADS: usize = 8;
 
 /// The signal that stopped the member.
-pub type Ended = up::StopSignal;
+pub type Ended = crate::host::signals::StopSignal;
 
 /// Runs the member until a signal comes or it fails.
 pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
@@ -50,7 +51,7 @@ pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
 
 async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
     // Installed first: a signal during the start must also stop in order.
-    let mut signals = up::Signals::install()?;
+    let mut signals = crate::host::signals::Signals::install()?;
     let data_dir = data_dir::prepare(settings, program)?;
     let sockets = Sockets::bind(settings).await?;
     let client_urls: Vec<Url> = urls(sockets.clients.iter().chain(&sockets.http));
@@ -188,7 +189,7 @@ fn advertised_urls(given: Option<&[Url]>, bound: &[Bound]) -> Vec<String> {
     let reachable = |bound: &Bound| match (bound.url.host(), bound.url.port()) {
         (Some(host), Some(port)) if bound.url.is_unspecified() => {
             let any = host.parse().expect("an unspecified host is an address");
-            bound.url.at(&up::advertised_address(any).to_string(), port)
+            bound.url.at(&crate::host::address::advertised_address(any).to_string(), port)
         }
         _ => bound.url.clone(),
     };

@@ -4,9 +4,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use store::maintenance::go_duration;
-
-use super::flags::{self, Support};
+use super::flags;
+use super::flags::Support;
 use super::sources::{Given, Origin, Raw, boolean};
 use super::urls::{Url, UrlError, parse_list};
 
@@ -63,7 +62,7 @@ impl<'a> Reader<'a> {
         self.parse(name, default, "a duration such as 5m, 90s or 100ms is expected", |text| {
             match text.parse::<u64>() {
                 Ok(nanoseconds) if from_file => Some(Duration::from_nanos(nanoseconds)),
-                Ok(_) | Err(_) => go_duration(text),
+                Ok(_) | Err(_) => base::duration::parse(text).ok(),
             }
         })
     }

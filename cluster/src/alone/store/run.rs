@@ -6,7 +6,8 @@ use std::process::ExitCode;
 use super::config_file::FileError;
 use super::member;
 use super::settings::{ProgramName, Settings};
-use super::sources::{self, Invocation, Raw, SourceError};
+use super::sources;
+use super::sources::{Invocation, Raw, SourceError};
 use super::{flags, help};
 use crate::exit;
 
@@ -105,12 +106,12 @@ fn print_version(program: ProgramName) {
         other => other,
     };
     match program {
-        ProgramName::Coracle => println!("coracle {}", crate::version::CORACLE),
+        ProgramName::Coracle => println!("coracle {}", env!("CARGO_PKG_VERSION")),
         ProgramName::Etcd => {}
     }
     // The lines of `etcd --version`, which scripts parse.
     println!("etcd Version: {}", store::ETCD_VERSION);
-    println!("Git SHA: coracle-{}", crate::version::CORACLE);
+    println!("Git SHA: coracle-{}", env!("CARGO_PKG_VERSION"));
     println!("Go Version: none");
     println!("Go OS/Arch: {os}/{arch}");
     debug_assert!(flags::find("version").is_some());

@@ -6,8 +6,10 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::config_file::{self, FileError};
-use super::flags::{self, Flag, Kind, Support};
+use super::config_file;
+use super::config_file::FileError;
+use super::flags;
+use super::flags::{Flag, Kind, Support};
 
 /// Source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]

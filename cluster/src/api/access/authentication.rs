@@ -11,7 +11,7 @@ use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
 
 use super::authorization::WEBHOOK_TIMEOUT;
-use crate::apiserver::options::duration;
+use crate::alone::apiserver::options::duration;
 use crate::exit::Usage;
 
 #[derive(Clone, Debug, clap::Args)]

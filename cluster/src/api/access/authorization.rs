@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use apiserver::access::{Access, AuthorizationWebhook, Mode, ReviewSettings, read_authorizers};
 
-use crate::apiserver::options::duration;
+use crate::alone::apiserver::options::duration;
 use crate::exit::Usage;
 
 /// Time limit of a webhook that flags describe, as upstream.

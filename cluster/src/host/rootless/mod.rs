@@ -15,15 +15,12 @@ mod survivor;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use kubelet_lite::RuntimeKind;
 use kubelet_lite::containers::delegation::{self, Delegation, OwnGroup};
 use network::node_netns;
 use nix::unistd::geteuid;
 
 use self::namespaces::{Cgroup, Trial};
 use self::survivor::Survivor;
-use crate::clean;
-use crate::up::Options;
 
 pub use self::ids::{NoIds, first_free_id, user_name};
 pub use self::setting::way_out;
@@ -32,22 +29,8 @@ static ENTERED: OnceLock<Result<(), String>> = OnceLock::new();
 static OWN_GROUP: OnceLock<OwnGroup> = OnceLock::new();
 static ABILITIES: OnceLock<Abilities> = OnceLock::new();
 
-/// Enters the user namespace if `options` ask for real containers and the user is not root. Must be called
-/// before any thread exists.
-pub fn enter(options: &Options, runtime_dir: &Path) {
-    let wants_containers = match options.runtime {
-        RuntimeKind::Auto => options.nodes == 1,
-        RuntimeKind::Containers => true,
-        RuntimeKind::Cri | RuntimeKind::Hollow | RuntimeKind::None => false,
-    };
-    if geteuid().is_root() || !wants_containers {
-        return;
-    }
-    // Now, because processes in other users' namespaces cannot be looked at from inside of one.
-    let killed = clean::remove_dead_rootless(&clean::find_rootless()).len();
-    if killed > 0 {
-        tracing::info!("killed {killed} pods whose cluster was killed and its data deleted");
-    }
+/// Enters the user namespace of a user's node. Must be called before any thread exists.
+pub fn enter(runtime_dir: &Path) {
     let follow = |shim: &Survivor| {
         if let Err(error) = delegation::follow(shim.pid) {
             tracing::warn!(

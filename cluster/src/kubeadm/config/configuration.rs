@@ -151,14 +151,14 @@ impl Configuration {
 
     pub fn node_name(&self) -> String {
         match text(&self.node, "nodeRegistration.name") {
-            "" => up::host_name(),
+            "" => crate::node_name::host_name(),
             name => name.to_owned(),
         }
     }
 
     pub fn address(&self) -> IpAddr {
         let given = text(self.server_field("localAPIEndpoint"), "advertiseAddress").parse();
-        up::advertised_address(given.unwrap_or(Ipv4Addr::UNSPECIFIED.into()))
+        crate::host::address::advertised_address(given.unwrap_or(Ipv4Addr::UNSPECIFIED.into()))
     }
 
     pub fn port(&self) -> u16 {
@@ -184,7 +184,7 @@ impl Configuration {
     }
 
     pub fn timeout(&self, name: &str) -> Duration {
-        let of = |node: &Value| up::duration(text(&node["timeouts"], name));
+        let of = |node: &Value| crate::flags::duration(text(&node["timeouts"], name));
         of(&self.node)
             .or_else(|_| of(&defaults::node(self.role)))
             .expect("a timeout with a default")

@@ -30,7 +30,7 @@ pub fn certificate_key(text: &str) -> Result<(), String> {
 }
 
 pub fn duration(text: &str) -> Result<(), String> {
-    expect(text == "0" || store::maintenance::go_duration(text).is_some(), "a duration such as 24h")
+    expect(base::duration::parse(text).is_ok(), "a duration such as 24h")
 }
 
 pub fn endpoint(text: &str) -> Result<(), String> {

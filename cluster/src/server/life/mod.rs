@@ -1,5 +1,6 @@
 //! The steps that `up` takes for a server, in their order.
 
+mod identity;
 mod opening;
 mod serving;
 
@@ -8,10 +9,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
+use async_trait::async_trait;
 use kubelet_lite::RuntimeKind;
 use store::Embedded;
 
+pub use self::identity::name;
 use super::duties::Duties;
 use super::options::ServerFlags;
 use super::protocol::Applicant;
@@ -20,10 +23,19 @@ use super::state::State;
 use super::token::{AGENT_FILE, SERVER_FILE, Token, WITNESS_FILE};
 use super::{join, member, vip, witness};
 use crate::exit::Usage;
+use crate::host::signals::Signals;
+use crate::node::pod_network::PodNetwork;
+use crate::supervisor::Stage;
+use crate::supervisor::Supervisor;
+use crate::up::Options;
+use crate::up::cluster_store::ClusterStore;
 use crate::up::control_plane::ControlPlane;
-use crate::up::data_dir::DataDir;
-use crate::up::node_name::{self, set_host_name};
-use crate::up::{Group, Options, PodNetwork, host_name};
+use crate::up::directory::DataDir;
+use crate::up::listeners::Listeners;
+use crate::up::nodes::Nodes;
+use crate::up::pki::{Pki, PkiConfig};
+use crate::up::role::Role;
+use crate::up::tls::Tls;
 
 /// Time for the proxies of all nodes to stop sending pods here, before the port closes.
 const DRAIN_DELAY: Duration = Duration::from_millis(500);
@@ -40,9 +52,9 @@ pub struct Server<'a> {
     member: OnceCell<Arc<Embedded>>,
     duties: Duties,
     /// Tasks that draw clients and work to this server.
-    presence: Group,
+    presence: Stage,
     /// The store's listeners, which last longest.
-    store_listeners: Group,
+    store_listeners: Stage,
 }
 
 impl<'a> Server<'a> {
@@ -51,24 +63,14 @@ impl<'a> Server<'a> {
         flags: ServerFlags,
         options: &'a Options,
         data_dir: &'a DataDir,
+        supervisor: &Supervisor,
     ) -> anyhow::Result<Self> {
-        let (state, path) = (State::read(data_dir.path())?, data_dir.path().display());
-        ensure!(
-            !state.is_removed,
-            "the server of {path} was removed from its cluster; join again with an empty --data-dir"
-        );
-        match (&flags.node_name, state.name.as_str()) {
-            (None, "") => set_host_name(&node_name::recall(data_dir.path())?),
-            (Some(name), "") => set_host_name(name),
-            (Some(name), kept) if name != kept => {
-                bail!("the server of {path} is called {kept}: leave out --node-name")
-            }
-            (_, kept) => set_host_name(kept),
-        }
-        let token = token(&flags, &state, data_dir)?;
+        let state = State::read(data_dir.path())?;
+        let token = identity::token(&flags, &state, data_dir)?;
         let vip_interface =
             flags.vip.map(|address| vip::interface(address, options.node_address())).transpose()?;
-        let (member, duties, presence, store_listeners) = Default::default();
+        let (member, duties) = Default::default();
+        let (presence, store_listeners) = (supervisor.stage(), supervisor.stage());
         Ok(Self {
             flags,
             options,
@@ -81,6 +83,10 @@ impl<'a> Server<'a> {
             presence,
             store_listeners,
         })
+    }
+
+    fn name(&self) -> &str {
+        &self.options.host.name
     }
 
     fn contacts(&self) -> Vec<String> {
@@ -122,7 +128,7 @@ impl<'a> Server<'a> {
             ("--vip", self.flags.vip.map(|vip| vip.to_string())),
         ];
         Applicant {
-            name: host_name(),
+            name: self.name().to_owned(),
             address: SocketAddr::new(self.options.node_address(), port),
             peer_url,
             // A unit file keeps the flag, and the name may be in use again.
@@ -136,7 +142,7 @@ impl<'a> Server<'a> {
     /// Writes the files that make the directory a server's. Returns the server token.
     fn remember(&self, peer_url: String) -> anyhow::Result<Token> {
         State::update(self.data_dir.path(), |state| {
-            (state.name, state.peer_url) = (host_name(), peer_url)
+            (state.name, state.peer_url) = (self.name().to_owned(), peer_url)
         })?;
         let token = self.token.clone().unwrap_or_else(Token::random);
         self.write_token(SERVER_FILE, &token)?;
@@ -151,12 +157,56 @@ impl<'a> Server<'a> {
         )
     }
 
-    /// The options for the node, completed by what the cluster has decided.
-    pub async fn node_options(&self, cluster: &ControlPlane) -> anyhow::Result<Options> {
+    pub fn is_removed(&self) -> bool {
+        self.duties.removed.is_cancelled()
+            || self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted()
+    }
+
+    /// True if the other of two servers has gone on alone. A removal by command would be in the log.
+    pub fn is_outvoted(&self) -> bool {
+        let member = self.member.get().filter(|_| self.flags.witness.is_some());
+        member.is_some_and(|store| store.is_removed() && witness::pair_of(store).is_some())
+    }
+}
+
+#[async_trait(?Send)]
+impl Role for Server<'_> {
+    async fn open(
+        &self,
+        pki: PkiConfig,
+        listeners: &mut Listeners,
+        signals: &mut Signals,
+    ) -> anyhow::Result<(Pki, ClusterStore)> {
+        // The port stays closed until this server has a quorum.
+        listeners.apiserver = None;
+        signals.or_stop(self.fetch_keys()).await?;
+        let pki = Pki::start(pki).await?;
+        let store = signals
+            .or_stop(self.open_store(listeners.port, listeners.etcd.take(), &pki.tls))
+            .await?;
+        Ok((pki, store))
+    }
+
+    async fn serve(
+        &self,
+        options: &Options,
+        cluster: &ControlPlane,
+        nodes: &Nodes,
+        tls: &Tls,
+        _: &Stage,
+    ) -> anyhow::Result<()> {
+        self.enter_roster(options, cluster, nodes, tls).await
+    }
+
+    fn keeps_pods(&self) -> bool {
+        !self.is_removed()
+    }
+
+    async fn node_options(&self, cluster: &ControlPlane) -> anyhow::Result<Options> {
         let mut options = self.options.clone();
         options.host.dns_replicas = Some(self.duties.dns_replicas.subscribe());
         let records = Roster(cluster.store.shared()).list().await?;
-        let other = records.iter().find(|record| record.name != host_name());
+        let other = records.iter().find(|record| record.name != self.name());
         let Some(known) = other.or(records.first().filter(|_| self.state.has_joined)) else {
             return Ok(options);
         };
@@ -176,44 +226,38 @@ impl<'a> Server<'a> {
         if options.runtime != RuntimeKind::None {
             let kept = PodNetwork::read(&self.data_dir.runtime())?.map(|kept| kept.pod_cidr);
             options.host.ranges = Some(
-                crate::kubelet::ranges(&cluster.admin(), &host_name(), &options.host.taints, kept)
-                    .await,
+                crate::alone::kubelet::ranges(
+                    &cluster.admin(),
+                    self.name(),
+                    &options.host.taints,
+                    kept,
+                )
+                .await,
             );
         }
         Ok(options)
     }
 
-    /// The text after `ready`. It names the tokens' files, because standard output often is a log.
-    pub fn invitation(&self, cluster: &ControlPlane) -> String {
+    /// Names the tokens' files, because standard output often is a log.
+    fn invitation(&self, cluster: &ControlPlane) -> Option<String> {
         let address = SocketAddr::new(self.flags.vip.unwrap_or(cluster.node_address), cluster.port);
         let vip = self.flags.vip.map(|vip| format!(" --vip {vip}")).unwrap_or_default();
-        format!(
+        Some(format!(
             "\nOther hosts join with a copy of a token file in {}:\n  \
              coracle server --server https://{address} --token-file {SERVER_FILE}{vip}\n  \
              coracle agent --server https://{address} --token-file {AGENT_FILE}\n\
              Ctrl-C stops this server; its pods keep running.\n",
             self.data_dir.path().display()
-        )
+        ))
     }
 
     /// Returns when the server's record is deleted.
-    pub async fn removed(&self) {
+    async fn removed(&self) {
         self.duties.removed.cancelled().await;
     }
 
-    pub fn is_removed(&self) -> bool {
-        self.duties.removed.is_cancelled()
-            || self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted()
-    }
-
-    /// True if the other of two servers has gone on alone. A removal by command would be in the log.
-    pub fn is_outvoted(&self) -> bool {
-        let member = self.member.get().filter(|_| self.flags.witness.is_some());
-        member.is_some_and(|store| store.is_removed() && witness::pair_of(store).is_some())
-    }
-
-    /// First step of the stop: sends clients to the other servers, while this one still answers.
-    pub async fn withdraw(&self) {
+    /// Sends clients to the other servers, while this one still answers.
+    async fn withdraw(&self) {
         let others = self.duties.others.borrow().clone();
         if let Some(store) = self.member.get() {
             member::hand_over(store, &others).await;
@@ -224,36 +268,11 @@ impl<'a> Server<'a> {
         }
     }
 
-    /// Last step, also after a failed start.
-    pub async fn close(&self) {
+    async fn close(&self) {
         self.presence.stop().await;
         if let Some(store) = self.member.get() {
             store.shutdown().await;
         }
         self.store_listeners.stop().await;
     }
-}
-
-/// The server token: that of the data directory, or else that of the flags.
-fn token(flags: &ServerFlags, state: &State, data_dir: &DataDir) -> anyhow::Result<Option<Token>> {
-    let (given, path) = (flags.token.read()?, data_dir.path().join(SERVER_FILE));
-    let kept = path.exists().then(|| Token::read(&path)).transpose()?;
-    if given.iter().chain(&kept).any(|token| token.bootstrap().is_some() || token.is_of_witness()) {
-        bail!(Usage("this is the token of an agent or a witness; a server needs the file server-token of another server".to_owned()));
-    }
-    let differs =
-        given.as_ref().zip(kept.as_ref()).is_some_and(|(given, kept)| given.secret != kept.secret);
-    let has_founded = Embedded::exists_in(&data_dir.store()) && !state.has_joined;
-    ensure!(
-        !(flags.server.is_some()
-            && has_founded
-            && state.others.is_empty()
-            && (differs || kept.is_none())),
-        "{} has a cluster of its own: join with an empty --data-dir, or leave out --server",
-        data_dir.path().display()
-    );
-    if differs {
-        tracing::warn!("the token of the command line is not used: {} has another", path.display());
-    }
-    Ok(kept.or(given))
 }

@@ -6,11 +6,11 @@ use anyhow::bail;
 use tokio::net::TcpListener;
 
 use super::Server;
+use crate::server::roster::Roster;
+use crate::server::{join, member, witness};
 use crate::up::cluster_store::{ClusterStore, member_config};
 use crate::up::control_plane::serve_etcd;
 use crate::up::listeners::EtcdListeners;
-use crate::up::server::roster::Roster;
-use crate::up::server::{join, member, witness};
 use crate::up::tls::{Tls, peer_client};
 
 impl Server<'_> {
@@ -42,12 +42,13 @@ impl Server<'_> {
         if let Some(address) = self.flags.witness.clone() {
             let data_dir = self.data_dir.path().to_owned();
             let takeover = witness::Takeover {
+                name: self.name().to_owned(),
                 address,
                 token: token.for_witness(),
                 store: member.clone(),
                 data_dir,
             };
-            self.presence.spawn(takeover.run(self.presence.token()));
+            self.presence.job("takeover", takeover, witness::Takeover::run);
         }
         let store = ClusterStore::Member(member.clone());
         tokio::select! {

@@ -7,23 +7,24 @@ use k8s_openapi::api::core::v1::Secret;
 use tokio::net::TcpListener;
 
 use super::Server;
+use crate::node::pod_network::PodNetwork;
+use crate::server::duties::{label_node, provisioner};
+use crate::server::listener::Listener;
+use crate::server::membership::Membership;
+use crate::server::new_address::follow_address;
+use crate::server::roster::{Record, Roster};
+use crate::server::routes::Routes;
+use crate::server::token::{AGENT_FILE, SERVER_FILE, Token};
+use crate::server::vip;
+use crate::up::Options;
 use crate::up::control_plane::ControlPlane;
-use crate::up::node::Nodes;
-use crate::up::server::duties::{label_node, provisioner};
-use crate::up::server::leading::{lead, whenever};
-use crate::up::server::listener::Listener;
-use crate::up::server::membership::Membership;
-use crate::up::server::new_address::follow_address;
-use crate::up::server::roster::{Record, Roster};
-use crate::up::server::routes::Routes;
-use crate::up::server::token::{AGENT_FILE, SERVER_FILE, Token};
-use crate::up::server::vip;
+use crate::up::leading::{lead, whenever};
+use crate::up::nodes::Nodes;
 use crate::up::tls::Tls;
-use crate::up::{Options, PodNetwork, host_name};
 
 impl Server<'_> {
-    /// Enters the roster and opens the API's port. `options` are those of [`Server::node_options`].
-    pub async fn serve(
+    /// Enters the roster and opens the API's port.
+    pub async fn enter_roster(
         &self,
         options: &Options,
         cluster: &ControlPlane,
@@ -33,11 +34,11 @@ impl Server<'_> {
         let (roster, peers) = (Roster(cluster.store.shared()), cluster.apiserver.peers());
         let network =
             PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
-        let volumes = options.workloads.local_volumes(self.data_dir).filter(|_| network.is_some());
+        let volumes = options.local_volumes(self.data_dir).filter(|_| network.is_some());
         let own = self.applicant(cluster.port, None);
         let range = options.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
         let record = Record {
-            name: host_name(),
+            name: self.name().to_owned(),
             address: own.address,
             cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR.into()),
             vip: self.flags.vip,
@@ -54,29 +55,31 @@ impl Server<'_> {
         .await?;
 
         let (tasks, mut serving) = (&self.presence, peers.serving());
-        let moving = follow_address(
-            cluster.host.clone(),
-            roster.clone(),
-            record.clone(),
-            self.member.get().cloned(),
+        let with =
+            (cluster.host.clone(), roster.clone(), record.clone(), self.member.get().cloned());
+        tasks.part("address", with, |(host, roster, record, member), stop| {
+            stop.run_until_cancelled_owned(follow_address(host, roster, record, member))
+        });
+        let with = (
+            self.duties.clone(),
+            record.name.clone(),
+            roster,
+            peers.serving(),
+            self.data_dir.path().to_owned(),
         );
-        tasks.spawn(tasks.token().run_until_cancelled_owned(moving));
-        let duties =
-            self.duties.clone().run(roster, peers.serving(), self.data_dir.path().to_owned());
-        tasks.spawn(tasks.token().run_until_cancelled_owned(duties));
-        tasks.spawn(peers.run(tasks.token()));
+        tasks.part("roster", with, |(duties, own, roster, serving, data_dir), stop| {
+            stop.run_until_cancelled_owned(duties.run(own, roster, serving, data_dir))
+        });
+        tasks.part("endpoints", peers, apiserver::Peers::run);
         if let Some(volumes) = volumes {
-            let work = provisioner(cluster, volumes)?;
-            tasks.spawn(whenever(
-                self.duties.provisions.subscribe(),
-                |is_due| *is_due,
-                work,
-                tasks.token(),
-            ));
+            let with = (self.duties.provisions.subscribe(), provisioner(cluster, volumes)?);
+            tasks.part("local-volumes", with, |(provisions, work), stop| {
+                whenever(provisions, |is_due| *is_due, work, stop)
+            });
         }
         self.offer_vip(cluster);
         if nodes.names().next().is_some() {
-            label_node(cluster.admin(), &options.host.labels).await?;
+            label_node(cluster.admin(), self.name(), &options.host.labels).await?;
         }
         let host = cluster.host.clone();
         let present = || SocketAddr::new(host.borrow().address, cluster.port);
@@ -127,19 +130,21 @@ impl Server<'_> {
             tls: tls.apiserver.clone(),
             store: cluster.store.clone(),
         };
-        cluster.listeners.spawn(listener.run(socket, cluster.listeners.token()));
+        cluster.listeners.vital("apiserver", |stop| listener.run(socket, stop));
         Ok(())
     }
 
     /// The address follows Raft's leader, which is replaced much sooner than a Lease expires.
     fn offer_vip(&self, cluster: &ControlPlane) {
         let Some((address, interface)) = self.flags.vip.zip(self.vip_interface) else { return };
-        let (work, stop) = (vip::work(address, interface), self.presence.token());
+        let (name, work) = ("coracle-vip", vip::work(address, interface));
         match self.member.get() {
             Some(store) => {
-                self.presence.spawn(whenever(store.leadership(), |now| now.leads, work, stop))
+                self.presence.part(name, (store.leadership(), work), |(leadership, work), stop| {
+                    whenever(leadership, |now| now.leads, work, stop)
+                })
             }
-            None => self.presence.spawn(lead(cluster.admin(), "coracle-vip", work, stop)),
+            None => lead(&self.presence, name, cluster.admin(), self.name(), work),
         }
     }
 }

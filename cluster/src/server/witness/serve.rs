@@ -11,9 +11,11 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::ledger::{Ledger, Verdict};
 use super::wire::{Exchange, Request, TIMEOUT};
+use crate::data_dir;
+use crate::data_dir::default_data_dir;
 use crate::exit::Usage;
-use crate::up::server::token::{Token, TokenFlags};
-use crate::up::{Signals, data_dir, default_data_dir};
+use crate::host::signals::Signals;
+use crate::server::token::{Token, TokenFlags};
 
 const FILE: &str = "witness.json";
 const MAX_CONNECTIONS: usize = 256;

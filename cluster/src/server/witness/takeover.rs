@@ -13,11 +13,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::ledger::{Intent, Pair, Verdict};
 use super::wire::{Exchange, Request, TIMEOUT};
-use crate::up::server::member::open_alone;
-use crate::up::server::roster::catch_up;
-use crate::up::server::state::State;
-use crate::up::server::token::Token;
-use crate::up::{host_name, store_path};
+use crate::data_dir::store_path;
+use crate::server::member::open_alone;
+use crate::server::roster::catch_up;
+use crate::server::state::State;
+use crate::server::token::Token;
 
 /// Time without a leader before a claim. A shorter one would be safe too, but costs needless takeovers.
 const GRACE: Duration = Duration::from_secs(2);
@@ -28,7 +28,10 @@ const ENLIST_EVERY: Duration = Duration::from_secs(2);
 /// The store of a server that was outvoted, kept until that happens again.
 const FORMER_STORE: &str = "store.outvoted";
 
+#[derive(Clone)]
 pub struct Takeover {
+    /// Name of this server.
+    pub name: String,
     pub address: String,
     pub token: Token,
     pub store: Arc<Embedded>,
@@ -48,7 +51,7 @@ impl Takeover {
         self.store.shutdown().await;
         // Only now is the log final.
         if pair_of(&self.store) == Some(pair) {
-            match open_alone(&self.data_dir, &host_name()).await {
+            match open_alone(&self.data_dir, &self.name).await {
                 Ok(alone) => alone.shutdown().await,
                 Err(error) => tracing::error!("{error:#}"),
             }
@@ -96,7 +99,7 @@ impl Takeover {
         }
         let member = self.store.member_id();
         exchange
-            .send(Request { pair, member, name: host_name(), intent, nonce: rand::random() })
+            .send(Request { pair, member, name: self.name.clone(), intent, nonce: rand::random() })
             .await?;
         exchange.receive().await
     }

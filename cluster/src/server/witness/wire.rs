@@ -12,7 +12,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
 use super::ledger::{Intent, Pair};
-use crate::up::server::token::Token;
+use crate::server::token::Token;
 
 /// Time for a whole exchange.
 pub const TIMEOUT: Duration = Duration::from_secs(3);

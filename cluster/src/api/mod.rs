@@ -1,0 +1,7 @@
+//! Flags and files of the control plane that `up` shares with the parts that run alone.
+
+pub mod access;
+pub mod admission_plugins;
+pub mod authority;
+pub mod etcd;
+pub mod insecure_port;

@@ -1,0 +1,19 @@
+//! Exit codes: 0 done, 1 failed, 2 wrong usage.
+
+use std::process::ExitCode;
+
+/// A usage error that clap cannot detect.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Usage(pub String);
+
+pub fn usage() -> ExitCode {
+    ExitCode::from(2)
+}
+
+/// Prints an error with its causes and turns it into an exit code.
+pub fn of_result(result: anyhow::Result<()>) -> ExitCode {
+    let Err(error) = result else { return ExitCode::SUCCESS };
+    eprintln!("error: {error:#}");
+    if error.is::<Usage>() { usage() } else { ExitCode::FAILURE }
+}

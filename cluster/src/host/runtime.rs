@@ -1,0 +1,29 @@
+//! The async runtimes of commands.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use tokio::runtime::Builder;
+
+/// Time for remaining tasks to end at exit.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Runs a server on all processors.
+pub fn serve<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    run_on(Builder::new_multi_thread(), work)
+}
+
+/// Runs a short or small command on this thread.
+pub fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    run_on(Builder::new_current_thread(), work)
+}
+
+fn run_on<T>(
+    mut builder: Builder,
+    work: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
+    let runtime = builder.enable_all().build().context("cannot start the async runtime")?;
+    let result = runtime.block_on(work);
+    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+    result
+}

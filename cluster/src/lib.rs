@@ -1,0 +1,23 @@
+//! The composition of the parts into what the commands run.
+//!
+//! From the top: `kubeadm` translates to `server`, which is `up` with peers; `alone` runs one part in the place of its
+//! upstream program. Below them lie `node` and `api`, which set parts up, and `supervisor`, `data_dir` and `host`.
+
+pub mod alone;
+mod api;
+pub mod clean;
+pub mod data_dir;
+pub mod doctor;
+pub mod exit;
+pub mod explain;
+mod flags;
+pub mod host;
+pub mod image;
+pub mod kubeadm;
+pub mod logging;
+mod node;
+pub mod node_name;
+pub mod server;
+mod supervisor;
+pub mod token;
+pub mod up;

@@ -1,0 +1,8 @@
+//! The pieces of a node that `up` shares with a kubelet that runs alone: runtime, pod network and Services.
+
+mod moved_pods;
+pub mod overlay;
+pub mod plan;
+pub mod pod_network;
+pub mod runtime;
+pub mod services;

@@ -1,0 +1,86 @@
+//! The choice and the opening of a node's runtime.
+
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use ipnet::Ipv4Net;
+use kubelet_lite::RuntimeKind;
+use kubelet_lite::containers::{self, Containers, ContainersConfig};
+use kubelet_lite::runtime::hollow::Hollow;
+use kubelet_lite::runtime::{Runtime, detect};
+use network::Names;
+
+use super::overlay::NetworkOptions;
+use super::pod_network::{self, AssignedRanges, PodNetwork};
+use super::runtime::RuntimeOptions;
+use crate::host::rootless;
+
+/// Address range of simulated pods. It is never routed, so any private range works.
+pub const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);
+
+/// Name, runtime and pod range of a node to start.
+pub struct NodePlan {
+    pub name: String,
+    pub runtime: Arc<dyn Runtime>,
+    pub pod_cidr: String,
+    /// False for a node that simulates its pods.
+    pub is_real: bool,
+}
+
+impl NodePlan {
+    pub fn hollow(name: String, range: Ipv4Net) -> Self {
+        let runtime = Arc::new(Hollow::new(range.network(), range.prefix_len()));
+        Self { name, runtime, pod_cidr: range.to_string(), is_real: false }
+    }
+}
+
+/// Resolves `auto` to a runtime that works on this host.
+pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
+    let namespaces = || match rootless::refusal() {
+        Some(reason) => Err(format!("without root: {reason}")),
+        None => containers::check(),
+    };
+    let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };
+    let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &detect::overlayfs)];
+    let choice = detect::choose(requested, &checks)?;
+    tracing::info!("{}", choice.line);
+    Ok(choice.kind)
+}
+
+/// A node that runs real containers, with images and sandboxes in `runtime_dir`.
+pub async fn containers_node(
+    name: String,
+    runtime_dir: &Path,
+    assigned: &AssignedRanges,
+    options: &NetworkOptions,
+    runtime: &RuntimeOptions,
+) -> anyhow::Result<NodePlan> {
+    super::moved_pods::stop_moved_pods(runtime_dir).await?;
+    let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
+    let shim = std::env::current_exe().context("cannot find this program's own file")?;
+    let config = ContainersConfig::new(
+        runtime_dir.to_owned(),
+        network.cluster_id.clone(),
+        network.cluster_cidr,
+        network.pod_cidr,
+        shim,
+    );
+    let config = ContainersConfig { handlers: runtime.handlers(), ..config };
+    let names = Names::of(&config.cluster_id);
+    let runtime = match Containers::open(ContainersConfig {
+        cni: options.cni(),
+        ipv6: network.ipv6,
+        ..config
+    })
+    .await
+    {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            pod_network::release(&names).await;
+            return Err(error).context("cannot run containers");
+        }
+    };
+    Ok(NodePlan { name, runtime, pod_cidr: network.pod_cidrs(), is_real: true })
+}

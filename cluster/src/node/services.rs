@@ -1,0 +1,91 @@
+//! The parts of a node that lead to its pods: the proxy of Services, network policies and load balancers.
+
+use std::net::Ipv4Addr;
+use std::path::Path;
+
+use ipnet::Ipv4Net;
+use kube::Client;
+use proxy::config::ConfigMap;
+use proxy::{Embedding, Notices, load_balancer, policy};
+use tokio_util::sync::CancellationToken;
+
+use super::pod_network::PodNetwork;
+use crate::supervisor::Stage;
+
+/// The default range of Service addresses, as with kubeadm.
+pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0), 12);
+
+#[derive(Clone)]
+pub struct Ways {
+    pub notices: Notices,
+    pub embedding: Embedding,
+}
+
+impl Ways {
+    pub fn start_proxy(&self, stage: &Stage, client: Client) {
+        stage
+            .part("proxy", (self.clone(), client), |(ways, client), stop| ways.serve(client, stop));
+    }
+
+    pub fn start_announcer(&self, stage: &Stage, client: Client) {
+        stage.part("load-balancer", (self.clone(), client), |(ways, client), stop| {
+            load_balancer::announce(client, ways.notices, ways.embedding.names.bridge(), stop)
+        });
+    }
+
+    pub fn start_policies(&self, stage: &Stage, client: Client, admin: Option<Client>) {
+        stage.part(
+            "network-policy",
+            (self.clone(), client, admin),
+            |(ways, client, admin), stop| {
+                policy::run(client, admin, ways.notices, ways.embedding, stop)
+            },
+        );
+    }
+
+    /// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
+    async fn serve(self, client: Client, stop: CancellationToken) -> Option<()> {
+        let Self { notices, embedding } = self;
+        let config_map =
+            stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await?;
+        let cluster = stop.run_until_cancelled(embedding.with_service_ranges(&client)).await?;
+        add_route(&cluster).await;
+        let config = config_map.subscribe();
+        let options = proxy::Options { client, notices, config, embedding: Some(cluster) };
+        tokio::join!(
+            proxy::run(options, stop.clone()),
+            stop.run_until_cancelled(config_map.follow())
+        )
+        .1
+    }
+}
+
+/// Services and policies on a node that has joined. Like its pods, the rules outlive the process.
+pub fn start_on_joined_node(stage: &Stage, client: Client, node: &str, runtime_dir: &Path) {
+    let Some(embedding) = embedding(runtime_dir) else { return };
+    let ways = Ways { notices: Notices::start(client.clone(), node, stage.token()), embedding };
+    ways.start_announcer(stage, client.clone());
+    ways.start_policies(stage, client.clone(), None);
+    ways.start_proxy(stage, client);
+}
+
+pub async fn add_route(cluster: &Embedding) {
+    if let Err(error) = cluster.add_route().await {
+        tracing::warn!(%error, "this host does not reach cluster IPs");
+    }
+}
+
+pub fn embedding(runtime_dir: &Path) -> Option<Embedding> {
+    let network = PodNetwork::read(runtime_dir).ok()??;
+    Some(Embedding {
+        names: network.names(),
+        pod_range: network.pod_cidr,
+        ipv6_pod_range: network.ipv6.map(|ranges| ranges.node),
+        directory: runtime_dir.to_owned(),
+        cluster_ranges: network.ranges().iter().collect(),
+        service_range: SERVICE_CIDR,
+        ipv6_service_range: None,
+        api: None,
+        gate: policy::Gate::closed(),
+    })
+}

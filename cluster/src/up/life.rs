@@ -1,0 +1,166 @@
+//! The life of a cluster's process: its parts in the order of their start, and their stop in reverse.
+//!
+//! Ports and certificates come first, because they may fail; then the store, the API server and its clients.
+
+use std::time::Instant;
+
+use super::announce::Announcement;
+use super::control_plane::{ControlPlane, Sockets};
+use super::directory::DataDir;
+use super::listeners::{Listeners, Urls};
+use super::maintenance::Maintenance;
+use super::nodes::Nodes;
+use super::pki::Pki;
+use super::role::Role;
+use super::run_file::RunFile;
+use super::services::Services;
+use super::{Options, ready, relocation};
+use crate::host::signals::{Signals, StopSignal};
+use crate::host::sudo_user::KubeconfigCopy;
+use crate::host::{runtime, watch};
+use crate::node::pod_network;
+use crate::node_name;
+use crate::supervisor::Supervisor;
+
+/// The end of a cluster that did not wait for its parts.
+#[derive(Debug, thiserror::Error)]
+#[error("stopped at once by a second {0}")]
+pub struct StoppedAtOnce(StopSignal);
+
+/// Runs the cluster until a signal comes or a part is given up.
+pub fn run(
+    role: &dyn Role,
+    supervisor: &Supervisor,
+    options: &Options,
+    data_dir: &DataDir,
+    started: Instant,
+) -> anyhow::Result<()> {
+    let life = Life { role, supervisor, options, data_dir, started };
+    runtime::serve(async {
+        let result = life.run().await;
+        role.close().await;
+        result
+    })
+}
+
+struct Life<'a> {
+    role: &'a dyn Role,
+    supervisor: &'a Supervisor,
+    options: &'a Options,
+    data_dir: &'a DataDir,
+    started: Instant,
+}
+
+/// The parts that run, and what their start has to tell.
+struct Running {
+    cluster: ControlPlane,
+    nodes: Nodes,
+    services: Services,
+    maintenance: Maintenance,
+    urls: Urls,
+    notes: Vec<String>,
+    kubeconfig_copy: Option<KubeconfigCopy>,
+}
+
+impl Life<'_> {
+    async fn run(&self) -> anyhow::Result<()> {
+        // Installed first: Ctrl-C during the start must also stop in order.
+        let mut signals = Signals::install()?.with_hangup()?;
+        let mut running = self.start(&mut signals).await?;
+        let outcome = tokio::select! {
+            outcome = self.serve(&mut running, &mut signals) => outcome,
+            failure = self.supervisor.failed() => Err(failure),
+        };
+        tokio::select! {
+            () = self.stop(running) => outcome,
+            signal = signals.next() => Err(StoppedAtOnce(signal).into()),
+        }
+    }
+
+    async fn start(&self, signals: &mut Signals) -> anyhow::Result<Running> {
+        let Self { role, supervisor, options, data_dir, .. } = *self;
+        let mut listeners = Listeners::bind(options).await?;
+        let mut services = Services::bind(options, supervisor.stage()).await?;
+        let node_address = options.node_address();
+        let host = watch::start(node_address, options.addressing());
+        let pki = Pki::config(options, data_dir, node_address, listeners.urls.apiserver.clone());
+        let kubeconfig_copy = pki.kubeconfig_copy.clone();
+        let (Pki { rotation, status, tls }, store) =
+            role.open(pki, &mut listeners, signals).await?;
+        node_name::remember(data_dir.path(), &options.host.name)?;
+        relocation::claim_volumes(options, data_dir, &store).await?;
+
+        let Listeners { apiserver, port, urls, kubelet, insecure, etcd, mut notes } = listeners;
+        let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd };
+        let cluster =
+            ControlPlane::start(supervisor, options, data_dir, sockets, store, &tls, status)
+                .await?;
+
+        let options = &signals.or_stop(role.node_options(&cluster)).await?;
+        let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls).await?;
+        if nodes.run_containers() {
+            services.attach(&data_dir.runtime(), &cluster, &tls).await;
+        }
+        let maintenance = Maintenance::new(&cluster);
+        notes.extend(maintenance.examine_host(options, data_dir, &nodes));
+        signals.or_stop(role.serve(options, &cluster, &nodes, &tls, &maintenance.stage)).await?;
+        maintenance.start(&cluster, data_dir, rotation, tls);
+        Ok(Running { cluster, nodes, services, maintenance, urls, notes, kubeconfig_copy })
+    }
+
+    /// Announces the cluster once it is ready, and returns when it is to stop.
+    async fn serve(&self, running: &mut Running, signals: &mut Signals) -> anyhow::Result<()> {
+        let Self { role, options, data_dir, .. } = *self;
+        let Running { cluster, nodes, services, urls, notes, kubeconfig_copy, .. } = running;
+        signals.or_stop(ready::wait(options, cluster, nodes)).await?;
+        let kubeconfig = data_dir.kubeconfig();
+        let run_file = RunFile {
+            pid: std::process::id(),
+            apiserver: urls.apiserver.clone(),
+            client: urls.client.clone(),
+            peer: urls.peer.clone(),
+            kubeconfig: kubeconfig.clone(),
+        };
+        run_file.write(&data_dir.run_file())?;
+        let announcement = Announcement {
+            took: self.started.elapsed(),
+            kubeconfig: kubeconfig_copy.as_ref().map_or(&kubeconfig, |copy| &copy.path),
+            notes: std::mem::take(notes),
+            has_nodes: nodes.names().next().is_some(),
+            persistent: options.etcd.is_external() || !self.is_temporary(),
+            invitation: role.invitation(cluster),
+        };
+        services.start(cluster);
+        announcement.print();
+        cluster.ready.cancel();
+        tokio::select! {
+            signal = signals.next() => tracing::info!("received {signal}: stopping; repeat it to stop at once"),
+            () = role.removed() => {}
+        }
+        Ok(())
+    }
+
+    async fn stop(&self, running: Running) {
+        let Running { cluster, nodes, services, maintenance, kubeconfig_copy, .. } = running;
+        maintenance.stage.stop().await;
+        self.role.withdraw().await;
+        if self.role.keeps_pods() {
+            services.detach().await;
+            nodes.detach().await;
+        } else {
+            services.stop().await;
+            nodes.stop().await;
+            pod_network::forget(&self.data_dir.runtime()).await;
+        }
+        cluster.stop().await;
+        // `run.json` exists only while the cluster runs.
+        let _ = std::fs::remove_file(self.data_dir.run_file());
+        if let Some(copy) = kubeconfig_copy.filter(|_| self.is_temporary()) {
+            copy.remove();
+        }
+    }
+
+    fn is_temporary(&self) -> bool {
+        self.options.ephemeral || self.options.memory
+    }
+}

@@ -1,0 +1,70 @@
+//! The certificates of a cluster at its start.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use anyhow::Context;
+use certs::HostNames;
+use certs::cluster::Settings;
+
+use super::Options;
+use super::directory::DataDir;
+pub use super::rotation::PkiConfig;
+use super::rotation::{PkiStatus, Rotation};
+use super::tls::Tls;
+use crate::host::sudo_user::KubeconfigCopy;
+
+pub struct Pki {
+    pub rotation: Rotation,
+    pub status: PkiStatus,
+    pub tls: Arc<Tls>,
+}
+
+impl Pki {
+    /// `server` is the URL in the administrator's kubeconfig.
+    pub fn config(
+        options: &Options,
+        data_dir: &DataDir,
+        node_address: IpAddr,
+        server: String,
+    ) -> PkiConfig {
+        PkiConfig {
+            pki: data_dir.pki(),
+            host: HostNames {
+                node_name: options.host.name.clone(),
+                addresses: vec![options.bind_address, node_address],
+                service_address: Some(options.service_ranges.get().first()),
+            },
+            settings: settings(options),
+            kubeconfig: data_dir.kubeconfig(),
+            kubeconfig_copy: KubeconfigCopy::for_sudo_user(data_dir.path()),
+            server,
+        }
+    }
+
+    /// Completes the files on another thread, which begins before the result is awaited.
+    pub fn start(config: PkiConfig) -> impl Future<Output = anyhow::Result<Self>> {
+        let preparing = tokio::task::spawn_blocking(move || {
+            let pki = config.pki.clone();
+            let (rotation, status) =
+                Rotation::start(config).context("cannot prepare the certificates")?;
+            let tls = Arc::new(Tls::open(&pki).context("cannot use the certificates")?);
+            Ok(Self { rotation, status, tls })
+        });
+        async { preparing.await.context("the creation of certificates was interrupted")? }
+    }
+}
+
+fn settings(options: &Options) -> Settings {
+    let span = |lifetime: std::time::Duration| {
+        time::Duration::seconds(i64::try_from(lifetime.as_secs()).unwrap_or(i64::MAX))
+    };
+    Settings {
+        key_algorithm: options.key_algorithm,
+        leaf_lifetime: span(options.cert_lifetime),
+        authority_lifetime: span(options.ca_lifetime),
+        api_names: options.host.api_names.clone(),
+        shares_authorities: options.host.is_server,
+        ..Settings::default()
+    }
+}
