@@ -1,37 +1,24 @@
 //! File operations with errors that name the file.
 
 use std::fs::{self, File, Permissions};
-use std::io::{self, ErrorKind, Read, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::Path;
 
 use anyhow::{Context, ensure};
 use aws_lc_rs::digest;
+use base::file::{self, Survives};
+pub use base::file::{EXECUTABLE, PRIVATE, optional, parent};
 use data_encoding::HEXLOWER;
 use tempfile::TempDir;
-
-pub const PRIVATE: u32 = 0o600;
-pub const EXECUTABLE: u32 = 0o755;
 
 /// Context for an error of `verb` on `path`.
 pub fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl FnOnce() -> String + 'a {
     move || format!("cannot {verb} {}", path.display())
 }
 
-/// Turns "not found" into `None`.
-pub fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        other => other.map(Some),
-    }
-}
-
 pub fn open(path: &Path) -> anyhow::Result<File> {
     File::open(path).with_context(cannot("read", path))
-}
-
-pub fn parent(path: &Path) -> &Path {
-    path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."))
 }
 
 pub fn private_directory(path: &Path) -> anyhow::Result<()> {
@@ -48,13 +35,8 @@ pub fn scratch() -> anyhow::Result<TempDir> {
 
 /// Sorted names in a directory; none if it is missing.
 pub fn names(directory: &Path) -> anyhow::Result<Vec<String>> {
-    let entries = optional(fs::read_dir(directory)).with_context(cannot("read", directory))?;
-    let mut names = Vec::new();
-    for entry in entries.into_iter().flatten() {
-        names.push(entry?.file_name().to_string_lossy().into_owned());
-    }
-    names.sort();
-    Ok(names)
+    let names = file::list(directory).with_context(cannot("read", directory))?;
+    Ok(names.iter().map(|name| name.to_string_lossy().into_owned()).collect())
 }
 
 /// Replaces `path` atomically and durably with the output of `fill`.
@@ -64,17 +46,7 @@ pub fn replace(
     fill: &mut dyn FnMut(&mut File) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     ensure!(path.is_file() || !path.exists(), "{} is not a regular file", path.display());
-    let directory = File::open(parent(path)).with_context(cannot("write", path))?;
-    let mut file =
-        tempfile::NamedTempFile::new_in(parent(path)).with_context(cannot("write", path))?;
-    fill(file.as_file_mut()).with_context(cannot("write", path))?;
-    let finish = || -> io::Result<()> {
-        file.as_file().set_permissions(Permissions::from_mode(mode))?;
-        file.as_file().sync_all()?;
-        file.into_temp_path().persist(path)?;
-        directory.sync_all()
-    };
-    finish().with_context(cannot("write", path))
+    file::replace_with(path, mode, Survives::PowerLoss, fill).with_context(cannot("write", path))
 }
 
 pub fn write(path: &Path, mode: u32, content: &[u8]) -> anyhow::Result<()> {

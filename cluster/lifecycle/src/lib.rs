@@ -23,4 +23,5 @@ mod upgrade;
 mod wait;
 
 pub use command::{Command, Host, run};
+pub use command_line::quote;
 pub use restore::{Place, Placed, place_volumes};

@@ -12,7 +12,6 @@ use super::removal::{Removal, remove_cluster, remove_temporary, remove_traces, t
 use super::rootless;
 use super::survey::{Cluster, survey};
 use super::verdict::Verdict;
-use crate::up;
 
 /// Flags of `coracle clean`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]

@@ -12,7 +12,6 @@ use nix::unistd::Pid;
 
 use super::survey::{is_cluster, namespace_of, program, seen_by};
 use super::verdict::{Data, Facts, Process, Verdict, verdict};
-use crate::up;
 
 /// A cluster with pods but without root.
 pub struct Rootless {

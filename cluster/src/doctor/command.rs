@@ -11,7 +11,6 @@ use super::finding::{Finding, Status};
 use super::{clock, cluster, containers, disk, firewall, kernel, ports, proxies, routes};
 use crate::exit::Usage;
 use crate::node::pod_network::PodNetwork;
-use crate::up;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Output {

@@ -64,12 +64,7 @@ impl fmt::Display for Finding {
 
 /// A word for a shell command.
 pub fn quoted(word: impl AsRef<std::ffi::OsStr>) -> String {
-    let word = word.as_ref().to_string_lossy();
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-".contains(letter);
-    match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.into_owned(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
-    }
+    lifecycle::quote(&word.as_ref().to_string_lossy())
 }
 
 #[cfg(test)]

@@ -8,7 +8,6 @@ use super::{clock, containers, disk, kernel, proxies, routes};
 use crate::host::rootless;
 use crate::host::rootless::Abilities;
 use crate::node::pod_network::PodNetwork;
-use crate::up;
 
 /// Interval at which the host's routes are read again: a VPN connects at any time.
 const ROUTES_INTERVAL: Duration = Duration::from_secs(30);

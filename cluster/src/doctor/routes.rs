@@ -8,7 +8,7 @@ use network::cidr::{self, overlaps};
 
 use super::finding::Finding;
 use crate::node::pod_network::PodNetwork;
-use crate::up;
+use crate::node::service_ranges::service_range_of;
 
 const CHECK: &str = "routes";
 
@@ -25,7 +25,7 @@ pub fn check(data_dir: &Path, network: Option<&PodNetwork>) -> Vec<Finding> {
                 Some(network) => format!(
                     "the host routes neither the pods' {} nor the Services' {} elsewhere",
                     network.cluster_cidr,
-                    crate::up::service_range_of(data_dir)
+                    service_range_of(data_dir)
                 ),
                 None => "the host has a default route; a new cluster takes ranges that it does not route".to_owned(),
             },
@@ -37,7 +37,7 @@ pub fn check(data_dir: &Path, network: Option<&PodNetwork>) -> Vec<Finding> {
 /// Warnings about addresses that the cluster takes from the host.
 pub fn shadowed(data_dir: &Path, network: &PodNetwork) -> Vec<Finding> {
     match cidr::foreign_routes() {
-        Ok(routes) => judge(network.cluster_cidr, crate::up::service_range_of(data_dir), &routes),
+        Ok(routes) => judge(network.cluster_cidr, service_range_of(data_dir), &routes),
         Err(error) => {
             vec![Finding::warning(
                 CHECK,

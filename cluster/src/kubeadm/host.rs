@@ -12,7 +12,6 @@ use certs::{ClusterPki, HostNames};
 use super::cluster::{Cluster, code};
 use super::config::{Configuration, texts};
 use super::{certificates, objects};
-use crate::up;
 
 /// kubeadm's directory. It gets links, so that renewed certificates show there.
 const KUBERNETES: &str = "/etc/kubernetes";

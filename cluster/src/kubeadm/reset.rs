@@ -10,7 +10,6 @@ use super::host::Host;
 use super::phases;
 use super::phases::Phase;
 use super::process;
-use crate::up;
 
 pub const PHASES: &[Phase<Host>] = &[
     ("remove-etcd-member", "Leave the other servers, if this is one of several", leave),

@@ -5,4 +5,5 @@ pub mod overlay;
 pub mod plan;
 pub mod pod_network;
 pub mod runtime;
+pub mod service_ranges;
 pub mod services;

@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use super::token::TokenFlags;
 use crate::exit::Usage;
-use crate::node::pod_network::AssignedRanges;
 use crate::up::Options;
 use crate::up::options::Host;
 

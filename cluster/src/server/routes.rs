@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
 use certs::cluster::leaves::MASTERS;
 use client::https::SERVERS_HEADER;
-use k8s_openapi::api::core::v1::Secret;
+use client::light::Secret;
 use objects::Identity;
 use serde_json::{Value, json};
 use tower::ServiceExt;
@@ -112,7 +112,7 @@ impl Routes {
     async fn bootstrap_token(&self, id: &str) -> anyhow::Result<Option<Token>> {
         let secrets = kube::Api::<Secret>::namespaced(self.membership.admin.clone(), "kube-system");
         let found = secrets.get_opt(&secret::name(id)).await?;
-        let found = found.filter(|found| found.type_.as_deref() == Some(secret::TYPE));
+        let found = found.filter(|found| found.type_ == secret::TYPE);
         Ok(found.and_then(|found| {
             Token::parse(&format!("{id}.{}", secret::field(&found, "token-secret"))).ok()
         }))

@@ -65,8 +65,12 @@ impl Stage {
 
     /// Starts a part that runs until its token is cancelled. If it ends before, `start` is called again with a clone of
     /// `with`.
-    pub fn part<W, F>(&self, name: &'static str, with: W, start: fn(W, CancellationToken) -> F)
-    where
+    pub fn part<W, F>(
+        &self,
+        name: &'static str,
+        with: W,
+        start: impl Fn(W, CancellationToken) -> F + Send + 'static,
+    ) where
         W: Clone + Send + 'static,
         F: Future<Output: Outcome> + Send + 'static,
     {
@@ -74,8 +78,12 @@ impl Stage {
     }
 
     /// As [`Self::part`], for work that may come to an end. Only an error or a panic starts it again.
-    pub fn job<W, F>(&self, name: &'static str, with: W, start: fn(W, CancellationToken) -> F)
-    where
+    pub fn job<W, F>(
+        &self,
+        name: &'static str,
+        with: W,
+        start: impl Fn(W, CancellationToken) -> F + Send + 'static,
+    ) where
         W: Clone + Send + 'static,
         F: Future<Output: Outcome> + Send + 'static,
     {
@@ -106,7 +114,7 @@ impl Stage {
     }
 }
 
-fn restartable<W, F>(with: W, start: fn(W, CancellationToken) -> F) -> Start
+fn restartable<W, F>(with: W, start: impl Fn(W, CancellationToken) -> F + Send + 'static) -> Start
 where
     W: Clone + Send + 'static,
     F: Future<Output: Outcome> + Send + 'static,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::exit::Usage;
-use crate::flags::duration;
+use crate::flags::duration_or_zero;
 
 use super::secret::{DEFAULT_GROUP, Token, USAGES};
 
@@ -41,7 +41,7 @@ pub struct Create {
     #[arg(value_parser = Token::parse)]
     pub token: Option<Token>,
     /// Lifetime of the token, 0 for no expiry
-    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = ttl)]
+    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration_or_zero)]
     pub ttl: Duration,
     /// Groups of the nodes that join with it; each begins with system:bootstrappers:
     #[arg(long, value_name = "GROUP", value_delimiter = ',', default_value = DEFAULT_GROUP)]
@@ -76,10 +76,6 @@ impl Arguments {
         let path = path.display();
         Err(Usage(format!("there is no {path}: name a kubeconfig with --kubeconfig, or the cluster's directory with --data-dir")).into())
     }
-}
-
-fn ttl(text: &str) -> Result<Duration, String> {
-    if text == "0" || text == "0s" { Ok(Duration::ZERO) } else { duration(text) }
 }
 
 /// Parses a token id, with or without the secret.

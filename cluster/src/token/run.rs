@@ -4,10 +4,10 @@ use anyhow::{Context, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::https::Kubeconfig;
+use client::light::Secret;
 use comfy_table::Table;
-use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
-use kube::api::{DeleteParams, ListParams, PostParams};
+use kube::api::{DeleteParams, ListParams};
 
 use super::arguments::{Arguments, Command, Create};
 use super::secret;
@@ -21,9 +21,10 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let kubeconfig = Kubeconfig::read(&arguments.kubeconfig()?)?;
     crate::host::runtime::block_on(async {
-        let secrets = Api::namespaced(kubeconfig.client("coracle")?, "kube-system");
+        let client = kubeconfig.client("coracle")?;
+        let secrets = Api::namespaced(client.clone(), "kube-system");
         match &arguments.command {
-            Command::Create(create) => create_token(&secrets, create, &kubeconfig).await,
+            Command::Create(create) => create_token(&client, create, &kubeconfig).await,
             Command::List => list(&secrets).await,
             Command::Delete { tokens } => delete(&secrets, tokens).await,
             Command::Generate => Ok(()),
@@ -32,7 +33,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 async fn create_token(
-    secrets: &Api<Secret>,
+    client: &kube::Client,
     create: &Create,
     kubeconfig: &Kubeconfig,
 ) -> anyhow::Result<()> {
@@ -53,8 +54,7 @@ async fn create_token(
     let mut object =
         token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
     secret::set_usages(&mut object, &create.usages);
-    let object: Secret = serde_json::from_value(object)?;
-    secrets.create(&PostParams::default(), &object).await.context("cannot create the token")?;
+    secret::create(client, &object).await.context("cannot create the token")?;
     println!("{}", output.trim_end());
     Ok(())
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use k8s_openapi::api::core::v1::Secret;
+use client::light::Secret;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
@@ -98,6 +98,13 @@ pub fn set_usages(secret: &mut Value, usages: &[String]) {
     }
 }
 
+/// Stores the result of [`Token::to_secret`].
+pub async fn create(client: &kube::Client, secret: &Value) -> kube::Result<()> {
+    let secrets = kube::api::Request::new("/api/v1/namespaces/kube-system/secrets");
+    let request = secrets.create(&Default::default(), secret.to_string().into());
+    client.request_text(request.map_err(kube::Error::BuildRequest)?).await.map(drop)
+}
+
 /// Name of the Secret of a token id.
 pub fn name(id: &str) -> String {
     format!("bootstrap-token-{id}")
@@ -105,7 +112,7 @@ pub fn name(id: &str) -> String {
 
 /// A field of a token's Secret; empty if missing.
 pub fn field(secret: &Secret, key: &str) -> String {
-    let bytes = secret.data.as_ref().and_then(|data| data.get(key));
+    let bytes = secret.data.get(key);
     bytes.map(|bytes| String::from_utf8_lossy(&bytes.0).into_owned()).unwrap_or_default()
 }
 

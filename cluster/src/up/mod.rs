@@ -27,4 +27,3 @@ pub(crate) mod workloads;
 
 pub use self::command::run;
 pub use self::options::Options;
-pub(crate) use self::service_ranges::service_range_of;

@@ -1,30 +1,21 @@
 //! Ranges of Service addresses in `coracle up`.
-//!
-//! The truth is the ServiceCIDR `kubernetes`. The data directory has a copy of what the flag said, because
-//! the certificates need the first address before the store is open.
 
-use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 use std::path::Path;
 
 use anyhow::{Context, bail};
 use apiserver::{ApiServer, ServiceRanges};
-use ipnet::{IpAdd, IpNet, Ipv4Net};
+use ipnet::{IpAdd, Ipv4Net};
 use kubelet_lite::RuntimeKind;
 use network::cidr::{self, DEFAULT_CLUSTER_CIDR, overlaps};
 
 use super::Options;
 use crate::exit::Usage;
+use crate::node::service_ranges::{FLAG, parse, read, write};
 use crate::node::services::SERVICE_CIDR;
-
-const FILE: &str = "service-ranges";
-const FLAG: &str = "--service-cluster-ip-range";
 
 /// Number of the address of the Service `kube-dns`, as with kubeadm.
 const DNS_OFFSET: u32 = 10;
-/// Smallest range that keeps that address from other Services.
-const MAX_PREFIX_LEN: u8 = 27;
-
 #[derive(Clone, Debug, clap::Args)]
 pub struct RangeOption {
     /// Addresses of Services: an IPv4 range, and for dual stack an IPv6 one, which can be added later
@@ -33,16 +24,6 @@ pub struct RangeOption {
     service_cluster_ip_range: Option<ServiceRanges>,
     #[arg(skip)]
     kept: Option<ServiceRanges>,
-}
-
-fn parse(text: &str) -> anyhow::Result<ServiceRanges> {
-    let ranges: ServiceRanges = text.parse()?;
-    match ranges.primary() {
-        IpNet::V4(range) if range.prefix_len() <= MAX_PREFIX_LEN => Ok(ranges),
-        _ => bail!(
-            "the first range has the API and DNS: it must be IPv4, and /{MAX_PREFIX_LEN} or larger"
-        ),
-    }
 }
 
 impl RangeOption {
@@ -70,25 +51,6 @@ impl RangeOption {
         }
         Ok(())
     }
-}
-
-fn read(data_dir: &Path) -> anyhow::Result<Option<ServiceRanges>> {
-    let path = data_dir.join(FILE);
-    let kept = match std::fs::read_to_string(&path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => None,
-        read => Some(read.map_err(anyhow::Error::from).and_then(|text| parse(&text))),
-    };
-    kept.transpose()
-        .with_context(|| format!("cannot use {} (remove it and give {FLAG})", path.display()))
-}
-
-fn write(data_dir: &Path, ranges: ServiceRanges) -> anyhow::Result<()> {
-    Ok(certs::write_public(&data_dir.join(FILE), format!("{ranges}\n").as_bytes())?)
-}
-
-/// The IPv4 range of a cluster that has started.
-pub fn service_range_of(data_dir: &Path) -> Ipv4Net {
-    read(data_dir).ok().flatten().and_then(|ranges| ranges.v4()).unwrap_or(SERVICE_CIDR)
 }
 
 /// A range for a new cluster whose default one would hide machines from this host. Servers keep the default,

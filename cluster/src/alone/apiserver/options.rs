@@ -13,6 +13,7 @@ use crate::api::admission_plugins::AdmissionPlugins;
 use crate::api::etcd::EtcdOptions;
 use crate::api::insecure_port::InsecurePort;
 use crate::exit::Usage;
+use crate::flags::duration_or_zero;
 use crate::host::address::advertised_address;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -20,7 +21,7 @@ pub struct Options {
     #[command(flatten)]
     pub etcd: EtcdOptions,
     /// Interval at which old versions are removed from etcd, 0 for never
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration_or_zero)]
     pub etcd_compaction_interval: Duration,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
@@ -130,11 +131,6 @@ impl Options {
 
 fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<PairFiles> {
     Some(PairFiles { certificate: certificate.clone()?, key: key.clone()? })
-}
-
-/// A duration in Go's syntax, which may be zero.
-pub fn duration(text: &str) -> Result<Duration, String> {
-    base::duration::parse(text).map_err(|_| "a duration such as 5m or 90s is expected".to_owned())
 }
 
 /// `30000-32767`, or as upstream `30000+2767`.

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context, anyhow};
 use apiserver::access::{Authentication, AuthorityFile, FrontProxy};
+use client::light::ConfigMap;
 use client::{Cache, cache};
-use k8s_openapi::api::core::v1::ConfigMap;
 use kube::{Api, Client};
 use tokio_util::sync::CancellationToken;
 
@@ -37,7 +37,7 @@ impl Authorities {
     }
 
     pub fn settings(&self, published: Option<&ConfigMap>) -> anyhow::Result<Authentication> {
-        let entry = |key: &str| published?.data.as_ref()?.get(key);
+        let entry = |key: &str| published?.data.get(key);
         let authority = |key: &str| {
             let parsed = entry(key).map(|pem| AuthorityFile::of_pem(pem)).transpose();
             parsed.map_err(|fault| anyhow!("{key} of ConfigMap {PUBLISHED}: {fault}"))

@@ -7,7 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use certs::PairFiles;
 use client::https::Kubeconfig;
 use ipnet::Ipv4Net;
@@ -26,7 +26,6 @@ use super::serving;
 use super::serving::Serving;
 use crate::host::address::advertised_address;
 use crate::host::signals::Signals;
-use crate::host::watch;
 use crate::host::watch::{Addressing, HostWatch, rerun};
 use crate::node::overlay::Overlay;
 use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
@@ -50,7 +49,7 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
     let node_ip = options.node_ip.unwrap_or_else(|| advertised_address(options.address));
     let is_fixed = options.node_ip.is_some() || !options.address.is_unspecified();
     let addressing = if is_fixed { Addressing::Fixed } else { Addressing::WithOthers };
-    let host = watch::start(node_ip, addressing);
+    let host = crate::host::watch::start(node_ip, addressing);
     let address = SocketAddr::new(options.address, options.port);
     let listener = TcpListener::bind(address).await.map_err(|error| {
         anyhow!("cannot listen on {address}: {error}; choose with --address and --port")

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 
 use super::settings::{ProgramName, Settings};
-use crate::up;
 
 /// File that identifies a directory as that of a member.
 pub const IDENTITY: &str = "member.json";

@@ -21,7 +21,6 @@ use super::settings::{ProgramName, Settings};
 use super::tls::MemberTls;
 use super::urls::Url;
 use super::{data_dir, notify};
-use crate::up;
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);

@@ -11,8 +11,8 @@ use clap::builder::NonEmptyStringValueParser;
 use serde_json::{Value, json};
 
 use super::authorization::WEBHOOK_TIMEOUT;
-use crate::alone::apiserver::options::duration;
 use crate::exit::Usage;
+use crate::flags::duration_or_zero;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct AuthenticationOptions {
@@ -37,7 +37,7 @@ pub struct AuthenticationOptions {
     authentication_token_webhook_version: String,
     /// Time for which its answers are remembered
     #[arg(long, value_name = "DURATION", hide_short_help = true)]
-    #[arg(default_value = "2m", value_parser = duration)]
+    #[arg(default_value = "2m", value_parser = duration_or_zero)]
     authentication_token_webhook_cache_ttl: Duration,
     /// Issuer of service-account tokens; further ones are accepted [default: https://kubernetes.default.svc]
     #[arg(long, value_name = "URL", hide_short_help = true, value_parser = NonEmptyStringValueParser::new())]

@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::Context;
 use apiserver::access::{Access, AuthorizationWebhook, Mode, ReviewSettings, read_authorizers};
 
-use crate::alone::apiserver::options::duration;
 use crate::exit::Usage;
+use crate::flags::duration_or_zero;
 
 /// Time limit of a webhook that flags describe, as upstream.
 pub const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,11 +31,11 @@ pub struct AuthorizationOptions {
     authorization_webhook_version: String,
     /// Time for which its permissions are remembered
     #[arg(long, value_name = "DURATION", hide_short_help = true)]
-    #[arg(default_value = "5m", value_parser = duration)]
+    #[arg(default_value = "5m", value_parser = duration_or_zero)]
     authorization_webhook_cache_authorized_ttl: Duration,
     /// Time for which its refusals are remembered
     #[arg(long, value_name = "DURATION", hide_short_help = true)]
-    #[arg(default_value = "30s", value_parser = duration)]
+    #[arg(default_value = "30s", value_parser = duration_or_zero)]
     authorization_webhook_cache_unauthorized_ttl: Duration,
 }
 

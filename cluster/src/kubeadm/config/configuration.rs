@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 
 use super::values::{DEFAULT_PORT, host_and_port, url};
 use super::{defaults, documents, fields, set, texts};
-use crate::up;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {

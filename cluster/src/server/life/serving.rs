@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 
 use anyhow::Context;
-use k8s_openapi::api::core::v1::Secret;
 use tokio::net::TcpListener;
 
 use super::Server;
@@ -95,17 +94,10 @@ impl Server<'_> {
             Err(_) => self.flags.server.is_some() && self.token.is_some(),
         };
         if let Some(bootstrap) = token.bootstrap().filter(|_| !is_created) {
-            let secret = serde_json::from_value(bootstrap.to_secret(
-                None,
-                &[],
-                Some("The servers' file agent-token"),
-            ))?;
-            match kube::Api::<Secret>::namespaced(cluster.admin(), "kube-system")
-                .create(&Default::default(), &secret)
-                .await
-            {
+            let secret = bootstrap.to_secret(None, &[], Some("The servers' file agent-token"));
+            match crate::token::secret::create(&cluster.admin(), &secret).await {
                 Err(kube::Error::Api(status)) if status.code == 409 => {}
-                created => drop(created.context("cannot create the token of agents")?),
+                created => created.context("cannot create the token of agents")?,
             }
         }
         self.write_token(AGENT_FILE, &token)

@@ -28,6 +28,7 @@ const RETRY: Bounds = Bounds { base: Duration::from_millis(200), max: Duration::
 /// Node and address of each server behind the Service. The first writes the EndpointSlice.
 pub type Replicas = tokio::sync::watch::Receiver<Vec<(String, Ipv4Addr)>>;
 
+#[derive(Clone)]
 pub struct Config {
     /// Reads what the role `system:coredns` allows, and the ConfigMap.
     pub reader: Client,
