@@ -15,6 +15,7 @@ mod leftovers;
 mod network;
 mod node;
 mod private_run;
+mod reserve;
 mod tools;
 mod user;
 mod wait;
@@ -30,6 +31,7 @@ pub use leftovers::{container_processes, leftovers, sharing_users_with, shims, t
 pub use network::{HOST_ADDRESS, isolate_network};
 pub use node::Node;
 pub use private_run::isolate_run;
+pub use reserve::{free_port, free_ports, reserve};
 pub use tools::{find_etcd, find_tool, find_tool_that, require_tool};
 pub use user::{as_nobody, users_can_create_namespaces};
 pub use wait::{eventually, until};

@@ -16,13 +16,16 @@ pub fn as_nobody(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
-/// True if the kernel lets users create the namespaces that containers need. If not, the test is to be skipped.
+/// True if the kernel lets users create the namespaces that containers need. If not, the test is to be skipped; under
+/// `CI` it fails.
 pub fn users_can_create_namespaces() -> bool {
     let mut attempt = as_nobody("unshare");
     attempt.args(["--user", "--map-root-user", "--mount", "--net", "--pid", "--fork"]);
     let answer = run(attempt.args(["mount", "-t", "proc", "proc", "/proc"]), "");
     if !answer.succeeded() {
-        eprintln!("SKIPPED: users cannot create namespaces on this host: {answer:?}");
+        let message = format!("users cannot create namespaces on this host: {answer:?}");
+        assert!(std::env::var_os("CI").is_none(), "{message}");
+        eprintln!("SKIPPED: {message}");
     }
     answer.succeeded()
 }

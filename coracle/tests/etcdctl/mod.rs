@@ -5,12 +5,12 @@ mod stock;
 mod tls;
 
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
+use tests::free_port;
 
 /// Timeout of every wait.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -32,11 +32,6 @@ fn stock() -> Option<PathBuf> {
 fn server() -> Option<PathBuf> {
     let named = std::env::var_os("CTL_TEST_SERVER").map(PathBuf::from);
     named.or_else(|| tests::find_etcd("etcd"))
-}
-
-fn free_port() -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port is free");
-    listener.local_addr().expect("bound").port()
 }
 
 /// A running server with an empty store. Its ids depend only on its port.

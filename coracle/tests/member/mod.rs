@@ -1,13 +1,13 @@
 //! Store members as child processes, and clients for them.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use store::remote::{Options, Remote, Tls};
+pub use tests::free_ports;
 
 /// Longer than any wait on a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
@@ -15,13 +15,6 @@ pub const TIMEOUT: Duration = Duration::from_secs(90);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub const READY: &str = "ready to serve client requests";
-
-/// Ports that were free a moment ago. All are bound at once, so that they differ.
-pub fn free_ports<const N: usize>() -> [u16; N] {
-    let held: [TcpListener; N] =
-        std::array::from_fn(|_| TcpListener::bind("127.0.0.1:0").expect("a port is free"));
-    held.map(|listener| listener.local_addr().expect("it is bound").port())
-}
 
 /// A running member. Killed when it is dropped.
 pub struct Member {
