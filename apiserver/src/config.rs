@@ -13,8 +13,8 @@ use crate::access::Access;
 use crate::admission::Plugins;
 use crate::clock::{SharedSources, SystemSources};
 use crate::compaction;
-use crate::health::Parts;
 use crate::kinds::service::ServiceRanges;
+use crate::parts::Parts;
 
 /// Port range of Services of type NodePort, as upstream.
 pub const DEFAULT_NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;

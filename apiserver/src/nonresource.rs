@@ -104,7 +104,7 @@ fn metrics(state: &State) -> Result<Response<Body>, Status> {
         .render(&state.registry)
         .map_err(|error| Status::internal(format!("metrics cannot be written: {error}")))?;
     let flows = state.gate.flow_control.as_ref().map(|control| control.metrics());
-    let parts = crate::health::metrics(&(state.parts)());
+    let parts = crate::parts::metrics(&(state.parts)());
     let mut response = Response::new(Body::from(text + &flows.unwrap_or_default() + &parts));
     let kind = HeaderValue::from_static(base::metrics::CONTENT_TYPE);
     response.headers_mut().insert(CONTENT_TYPE, kind);

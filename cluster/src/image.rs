@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Subcommand, ValueEnum};
-use kubelet_lite::image::{ImageRecord, Store};
+use container_runtime::image::{ImageRecord, Store};
 use serde_json::json;
 
 use crate::data_dir::{default_data_dir, images_path, runtime_path};

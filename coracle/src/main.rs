@@ -29,7 +29,7 @@ static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
 fn main() -> ExitCode {
     let arguments: Vec<std::ffi::OsString> = std::env::args_os().collect();
     if arguments.get(1).is_some_and(|first| first == SHIM) {
-        let code = kubelet_lite::containers::shim_main(arguments.into_iter().skip(2));
+        let code = container_runtime::containers::shim_main(arguments.into_iter().skip(2));
         return u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from);
     }
     if arguments.get(1).is_some_and(|first| first == clean::REAPER) {

@@ -90,7 +90,8 @@ impl VerifyingKey {
     /// Reads a SubjectPublicKeyInfo, a certificate or PKCS#1. `None` if the algorithm does not take the
     /// key; an HMAC takes none.
     pub fn from_der(algorithm: Algorithm, der: &[u8]) -> Option<Self> {
-        let in_certificate = X509Certificate::from_der(der).map(|(_, it)| it.tbs_certificate.subject_pki.raw);
+        let in_certificate =
+            X509Certificate::from_der(der).map(|(_, it)| it.tbs_certificate.subject_pki.raw);
         let der = in_certificate.unwrap_or(der);
         let is_rsa = matches!(algorithm.1, Kind::Rsa(..));
         let Ok((_, info)) = SubjectPublicKeyInfo::from_der(der) else {

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use kubelet_lite::containers::leftovers::Leftover;
+use container_runtime::containers::leftovers::Leftover;
 
 use super::record;
 use super::record::Entry;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
-use kubelet_lite::containers::leftovers::{self, Leftover};
-use kubelet_lite::containers::{Containers, ContainersConfig};
+use container_runtime::containers::leftovers::{self, Leftover};
+use container_runtime::containers::{Containers, ContainersConfig};
 use kubelet_lite::runtime::Runtime as _;
 use network::Names;
 

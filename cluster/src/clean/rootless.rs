@@ -6,7 +6,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
-use kubelet_lite::containers::leftovers::Shim;
+use container_runtime::containers::leftovers::Shim;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 

@@ -10,7 +10,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use kubelet_lite::containers::leftovers::{self, Shim};
+use container_runtime::containers::leftovers::{self, Shim};
 use network::Names;
 
 use super::record;

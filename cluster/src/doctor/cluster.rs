@@ -4,7 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use kubelet_lite::image::HELLO_REFERENCE;
+use container_runtime::image::HELLO_REFERENCE;
 use lifecycle::data_dir;
 use lifecycle::kubernetes::{Api, elements, text};
 use serde_json::{Value, json};

@@ -1,7 +1,7 @@
 //! Namespaces, cgroups and ids, as root or as a user.
 
-use kubelet_lite::containers::{self, delegation};
-use kubelet_lite::runtime::detect;
+use container_runtime::containers::{self, delegation};
+use container_runtime::detect;
 
 use super::finding::{Finding, quoted};
 use crate::host::rootless;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::Context;
-use kubelet_lite::containers::leftovers::Shim;
+use container_runtime::containers::leftovers::Shim;
 
 use super::pod_network::PodNetwork;
 

@@ -1,21 +1,24 @@
 //! The choice and the opening of a node's runtime.
 
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::Context;
+use client::Connector;
+use container_runtime::containers::{self, Containers, ContainersConfig};
+use container_runtime::detect;
 use ipnet::Ipv4Net;
-use kubelet_lite::RuntimeKind;
-use kubelet_lite::containers::{self, Containers, ContainersConfig};
-use kubelet_lite::runtime::hollow::Hollow;
-use kubelet_lite::runtime::{Runtime, detect};
+use kubelet_lite::hollow::Hollow;
+use kubelet_lite::runtime::Runtime;
+use kubelet_lite::{KubeletConfig, RuntimeKind};
 use network::Names;
 
 use super::overlay::NetworkOptions;
 use super::pod_network::{self, AssignedRanges, PodNetwork};
 use super::runtime::RuntimeOptions;
 use crate::host::rootless;
+use crate::host::watch::HostWatch;
 
 /// Address range of simulated pods. It is never routed, so any private range works.
 pub const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);
@@ -30,6 +33,23 @@ pub struct NodePlan {
 }
 
 impl NodePlan {
+    /// The kubelet's configuration before flags change it. `port` is that of its server.
+    pub fn kubelet(
+        &self,
+        connector: Connector,
+        root: PathBuf,
+        host: &HostWatch,
+        port: u16,
+    ) -> KubeletConfig {
+        let (name, address) = (self.name.clone(), host.borrow().address);
+        let mut config =
+            KubeletConfig::new(name, connector, self.runtime.clone(), root, address, port);
+        config.host = Some(host.clone());
+        config.pod_cidr.clone_from(&self.pod_cidr);
+        config.ipv6_beside = network::interfaces::ipv6_beside;
+        config
+    }
+
     pub fn hollow(name: String, range: Ipv4Net) -> Self {
         let runtime = Arc::new(Hollow::new(range.network(), range.prefix_len()));
         Self { name, runtime, pod_cidr: range.to_string(), is_real: false }

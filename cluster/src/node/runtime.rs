@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use clap::{ArgAction, value_parser};
+use container_runtime::containers::Handlers;
+use container_runtime::cri::{BuiltinNetwork, CgroupDriver, Cri, CriConfig};
 use kubelet_lite::RuntimeKind;
-use kubelet_lite::containers::Handlers;
-use kubelet_lite::cri::{BuiltinNetwork, CgroupDriver, Cri, CriConfig};
 use kubelet_lite::pod::image_gc::ImageGc;
 use kubelet_lite::pod::policy::Policy;
 
@@ -202,6 +202,6 @@ fn handler(text: &str) -> Result<(String, PathBuf), String> {
 }
 
 fn image(text: &str) -> Result<String, String> {
-    let parsed = kubelet_lite::image::Reference::parse(text);
+    let parsed = container_runtime::image::Reference::parse(text);
     parsed.map(|_| text.to_owned()).map_err(|error| error.to_string())
 }

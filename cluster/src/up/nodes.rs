@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use kubelet_lite::layout::Layout;
 use kubelet_lite::runtime::Runtime;
-use kubelet_lite::{Kubelet, KubeletConfig, KubeletServer, RuntimeKind, volume};
+use kubelet_lite::{Kubelet, KubeletServer, RuntimeKind, volume};
 use network::node_netns;
 use tokio::net::TcpListener;
 
@@ -49,16 +49,7 @@ impl Nodes {
                 1 => data_dir.kubelet(),
                 _ => data_dir.kubelet().join(&plan.name),
             };
-            let mut config = KubeletConfig::new(
-                plan.name.clone(),
-                cluster.connector.clone(),
-                plan.runtime.clone(),
-                root,
-                cluster.node_address,
-                port,
-            );
-            config.host = Some(cluster.host.clone());
-            config.pod_cidr = plan.pod_cidr.clone();
+            let mut config = plan.kubelet(cluster.connector.clone(), root, &cluster.host, port);
             config.cluster_dns = super::cluster_dns::start(
                 &kubelets,
                 cluster,

@@ -32,6 +32,7 @@ impl Options {
 /// A claim that comes first gets the class afterwards.
 pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: CancellationToken) {
     if let Some(Err(error)) = stop.run_until_cancelled(volumes.install_class(&admin)).await {
+        let error = base::error::chain(&error);
         tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");
     }
 }

@@ -3,8 +3,6 @@
 /// Linux reports times in hundredths of a second on every architecture that we build for.
 const TICKS_PER_SECOND: f64 = 100.0;
 
-const PAGE_BYTES: i64 = 4096;
-
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Usage {
     pub cpu_seconds: f64,
@@ -22,7 +20,7 @@ pub fn usage() -> Usage {
         usage.cpu_seconds = (number(11) + number(12)) as f64 / TICKS_PER_SECOND;
         usage.threads = number(17);
         usage.virtual_bytes = number(20);
-        usage.resident_bytes = number(21) * PAGE_BYTES;
+        usage.resident_bytes = number(21) * rustix::param::page_size() as i64;
     }
     usage.open_fds = std::fs::read_dir("/proc/self/fd").map_or(0, |fds| fds.count() as i64);
     usage

@@ -23,10 +23,7 @@ pub(crate) struct Etcd {
 impl Etcd {
     pub fn start(program: &Path) -> Self {
         let files = tempfile::tempdir().expect("a directory is made");
-        let [client, peer] = [(); 2].map(|()| {
-            let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
-            format!("http://{}", listener.local_addr().expect("it is bound"))
-        });
+        let [client, peer] = [(); 2].map(|()| format!("http://127.0.0.1:{}", tests::free_port()));
         let process = Command::new(program)
             .args(["--name", "one", "--log-level", "error", "--unsafe-no-fsync"])
             .arg("--data-dir")

@@ -144,13 +144,14 @@ impl Metadata {
         let used: BTreeSet<_> = others.iter().copied().flat_map(Package::foreign).collect();
         let lacking = used.difference(&listed).map(|name| format!("tools/features lacks {name}"));
         let unused = listed.difference(&used).map(|name| format!("only tools/features has {name}"));
-        let is_stand_in =
-            |package: &Package| package.manifest_path.iter().any(|name| name == "stand-ins");
+        // The tests of a macro would build everything a second time, for the host.
+        let is_exempt = |package: &Package| {
+            package.manifest_path.iter().any(|name| name == "stand-ins" || name == "macros")
+        };
         let apart = others
             .into_iter()
             .filter(|package| {
-                !is_stand_in(package)
-                    && package.dependencies.iter().all(|used| used.name != FEATURES)
+                !is_exempt(package) && package.dependencies.iter().all(|used| used.name != FEATURES)
             })
             .map(|package| {
                 format!("{} lacks `features.workspace = true` in [dev-dependencies]", package.name)

@@ -16,7 +16,7 @@ use kubelet_lite::certificate::{
     CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join,
 };
 use kubelet_lite::node::host::HostState;
-use kubelet_lite::{Kubelet, KubeletConfig, Nodes, RuntimeKind};
+use kubelet_lite::{Kubelet, KubeletConfig, Nodes, RuntimeKind, StaticPods};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -160,14 +160,11 @@ impl Node<'_> {
     fn config(&self, plan: NodePlan, client: Client, port: u16) -> KubeletConfig {
         let connector: client::Connector = Arc::new(move |_identity| client.clone());
         let root = self.options.root_dir.clone();
-        let name = self.name.clone();
-        let mut config =
-            KubeletConfig::new(name, connector, plan.runtime, root, self.address(), port);
-        config.host = Some(self.host.clone());
-        config.pod_cidr = plan.pod_cidr;
+        let mut config = plan.kubelet(connector, root, &self.host, port);
         config.policy = self.options.containers.policy();
         config.resolv_conf = self.options.resolv_conf.clone();
-        config.static_pod_path = self.options.pod_manifest_path.clone();
+        config.static_pods =
+            self.options.pod_manifest_path.clone().map(|path| StaticPods { path, admit });
         config.labels = self.options.labels();
         config.taints = self.options.register_with_taints.clone();
         if let Some(pods) = self.options.max_pods {
@@ -279,6 +276,16 @@ impl Node<'_> {
         tasks.vital("kubelet-listener", |stop| serving.with_requested(pair, issued, stop));
         Ok(())
     }
+}
+
+/// Defaults and validates a static pod as the API would.
+fn admit(pod: &mut serde_json::Value) -> Result<(), String> {
+    let rows = ::resources::resource::builtin();
+    let row = rows.into_iter().find(|row| row.kind == "Pod").expect("the table has pods");
+    row.strategy.default(pod);
+    let faults = objects::validation::metadata::validate(pod, true, row.name_check);
+    let first = faults.into_iter().chain(row.validate(pod)).next();
+    first.map_or(Ok(()), |fault| Err(fault.to_string()))
 }
 
 /// Waits until `flag` is true. Returns false if cancelled before.

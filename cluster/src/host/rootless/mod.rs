@@ -15,7 +15,7 @@ mod survivor;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use kubelet_lite::containers::delegation::{self, Delegation, OwnGroup};
+use container_runtime::containers::delegation::{self, Delegation, OwnGroup};
 use network::node_netns;
 use nix::unistd::geteuid;
 

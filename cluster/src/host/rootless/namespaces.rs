@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{Read, Write};
 
-use kubelet_lite::containers::delegation;
+use container_runtime::containers::delegation;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;

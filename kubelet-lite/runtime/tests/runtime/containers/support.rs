@@ -46,7 +46,7 @@ impl Node {
         let directory = tempfile::tempdir().expect("a temporary directory");
         // Documentation ranges (198.18.0.0/15), one /24 for each runtime of each test process.
         let number = CLUSTERS.fetch_add(1, Ordering::Relaxed);
-        let octet = (std::process::id() * 16 + number) % 512;
+        let octet = tests::reserve("pod range", 0..512);
         let cidr = format!("198.{}.{}.0/24", 18 + octet / 256, octet % 256);
         let cidr = cidr.parse().expect("a network");
         let config = ContainersConfig::new(
