@@ -3,11 +3,11 @@
 use std::ffi::OsString;
 
 use clap::{Parser, Subcommand};
-
-use crate::{completion, version};
 use cluster::alone::{apiserver, kubelet};
 use cluster::logging::LogOptions;
 use cluster::{clean, image, token, up};
+
+use crate::{completion, version};
 
 /// A whole Kubernetes cluster in one binary.
 ///

@@ -4,13 +4,12 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
+use cluster::exit::Usage;
+use cluster::host::rootless;
 
 use crate::cli::Cli;
 use crate::exit;
 use crate::program;
-use cluster::exit::Usage;
-use cluster::host::rootless;
-use cluster::up;
 
 pub fn run(command: &lifecycle::Command) -> anyhow::Result<()> {
     let host = lifecycle::Host {

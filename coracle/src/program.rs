@@ -5,12 +5,13 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Parser;
+use cluster::alone::{apiserver, kubelet, store};
+use cluster::logging;
+use cluster::{clean, image, token, up};
 
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
-use crate::{completion, exit, logging, version};
-use cluster::alone::{apiserver, kubelet, store};
-use cluster::{clean, image, token, up};
+use crate::{completion, exit, version};
 
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.

@@ -50,10 +50,10 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
         server.addresses().for_each(|address| println!("serving DNS on {address}"));
     }
     let signal = tokio::select! {
-        () = server.follow(&mut reload) => StopSignal::Interrupt,
-        signal = signals.next() => signal,
+        () = server.follow(&mut reload) => None,
+        signal = signals.next() => Some(signal),
     };
-    if matches!(signal, StopSignal::Terminate) {
+    if matches!(signal, Some(StopSignal::Terminate)) {
         tokio::select! {
             () = server.stop() => {}
             _ = signals.next() => {}
@@ -62,5 +62,5 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
     if let Some(path) = &options.pidfile {
         let _ = std::fs::remove_file(path);
     }
-    Ok(())
+    signal.map(drop).context("a listener has failed; the log has the cause")
 }
