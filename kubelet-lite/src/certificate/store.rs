@@ -103,7 +103,6 @@ impl Store {
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
-    use base::file::{self, Survives};
     use certs::x509::{KeyAlgorithm, Subject, Template, self_sign};
     use time::OffsetDateTime;
 

@@ -248,7 +248,6 @@ fn name_of(image: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::checkpoint::entries;
     use crate::runtime::PullAuth;
 
     fn credentials(password: &str) -> PullCredentials {
