@@ -171,10 +171,7 @@ fn a_failed_write_leaves_the_old_files() {
     let directory = world.layout.pki.join("etcd");
     let files = || ["server.crt", "server.key"].map(|name| fs::read(directory.join(name)).ok());
     let before = files();
-    // Where the new key is written before it takes the old one's place; root as well writes no file
-    // over a directory.
-    let taken = directory.join(format!(".server.key.{}", std::process::id()));
-    fs::create_dir(&taken).expect("made");
+    crate::files::crash::after(0);
     let renewed = renew(&world.layout, spec, &RenewalOptions::default());
     let refusal = renewed.expect_err("refused").to_string();
     assert!(refusal.contains("etcd/server.key"), "{refusal}");

@@ -224,7 +224,7 @@ async fn links_addresses_and_routes_are_as_asked() {
         "link/ether 0a:58:c6:33:64:02",
         "inet 198.51.100.2/24 brd 198.51.100.255",
         "default via 198.51.100.1 dev eth0 proto static mtu 1400",
-        "default via fd00::1 dev eth0 proto static metric 1024 mtu 1400 onlink",
+        "default via fd00::1 dev eth0 proto static metric 1024 onlink mtu 1400",
         "default via fe80::1 dev eth0",
         "169.254.1.1 dev eth0 lladdr ee:ee:ee:ee:ee:ee PERMANENT",
         "scope link src 198.51.100.1",

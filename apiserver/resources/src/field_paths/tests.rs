@@ -57,6 +57,8 @@ fn unknown_in_row(row: &Resource) -> Vec<String> {
         Cell::Path(path) | Cell::Count(path) | Cell::Age(path) => Some(path.to_string()),
         Cell::Function(_) => None,
     });
+    // A column without a path gets its cell from the row's strategy.
+    let columns = columns.filter(|path| !path.is_empty());
     let rules = row.rules.iter().map(|rule| rule.path.to_string());
     let kept = row.status_keeps.iter().map(|field| format!("metadata.{field}"));
     // A strategy that computes the selectable fields may name them as it likes.
