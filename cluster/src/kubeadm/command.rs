@@ -26,4 +26,3 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Command::Config(command) => config::run(command),
     }
 }
-

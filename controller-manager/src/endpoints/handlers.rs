@@ -29,4 +29,3 @@ pub fn pods_of(api: &Session, service: &Service) -> Vec<Arc<Pod>> {
 pub fn namesake<K: Cached>(delta: &Delta<K>, api: &Session) {
     api.queue(delta.object().namespace(), delta.object().name());
 }
-

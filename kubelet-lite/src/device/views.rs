@@ -100,4 +100,3 @@ pub struct Devices {
 pub struct AllocatedDevice {
     pub driver: String,
 }
-
