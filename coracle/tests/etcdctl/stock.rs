@@ -122,6 +122,10 @@ fn masked(line: &str, ids: &[String], timed: bool) -> String {
             line = line.replace(&form, &format!("<{}>", at + 1));
         }
     }
+    // The seconds that a lease of an hour has left depend on how long the last commands took.
+    for left in 3540..3599 {
+        line = line.replace(&left.to_string(), "3599");
+    }
     if let Some(members) = line.strip_prefix("ETCD_INITIAL_CLUSTER=\"") {
         // In the order of ids, which are random for members that are added.
         let mut members: Vec<&str> = members.trim_end_matches('"').split(',').collect();

@@ -203,9 +203,9 @@ async fn pages_tell_health_and_counts_that_survive_a_reload() {
 
 #[tokio::test]
 async fn a_stopped_server_has_freed_its_port() {
-    let (first, mut second) = (TestServer::new(&answering(1)), TestServer::new(&answering(2)));
-    let corefile = format!(".:{} {{\n{}\n}}", first.address().port(), answering(2));
-    assert!(second.load(&corefile).is_err());
-    first.server.stop().await;
-    second.load(&corefile).expect("the port is free");
+    let running = TestServer::new(&answering(1));
+    let address = running.address();
+    assert!(std::net::UdpSocket::bind(address).is_err());
+    running.server.stop().await;
+    std::net::UdpSocket::bind(address).expect("the port is free");
 }

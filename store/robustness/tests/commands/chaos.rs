@@ -82,7 +82,7 @@ fn usage_errors_are_reported() {
     for (arguments, told) in [
         (&["--faults", "flood"][..], "\"flood\" is no fault; there are kill"),
         (&["--members", "2"], "2 is not in 3..=7"),
-        (&["--duration", "soon"], "write 90s, 10m or 2h"),
+        (&["--duration", "soon"], "write for example 300ms, 5s or 1h30m"),
     ] {
         let output = chaos(arguments);
         let error = String::from_utf8_lossy(&output.stderr).into_owned();
