@@ -33,7 +33,7 @@ pub enum Fit<'a> {
     Named(&'a Type, &'a str),
 }
 
-/// Whether `rust` can hold every value of `kind`. A type that parses a scalar in its own way is trusted.
+/// Checks that `rust` can hold every value of `kind`. A type that parses a scalar in its own way is trusted.
 pub fn fit<'a>(rust: &'a Type, kind: &'a Kind) -> Fit<'a> {
     let (name, last) = head(rust);
     let scalar = |words: &[&str]| match kind {
