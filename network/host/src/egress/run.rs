@@ -5,6 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use base::task::catch_panic;
 use ipnet::Ipv4Net;
 use nix::unistd::{SysconfVar, sysconf};
 use tokio::net::TcpListener;
@@ -72,25 +73,31 @@ impl Egress {
         })
     }
 
+    /// Never returns. A panic costs one packet, connection or sweep.
     async fn run(mut self) {
         let (mut frame, mut turn) = (vec![0; MAX_FRAME_BYTES], 0);
         let mut sweeps = tokio::time::interval(SWEEP_INTERVAL);
         sweeps.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             let is_idle = self.connections.is_empty() && self.flows.is_empty();
-            tokio::select! {
-                received = self.link.receive(&mut frame, &mut turn) => match received {
-                    Ok(length) => self.dispatch(&mut frame[..length]),
-                    Err(error) => tracing::debug!(%error, "a packet of a pod is dropped"),
-                },
-                accepted = self.listener.accept() => match accepted {
-                    Ok((stream, alias)) => self.connections.accept(stream, alias),
-                    Err(error) => {
-                        self.failed_accept = Some(error);
-                        tokio::time::sleep(ACCEPT_PAUSE).await;
-                    }
-                },
-                _ = sweeps.tick(), if !is_idle => self.sweep(),
+            let round = async {
+                tokio::select! {
+                    received = self.link.receive(&mut frame, &mut turn) => match received {
+                        Ok(length) => self.dispatch(&mut frame[..length]),
+                        Err(error) => tracing::debug!(%error, "a packet of a pod is dropped"),
+                    },
+                    accepted = self.listener.accept() => match accepted {
+                        Ok((stream, alias)) => self.connections.accept(stream, alias),
+                        Err(error) => {
+                            self.failed_accept = Some(error);
+                            tokio::time::sleep(ACCEPT_PAUSE).await;
+                        }
+                    },
+                    _ = sweeps.tick(), if !is_idle => self.sweep(),
+                }
+            };
+            if let Err(error) = catch_panic(round).await {
+                tracing::error!(%error, "the relay of pods' connections goes on");
             }
         }
     }

@@ -68,8 +68,10 @@ impl Upkeep {
         if !self.changes.happened() && !is_due {
             return;
         }
+        // Set first, so that a panic is tried again like a failure.
+        self.failing_for = self.failing_for.or(Some(0));
         let failures = reconcile(&self.mark, Some(&self.traffic));
-        self.failing_for = self.failing_for.or(Some(0)).filter(|_| !failures.is_empty());
+        self.failing_for = self.failing_for.filter(|_| !failures.is_empty());
         let warnings = Vec::from_iter(failures.iter().map(Failure::warning));
         for warning in warnings.iter().filter(|warning| !self.told.contains(warning)) {
             tracing::warn!("{warning}");
