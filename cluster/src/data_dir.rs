@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use base::file::{self, Survives};
 use certs::cluster::{LeafSpec, Place};
+pub use lifecycle::data_dir::exists as is_data_dir;
 use rustix::fs::{FlockOperation, flock};
 
 /// File that marks a data directory of Coracle and names its layout.
-pub(crate) const FORMAT_FILE: &str = "format";
+pub(crate) const FORMAT_FILE: &str = lifecycle::data_dir::FORMAT;
 const FORMAT: &str = "coracle data directory, layout 1\n";
-pub(crate) const LOCK_FILE: &str = "lock";
+pub(crate) const LOCK_FILE: &str = lifecycle::data_dir::LOCK;
 /// File that marks the directory of an agent.
 pub const AGENT_KUBECONFIG: &str = "bootstrap.kubeconfig";
 /// File that marks a directory which is removed with its cluster.
@@ -56,12 +57,6 @@ impl DataDirLock {
     }
 }
 
-/// True if `coracle up` has used the directory `path`.
-pub fn is_data_dir(path: &Path) -> bool {
-    let marker = fs::read_to_string(path.join(FORMAT_FILE));
-    marker.is_ok_and(|text| text.starts_with("coracle data directory"))
-}
-
 /// Directory of the store in the data directory `path`.
 pub fn store_path(path: &Path) -> PathBuf {
     path.join("store")
@@ -89,22 +84,18 @@ pub fn default_data_dir() -> anyhow::Result<PathBuf> {
     Ok(base.join("coracle"))
 }
 
+/// The directory of `--data-dir`, or else the default one.
+pub fn or_default(given: Option<PathBuf>) -> anyhow::Result<PathBuf> {
+    given.map_or_else(default_data_dir, Ok)
+}
+
 fn prepare(path: &Path) -> anyhow::Result<()> {
-    let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    match made {
-        Ok(()) => Ok(()),
-        Err(error) if error.kind() == ErrorKind::PermissionDenied => {
-            Err(error).with_context(|| {
-                format!(
-                    "cannot create data directory {}; choose another with --data-dir",
-                    path.display()
-                )
-            })
-        }
-        Err(error) => {
-            Err(error).with_context(|| format!("cannot create data directory {}", path.display()))
-        }
-    }
+    let Err(error) = fs::DirBuilder::new().recursive(true).mode(0o700).create(path) else {
+        return Ok(());
+    };
+    let is_denied = error.kind() == ErrorKind::PermissionDenied;
+    let advice = if is_denied { "; choose another with --data-dir" } else { "" };
+    Err(error).with_context(|| format!("cannot create data directory {}{advice}", path.display()))
 }
 
 /// Takes the lock, or reports the process that holds it. The kernel releases it when the process ends.

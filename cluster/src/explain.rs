@@ -10,6 +10,8 @@ use kube::Api;
 use scheduler::verdict::Verdict;
 
 use crate::alone::component::read_configuration;
+use crate::flags::Format;
+use crate::host::runtime::block_on;
 
 /// Time for listing the cluster.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -32,8 +34,8 @@ pub struct Arguments {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Format of the answer
-    #[arg(short, long, default_value = "text", value_parser = ["text", "json"])]
-    output: String,
+    #[arg(short, long, value_enum, default_value_t)]
+    output: Format,
 }
 
 /// Parser of a name that becomes part of a URL.
@@ -44,11 +46,11 @@ pub fn object_name(text: &str) -> Result<String, &'static str> {
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let answer = runtime.block_on(async { tokio::time::timeout(TIMEOUT, judge(arguments)).await });
-    let (node, verdicts) = answer
-        .context("cannot list the cluster; --log-level debug shows the requests that fail")??;
-    if arguments.output == "json" {
+    let (node, verdicts) = block_on(async {
+        let answer = tokio::time::timeout(TIMEOUT, judge(arguments)).await;
+        answer.context("cannot list the cluster; --log-level debug shows the requests that fail")?
+    })?;
+    if arguments.output == Format::Json {
         println!("{:#}", serde_json::json!({"nodeName": node, "nodes": verdicts}));
         return Ok(());
     }

@@ -7,7 +7,7 @@ use clap::{Subcommand, ValueEnum};
 use container_runtime::image::{ImageRecord, Store};
 use serde_json::json;
 
-use crate::data_dir::{default_data_dir, images_path, runtime_path};
+use crate::data_dir::{images_path, or_default, runtime_path};
 use crate::host::rootless;
 
 /// Flags of `coracle image`. The command's help text is in `cli.rs`.
@@ -55,10 +55,7 @@ enum Output {
 }
 
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let data_dir = match arguments.data_dir {
-        Some(directory) => directory,
-        None => default_data_dir()?,
-    };
+    let data_dir = or_default(arguments.data_dir)?;
     if matches!(arguments.command, Command::Import { .. } | Command::Remove { .. }) {
         rootless::enter_for_files(&runtime_path(&data_dir));
     }

@@ -19,5 +19,6 @@ mod node;
 pub mod node_name;
 pub mod server;
 mod supervisor;
+mod tls;
 pub mod token;
 pub mod up;

@@ -2,21 +2,15 @@
 
 use std::io::IsTerminal;
 
-use clap::ValueEnum;
 use tracing_subscriber::EnvFilter;
 
-#[derive(Clone, Copy, Debug, Default, ValueEnum)]
-pub enum LogFormat {
-    #[default]
-    Text,
-    Json,
-}
+use crate::flags::Format;
 
 #[derive(Debug, clap::Args)]
 pub struct LogOptions {
     /// Format of the log on standard error
     #[arg(long, global = true, value_enum, default_value_t, env = "CORACLE_LOG_FORMAT")]
-    pub log_format: LogFormat,
+    pub log_format: Format,
     /// Least severe level to log: error, warn, info, debug or trace; or directives such as
     /// `info,apiserver=debug`
     #[arg(
@@ -48,7 +42,7 @@ pub fn start(options: &LogOptions) {
         // A closed standard error must not stop a server.
         .log_internal_errors(false);
     match options.log_format {
-        LogFormat::Text => builder.with_target(false).init(),
-        LogFormat::Json => builder.json().flatten_event(true).init(),
+        Format::Text => builder.with_target(false).init(),
+        Format::Json => builder.json().flatten_event(true).init(),
     }
 }

@@ -8,7 +8,7 @@ use certs::x509::Certificate;
 
 use crate::data_dir::store_path;
 
-pub const FILE: &str = "node-name";
+pub const FILE: &str = lifecycle::data_dir::NODE_NAME;
 
 /// This host's name as a valid node name: RFC 1123, lower case.
 pub fn host_name() -> String {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use certs::{Authorities, ClientConfigFiles, PairFiles, Protocol, Trust};
+use certs::{Authorities, ClientConfigFiles, Protocol, Trust};
 use store::remote::ConnectError;
 use store::{ClientTls, Prefixed, Remote, Store};
 
@@ -81,8 +81,7 @@ impl EtcdOptions {
             Some(path) => Trust::Authorities(Authorities::All(path.clone())),
             None => Trust::System,
         };
-        let pair = self.etcd_certfile.clone().zip(self.etcd_keyfile.clone());
-        let pair = pair.map(|(certificate, key)| PairFiles { certificate, key });
+        let pair = crate::tls::pair(&self.etcd_certfile, &self.etcd_keyfile);
         let files = ClientConfigFiles::open("calls to etcd", pair, trust, Protocol::default())?;
         Ok(Some(files.into()))
     }
@@ -107,19 +106,10 @@ fn prefix(text: &str) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
 
-    #[derive(Debug, Parser)]
-    struct Wrapper {
-        #[command(flatten)]
-        etcd: EtcdOptions,
-    }
-
     fn parse(arguments: &[&str]) -> Result<EtcdOptions, String> {
-        let arguments = std::iter::once(&"x").chain(arguments);
-        Wrapper::try_parse_from(arguments).map(|it| it.etcd).map_err(|error| error.to_string())
+        crate::flags::parse(arguments)
     }
 
     #[test]

@@ -7,11 +7,11 @@ use container_runtime::containers::leftovers::Leftover;
 
 use super::record;
 use super::record::Entry;
-use super::removal;
 use super::removal::{Removal, remove_cluster, remove_temporary, remove_traces, tags_of};
 use super::rootless;
 use super::survey::{Cluster, survey};
 use super::verdict::Verdict;
+use crate::host::runtime::block_on;
 
 /// Flags of `coracle clean`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -32,7 +32,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
             };
             clean_directory(&directory)
         }
-        None => removal::runtime()?.block_on(clean_host()),
+        None => block_on(clean_host()),
     }
 }
 
@@ -99,7 +99,7 @@ fn clean_directory(directory: &Path) -> anyhow::Result<()> {
             Entry::Free(_, lock) => Some(lock),
             Entry::Missing => None,
         };
-        let removal = removal::runtime()?.block_on(remove_traces(&names, Some(&runtime_dir)))?;
+        let removal = block_on(remove_traces(&names, Some(&runtime_dir)))?;
         removed += removal.removed.len();
         report(removal)?;
     }

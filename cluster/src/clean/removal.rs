@@ -11,6 +11,7 @@ use network::Names;
 use super::record;
 use super::survey::Cluster;
 use super::verdict::Verdict;
+use crate::host::runtime::block_on;
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::node::pod_network::PodNetwork;
 
@@ -19,14 +20,6 @@ pub struct Removal {
     pub removed: Vec<Leftover>,
     /// Fails if something is still there.
     pub result: anyhow::Result<()>,
-}
-
-/// Runtime for the few calls that are asynchronous.
-pub fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start the async runtime")
 }
 
 /// Removes what dead clusters have left, before a node starts. Failures are logged: they are not the node's.
@@ -141,7 +134,7 @@ pub fn remove_temporary(data_dir: &Path) -> anyhow::Result<()> {
     let runtime_dir = data_dir.join("runtime");
     let mut result = Ok(());
     for names in tags_of(&runtime_dir) {
-        let removal = runtime()?.block_on(remove_traces(&names, Some(&runtime_dir)));
+        let removal = block_on(remove_traces(&names, Some(&runtime_dir)));
         result = result.and(removal.and_then(|removal| removal.result));
     }
     result.and(remove_data(data_dir))

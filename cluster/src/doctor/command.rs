@@ -3,21 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use clap::ValueEnum;
 use lifecycle::data_dir;
 use serde_json::json;
 
 use super::finding::{Finding, Status};
 use super::{clock, cluster, containers, disk, firewall, kernel, ports, proxies, routes};
 use crate::exit::Usage;
+use crate::flags::Format;
 use crate::node::pod_network::PodNetwork;
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Output {
-    #[default]
-    Text,
-    Json,
-}
 
 /// Flags of `coracle doctor`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -30,11 +23,11 @@ pub struct Arguments {
     host_only: bool,
     /// Output format
     #[arg(short, long, value_enum, default_value_t)]
-    output: Output,
+    output: Format,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let path = arguments.data_dir.clone().map_or_else(crate::data_dir::default_data_dir, Ok)?;
+    let path = crate::data_dir::or_default(arguments.data_dir.clone())?;
     let path =
         std::path::absolute(&path).with_context(|| format!("cannot use {}", path.display()))?;
     let is_missing = path.try_exists().is_ok_and(|exists| !exists);
@@ -46,7 +39,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let mut findings = Vec::new();
     examine(&path, arguments.host_only, &mut |finding| {
-        if arguments.output == Output::Text {
+        if arguments.output == Format::Text {
             println!("{finding}");
         }
         findings.push(finding);
@@ -54,7 +47,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let count = |status| findings.iter().filter(|finding| finding.status == status).count();
     let (problems, warnings) = (count(Status::Problem), count(Status::Warning));
     let summary = format!("{}, {}", counted(problems, "problem"), counted(warnings, "warning"));
-    if arguments.output == Output::Json {
+    if arguments.output == Format::Json {
         let report = json!({"dataDir": path.to_string_lossy(), "problems": problems, "warnings": warnings, "checks": findings});
         println!("{report:#}");
     } else if problems == 0 {

@@ -2,7 +2,14 @@
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 
+use anyhow::anyhow;
 use tokio::net::TcpListener;
+
+/// Binds a port. `flags` are those that choose another.
+pub async fn listen(address: SocketAddr, flags: &str) -> anyhow::Result<TcpListener> {
+    let bound = TcpListener::bind(address).await;
+    bound.map_err(|error| anyhow!("cannot listen on {address}: {error}; choose with {flags}"))
+}
 
 /// URL of a listener for programs on this host.
 pub fn local_url(listener: &TcpListener) -> std::io::Result<String> {

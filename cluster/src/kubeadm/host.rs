@@ -32,9 +32,7 @@ impl Host {
     pub fn new(data_dir: Option<&PathBuf>) -> anyhow::Result<Self> {
         Ok(Self {
             is_system_wide: data_dir.is_none() && rustix::process::geteuid().is_root(),
-            data_dir: std::path::absolute(
-                data_dir.cloned().map_or_else(crate::data_dir::default_data_dir, Ok)?,
-            )?,
+            data_dir: std::path::absolute(crate::data_dir::or_default(data_dir.cloned())?)?,
         })
     }
 

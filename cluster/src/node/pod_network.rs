@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use controller_manager::PodRanges;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
-use network::cidr::clashes;
+use network::cidr::{clashes, overlaps};
 use network::{Names, ipv6, node_netns};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
@@ -233,7 +233,7 @@ impl PodNetwork {
     async fn foreign_routes(&self) -> anyhow::Result<Vec<Ipv4Net>> {
         let mut routes = routes().await?;
         if self.has_bridge().await? {
-            routes.retain(|route| !is_taken(self.pod_cidr, &[*route]));
+            routes.retain(|route| !overlaps(&self.pod_cidr, route));
         }
         Ok(routes)
     }
@@ -302,11 +302,11 @@ async fn routes() -> anyhow::Result<Vec<Ipv4Net>> {
 
 /// The routes that overlap a range.
 fn near(cidr: Ipv4Net, routes: &[Ipv4Net]) -> Vec<Ipv4Net> {
-    routes.iter().copied().filter(|route| is_taken(cidr, &[*route])).collect()
+    routes.iter().copied().filter(|route| overlaps(&cidr, route)).collect()
 }
 
 fn is_taken(cidr: Ipv4Net, routes: &[Ipv4Net]) -> bool {
-    routes.iter().any(|route| cidr.contains(route) || route.contains(&cidr))
+    routes.iter().any(|route| overlaps(&cidr, route))
 }
 
 #[cfg(test)]

@@ -12,7 +12,6 @@ use super::token::TokenFlags;
 use crate::alone::kubelet;
 use crate::data_dir;
 use crate::data_dir::AGENT_KUBECONFIG;
-use crate::data_dir::default_data_dir;
 use crate::exit::Usage;
 use crate::node_name::FILE as NAME_FILE;
 use crate::node_name::host_name;
@@ -54,7 +53,7 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
 
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let Arguments { server, token, data_dir, kubelet: mut options } = arguments;
-    let path = std::path::absolute(data_dir.map_or_else(default_data_dir, Ok)?)?;
+    let path = std::path::absolute(data_dir::or_default(data_dir)?)?;
     ensure!(
         !path.join("admin.kubeconfig").exists(),
         "{} belongs to a server, which is a node already; choose another --data-dir",

@@ -1,6 +1,6 @@
 //! `coracle server` and its commands.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, bail, ensure};
@@ -15,7 +15,7 @@ use super::protocol::{Listed, call};
 use super::roster::Roster;
 use super::state::State;
 use super::{Server, member, witness};
-use crate::data_dir::{default_data_dir, lock, store_path};
+use crate::data_dir::{lock, or_default, store_path};
 use crate::host::runtime;
 use crate::supervisor::Supervisor;
 use crate::up::directory::DataDir;
@@ -64,19 +64,15 @@ async fn perform(command: Command) -> anyhow::Result<()> {
         }
         Command::Remove { name, cluster } => remove(&cluster, &name).await,
         Command::Leave(cluster) => {
-            remove(&cluster, &own_name(&directory(&cluster.data_dir)?)?).await
+            remove(&cluster, &own_name(&or_default(cluster.data_dir.clone())?)?).await
         }
         Command::Kubeconfig(cluster) => {
             let (admin, servers) = list(&cluster).await?;
             println!("{:#}", kubeconfig(&admin, &servers)?);
             Ok(())
         }
-        Command::Recover { data_dir } => recover(&directory(&data_dir)?).await,
+        Command::Recover { data_dir } => recover(&or_default(data_dir)?).await,
     }
-}
-
-fn directory(given: &Option<PathBuf>) -> anyhow::Result<PathBuf> {
-    given.clone().map_or_else(default_data_dir, Ok)
 }
 
 fn own_name(data_dir: &Path) -> anyhow::Result<String> {
@@ -94,7 +90,7 @@ async fn list(cluster: &ClusterFlags) -> anyhow::Result<(Kubeconfig, Vec<Listed>
     let (path, others) = match &cluster.kubeconfig {
         Some(path) => (path.clone(), Vec::new()),
         None => {
-            let data_dir = directory(&cluster.data_dir)?;
+            let data_dir = or_default(cluster.data_dir.clone())?;
             own_name(&data_dir)?;
             (data_dir.join("admin.kubeconfig"), State::read(&data_dir)?.others)
         }

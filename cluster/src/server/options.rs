@@ -192,21 +192,11 @@ fn host_and_port(text: &str) -> Result<String, &'static str> {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
-    #[derive(Debug, Parser)]
-    struct Line {
-        #[command(flatten)]
-        all: super::Arguments,
-    }
-
     fn refusal(line: &str) -> String {
-        match Line::try_parse_from(format!("server {line}").split(' ')) {
-            Ok(Line { mut all }) => {
-                all.flags.apply(&mut all.up).err().map(|usage| usage.0).unwrap_or_default()
-            }
-            other => other.expect_err("no other command").to_string(),
-        }
+        let parsed = crate::flags::parse::<super::Arguments>(&Vec::from_iter(line.split(' ')));
+        let applied =
+            parsed.and_then(|mut all| all.flags.apply(&mut all.up).map_err(|usage| usage.0));
+        applied.err().unwrap_or_default()
     }
 
     #[test]

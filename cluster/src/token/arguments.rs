@@ -68,7 +68,7 @@ impl Arguments {
         if let Some(path) = &self.kubeconfig {
             return Ok(path.clone());
         }
-        let data_dir = self.data_dir.clone().map_or_else(crate::data_dir::default_data_dir, Ok)?;
+        let data_dir = crate::data_dir::or_default(self.data_dir.clone())?;
         let path = data_dir.join("admin.kubeconfig");
         if path.exists() {
             return Ok(path);

@@ -110,20 +110,11 @@ fn temporary_directory(in_memory: bool) -> anyhow::Result<TempDir> {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
     use crate::data_dir::{FORMAT_FILE, images_path};
 
-    #[derive(Parser)]
-    struct Wrapper {
-        #[command(flatten)]
-        options: Options,
-    }
-
     fn options(path: &Path) -> Options {
-        let arguments = ["up", "--data-dir", path.to_str().expect("UTF-8")];
-        Wrapper::parse_from(arguments).options
+        crate::flags::parse(&["--data-dir", path.to_str().expect("UTF-8")]).expect("accepted")
     }
 
     fn refusal(path: &Path) -> String {

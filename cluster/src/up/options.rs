@@ -191,9 +191,7 @@ impl Options {
         }
         Ok(())
     }
-}
 
-impl Options {
     /// `--cluster-cidr` with `--node-cidr-mask-size`.
     pub fn pod_ranges(&self) -> Option<PodRanges> {
         self.cluster_cidr?.divided(self.node_cidr_mask_size).ok()
@@ -239,23 +237,12 @@ impl Options {
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
 
-    #[derive(Parser)]
-    struct Wrapper {
-        #[command(flatten)]
-        options: Options,
-    }
-
     fn refusal(arguments: &[&str]) -> Option<String> {
-        let arguments = std::iter::once(&"up").chain(arguments);
-        let wrapper = Wrapper::try_parse_from(arguments).map_err(|error| error.to_string());
-        match wrapper {
-            Ok(wrapper) => wrapper.options.check().err().map(|error| error.to_string()),
-            Err(error) => Some(error),
-        }
+        let checked = crate::flags::parse(arguments)
+            .and_then(|options: Options| options.check().map_err(|usage| usage.0));
+        checked.err()
     }
 
     #[test]

@@ -10,8 +10,7 @@ use certs::{
     PairFiles, Protocol, RevocationFile, Revocations, ServerFiles, Trust,
 };
 
-/// Protocols of gRPC and HTTP.
-const ALPN: [&str; 2] = ["h2", "http/1.1"];
+use crate::tls::ALPN;
 
 pub struct Tls {
     pub apiserver: LiveServer,

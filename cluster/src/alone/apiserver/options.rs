@@ -15,6 +15,7 @@ use crate::api::insecure_port::InsecurePort;
 use crate::exit::Usage;
 use crate::flags::duration_or_zero;
 use crate::host::address::advertised_address;
+use crate::tls::pair;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
@@ -127,10 +128,6 @@ impl Options {
     pub fn kubelet_client_pair(&self) -> Option<PairFiles> {
         pair(&self.kubelet_client_certificate, &self.kubelet_client_key)
     }
-}
-
-fn pair(certificate: &Option<PathBuf>, key: &Option<PathBuf>) -> Option<PairFiles> {
-    Some(PairFiles { certificate: certificate.clone()?, key: key.clone()? })
 }
 
 /// `30000-32767`, or as upstream `30000+2767`.

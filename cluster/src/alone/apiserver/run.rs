@@ -8,27 +8,24 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use apiserver::ApiServer;
 use apiserver::access::{Access, AuthorityFile, DefaultRoles};
 use certs::x509::{Certificate, PrivateKey};
 use certs::{
-    Authorities, ClientAuth, ClientConfigFiles, ClientFiles, LiveClient, LiveServer, LiveTokenKeys,
-    PairFiles, Protocol, ServerFiles, Trust,
+    Authorities, ClientConfigFiles, LiveClient, LiveServer, LiveTokenKeys, PairFiles, Protocol,
+    Trust,
 };
-use tokio::net::TcpListener;
 
 use super::Options;
 use crate::api::insecure_port;
-use crate::host::address::local_url;
+use crate::host::address::{listen, local_url};
 use crate::host::signals::Signals;
 use crate::node_name::host_name;
 use crate::supervisor::Supervisor;
 
 /// Lifetime of the self-signed certificate, as upstream.
 const SELF_SIGNED_YEARS: u32 = 1;
-
-const ALPN: [&str; 2] = ["h2", "http/1.1"];
 
 pub fn run(options: &Options) -> anyhow::Result<()> {
     let started = Instant::now();
@@ -39,19 +36,15 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
 async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
     let mut signals = Signals::install()?;
     let address = SocketAddr::new(options.bind_address, options.secure_port);
-    let listener = TcpListener::bind(address).await.map_err(|error| {
-        anyhow!("cannot listen on {address}: {error}; choose with --bind-address and --secure-port")
-    })?;
+    let listener = listen(address, "--bind-address and --secure-port").await?;
     let insecure = options.insecure.bind().await?;
     let (url, port) = (local_url(&listener)?, listener.local_addr()?.port());
     let advertised = options.advertised(port);
     let tls = tls(options, advertised).context("cannot use the certificates")?;
     let kubelets = kubelet_client(options).context("cannot use the certificates for kubelets")?;
     let supervisor = Supervisor::default();
-    let server = tokio::select! {
-        server = start(options, &supervisor, advertised, kubelets) => Arc::new(server?),
-        signal = signals.next() => return Err(anyhow!("stopped by {signal} before it was ready")),
-    };
+    let server =
+        Arc::new(signals.or_stop(start(options, &supervisor, advertised, kubelets)).await?);
     if let Some(ranges) = server.other_service_ranges() {
         tracing::warn!(
             "--service-cluster-ip-range differs from the ServiceCIDR kubernetes, {ranges}"
@@ -141,13 +134,7 @@ fn tls(options: &Options, advertised: SocketAddr) -> Result<LiveServer, certs::E
             certs::self_signed_at(files, &hosts, SELF_SIGNED_YEARS)?
         }
     };
-    let clients = options.client_ca_file.clone().map(|path| ClientFiles {
-        authorities: Authorities::All(path),
-        demand: ClientAuth::Optional,
-        ..ClientFiles::default()
-    });
-    let files = ServerFiles::open("the API", pair, clients, Protocol::default(), &ALPN)?;
-    Ok(LiveServer::new(files, None))
+    crate::tls::server("the API", pair, options.client_ca_file.clone())
 }
 
 fn kubelet_client(options: &Options) -> Result<Option<LiveClient>, certs::Error> {

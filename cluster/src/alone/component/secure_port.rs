@@ -11,7 +11,7 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::{Json, Router};
-use certs::{Authority, ClientAuth, Leaf, LiveServer, PairFiles, Protocol, ServerFiles};
+use certs::{Authority, ClientAuth, Leaf, LiveServer};
 use client::Cache;
 use client::light::ConfigMap;
 use http_server::Limits;
@@ -22,8 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::authorities::Authorities;
 use super::delegation::{Delegation, Guard};
 use crate::supervisor::Stage;
-
-const ALPN: [&str; 2] = ["h2", "http/1.1"];
+use crate::tls::{self, ALPN};
 
 /// Probes are few; the connections to the API must not run out of file descriptors.
 const LIMITS: Limits = Limits { connections: 256, ..Limits::DEFAULT };
@@ -76,17 +75,8 @@ impl SecurePort {
     }
 
     fn tls(&self) -> Result<LiveServer, certs::Error> {
-        if let Some((certificate, key)) =
-            self.tls_cert_file.clone().zip(self.tls_private_key_file.clone())
-        {
-            let files = ServerFiles::open(
-                "the secure port",
-                PairFiles { certificate, key },
-                None,
-                Protocol::default(),
-                &ALPN,
-            )?;
-            return Ok(LiveServer::new(files, None));
+        if let Some(pair) = tls::pair(&self.tls_cert_file, &self.tls_private_key_file) {
+            return tls::server("the secure port", pair, None);
         }
         let authority = Authority::generate("localhost-ca")?;
         let pair = authority.issue(&Leaf {

@@ -142,8 +142,7 @@ impl Options {
 
     /// Serving certificate and key given by flags.
     pub fn own_pair(&self) -> Option<PairFiles> {
-        let certificate = self.tls_cert_file.clone()?;
-        Some(PairFiles { certificate, key: self.tls_private_key_file.clone()? })
+        crate::tls::pair(&self.tls_cert_file, &self.tls_private_key_file)
     }
 
     pub fn dns(&self, of_cluster: Option<IpAddr>) -> Option<ClusterDns> {

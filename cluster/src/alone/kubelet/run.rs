@@ -24,7 +24,7 @@ use tokio_util::sync::CancellationToken;
 use super::Options;
 use super::serving;
 use super::serving::Serving;
-use crate::host::address::advertised_address;
+use crate::host::address::{advertised_address, listen};
 use crate::host::signals::Signals;
 use crate::host::watch::{Addressing, HostWatch, rerun};
 use crate::node::overlay::Overlay;
@@ -51,9 +51,7 @@ async fn serve(options: &Options) -> anyhow::Result<()> {
     let addressing = if is_fixed { Addressing::Fixed } else { Addressing::WithOthers };
     let host = crate::host::watch::start(node_ip, addressing);
     let address = SocketAddr::new(options.address, options.port);
-    let listener = TcpListener::bind(address).await.map_err(|error| {
-        anyhow!("cannot listen on {address}: {error}; choose with --address and --port")
-    })?;
+    let listener = listen(address, "--address and --port").await?;
     let supervisor = Supervisor::default();
     let tasks = supervisor.stage();
     serving::health(

@@ -2,20 +2,21 @@
 
 use std::net::SocketAddr;
 use std::os::fd::AsFd;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use axum::Router;
 use axum::http::StatusCode;
 use axum::routing::get;
-use certs::{Authorities, ClientFiles, LiveServer, PairFiles, Protocol, ServerFiles};
+use certs::PairFiles;
 use http_server::{Limits, Security};
 use kubelet_lite::{KubeletServer, Nodes};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::host::address::listen;
 use crate::supervisor::{Stage, Supervisor};
 
 /// Time for the cluster to issue a serving certificate before a self-signed one stands in. Upstream's
@@ -46,7 +47,8 @@ impl Serving {
         stop: CancellationToken,
     ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
         let listener = TcpListener::from_std(self.listener.as_fd().try_clone_to_owned()?.into())?;
-        Ok(KubeletServer::serve(listener, tls(pair, &self.authorities)?, self.nodes.clone(), stop))
+        let tls = crate::tls::server("the kubelet", pair, Some(self.authorities.clone()));
+        Ok(KubeletServer::serve(listener, tls.context("cannot serve")?, self.nodes.clone(), stop))
     }
 
     /// Serves with `pair` once it is `issued`.
@@ -77,17 +79,6 @@ impl Serving {
     }
 }
 
-fn tls(pair: PairFiles, authorities: &Path) -> anyhow::Result<LiveServer> {
-    let clients = ClientFiles {
-        authorities: Authorities::All(authorities.to_owned()),
-        demand: certs::ClientAuth::Optional,
-        ..ClientFiles::default()
-    };
-    let alpn = ["h2", "http/1.1"];
-    let files = ServerFiles::open("the kubelet", pair, Some(clients), Protocol::default(), &alpn);
-    Ok(LiveServer::new(files.context("cannot serve")?, None))
-}
-
 /// `/healthz` over plain HTTP, for which kubeadm waits. Port 0 turns it off.
 pub async fn health(
     supervisor: &Supervisor,
@@ -97,9 +88,7 @@ pub async fn health(
     if address.port() == 0 {
         return Ok(());
     }
-    let listener = TcpListener::bind(address).await.map_err(|error| {
-        anyhow!("cannot listen on {address}: {error}; choose with --healthz-bind-address and --healthz-port")
-    })?;
+    let listener = listen(address, "--healthz-bind-address and --healthz-port").await?;
     let supervisor = supervisor.clone();
     let check = move || match supervisor.parts().into_iter().find(|part| part.down.is_some()) {
         Some(part) => (StatusCode::INTERNAL_SERVER_ERROR, format!("[-]part/{} failed", part.name)),

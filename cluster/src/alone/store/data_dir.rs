@@ -18,9 +18,9 @@ const STORE: &str = "store";
 
 /// Returns the data directory, created with mode 0700 if missing.
 pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<PathBuf> {
-    let path = match (&settings.data_dir, program) {
+    let path = match (&settings.store.data_dir, program) {
         (Some(path), _) => path.clone(),
-        (None, ProgramName::Etcd) => PathBuf::from(format!("{}.etcd", settings.name)),
+        (None, ProgramName::Etcd) => PathBuf::from(format!("{}.etcd", settings.store.name)),
         (None, ProgramName::Coracle) => default_data_dir(&crate::data_dir::default_data_dir()?),
     };
     check(&path, settings.requires_certificates())?;

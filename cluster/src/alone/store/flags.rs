@@ -1,7 +1,7 @@
 //! Table of all flags of a store member, with etcd 3.6's names and how each is supported.
 //!
-//! The parser, the `ETCD_*` environment, the configuration file, the help and the completion scripts all
-//! use this table.
+//! The parser, the `ETCD_*` environment, the configuration file, the help, the completion scripts and the
+//! defaults of the settings all use this table.
 
 /// Support of a flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub enum Kind {
 pub struct Flag {
     pub name: &'static str,
     pub kind: Kind,
-    /// Default value in etcd's help.
+    /// Default value, as in etcd's help.
     pub default: &'static str,
     pub help: &'static str,
     pub support: Support,
@@ -45,12 +45,14 @@ const fn switch(name: &'static str, default: &'static str, help: &'static str) -
     Flag { name, kind: Kind::Switch, default, help, support: Support::Works }
 }
 
-const fn idle(flag: Flag, why: &'static str) -> Flag {
-    Flag { support: Support::Idle(why), ..flag }
-}
+impl Flag {
+    const fn idle(self, why: &'static str) -> Self {
+        Self { support: Support::Idle(why), ..self }
+    }
 
-const fn refused(flag: Flag, why: &'static str) -> Flag {
-    Flag { support: Support::Refused(why), ..flag }
+    const fn refused(self, why: &'static str) -> Self {
+        Self { support: Support::Refused(why), ..self }
+    }
 }
 
 const fn retired(name: &'static str) -> Flag {
@@ -59,6 +61,9 @@ const fn retired(name: &'static str) -> Flag {
 
 const NO_BBOLT: &str = "there is no bbolt file to tune";
 const NO_DISCOVERY: &str = "discovery is not supported; list the members with --initial-cluster";
+const NO_HOST_CHECK: &str =
+    "the Host header is not checked; use https, or listen on loopback or a Unix socket";
+const NO_ROTATION: &str = "log files are not rotated; use logrotate with copytruncate";
 const NO_TRACING: &str = "this build exports no traces";
 
 pub static SECTIONS: &[Section] = &[
@@ -113,19 +118,15 @@ pub static SECTIONS: &[Section] = &[
                 "Idle time before a client is pinged; 0 for never",
             ),
             value("grpc-keepalive-timeout", "20s", "Time to wait for the answer to a ping"),
-            idle(
-                value("grpc-keepalive-min-time", "5s", "Shortest time between a client's pings"),
-                "clients may ping at any rate",
-            ),
+            value("grpc-keepalive-min-time", "5s", "Shortest time between a client's pings")
+                .idle("clients may ping at any rate"),
             switch(
                 "socket-reuse-port",
                 "false",
                 "Let several processes listen on one port (SO_REUSEPORT)",
             ),
-            idle(
-                switch("socket-reuse-address", "false", "Take a port that is in TIME_WAIT"),
-                "SO_REUSEADDR is always set",
-            ),
+            switch("socket-reuse-address", "false", "Take a port that is in TIME_WAIT")
+                .idle("SO_REUSEADDR is always set"),
             switch(
                 "memory-mlock",
                 "false",
@@ -133,30 +134,20 @@ pub static SECTIONS: &[Section] = &[
             ),
             switch("enable-grpc-gateway", "true", "Serve /v3/* as JSON over HTTP"),
             value("feature-gates", "", "Features by name, e.g. CompactHashCheck=true"),
-            idle(
-                switch("initial-election-tick-advance", "true", "Elect sooner after a start"),
-                "the first election never waits for a full timeout",
-            ),
-            idle(
-                value("max-wals", "5", "Log files to keep"),
-                "log files are deleted when no longer needed",
-            ),
-            idle(value("max-snapshots", "5", "Snapshots to keep"), "the newest snapshots are kept"),
-            idle(value("backend-bbolt-freelist-type", "map", "bbolt's free list"), NO_BBOLT),
-            idle(value("backend-batch-interval", "", "bbolt's commit interval"), NO_BBOLT),
-            idle(value("backend-batch-limit", "0", "bbolt's commit size"), NO_BBOLT),
-            idle(
-                value("bootstrap-defrag-threshold-megabytes", "0", "Defragment at the start"),
-                "free space is returned while the member runs",
-            ),
-            idle(
-                value("raft-read-timeout", "5s", "Read timeout between members"),
-                "failed connections between members are detected by heartbeats",
-            ),
-            idle(
-                value("raft-write-timeout", "5s", "Write timeout between members"),
-                "failed connections between members are detected by heartbeats",
-            ),
+            switch("initial-election-tick-advance", "true", "Elect sooner after a start")
+                .idle("the first election never waits for a full timeout"),
+            value("max-wals", "5", "Log files to keep")
+                .idle("log files are deleted when no longer needed"),
+            value("max-snapshots", "5", "Snapshots to keep").idle("the newest snapshots are kept"),
+            value("backend-bbolt-freelist-type", "map", "bbolt's free list").idle(NO_BBOLT),
+            value("backend-batch-interval", "", "bbolt's commit interval").idle(NO_BBOLT),
+            value("backend-batch-limit", "0", "bbolt's commit size").idle(NO_BBOLT),
+            value("bootstrap-defrag-threshold-megabytes", "0", "Defragment at the start")
+                .idle("free space is returned while the member runs"),
+            value("raft-read-timeout", "5s", "Read timeout between members")
+                .idle("failed connections between members are detected by heartbeats"),
+            value("raft-write-timeout", "5s", "Write timeout between members")
+                .idle("failed connections between members are detected by heartbeats"),
         ],
     },
     Section {
@@ -205,30 +196,26 @@ pub static SECTIONS: &[Section] = &[
                 "0",
                 "History to keep: 5m, 1h, a number of hours or of revisions; 0 keeps all",
             ),
-            refused(value("discovery", "", "Discovery URL (v2)"), NO_DISCOVERY),
-            refused(value("discovery-proxy", "", "Proxy for discovery (v2)"), NO_DISCOVERY),
-            idle(
-                value("discovery-fallback", "exit", "Behaviour if discovery fails"),
-                "discovery is not supported",
-            ),
-            refused(value("discovery-token", "", "Token of the discovery"), NO_DISCOVERY),
-            refused(value("discovery-endpoints", "", "Endpoints of the discovery"), NO_DISCOVERY),
-            refused(value("discovery-dial-timeout", "2s", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-request-timeout", "5s", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-keepalive-time", "2s", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-keepalive-timeout", "6s", "For discovery"), NO_DISCOVERY),
-            refused(switch("discovery-insecure-transport", "true", "For discovery"), NO_DISCOVERY),
-            refused(
-                switch("discovery-insecure-skip-tls-verify", "false", "For discovery"),
-                NO_DISCOVERY,
-            ),
-            refused(value("discovery-cert", "", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-key", "", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-cacert", "", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-user", "", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-password", "", "For discovery"), NO_DISCOVERY),
-            refused(value("discovery-srv", "", "DNS domain of the cluster"), NO_DISCOVERY),
-            refused(value("discovery-srv-name", "", "Suffix of the DNS names"), NO_DISCOVERY),
+            value("discovery", "", "Discovery URL (v2)").refused(NO_DISCOVERY),
+            value("discovery-proxy", "", "Proxy for discovery (v2)").refused(NO_DISCOVERY),
+            value("discovery-fallback", "exit", "Behaviour if discovery fails")
+                .idle("discovery is not supported"),
+            value("discovery-token", "", "Token of the discovery").refused(NO_DISCOVERY),
+            value("discovery-endpoints", "", "Endpoints of the discovery").refused(NO_DISCOVERY),
+            value("discovery-dial-timeout", "2s", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-request-timeout", "5s", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-keepalive-time", "2s", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-keepalive-timeout", "6s", "For discovery").refused(NO_DISCOVERY),
+            switch("discovery-insecure-transport", "true", "For discovery").refused(NO_DISCOVERY),
+            switch("discovery-insecure-skip-tls-verify", "false", "For discovery")
+                .refused(NO_DISCOVERY),
+            value("discovery-cert", "", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-key", "", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-cacert", "", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-user", "", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-password", "", "For discovery").refused(NO_DISCOVERY),
+            value("discovery-srv", "", "DNS domain of the cluster").refused(NO_DISCOVERY),
+            value("discovery-srv-name", "", "Suffix of the DNS names").refused(NO_DISCOVERY),
         ],
     },
     Section {
@@ -253,14 +240,10 @@ pub static SECTIONS: &[Section] = &[
                 "",
                 "Accept only client certificates with these common names",
             ),
-            idle(
-                value("client-cert-file", "", "Client certificate of the member towards itself"),
-                "a member does not connect to itself",
-            ),
-            idle(
-                value("client-key-file", "", "Key of --client-cert-file"),
-                "a member does not connect to itself",
-            ),
+            value("client-cert-file", "", "Client certificate of the member towards itself")
+                .idle("a member does not connect to itself"),
+            value("client-key-file", "", "Key of --client-cert-file")
+                .idle("a member does not connect to itself"),
             switch(
                 "auto-tls",
                 "false",
@@ -293,10 +276,8 @@ pub static SECTIONS: &[Section] = &[
             value("cipher-suites", "", "Cipher suites of TLS 1.2 to allow"),
             value("tls-min-version", "TLS1.2", "TLS1.2 or TLS1.3"),
             value("tls-max-version", "", "TLS1.2 or TLS1.3"),
-            refused(
-                value("host-whitelist", "*", "Accepted Host headers of HTTP requests without TLS"),
-                "the Host header is not checked; use https, or listen on loopback or a Unix socket",
-            ),
+            value("host-whitelist", "*", "Accepted Host headers of HTTP requests without TLS")
+                .refused(NO_HOST_CHECK),
             value("cors", "*", "Origins allowed by CORS"),
         ],
     },
@@ -312,30 +293,22 @@ pub static SECTIONS: &[Section] = &[
         title: "Metrics and logs",
         flags: &[
             value("listen-metrics-urls", "", "Additional URLs to serve /metrics and /health on"),
-            idle(value("metrics", "basic", "basic or extensive"), "all metrics are always served"),
-            idle(
-                switch("enable-pprof", "false", "Profiles over HTTP"),
-                "profiles are not available; use perf",
-            ),
+            value("metrics", "basic", "basic or extensive").idle("all metrics are always served"),
+            switch("enable-pprof", "false", "Profiles over HTTP")
+                .idle("profiles are not available; use perf"),
             value("log-level", "info", "debug, info, warn, error, panic or fatal"),
             value("log-format", "json", "json or console"),
             value("log-outputs", "default", "stderr, stdout, or files to append to"),
             value("logger", "zap", "zap is the only accepted value"),
-            refused(
-                switch("enable-log-rotation", "false", "Rotate the log file"),
-                "log files are not rotated; use logrotate with copytruncate",
-            ),
-            refused(
-                value("log-rotation-config-json", "", "How to rotate"),
-                "log files are not rotated; use logrotate with copytruncate",
-            ),
+            switch("enable-log-rotation", "false", "Rotate the log file").refused(NO_ROTATION),
+            value("log-rotation-config-json", "", "How to rotate").refused(NO_ROTATION),
             value("warning-apply-duration", "100ms", "Log writes that take longer to apply"),
             value("warning-unary-request-duration", "300ms", "Log requests that take longer"),
-            refused(switch("enable-distributed-tracing", "false", "Export traces"), NO_TRACING),
-            refused(value("distributed-tracing-address", "localhost:4317", "Where to"), NO_TRACING),
-            refused(value("distributed-tracing-service-name", "etcd", "As which"), NO_TRACING),
-            refused(value("distributed-tracing-instance-id", "", "Of which"), NO_TRACING),
-            refused(value("distributed-tracing-sampling-rate", "0", "How often"), NO_TRACING),
+            switch("enable-distributed-tracing", "false", "Export traces").refused(NO_TRACING),
+            value("distributed-tracing-address", "localhost:4317", "Where to").refused(NO_TRACING),
+            value("distributed-tracing-service-name", "etcd", "As which").refused(NO_TRACING),
+            value("distributed-tracing-instance-id", "", "Of which").refused(NO_TRACING),
+            value("distributed-tracing-sampling-rate", "0", "How often").refused(NO_TRACING),
         ],
     },
     Section {
@@ -372,39 +345,27 @@ pub static SECTIONS: &[Section] = &[
                 "false",
                 "Keep it over restarts too; needs --enable-lease-checkpoint",
             ),
-            idle(
-                value("compaction-batch-limit", "1000", "Revisions per compaction batch"),
-                "a compaction never blocks requests",
-            ),
-            idle(
-                value("compaction-sleep-interval", "10ms", "Pause between compaction batches"),
-                "a compaction never blocks requests",
-            ),
-            idle(
-                value("downgrade-check-time", "5s", "Interval of checking a downgrade"),
-                "a downgrade changes no files",
-            ),
+            value("compaction-batch-limit", "1000", "Revisions per compaction batch")
+                .idle("a compaction never blocks requests"),
+            value("compaction-sleep-interval", "10ms", "Pause between compaction batches")
+                .idle("a compaction never blocks requests"),
+            value("downgrade-check-time", "5s", "Interval of checking a downgrade")
+                .idle("a downgrade changes no files"),
             value(
                 "snapshot-catchup-entries",
                 "5000",
                 "Log entries kept before a snapshot, for members that lag",
             ),
-            idle(
-                switch("txn-mode-write-with-shared-buffer", "true", "Use bbolt's shared buffer"),
-                NO_BBOLT,
-            ),
-            idle(
-                switch(
-                    "stop-grpc-service-on-defrag",
-                    "false",
-                    "Refuse clients during a defragmentation",
-                ),
-                "a defragmentation never blocks requests",
-            ),
-            idle(
-                value("v2-deprecation", "write-only", "How to treat v2 data"),
-                "there is no v2 data",
-            ),
+            switch("txn-mode-write-with-shared-buffer", "true", "Use bbolt's shared buffer")
+                .idle(NO_BBOLT),
+            switch(
+                "stop-grpc-service-on-defrag",
+                "false",
+                "Refuse clients during a defragmentation",
+            )
+            .idle("a defragmentation never blocks requests"),
+            value("v2-deprecation", "write-only", "How to treat v2 data")
+                .idle("there is no v2 data"),
         ],
     },
     Section {

@@ -18,7 +18,7 @@ use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::registry::LookupSpan;
 
-use super::reader::{Reader, SettingsError, invalid};
+use super::reader::{Reader, SettingsError, conflict};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -42,10 +42,10 @@ pub struct LogSettings {
 
 impl LogSettings {
     pub fn read(reader: &Reader<'_>, default: Format) -> Result<Self, SettingsError> {
-        if let Some(given) = reader.given("logger").filter(|given| given.text != "zap") {
-            return Err(invalid(given, "zap is the only logger".to_owned()));
+        if reader.given("logger").is_some_and(|given| given.text != "zap") {
+            return Err(reader.invalid("logger", "zap is the only logger"));
         }
-        let level = match reader.text("log-level").unwrap_or("info") {
+        let level = match reader.value("log-level") {
             "debug" => "debug",
             "info" => "info",
             "warn" => "warn",
@@ -64,8 +64,7 @@ impl LogSettings {
         for name in &named {
             let output = match name.as_str() {
                 "default" if named.len() > 1 => {
-                    let reason = "multi logoutput for \"default\" is not supported yet";
-                    return Err(SettingsError::Conflict(reason.to_owned()));
+                    return conflict("multi logoutput for \"default\" is not supported yet");
                 }
                 "default" | "stderr" => Output::Stderr,
                 "stdout" => Output::Stdout,
@@ -103,8 +102,7 @@ impl LogSettings {
 }
 
 fn refuse<T>(reader: &Reader<'_>, name: &str, expected: &str) -> Result<T, SettingsError> {
-    let given = reader.given(name).expect("a default is never refused");
-    Err(invalid(given, format!("{expected} is expected")))
+    Err(reader.invalid(name, format!("{expected} is expected")))
 }
 
 /// Log outputs; every line goes to each.
@@ -208,8 +206,7 @@ impl Fields {
 
 impl Visit for Fields {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        let text = format!("{value:?}");
-        if field.name() == "message" { self.message = text } else { self.put(field, text.into()) }
+        self.record_str(field, &format!("{value:?}"));
     }
 
     fn record_str(&mut self, field: &Field, value: &str) {

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use store::Embedded;
 use store::auth::TokenSpec;
 use store::server::{self, ClientRoutes, ConnectionLimits, Security as Demand};
@@ -21,6 +21,7 @@ use super::settings::{ProgramName, Settings};
 use super::tls::MemberTls;
 use super::urls::Url;
 use super::{data_dir, notify};
+use crate::up::cluster_store::ClusterStore;
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -52,7 +53,7 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
     // Installed first: a signal during the start must also stop in order.
     let mut signals = crate::host::signals::Signals::install()?;
     let data_dir = data_dir::prepare(settings, program)?;
-    let sockets = Sockets::bind(settings).await?;
+    let mut sockets = Sockets::bind(settings).await?;
     let client_urls: Vec<Url> = urls(sockets.clients.iter().chain(&sockets.http));
     let peer_urls = urls(&sockets.peers);
     let tls = MemberTls::open(&settings.security, &data_dir, &client_urls, &peer_urls)?;
@@ -72,19 +73,18 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
     };
     tls.set_store(&store);
     let mut running = Running::default();
-    let Sockets { clients, http, peers, metrics } = sockets;
-    running.serve_peers(&store, peers, &tls);
+    running.serve_peers(&store, std::mem::take(&mut sockets.peers), &tls);
     let serving = async {
         joined(&store).await;
-        let sockets = ClientSockets { clients, http, metrics };
         running.serve_clients(&store, sockets, &tls, settings);
         notify::ready();
         std::future::pending::<()>().await;
     };
+    let watched = ClusterStore::Member(store.clone());
     let outcome = tokio::select! {
         () = serving => unreachable!("serving never returns"),
         () = follow_revocations(&tls) => unreachable!("following files never returns"),
-        failure = failure(&store) => Err(failure),
+        failure = watched.failed() => Err(failure),
         signal = signals.next() => Ok(signal),
     };
     if let Ok(signal) = &outcome {
@@ -100,13 +100,6 @@ async fn follow_revocations(tls: &MemberTls) {
     tls.follow().await;
     // Returns at once if there are no lists.
     std::future::pending::<()>().await;
-}
-
-/// Sockets that are served once there is a leader.
-struct ClientSockets {
-    clients: Vec<Bound>,
-    http: Vec<Bound>,
-    metrics: Vec<Bound>,
 }
 
 fn urls<'a>(bound: impl IntoIterator<Item = &'a Bound>) -> Vec<Url> {
@@ -142,42 +135,18 @@ fn config(
 ) -> anyhow::Result<store::Config> {
     let client_urls = advertised_urls(settings.advertise_clients.as_deref(), &sockets.clients);
     let peer_urls = advertised_urls(settings.advertise_peers.as_deref(), &sockets.peers);
-    let cluster = &settings.cluster;
     let initial = match settings.initial_members(&peer_urls) {
         Ok(initial) => initial,
         // An existing member knows its cluster; flags of its first start may be outdated.
         Err(_) if data_dir.join(data_dir::IDENTITY).exists() => Vec::new(),
         Err(error) => return Err(error.into()),
     };
-    Ok(store::Config {
-        data_dir: Some(data_dir.to_owned()),
-        wal_dir: settings.wal_dir.clone(),
-        name: settings.name.clone(),
-        client_urls,
-        peer_urls,
-        cluster: store::Cluster {
-            initial,
-            state: cluster.state,
-            token: cluster.token.clone(),
-            heartbeat_interval: cluster.heartbeat_interval,
-            election_timeout: cluster.election_timeout,
-            pre_vote: cluster.pre_vote,
-            strict_reconfig: cluster.strict_reconfig,
-            max_learners: cluster.max_learners,
-            force_new: cluster.force_new,
-            peer_tls: tls.for_calls(),
-        },
-        max_request_bytes: settings.limits.request_bytes,
-        max_txn_ops: settings.limits.txn_ops,
-        fsync: settings.fsync,
-        maintenance: settings.maintenance.clone(),
-        auth_token: TokenSpec::parse(&settings.users.token).context("--auth-token")?,
-        auth_token_ttl: settings.users.token_ttl,
-        bcrypt_cost: settings.users.bcrypt_cost,
-        client_cert_auth: settings.users.by_certificate,
-        watch_progress_notify_interval: settings.watch_progress_interval,
-        ..store::Config::default()
-    })
+    let mut config = settings.store.clone();
+    config.data_dir = Some(data_dir.to_owned());
+    (config.client_urls, config.peer_urls) = (client_urls, peer_urls);
+    (config.cluster.initial, config.cluster.peer_tls) = (initial, tls.for_calls());
+    config.auth_token = TokenSpec::parse(&settings.auth_token).context("--auth-token")?;
+    Ok(config)
 }
 
 /// URLs to advertise: those given, else those bound, with a real address instead of an unspecified one.
@@ -218,11 +187,11 @@ impl Running {
     fn serve_clients(
         &mut self,
         store: &Arc<Embedded>,
-        sockets: ClientSockets,
+        sockets: Sockets,
         tls: &MemberTls,
         settings: &Settings,
     ) {
-        let limits = settings.limits.connection;
+        let limits = settings.connection_limits;
         let routes = ClientRoutes::new(store.clone(), self.clients.stop.clone())
             .with_origins(settings.listen.origins.clone());
         let routes = if settings.gateway { routes } else { routes.without_gateway() };
@@ -272,18 +241,8 @@ impl Running {
 
 /// Returns once the member has joined its cluster; as etcd, it serves clients only from then on.
 async fn joined(store: &Arc<Embedded>) {
-    // An error means that the store has stopped, which `failure` reports.
+    // An error means that the store has stopped, which `serve` reports.
     let _ = store.ready().wait_for(|ready| *ready).await;
-}
-
-/// Waits until the store fails; it does not recover.
-async fn failure(store: &Arc<Embedded>) -> anyhow::Error {
-    let mut failed = store.failed();
-    let reason = match failed.wait_for(Option::is_some).await {
-        Ok(reason) => reason.clone().unwrap_or_default(),
-        Err(_) => "the store has stopped".to_owned(),
-    };
-    anyhow!("the store failed and accepts no more writes: {reason}")
 }
 
 /// A group of tasks that are cancelled together.

@@ -1,5 +1,6 @@
 //! Typed access to settings. Errors name the value, its source and what is expected.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub enum SettingsError {
     HalfPair(&'static str, &'static str, &'static str),
 }
 
-/// Reads settings by flag name; the caller provides the defaults.
+/// Reads settings by flag name; the defaults are those of the table of flags.
 pub struct Reader<'a>(pub &'a Raw);
 
 impl<'a> Reader<'a> {
@@ -37,6 +38,11 @@ impl<'a> Reader<'a> {
         self.given(name).map(|given| given.text.as_str()).filter(|text| !text.is_empty())
     }
 
+    /// The text, or else the flag's default.
+    pub fn value(&self, name: &str) -> &'a str {
+        self.text(name).unwrap_or_else(|| flags::find(name).expect("it is in the table").default)
+    }
+
     pub fn path(&self, name: &str) -> Option<PathBuf> {
         self.text(name).map(PathBuf::from)
     }
@@ -47,31 +53,24 @@ impl<'a> Reader<'a> {
         items.map(str::trim).filter(|item| !item.is_empty()).map(str::to_owned).collect()
     }
 
-    pub fn switch(&self, name: &str, default: bool) -> Result<bool, SettingsError> {
-        self.parse(name, default, "true or false is expected", boolean)
+    pub fn switch(&self, name: &str) -> Result<bool, SettingsError> {
+        self.parse(name, "true or false is expected", boolean)
     }
 
-    pub fn number<T: FromStr>(&self, name: &str, default: T) -> Result<T, SettingsError> {
-        self.parse(name, default, "a number in range is expected", |text| text.parse().ok())
+    pub fn number<T: FromStr>(&self, name: &str) -> Result<T, SettingsError> {
+        self.parse(name, "a number in range is expected", |text| text.parse().ok())
     }
 
     /// A Go duration, or an integer of nanoseconds in a file.
-    pub fn duration(&self, name: &str, default: Duration) -> Result<Duration, SettingsError> {
+    pub fn duration(&self, name: &str) -> Result<Duration, SettingsError> {
         let from_file =
             self.given(name).is_some_and(|given| matches!(given.origin, Origin::File { .. }));
-        self.parse(name, default, "a duration such as 5m, 90s or 100ms is expected", |text| {
+        self.parse(name, "a duration such as 5m, 90s or 100ms is expected", |text| {
             match text.parse::<u64>() {
                 Ok(nanoseconds) if from_file => Some(Duration::from_nanos(nanoseconds)),
                 Ok(_) | Err(_) => base::duration::parse(text).ok(),
             }
         })
-    }
-
-    pub fn urls(&self, name: &str) -> Result<Option<Vec<Url>>, SettingsError> {
-        let Some(given) = self.given(name).filter(|given| !given.text.is_empty()) else {
-            return Ok(None);
-        };
-        parse_list(&given.text).map(Some).map_err(|error| invalid(given, error.to_string()))
     }
 
     /// URLs to listen on.
@@ -89,26 +88,25 @@ impl<'a> Reader<'a> {
         name: &str,
         check: impl Fn(&Url) -> Result<(), UrlError>,
     ) -> Result<Option<Vec<Url>>, SettingsError> {
-        let urls = self.urls(name)?;
-        for url in urls.iter().flatten() {
-            if let (Err(error), Some(given)) = (check(url), self.given(name)) {
-                return Err(invalid(given, error.to_string()));
-            }
-        }
-        Ok(urls)
+        let checked = |urls: Vec<Url>| urls.iter().try_for_each(check).map(|()| urls);
+        let urls = self.text(name).map(|text| parse_list(text).and_then(checked));
+        urls.transpose().map_err(|error| self.invalid(name, error))
     }
 
     fn parse<T>(
         &self,
         name: &str,
-        default: T,
         expected: &str,
         parse: impl Fn(&str) -> Option<T>,
     ) -> Result<T, SettingsError> {
-        match self.given(name).filter(|given| !given.text.is_empty()) {
-            None => Ok(default),
-            Some(given) => parse(&given.text).ok_or_else(|| invalid(given, expected.to_owned())),
-        }
+        parse(self.value(name)).ok_or_else(|| self.invalid(name, expected))
+    }
+
+    /// The refusal of a value that was given.
+    pub fn invalid(&self, name: &str, reason: impl Display) -> SettingsError {
+        let given = self.given(name).expect("a default is never refused");
+        let (text, source_name) = (given.text.clone(), given.to_string());
+        SettingsError::Invalid { text, source_name, reason: reason.to_string() }
     }
 
     /// Refuses unsupported settings; returns warnings for those without effect.
@@ -139,6 +137,6 @@ fn is_default(default: &str, text: &str) -> bool {
         || (boolean(text).is_some() && boolean(text) == boolean(default))
 }
 
-pub fn invalid(given: &Given, reason: String) -> SettingsError {
-    SettingsError::Invalid { text: given.text.clone(), source_name: given.to_string(), reason }
+pub fn conflict<T>(reason: impl Into<String>) -> Result<T, SettingsError> {
+    Err(SettingsError::Conflict(reason.into()))
 }

@@ -6,7 +6,7 @@ use certs::{
     Allowed, Authorities, ClientAuth, ClientFiles, PairFiles, Protocol, RevocationFile, TlsVersion,
 };
 
-use super::reader::{Reader, SettingsError, invalid};
+use super::reader::{Reader, SettingsError, conflict};
 
 /// Flag names of the client or the peer side.
 struct Names {
@@ -86,17 +86,15 @@ impl Security {
         for name in protocol.left_out() {
             notes.push(format!("cipher suite {name} is weak and never used"));
         }
-        let self_signed_years = reader.number("self-signed-cert-validity", 1)?;
-        if self_signed_years == 0
-            && let Some(given) = reader.given("self-signed-cert-validity")
-        {
-            return Err(invalid(given, "it must be greater than 0".to_owned()));
+        let self_signed_years: u32 = reader.number("self-signed-cert-validity")?;
+        if self_signed_years == 0 {
+            return Err(reader.invalid("self-signed-cert-validity", "it must be greater than 0"));
         }
         Ok(Self {
             clients: side(reader, &CLIENTS, notes)?,
             peers: side(reader, &PEERS, notes)?,
             protocol,
-            verify_peer_addresses: !reader.switch("peer-skip-client-san-verification", false)?,
+            verify_peer_addresses: !reader.switch("peer-skip-client-san-verification")?,
             self_signed_years,
         })
     }
@@ -110,7 +108,7 @@ fn side(
     let files = pair(reader, names.certificate, names.key)?;
     let client_identity = pair(reader, names.client_certificate, names.client_key)?;
     let authorities = reader.path(names.authorities);
-    let identity = match (files, reader.switch(names.automatic, false)?) {
+    let identity = match (files, reader.switch(names.automatic)?) {
         (Some(files), automatic) => {
             if automatic {
                 let (automatic, certificate) = (names.automatic, names.certificate);
@@ -121,7 +119,7 @@ fn side(
         (None, true) => Identity::SelfSigned,
         (None, false) => Identity::None,
     };
-    let demanded = reader.switch(names.demand, false)?;
+    let demanded = reader.switch(names.demand)?;
     // As in etcd, a CA file alone makes client certificates required, whatever the switch says.
     let clients = match (&authorities, demanded) {
         (Some(path), _) => Some(ClientFiles {
@@ -132,10 +130,10 @@ fn side(
         }),
         (None, true) => {
             let (demand, authorities) = (names.demand, names.authorities);
-            return Err(SettingsError::Conflict(format!(
+            return conflict(format!(
                 "--{demand} needs --{authorities}: client certificates cannot be \
                      verified without it"
-            )));
+            ));
         }
         (None, false) => None,
     };
@@ -150,9 +148,9 @@ fn refuse_unused_checks(reader: &Reader<'_>, names: &Names) -> Result<(), Settin
     for name in [names.revoked, names.common_names, names.host_names] {
         if let Some(given) = reader.given(name).filter(|given| !given.text.is_empty()) {
             let authorities = names.authorities;
-            return Err(SettingsError::Conflict(format!(
+            return conflict(format!(
                 "{given} needs --{authorities}: client certificates are not requested without it"
-            )));
+            ));
         }
     }
     Ok(())
@@ -164,10 +162,10 @@ fn allowed(reader: &Reader<'_>, names: &Names) -> Result<Allowed, SettingsError>
         (true, true) => Ok(Allowed::Anyone),
         (false, true) => Ok(Allowed::CommonNames(common)),
         (true, false) => Ok(Allowed::HostNames(hosts)),
-        (false, false) => Err(SettingsError::Conflict(format!(
+        (false, false) => conflict(format!(
             "--{} and --{} are mutually exclusive",
             names.common_names, names.host_names
-        ))),
+        )),
     }
 }
 
@@ -185,28 +183,21 @@ fn pair(
 }
 
 fn protocol(reader: &Reader<'_>) -> Result<Protocol, SettingsError> {
-    let version = |name: &str| match reader.given(name).filter(|given| !given.text.is_empty()) {
-        None => Ok(None),
-        Some(given) => match TlsVersion::parse(&given.text) {
-            Some(version) => Ok(Some(version)),
-            None => Err(invalid(given, "TLS1.2 or TLS1.3 is expected".to_owned())),
-        },
+    let version = |name: &str| {
+        let refusal = || reader.invalid(name, "TLS1.2 or TLS1.3 is expected");
+        reader.text(name).map(|text| TlsVersion::parse(text).ok_or_else(refusal)).transpose()
     };
     let min = version("tls-min-version")?.unwrap_or(TlsVersion::Tls12);
     let max = version("tls-max-version")?;
     if max.is_some_and(|max| min > max) {
-        return Err(SettingsError::Conflict(
-            "min version (TLS1.3) is greater than max version (TLS1.2)".to_owned(),
-        ));
+        return conflict("min version (TLS1.3) is greater than max version (TLS1.2)");
     }
     let suites = reader.list("cipher-suites");
     if min == TlsVersion::Tls13 && !suites.is_empty() {
-        return Err(SettingsError::Conflict(
-            "cipher suites cannot be configured when only TLS1.3 is enabled".to_owned(),
-        ));
+        return conflict("cipher suites cannot be configured when only TLS1.3 is enabled");
     }
     Protocol::new(min, max, &suites).map_err(|error| match reader.given("cipher-suites") {
-        Some(given) => invalid(given, error.to_string()),
+        Some(_) => reader.invalid("cipher-suites", error),
         None => SettingsError::Conflict(error.to_string()),
     })
 }

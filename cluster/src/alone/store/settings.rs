@@ -2,7 +2,6 @@
 //!
 //! Pure functions: no files are read and no sockets bound.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use store::maintenance::{AutoCompaction, LeaseCheckpoints};
@@ -10,7 +9,7 @@ use store::server::{ConnectionLimits, Keepalive, Origins};
 use store::{InitialMember, InitialState};
 
 use super::log::{Format, LogSettings};
-use super::reader::{Reader, SettingsError, invalid};
+use super::reader::{Reader, SettingsError, conflict};
 use super::security::{Identity, Security};
 use super::sources::Raw;
 use super::urls::{Url, parse_members};
@@ -33,20 +32,18 @@ pub enum ProgramName {
 
 #[derive(Debug)]
 pub struct Settings {
-    pub name: String,
-    pub data_dir: Option<PathBuf>,
-    pub wal_dir: Option<PathBuf>,
+    /// The store's configuration, but for what needs files or sockets: URLs, members, TLS and tokens.
+    pub store: store::Config,
     pub listen: Listen,
     /// `None`: where it listens.
     pub advertise_clients: Option<Vec<Url>>,
     pub advertise_peers: Option<Vec<Url>>,
-    pub cluster: ClusterSettings,
+    /// Unparsed: only the first start uses it, and it may be outdated later.
+    pub initial_cluster: Option<String>,
     pub security: Security,
-    pub limits: Limits,
-    pub maintenance: store::maintenance::Settings,
-    pub users: UserSettings,
-    pub watch_progress_interval: Duration,
-    pub fsync: bool,
+    pub connection_limits: ConnectionLimits,
+    /// `simple`, or `jwt,…`.
+    pub auth_token: String,
     pub lock_memory: bool,
     pub gateway: bool,
     pub log: LogSettings,
@@ -66,37 +63,6 @@ pub struct Listen {
     pub origins: Origins,
 }
 
-#[derive(Debug, PartialEq, Eq)]
-pub struct ClusterSettings {
-    /// Unparsed: only the first start uses it, and it may be outdated later.
-    pub initial: Option<String>,
-    pub state: InitialState,
-    pub token: String,
-    pub heartbeat_interval: Duration,
-    pub election_timeout: Duration,
-    pub pre_vote: bool,
-    pub strict_reconfig: bool,
-    pub max_learners: usize,
-    pub force_new: bool,
-}
-
-#[derive(Debug, PartialEq, Eq)]
-pub struct Limits {
-    pub request_bytes: usize,
-    pub txn_ops: usize,
-    pub connection: ConnectionLimits,
-}
-
-#[derive(Debug, PartialEq, Eq)]
-pub struct UserSettings {
-    /// `simple`, or `jwt,…`.
-    pub token: String,
-    pub token_ttl: Duration,
-    pub bcrypt_cost: u32,
-    /// True if the common name of a client certificate is the user name.
-    pub by_certificate: bool,
-}
-
 impl Settings {
     pub fn from(raw: &Raw, program: ProgramName) -> Result<Self, SettingsError> {
         let reader = Reader(raw);
@@ -108,32 +74,25 @@ impl Settings {
         let advertise_clients = reader.advertised_urls("advertise-client-urls")?;
         let unnamed = advertise_clients.is_none() && reader.text("listen-client-urls").is_some();
         if program == ProgramName::Etcd && unnamed {
-            return Err(SettingsError::Conflict(
-                "--advertise-client-urls is required when --listen-client-urls is set explicitly"
-                    .to_owned(),
-            ));
+            return conflict(
+                "--advertise-client-urls is required when --listen-client-urls is set explicitly",
+            );
         }
         let default_format = match program {
             ProgramName::Coracle => Format::Console,
             ProgramName::Etcd => Format::Json,
         };
         Ok(Self {
-            name: reader.text("name").unwrap_or("default").to_owned(),
-            data_dir: reader.path("data-dir"),
-            wal_dir: reader.path("wal-dir"),
             listen,
             advertise_clients,
             advertise_peers: reader.advertised_urls("initial-advertise-peer-urls")?,
-            cluster: cluster(&reader)?,
+            store: store_config(&reader, &mut notes)?,
+            initial_cluster: reader.text("initial-cluster").map(str::to_owned),
             security,
-            limits: limits(&reader)?,
-            maintenance: maintenance(&reader, &mut notes)?,
-            users: users(&reader)?,
-            watch_progress_interval: reader
-                .duration("watch-progress-notify-interval", Duration::from_secs(600))?,
-            fsync: !reader.switch("unsafe-no-fsync", false)?,
-            lock_memory: reader.switch("memory-mlock", false)?,
-            gateway: reader.switch("enable-grpc-gateway", true)?,
+            connection_limits: connection_limits(&reader)?,
+            auth_token: reader.value("auth-token").to_owned(),
+            lock_memory: reader.switch("memory-mlock")?,
+            gateway: reader.switch("enable-grpc-gateway")?,
             log: LogSettings::read(&reader, default_format)?,
             notes,
         })
@@ -153,11 +112,10 @@ impl Settings {
         &self,
         peer_urls: &[String],
     ) -> Result<Vec<InitialMember>, SettingsError> {
-        let Some(text) = &self.cluster.initial else {
-            let (name, peer_urls) = (self.name.clone(), peer_urls.to_vec());
+        let Some(text) = &self.initial_cluster else {
+            let (name, peer_urls) = (self.store.name.clone(), peer_urls.to_vec());
             return Ok(vec![InitialMember { name, peer_urls }]);
         };
-        let conflict = |text: String| Err(SettingsError::Conflict(text));
         let members = parse_members(text).map_err(|error| SettingsError::Invalid {
             text: text.clone(),
             source_name: "--initial-cluster".to_owned(),
@@ -170,10 +128,10 @@ impl Settings {
                 peer_urls: urls.iter().map(Url::to_string).collect(),
             })
             .collect();
-        let Some(own) = members.iter().find(|member| member.name == self.name) else {
+        let Some(own) = members.iter().find(|member| member.name == self.store.name) else {
             return conflict(format!(
                 "couldn't find local name {:?} in the initial cluster configuration",
-                self.name
+                self.store.name
             ));
         };
         let mut urls: Vec<&String> = members.iter().flat_map(|member| &member.peer_urls).collect();
@@ -181,7 +139,7 @@ impl Settings {
         if urls.windows(2).any(|pair| pair[0] == pair[1]) {
             return conflict(format!("initial cluster {text} has duplicate url"));
         }
-        if self.cluster.state == InitialState::New {
+        if self.store.cluster.state == InitialState::New {
             self.check_advertised(own, peer_urls)?;
         }
         Ok(members)
@@ -199,20 +157,20 @@ impl Settings {
         let unadvertised = lacking(&own.peer_urls, advertised);
         if !unadvertised.is_empty() {
             let named: Vec<_> =
-                unadvertised.iter().map(|url| format!("{}={url}", self.name)).collect();
-            return Err(SettingsError::Conflict(format!(
+                unadvertised.iter().map(|url| format!("{}={url}", self.store.name)).collect();
+            return conflict(format!(
                 "--initial-cluster has {} but missing from --initial-advertise-peer-urls={}",
                 named.join(","),
                 advertised.join(",")
-            )));
+            ));
         }
         let unnamed = lacking(advertised, &own.peer_urls);
         if !unnamed.is_empty() {
-            return Err(SettingsError::Conflict(format!(
+            return conflict(format!(
                 "--initial-advertise-peer-urls has {} but missing from --initial-cluster={}",
                 unnamed.join(","),
-                self.cluster.initial.as_deref().unwrap_or_default()
-            )));
+                self.initial_cluster.as_deref().unwrap_or_default()
+            ));
         }
         Ok(())
     }
@@ -233,13 +191,13 @@ fn listen(reader: &Reader<'_>) -> Result<Listen, SettingsError> {
         http: reader.listen_urls("listen-client-http-urls")?.unwrap_or_default(),
         peers: peers.unwrap_or_else(|| default_url("http://localhost:2380")),
         metrics: reader.listen_urls("listen-metrics-urls")?.unwrap_or_default(),
-        reuse_port: reader.switch("socket-reuse-port", false)?,
+        reuse_port: reader.switch("socket-reuse-port")?,
     };
     if let Some(url) = listen.http.iter().find(|url| listen.clients.contains(url)) {
-        return Err(SettingsError::Conflict(format!(
+        return conflict(format!(
             "cannot bind both --listen-client-urls and --listen-client-http-urls on the same url \
              {url}"
-        )));
+        ));
     }
     Ok(listen)
 }
@@ -266,10 +224,10 @@ fn check_schemes(
         for url in urls {
             match (url.scheme.is_secure(), has_identity) {
                 (true, false) => {
-                    return Err(SettingsError::Conflict(format!(
+                    return conflict(format!(
                         "TLS key/cert ({flags}) must be provided for {purpose} url {url} with \
                          HTTPS scheme"
-                    )));
+                    ));
                 }
                 (false, true) if purpose != "metrics" => notes.push(format!(
                     "scheme is http or unix while key and cert files are present; ignoring key \
@@ -288,27 +246,46 @@ fn check_schemes(
     Ok(())
 }
 
-fn cluster(reader: &Reader<'_>) -> Result<ClusterSettings, SettingsError> {
+fn store_config(
+    reader: &Reader<'_>,
+    notes: &mut Vec<String>,
+) -> Result<store::Config, SettingsError> {
+    Ok(store::Config {
+        name: reader.value("name").to_owned(),
+        data_dir: reader.path("data-dir"),
+        wal_dir: reader.path("wal-dir"),
+        cluster: cluster(reader)?,
+        max_request_bytes: reader.number("max-request-bytes")?,
+        max_txn_ops: reader.number("max-txn-ops")?,
+        maintenance: maintenance(reader, notes)?,
+        bcrypt_cost: bcrypt_cost(reader)?,
+        auth_token_ttl: Duration::from_secs(reader.number("auth-token-ttl")?),
+        client_cert_auth: reader.switch("client-cert-auth")?,
+        watch_progress_notify_interval: reader.duration("watch-progress-notify-interval")?,
+        fsync: !reader.switch("unsafe-no-fsync")?,
+        ..store::Config::default()
+    })
+}
+
+fn cluster(reader: &Reader<'_>) -> Result<store::Cluster, SettingsError> {
     let state = match reader.text("initial-cluster-state") {
         None | Some("new") => InitialState::New,
         Some("existing") => InitialState::Existing,
-        Some(other) => {
-            return Err(SettingsError::Conflict(format!("unexpected clusterState {other:?}")));
-        }
+        Some(other) => return conflict(format!("unexpected clusterState {other:?}")),
     };
-    let heartbeat: u64 = reader.number("heartbeat-interval", 100)?;
-    let election: u64 = reader.number("election-timeout", 1000)?;
+    let heartbeat: u64 = reader.number("heartbeat-interval")?;
+    let election: u64 = reader.number("election-timeout")?;
     check_times(heartbeat, election)?;
-    Ok(ClusterSettings {
-        initial: reader.text("initial-cluster").map(str::to_owned),
+    Ok(store::Cluster {
         state,
-        token: reader.text("initial-cluster-token").unwrap_or("etcd-cluster").to_owned(),
+        token: reader.value("initial-cluster-token").to_owned(),
         heartbeat_interval: Duration::from_millis(heartbeat),
         election_timeout: Duration::from_millis(election),
-        pre_vote: reader.switch("pre-vote", true)?,
-        strict_reconfig: reader.switch("strict-reconfig-check", true)?,
-        max_learners: reader.number("max-learners", 1)?,
-        force_new: reader.switch("force-new-cluster", false)?,
+        pre_vote: reader.switch("pre-vote")?,
+        strict_reconfig: reader.switch("strict-reconfig-check")?,
+        max_learners: reader.number("max-learners")?,
+        force_new: reader.switch("force-new-cluster")?,
+        ..store::Cluster::default()
     })
 }
 
@@ -331,20 +308,16 @@ fn check_times(heartbeat: u64, election: u64) -> Result<(), SettingsError> {
     } else {
         return Ok(());
     };
-    Err(SettingsError::Conflict(refusal))
+    conflict(refusal)
 }
 
-fn limits(reader: &Reader<'_>) -> Result<Limits, SettingsError> {
-    let interval = reader.duration("grpc-keepalive-interval", Duration::from_secs(2 * 60 * 60))?;
-    let timeout = reader.duration("grpc-keepalive-timeout", Duration::from_secs(20))?;
+fn connection_limits(reader: &Reader<'_>) -> Result<ConnectionLimits, SettingsError> {
+    let interval = reader.duration("grpc-keepalive-interval")?;
+    let timeout = reader.duration("grpc-keepalive-timeout")?;
     let pings = !interval.is_zero() && !timeout.is_zero();
-    Ok(Limits {
-        request_bytes: reader.number("max-request-bytes", store::DEFAULT_MAX_REQUEST_BYTES)?,
-        txn_ops: reader.number("max-txn-ops", store::DEFAULT_MAX_TXN_OPS)?,
-        connection: ConnectionLimits {
-            max_streams: reader.number("max-concurrent-streams", u32::MAX)?,
-            keepalive: pings.then_some(Keepalive { interval, timeout }),
-        },
+    Ok(ConnectionLimits {
+        max_streams: reader.number("max-concurrent-streams")?,
+        keepalive: pings.then_some(Keepalive { interval, timeout }),
     })
 }
 
@@ -353,34 +326,28 @@ fn maintenance(
     notes: &mut Vec<String>,
 ) -> Result<store::maintenance::Settings, SettingsError> {
     let gates = Gates::read(reader, notes)?;
-    let mode = reader.text("auto-compaction-mode").unwrap_or("periodic");
-    let retention = reader.text("auto-compaction-retention").unwrap_or("0");
+    let mode = reader.value("auto-compaction-mode");
+    let retention = reader.value("auto-compaction-retention");
     let auto_compaction = AutoCompaction::parse(mode, retention)
         .map_err(|error| SettingsError::Conflict(error.to_string()))?;
-    let hash_check_time = reader.duration("compact-hash-check-time", Duration::from_secs(60))?;
+    let hash_check_time = reader.duration("compact-hash-check-time")?;
     if hash_check_time.is_zero() {
-        let refusal = "--compact-hash-check-time must be >0 (set to 0s)";
-        return Err(SettingsError::Conflict(refusal.to_owned()));
+        return conflict("--compact-hash-check-time must be >0 (set to 0s)");
     }
     Ok(store::maintenance::Settings {
-        quota_bytes: reader.number("quota-backend-bytes", 0)?,
+        quota_bytes: reader.number("quota-backend-bytes")?,
         auto_compaction,
         initial_corrupt_check: gates.initial_corrupt_check,
-        corrupt_check_time: reader.duration("corrupt-check-time", Duration::ZERO)?,
+        corrupt_check_time: reader.duration("corrupt-check-time")?,
         compact_hash_check: gates.compact_hash_check.then_some(hash_check_time),
         lease_checkpoints: LeaseCheckpoints {
             enabled: gates.lease_checkpoint,
             ..LeaseCheckpoints::default()
         },
-        snapshot_count: reader.number("snapshot-count", 0)?,
-        snapshot_catchup_entries: reader.number(
-            "snapshot-catchup-entries",
-            store::maintenance::DEFAULT_SNAPSHOT_CATCHUP_ENTRIES,
-        )?,
-        warning_apply_duration: reader
-            .duration("warning-apply-duration", Duration::from_millis(100))?,
-        warning_unary_request_duration: reader
-            .duration("warning-unary-request-duration", Duration::from_millis(300))?,
+        snapshot_count: reader.number("snapshot-count")?,
+        snapshot_catchup_entries: reader.number("snapshot-catchup-entries")?,
+        warning_apply_duration: reader.duration("warning-apply-duration")?,
+        warning_unary_request_duration: reader.duration("warning-unary-request-duration")?,
         ..store::maintenance::Settings::default()
     })
 }
@@ -395,14 +362,14 @@ struct Gates {
 impl Gates {
     fn read(reader: &Reader<'_>, notes: &mut Vec<String>) -> Result<Self, SettingsError> {
         let mut gates = Self {
-            initial_corrupt_check: reader.switch("initial-corrupt-check", false)?,
-            compact_hash_check: reader.switch("compact-hash-check-enabled", false)?,
-            lease_checkpoint: reader.switch("enable-lease-checkpoint", false)?,
+            initial_corrupt_check: reader.switch("initial-corrupt-check")?,
+            compact_hash_check: reader.switch("compact-hash-check-enabled")?,
+            lease_checkpoint: reader.switch("enable-lease-checkpoint")?,
         };
-        let mut persist = reader.switch("enable-lease-checkpoint-persist", false)?;
+        let mut persist = reader.switch("enable-lease-checkpoint-persist")?;
         for gate in reader.list("feature-gates") {
-            let given = reader.given("feature-gates").expect("it has gates");
-            let refuse = |reason: &str| Err(invalid(given, format!("{gate}: {reason}")));
+            let refuse =
+                |reason: &str| Err(reader.invalid("feature-gates", format!("{gate}: {reason}")));
             let Some((name, text)) = gate.split_once('=') else {
                 return refuse("name=true or name=false is expected");
             };
@@ -426,26 +393,19 @@ impl Gates {
             }
         }
         if persist && !gates.lease_checkpoint {
-            return Err(SettingsError::Conflict(
+            return conflict(
                 "enabling feature gate LeaseCheckpointPersist requires enabling feature gate \
-                 LeaseCheckpoint"
-                    .to_owned(),
-            ));
+                 LeaseCheckpoint",
+            );
         }
         Ok(gates)
     }
 }
 
-fn users(reader: &Reader<'_>) -> Result<UserSettings, SettingsError> {
-    let bcrypt_cost = reader.number("bcrypt-cost", 10)?;
-    if let (false, Some(given)) = (BCRYPT_COSTS.contains(&bcrypt_cost), reader.given("bcrypt-cost"))
-    {
-        return Err(invalid(given, "4 to 31 is expected".to_owned()));
+fn bcrypt_cost(reader: &Reader<'_>) -> Result<u32, SettingsError> {
+    let cost: u32 = reader.number("bcrypt-cost")?;
+    if !BCRYPT_COSTS.contains(&cost) {
+        return Err(reader.invalid("bcrypt-cost", "4 to 31 is expected"));
     }
-    Ok(UserSettings {
-        token: reader.text("auth-token").unwrap_or("simple").to_owned(),
-        token_ttl: Duration::from_secs(reader.number("auth-token-ttl", 300)?),
-        bcrypt_cost,
-        by_certificate: reader.switch("client-cert-auth", false)?,
-    })
+    Ok(cost)
 }

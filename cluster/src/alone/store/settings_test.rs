@@ -28,13 +28,14 @@ fn refusal(list: &[&str]) -> String {
 #[test]
 fn without_flags_a_member_is_what_etcd_is() {
     let settings = settings(ProgramName::Etcd, &[]).expect("valid settings");
-    assert_eq!(settings.name, "default");
+    assert_eq!(settings.store.name, "default");
     assert_eq!(settings.listen.clients[0].to_string(), "http://localhost:2379");
     assert_eq!(settings.listen.peers[0].to_string(), "http://localhost:2380");
-    assert_eq!(settings.cluster.election_timeout, Duration::from_secs(1));
-    assert!(settings.cluster.pre_vote && settings.cluster.strict_reconfig && settings.fsync);
-    assert_eq!((settings.limits.request_bytes, settings.limits.txn_ops), (1_572_864, 128));
-    assert_eq!(settings.limits.connection, store::server::ConnectionLimits::default());
+    assert_eq!(settings.store.cluster.election_timeout, Duration::from_secs(1));
+    assert!(settings.store.cluster.pre_vote && settings.store.cluster.strict_reconfig);
+    assert!(settings.store.fsync);
+    assert_eq!((settings.store.max_request_bytes, settings.store.max_txn_ops), (1_572_864, 128));
+    assert_eq!(settings.connection_limits, store::server::ConnectionLimits::default());
     assert_eq!(settings.log.format, Format::Json);
     assert_eq!(settings.notes, Vec::<String>::new());
 }
@@ -56,18 +57,18 @@ fn settings_are_what_was_given() {
         "--listen-client-urls=https://127.0.0.1:1,unix:///tmp/s",
         "--experimental-watch-progress-notify-interval=1m30s",
     ]);
-    assert_eq!(settings.cluster.heartbeat_interval, Duration::from_millis(200));
+    assert_eq!(settings.store.cluster.heartbeat_interval, Duration::from_millis(200));
     assert_eq!(
-        settings.maintenance.auto_compaction,
+        settings.store.maintenance.auto_compaction,
         AutoCompaction::Periodic(Duration::from_secs(2 * 3600))
     );
-    assert_eq!(settings.maintenance.quota_bytes, -1);
-    assert_eq!(settings.maintenance.compact_hash_check, Some(Duration::from_secs(5)));
-    assert!(settings.maintenance.initial_corrupt_check);
-    assert_eq!(settings.limits.connection.keepalive, None);
+    assert_eq!(settings.store.maintenance.quota_bytes, -1);
+    assert_eq!(settings.store.maintenance.compact_hash_check, Some(Duration::from_secs(5)));
+    assert!(settings.store.maintenance.initial_corrupt_check);
+    assert_eq!(settings.connection_limits.keepalive, None);
     assert_eq!(settings.log.outputs, [Output::Stdout, Output::File("/tmp/x.log".into())]);
     assert!(matches!(settings.security.clients.identity, Identity::Files(_)));
-    assert_eq!(settings.watch_progress_interval, Duration::from_secs(90));
+    assert_eq!(settings.store.watch_progress_notify_interval, Duration::from_secs(90));
 }
 
 #[test]
@@ -196,8 +197,8 @@ fn etcds_sample_file_is_accepted_and_what_has_no_effect_is_named() {
     for program in [ProgramName::Etcd, ProgramName::Coracle] {
         let settings = Settings::from(&raw, program).expect("every value is accepted");
         assert_eq!(settings.log.level, "debug");
-        assert_eq!(settings.maintenance.snapshot_count, 10_000);
-        assert!(!settings.cluster.strict_reconfig);
+        assert_eq!(settings.store.maintenance.snapshot_count, 10_000);
+        assert!(!settings.store.cluster.strict_reconfig);
         for key in ["enable-pprof", "discovery-fallback", "proxy-failure-wait"] {
             let named = settings.notes.iter().any(|note| note.starts_with(key));
             assert!(named, "{key}: {:?}", settings.notes);

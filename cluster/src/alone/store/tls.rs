@@ -14,9 +14,7 @@ use store::{ClientTls, Embedded};
 use super::peer_address::PeerAddresses;
 use super::security::{Identity, Security, Side};
 use super::urls::Url;
-
-/// gRPC first.
-const ALPN: [&str; 2] = ["h2", "http/1.1"];
+use crate::tls::ALPN;
 
 /// TLS of the listeners and of connections to other members.
 pub struct MemberTls {

@@ -12,7 +12,6 @@ use tokio::net::{TcpListener, TcpStream};
 use super::ledger::{Ledger, Verdict};
 use super::wire::{Exchange, Request, TIMEOUT};
 use crate::data_dir;
-use crate::data_dir::default_data_dir;
 use crate::exit::Usage;
 use crate::host::signals::Signals;
 use crate::server::token::{Token, TokenFlags};
@@ -43,7 +42,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let token = token.ok_or_else(|| {
         Usage("--token or --token-file is needed: the file witness-token of a server".to_owned())
     })?;
-    let directory = arguments.data_dir.map_or_else(default_data_dir, Ok)?;
+    let directory = data_dir::or_default(arguments.data_dir)?;
     ensure!(
         !directory.join("pki").exists(),
         "{} belongs to a server or an agent; choose another --data-dir",
@@ -58,10 +57,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         false => Ledger::default(),
     };
     let witness = Witness { token: token.for_witness(), path, ledger: RefCell::new(ledger) };
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?
-        .block_on(witness.serve(arguments.listen))
+    crate::host::runtime::block_on(witness.serve(arguments.listen))
 }
 
 impl Witness {
