@@ -47,9 +47,12 @@ pub(crate) fn enter_or_create(name: &str) -> Result<(), Error> {
     let Ok(file) = File::open(path(name)) else {
         return enter_new().and_then(|()| bind_current(name));
     };
-    setns(file, CloneFlags::CLONE_NEWNET)
-        .map_err(io::Error::from)
-        .map_err(Error::io("enter namespace", name))
+    enter(file, name)
+}
+
+fn enter(namespace: File, name: &str) -> Result<(), Error> {
+    let entered = setns(namespace, CloneFlags::CLONE_NEWNET).map_err(io::Error::from);
+    entered.map_err(Error::io("enter namespace", name))
 }
 
 /// Runs `work` on a thread inside the named namespace and returns its result.
@@ -59,12 +62,7 @@ pub fn within<T: Send + 'static>(
 ) -> Result<T, Error> {
     let file = File::open(path(name)).map_err(Error::io("open namespace", name))?;
     let owned = name.to_owned();
-    on_thread(name, move || {
-        setns(file, CloneFlags::CLONE_NEWNET)
-            .map_err(io::Error::from)
-            .map_err(Error::io("enter namespace", owned))?;
-        Ok(work())
-    })
+    on_thread(name, move || enter(file, &owned).map(|()| work()))
 }
 
 /// Unbinds and removes a name. The namespace goes with its last process. Idempotent.

@@ -9,6 +9,7 @@ use super::Config;
 
 /// The error says what to write instead.
 type Parsed<T> = Result<T, &'static str>;
+type Setter = fn(&mut Config, &str) -> Parsed<()>;
 
 const MAX_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
 
@@ -21,212 +22,130 @@ pub struct Field {
     pub value: &'static str,
     pub help: &'static str,
     /// Takes a list with commas.
-    pub set: fn(&mut Config, &str) -> Parsed<()>,
+    pub set: Setter,
+}
+
+impl Field {
+    const fn new(path: &'static str, flags: &'static [&'static str], value: &'static str) -> Self {
+        Self { path, flags, value, help: "", set: |_, _| Ok(()) }
+    }
+
+    const fn help(self, help: &'static str) -> Self {
+        Self { help, ..self }
+    }
+
+    const fn sets(self, set: Setter) -> Self {
+        Self { set, ..self }
+    }
 }
 
 pub const FIELDS: &[Field] = &[
-    Field {
-        path: "mode",
-        flags: &["proxy-mode"],
-        value: "MODE",
-        help: "nftables (the default), iptables, ipvs or userspace",
-        set: |config, text| text.parse().map(|mode| config.mode = mode),
-    },
-    Field {
-        path: "clientConnection.kubeconfig",
-        flags: &["kubeconfig"],
-        value: "FILE",
-        help: "Kubeconfig of a user with the role system:node-proxier",
-        set: |config, text| put(&mut config.kubeconfig, Some(text.into())),
-    },
-    Field {
-        path: "hostnameOverride",
-        flags: &["hostname-override"],
-        value: "NAME",
-        help: "Name of this node [default: the host's name]",
-        set: |config, text| put(&mut config.node_name, Some(text.trim().to_lowercase())),
-    },
-    Field {
-        path: "healthzBindAddress",
-        flags: &["healthz-bind-address"],
-        value: "IP:PORT",
-        help: "Address of /healthz and /livez, empty for none [default: 0.0.0.0:10256]",
-        set: |config, text| put(&mut config.healthz, address(text, 10256)?),
-    },
-    Field {
-        path: "metricsBindAddress",
-        flags: &["metrics-bind-address"],
-        value: "IP:PORT",
-        help: "Address of /metrics and /proxyMode, empty for none [default: 127.0.0.1:10249]",
-        set: |config, text| put(&mut config.metrics, address(text, 10249)?),
-    },
-    Field {
-        path: "clusterCIDR",
-        flags: &["cluster-cidr"],
-        value: "CIDRS",
-        help: "Range of pods, one for each family; other clients of cluster IPs are masqueraded",
-        set: |config, text| put(&mut config.cluster_ranges, ranges(text)?),
-    },
-    Field {
-        path: "detectLocalMode",
-        flags: &["detect-local-mode"],
-        value: "MODE",
-        help: "Source of the pods' range: ClusterCIDR or NodeCIDR",
-        set: |config, text| match text {
+    Field::new("mode", &["proxy-mode"], "MODE")
+        .help("nftables (the default), iptables, ipvs or userspace")
+        .sets(|config, text| text.parse().map(|mode| config.mode = mode)),
+    Field::new("clientConnection.kubeconfig", &["kubeconfig"], "FILE")
+        .help("Kubeconfig of a user with the role system:node-proxier")
+        .sets(|config, text| put(&mut config.kubeconfig, Some(text.into()))),
+    Field::new("hostnameOverride", &["hostname-override"], "NAME")
+        .help("Name of this node [default: the host's name]")
+        .sets(|config, text| put(&mut config.node_name, Some(text.trim().to_lowercase()))),
+    Field::new("healthzBindAddress", &["healthz-bind-address"], "IP:PORT")
+        .help("Address of /healthz and /livez, empty for none [default: 0.0.0.0:10256]")
+        .sets(|config, text| put(&mut config.healthz, address(text, 10256)?)),
+    Field::new("metricsBindAddress", &["metrics-bind-address"], "IP:PORT")
+        .help("Address of /metrics and /proxyMode, empty for none [default: 127.0.0.1:10249]")
+        .sets(|config, text| put(&mut config.metrics, address(text, 10249)?)),
+    Field::new("clusterCIDR", &["cluster-cidr"], "CIDRS")
+        .help("Range of pods, one for each family; other clients of cluster IPs are masqueraded")
+        .sets(|config, text| put(&mut config.cluster_ranges, ranges(text)?)),
+    Field::new("detectLocalMode", &["detect-local-mode"], "MODE")
+        .help("Source of the pods' range: ClusterCIDR or NodeCIDR")
+        .sets(|config, text| match text {
             "ClusterCIDR" | "NodeCIDR" => put(&mut config.detects_by_node, text == "NodeCIDR"),
             _ => Err("use ClusterCIDR or NodeCIDR"),
-        },
-    },
-    Field {
-        path: "nodePortAddresses",
-        flags: &["nodeport-addresses"],
-        value: "CIDRS",
-        help: "Ranges of the addresses that have node ports, or `primary` [default: all]",
-        set: |config, text| match text {
+        }),
+    Field::new("nodePortAddresses", &["nodeport-addresses"], "CIDRS")
+        .help("Ranges of the addresses that have node ports, or `primary` [default: all]")
+        .sets(|config, text| match text {
             "primary" => put(&mut config.node_ports_on_primary, true),
             _ => put(&mut config.node_port_ranges, ranges(text)?),
-        },
-    },
-    Field {
-        path: "iptables.localhostNodePorts",
-        flags: &["iptables-localhost-nodeports"],
-        value: "BOOL",
-        help: "Serve node ports on loopback, in any mode [default: true]",
-        set: |config, text| put(&mut config.localhost_node_ports, boolean(text)?),
-    },
-    Field {
-        path: "*.masqueradeAll",
-        flags: &["masquerade-all"],
-        value: "BOOL",
-        help: "Masquerade all clients of cluster IPs",
-        set: |config, text| put(&mut config.masquerade_all, boolean(text)?),
-    },
-    Field {
-        path: "*.masqueradeBit",
-        flags: &["iptables-masquerade-bit"],
-        value: "N",
-        help: "Bit of the packet mark that asks for masquerading [default: 14]",
-        set: |config, text| match text.parse() {
+        }),
+    Field::new("iptables.localhostNodePorts", &["iptables-localhost-nodeports"], "BOOL")
+        .help("Serve node ports on loopback, in any mode [default: true]")
+        .sets(|config, text| put(&mut config.localhost_node_ports, boolean(text)?)),
+    Field::new("*.masqueradeAll", &["masquerade-all"], "BOOL")
+        .help("Masquerade all clients of cluster IPs")
+        .sets(|config, text| put(&mut config.masquerade_all, boolean(text)?)),
+    Field::new("*.masqueradeBit", &["iptables-masquerade-bit"], "N")
+        .help("Bit of the packet mark that asks for masquerading [default: 14]")
+        .sets(|config, text| match text.parse() {
             Ok(bit @ 0..32) => put(&mut config.masquerade_bit, bit),
             _ => Err("use 0 to 31"),
-        },
-    },
-    Field {
-        path: "*.syncPeriod",
-        flags: &["iptables-sync-period", "ipvs-sync-period"],
-        value: "DURATION",
-        help: "Time between checks that the rules are still there [default: 30s]",
-        set: |config, text| match duration(text)? {
+        }),
+    Field::new("*.syncPeriod", &["iptables-sync-period", "ipvs-sync-period"], "DURATION")
+        .help("Time between checks that the rules are still there [default: 30s]")
+        .sets(|config, text| match duration(text)? {
             Duration::ZERO => Err("use a duration above zero"),
             period => put(&mut config.sync_period, period),
-        },
-    },
-    Field {
-        path: "*.minSyncPeriod",
-        flags: &["iptables-min-sync-period", "ipvs-min-sync-period"],
-        value: "DURATION",
-        help: "Least time between two changes of the rules [default: 0s]",
-        set: |config, text| put(&mut config.min_sync_period, duration(text)?),
-    },
-    Field {
-        path: "ipvs.scheduler",
-        flags: &["ipvs-scheduler"],
-        value: "NAME",
-        help: "rr (the default), wrr, lc, wlc, lblc, lblcr, sh, dh, mh, sed or nq",
-        set: |config, text| put(&mut config.ipvs.scheduler, Some(scheduler(text)?)),
-    },
-    Field {
-        path: "ipvs.strictARP",
-        flags: &["ipvs-strict-arp"],
-        value: "BOOL",
-        help: "Do not answer ARP for the addresses of Services",
-        set: |config, text| put(&mut config.ipvs.strict_arp, boolean(text)?),
-    },
-    Field {
-        path: "ipvs.excludeCIDRs",
-        flags: &["ipvs-exclude-cidrs"],
-        value: "CIDRS",
-        help: "Ranges of virtual servers that are another program's",
-        set: |config, text| put(&mut config.ipvs.excluded, ranges(text)?),
-    },
-    Field {
-        path: "ipvs.tcpTimeout",
-        flags: &["ipvs-tcp-timeout"],
-        value: "DURATION",
-        help: "IPVS's timeout for idle TCP connections",
-        set: |config, text| put(&mut config.ipvs.timeouts[0], seconds(text)?),
-    },
-    Field {
-        path: "ipvs.tcpFinTimeout",
-        flags: &["ipvs-tcpfin-timeout"],
-        value: "DURATION",
-        help: "IPVS's timeout for TCP connections after FIN",
-        set: |config, text| put(&mut config.ipvs.timeouts[1], seconds(text)?),
-    },
-    Field {
-        path: "ipvs.udpTimeout",
-        flags: &["ipvs-udp-timeout"],
-        value: "DURATION",
-        help: "IPVS's timeout for UDP flows",
-        set: |config, text| put(&mut config.ipvs.timeouts[2], seconds(text)?),
-    },
-    Field {
-        path: "conntrack.maxPerCore",
-        flags: &["conntrack-max-per-core"],
-        value: "N",
-        help: "Tracked connections for each processor [default: 0, the host's limit stays]",
-        set: |config, text| put(&mut config.conntrack_per_core, number(text)?),
-    },
-    Field {
-        path: "conntrack.min",
-        flags: &["conntrack-min"],
-        value: "N",
-        help: "Least limit that --conntrack-max-per-core sets [default: 131072]",
-        set: |config, text| put(&mut config.conntrack_min, number(text)?),
-    },
-    Field {
-        path: "conntrack.tcpEstablishedTimeout",
-        flags: &["conntrack-tcp-timeout-established"],
-        value: "DURATION",
-        help: "Conntrack's timeout for idle TCP connections",
-        set: |config, text| {
-            sysctl(config, "netfilter/nf_conntrack_tcp_timeout_established", seconds(text)?)
-        },
-    },
-    Field {
-        path: "conntrack.tcpCloseWaitTimeout",
-        flags: &["conntrack-tcp-timeout-close-wait"],
-        value: "DURATION",
-        help: "Conntrack's timeout for half-closed TCP connections",
-        set: |config, text| {
+        }),
+    Field::new(
+        "*.minSyncPeriod",
+        &["iptables-min-sync-period", "ipvs-min-sync-period"],
+        "DURATION",
+    )
+    .help("Least time between two changes of the rules [default: 0s]")
+    .sets(|config, text| put(&mut config.min_sync_period, duration(text)?)),
+    Field::new("ipvs.scheduler", &["ipvs-scheduler"], "NAME")
+        .help("rr (the default), wrr, lc, wlc, lblc, lblcr, sh, dh, mh, sed or nq")
+        .sets(|config, text| put(&mut config.ipvs.scheduler, Some(scheduler(text)?))),
+    Field::new("ipvs.strictARP", &["ipvs-strict-arp"], "BOOL")
+        .help("Do not answer ARP for the addresses of Services")
+        .sets(|config, text| put(&mut config.ipvs.strict_arp, boolean(text)?)),
+    Field::new("ipvs.excludeCIDRs", &["ipvs-exclude-cidrs"], "CIDRS")
+        .help("Ranges of virtual servers that are another program's")
+        .sets(|config, text| put(&mut config.ipvs.excluded, ranges(text)?)),
+    Field::new("ipvs.tcpTimeout", &["ipvs-tcp-timeout"], "DURATION")
+        .help("IPVS's timeout for idle TCP connections")
+        .sets(|config, text| put(&mut config.ipvs.timeouts[0], seconds(text)?)),
+    Field::new("ipvs.tcpFinTimeout", &["ipvs-tcpfin-timeout"], "DURATION")
+        .help("IPVS's timeout for TCP connections after FIN")
+        .sets(|config, text| put(&mut config.ipvs.timeouts[1], seconds(text)?)),
+    Field::new("ipvs.udpTimeout", &["ipvs-udp-timeout"], "DURATION")
+        .help("IPVS's timeout for UDP flows")
+        .sets(|config, text| put(&mut config.ipvs.timeouts[2], seconds(text)?)),
+    Field::new("conntrack.maxPerCore", &["conntrack-max-per-core"], "N")
+        .help("Tracked connections for each processor [default: 0, the host's limit stays]")
+        .sets(|config, text| put(&mut config.conntrack_per_core, number(text)?)),
+    Field::new("conntrack.min", &["conntrack-min"], "N")
+        .help("Least limit that --conntrack-max-per-core sets [default: 131072]")
+        .sets(|config, text| put(&mut config.conntrack_min, number(text)?)),
+    Field::new(
+        "conntrack.tcpEstablishedTimeout",
+        &["conntrack-tcp-timeout-established"],
+        "DURATION",
+    )
+    .help("Conntrack's timeout for idle TCP connections")
+    .sets(|config, text| {
+        sysctl(config, "netfilter/nf_conntrack_tcp_timeout_established", seconds(text)?)
+    }),
+    Field::new("conntrack.tcpCloseWaitTimeout", &["conntrack-tcp-timeout-close-wait"], "DURATION")
+        .help("Conntrack's timeout for half-closed TCP connections")
+        .sets(|config, text| {
             sysctl(config, "netfilter/nf_conntrack_tcp_timeout_close_wait", seconds(text)?)
-        },
-    },
-    Field {
-        path: "conntrack.udpTimeout",
-        flags: &["conntrack-udp-timeout"],
-        value: "DURATION",
-        help: "Conntrack's timeout for unanswered UDP flows",
-        set: |config, text| sysctl(config, "netfilter/nf_conntrack_udp_timeout", seconds(text)?),
-    },
-    Field {
-        path: "conntrack.udpStreamTimeout",
-        flags: &["conntrack-udp-timeout-stream"],
-        value: "DURATION",
-        help: "Conntrack's timeout for answered UDP flows",
-        set: |config, text| {
+        }),
+    Field::new("conntrack.udpTimeout", &["conntrack-udp-timeout"], "DURATION")
+        .help("Conntrack's timeout for unanswered UDP flows")
+        .sets(|config, text| sysctl(config, "netfilter/nf_conntrack_udp_timeout", seconds(text)?)),
+    Field::new("conntrack.udpStreamTimeout", &["conntrack-udp-timeout-stream"], "DURATION")
+        .help("Conntrack's timeout for answered UDP flows")
+        .sets(|config, text| {
             sysctl(config, "netfilter/nf_conntrack_udp_timeout_stream", seconds(text)?)
-        },
-    },
-    Field {
-        path: "conntrack.tcpBeLiberal",
-        flags: &["conntrack-tcp-be-liberal"],
-        value: "BOOL",
-        help: "Track TCP packets outside the window too",
-        set: |config, text| {
+        }),
+    Field::new("conntrack.tcpBeLiberal", &["conntrack-tcp-be-liberal"], "BOOL")
+        .help("Track TCP packets outside the window too")
+        .sets(|config, text| {
             sysctl(config, "netfilter/nf_conntrack_tcp_be_liberal", boolean(text)?.into())
-        },
-    },
+        }),
 ];
 
 fn put<T>(field: &mut T, value: T) -> Parsed<()> {
