@@ -156,7 +156,6 @@ impl Run<'_> {
             plan.is_covered() && self.began.elapsed() >= self.arguments.duration
                 || interrupted.is_cancelled()
         };
-        let mut faults = Vec::new();
         while !over(&plan)
             && let Some(kind) = plan.next(&mut env.rng)
         {
@@ -170,14 +169,13 @@ impl Run<'_> {
             env.cluster.recover().await?;
             env.shared.recorder.fault("all members are whole");
             tracing::info!("{what}; whole after {:.1?}", struck.elapsed());
-            faults.push(Fault {
+            self.faults.push(Fault {
                 kind,
                 what,
                 at_ms: millis(began - self.began),
                 took_ms: millis(struck - began),
                 recovery_ms: millis(struck.elapsed()),
             });
-            self.faults.clone_from(&faults);
         }
         Ok(())
     }

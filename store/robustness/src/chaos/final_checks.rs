@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::clients::{Connection, Fleet, Shared, perform};
+use super::clients::{Connection, Fleet, Shared, ask};
 use super::cluster::{Cluster, ClusterError};
 use super::report::Agreement;
 use crate::history::{Body, Outcome, Range, Request, Response};
@@ -79,10 +79,7 @@ async fn read_all(
     let connection = connection.map_err(|error| unanswered(error.to_string()))?;
     let end = Some("\0".to_owned());
     let request = Request::Range(Range { key: "\0".into(), end, revision, limit: 0, serializable });
-    let op = shared.recorder.invoke(shared.new_client(), Shared::place(slot), request.clone());
-    let outcome = perform(&connection, &request).await;
-    shared.recorder.returned(op, outcome.clone());
-    match outcome {
+    match ask(shared, shared.new_client(), &Shared::place(slot), &connection, &request).await {
         Outcome::Done(Response { body: Body::Range { kvs, .. }, .. }) => Ok(kvs.len()),
         other => Err(unanswered(format!("{other:?}"))),
     }

@@ -78,16 +78,7 @@ impl Evidence<'_> {
 fn may_explain(request: &Request, seen: &Seen<'_>) -> bool {
     seen.deletes.iter().all(|(key, _)| match request {
         Request::Delete(delete) => deletes(delete, key),
-        Request::Txn(txn) => txn.success.iter().chain(&txn.failure).any(|op| match op {
-            Op::Delete(delete) => deletes(delete, key),
-            Op::Range(_) | Op::Put(_) => false,
-        }),
-        Request::Range(_)
-        | Request::Put(_)
-        | Request::Compact { .. }
-        | Request::LeaseGrant { .. }
-        | Request::LeaseRevoke { .. }
-        | Request::LeaseKeepAlive { .. } => false,
+        other => other.ops().any(|op| matches!(op, Op::Delete(delete) if deletes(delete, key))),
     })
 }
 

@@ -32,8 +32,7 @@ impl Compactions {
                     known.push((told, *revision));
                 }
                 (request, Answer::Refused(Refusal::Compacted)) => {
-                    let oldest = ranges(request).map(|range| range.revision);
-                    let oldest = oldest.filter(|revision| *revision > 0).min();
+                    let oldest = named_revisions(request).min();
                     known.extend(oldest.map(|oldest| (told, oldest + 1)));
                 }
                 _ => {}
@@ -125,10 +124,7 @@ impl Compactions {
         let told = operation.returned.unwrap_or(operation.invoked);
         let needed = match operation.request {
             Request::Compact { revision } => Some(*revision),
-            request => {
-                let named = ranges(request).map(|range| range.revision);
-                named.filter(|revision| *revision > 0).min().map(|revision| revision + 1)
-            }
+            request => named_revisions(request).min().map(|revision| revision + 1),
         };
         let Some(needed) = needed else {
             let text = "was refused as compacted, but names no revision".to_owned();
@@ -146,9 +142,7 @@ impl Compactions {
 fn refused_future(operation: &Operation<'_>) -> Option<(Kind, String)> {
     let named = match operation.request {
         Request::Compact { revision } => Some(*revision),
-        request => {
-            ranges(request).map(|range| range.revision).filter(|revision| *revision > 0).max()
-        }
+        request => named_revisions(request).max(),
     };
     let Some(named) = named else {
         let text = "was refused for a future revision, but names none".to_owned();
@@ -163,27 +157,9 @@ fn refused_future(operation: &Operation<'_>) -> Option<(Kind, String)> {
     })
 }
 
-/// Every range of a request.
-fn ranges(request: &Request) -> impl Iterator<Item = &Range> {
-    let (single, txn) = match request {
-        Request::Range(range) => (Some(range), None),
-        Request::Txn(txn) => (None, Some(txn)),
-        Request::Put(_)
-        | Request::Delete(_)
-        | Request::Compact { .. }
-        | Request::LeaseGrant { .. }
-        | Request::LeaseRevoke { .. }
-        | Request::LeaseKeepAlive { .. } => (None, None),
-    };
-    let ops = txn.into_iter().flat_map(|txn| txn.success.iter().chain(&txn.failure));
-    single.into_iter().chain(ops.filter_map(as_range))
-}
-
-fn as_range(op: &Op) -> Option<&Range> {
-    match op {
-        Op::Range(range) => Some(range),
-        Op::Put(_) | Op::Delete(_) => None,
-    }
+/// The revisions that the ranges of a request name.
+fn named_revisions(request: &Request) -> impl Iterator<Item = i64> {
+    request.ranges().map(|range| range.revision).filter(|revision| *revision > 0)
 }
 
 /// The revisions of the ranges in the branch that was executed.
@@ -194,7 +170,7 @@ fn executed<'a>(request: &'a Request, body: &Body) -> impl Iterator<Item = i64> 
         (Request::Txn(txn), Body::Txn { succeeded: false, .. }) => (None, Some(&txn.failure)),
         _ => (None, None),
     };
-    let ops = ops.into_iter().flatten().filter_map(as_range);
+    let ops = ops.into_iter().flatten().filter_map(Op::as_range);
     single.into_iter().chain(ops).map(|range| range.revision)
 }
 

@@ -81,14 +81,14 @@ impl<'a> Evidence<'a> {
 
     fn note_writers(&mut self, facts: &Facts<'a>, violations: &mut Vec<Violation>) {
         for (index, operation) in facts.operations.iter().enumerate() {
-            for_each_put(operation.request, &mut |put: &'a Put| {
+            for put in operation.request.puts() {
                 let writer = Writer { operation: index, key: &put.key };
                 if self.writers.insert(&put.value, writer).is_some() {
                     let text = format!("value {:?} is put more than once", put.value);
                     let lines = [operation.invoked];
                     violations.push(Violation::new(Kind::MalformedHistory, lines, text));
                 }
-            });
+            }
         }
     }
 
@@ -108,8 +108,7 @@ impl<'a> Evidence<'a> {
     fn note_events(&mut self, facts: &Facts<'a>, violations: &mut Vec<Violation>) {
         for watch in &facts.watches {
             for (line, answer) in &watch.answers {
-                let WatchAnswer::Events { events, .. } = answer else { continue };
-                for event in events {
+                for event in answer.events() {
                     if event.delete {
                         let seen = &mut self.revisions[event.kv.mod_revision as usize];
                         if !seen.has_deletion_of(&event.kv.key) {
@@ -176,27 +175,6 @@ impl<'a> Evidence<'a> {
                 violations.push(Violation::new(Kind::DuplicatedWrite, lines, text));
             }
         }
-    }
-}
-
-/// Every put that `request` may make.
-pub(super) fn for_each_put<'a>(request: &'a Request, visit: &mut impl FnMut(&'a Put)) {
-    match request {
-        Request::Put(put) => visit(put),
-        Request::Txn(txn) => {
-            for op in txn.success.iter().chain(&txn.failure) {
-                match op {
-                    Op::Put(put) => visit(put),
-                    Op::Range(_) | Op::Delete(_) => {}
-                }
-            }
-        }
-        Request::Range(_)
-        | Request::Delete(_)
-        | Request::Compact { .. }
-        | Request::LeaseGrant { .. }
-        | Request::LeaseRevoke { .. }
-        | Request::LeaseKeepAlive { .. } => {}
     }
 }
 

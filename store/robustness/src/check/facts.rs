@@ -154,15 +154,9 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn new(lines: &[Line]) -> Self {
         // Each granted lease can expire once, which makes a revision too.
-        let makes_revisions = |line: &&Line| match &line.what {
-            What::Invoke { request, .. } => {
-                may_write(request) || matches!(request, Request::LeaseGrant { .. })
-            }
-            What::Return { .. }
-            | What::WatchOpened { .. }
-            | What::WatchAnswered { .. }
-            | What::WatchClosed { .. }
-            | What::Fault { .. } => false,
+        let makes_revisions = |line: &&Line| {
+            let What::Invoke { request, .. } = &line.what else { return false };
+            may_write(request) || matches!(request, Request::LeaseGrant { .. })
         };
         Self {
             operations: Vec::new(),
@@ -180,16 +174,7 @@ impl<'a> Reader<'a> {
         match what {
             What::Invoke { op, request, .. } => self.invoke(line, *op, request),
             What::Return { op, outcome } => self.returned(line, *op, outcome),
-            What::WatchOpened {
-                watch,
-                key,
-                end,
-                start_revision,
-                prev_kv,
-                continues,
-                client: _,
-                member: _,
-            } => {
+            What::WatchOpened { watch, key, end, start_revision, prev_kv, continues, .. } => {
                 let (number, end, answers) = (*watch, end.as_deref(), Vec::new());
                 if self.watch_by_number.insert(number, self.watches.len()).is_some() {
                     self.malformed(line, format!("watch {number} is opened twice"));

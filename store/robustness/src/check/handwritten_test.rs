@@ -51,6 +51,14 @@ impl HistoryBuilder {
         self.done(put(key, value, lease), revision, Body::Put { prev_kv: None })
     }
 
+    fn revoke(self, revision: i64) -> Self {
+        self.done(Request::LeaseRevoke { id: 7 }, revision, Body::LeaseRevoke)
+    }
+
+    fn keep_alive(self, ttl: i64) -> Self {
+        self.done(Request::LeaseKeepAlive { id: 7 }, 1, Body::LeaseKeepAlive { id: 7, ttl })
+    }
+
     fn watch(mut self, start_revision: i64, answers: Vec<WatchAnswer>) -> Self {
         self.line(What::WatchOpened {
             watch: 1,
@@ -123,9 +131,9 @@ fn history() -> HistoryBuilder {
     HistoryBuilder::default()
 }
 
-fn grant(history: HistoryBuilder, ttl: i64) -> HistoryBuilder {
-    let body = Body::LeaseGrant { id: 7, ttl };
-    history.done(Request::LeaseGrant { id: 7, ttl }, 1, body)
+/// A history that begins with the grant of lease 7.
+fn grant(ttl: i64) -> HistoryBuilder {
+    history().done(Request::LeaseGrant { id: 7, ttl }, 1, Body::LeaseGrant { id: 7, ttl })
 }
 
 #[test]
@@ -140,15 +148,9 @@ fn valid_histories() {
             history.done(read("a", 0), 1, nothing()).put("b", "2", 0, 2)
         }),
         ("an unanswered put that only left a revision", {
-            history().unanswered(put("a", "1", 0)).put("a", "2", 0, 3).done(
-                read("a", 0),
-                3,
-                Body::Range {
-                    kvs: vec![KeyValue { create_revision: 2, version: 2, ..shown("a", "2", 3) }],
-                    count: 1,
-                    more: false,
-                },
-            )
+            let kvs = vec![KeyValue { create_revision: 2, version: 2, ..shown("a", "2", 3) }];
+            let history = history().unanswered(put("a", "1", 0)).put("a", "2", 0, 3);
+            history.done(read("a", 0), 3, Body::Range { kvs, count: 1, more: false })
         }),
         ("an unanswered deletion, seen by a watch", {
             let history = history().put("a", "1", 0, 2).unanswered(delete("a"));
@@ -156,12 +158,11 @@ fn valid_histories() {
             history.watch(1, vec![events(vec![put]), events(vec![deletion("a", 3)])])
         }),
         ("a lease that ran out in time", {
-            let history = grant(history(), 1).put("a", "1", 7, 2);
+            let history = grant(1).put("a", "1", 7, 2);
             history.done(read("a", 0), 3, nothing())
         }),
         ("a revoked lease", {
-            let history = grant(history(), 100).put("a", "1", 7, 2);
-            let history = history.done(Request::LeaseRevoke { id: 7 }, 3, Body::LeaseRevoke);
+            let history = grant(100).put("a", "1", 7, 2).revoke(3);
             history.refused(put("a", "2", 7), Refusal::LeaseNotFound)
         }),
     ] {
@@ -207,41 +208,27 @@ fn invalid_histories() {
                 let put = (false, shown("a", "1", 2));
                 let deletes = vec![events(vec![put]), events(vec![deletion("a", 3)])];
                 // The last request may have been applied, but cannot explain the deletion.
-                history.unanswered(put_unseen()).watch(1, deletes)
+                history.unanswered(put("c", "3", 0)).watch(1, deletes)
             },
             Kind::UnexplainedChange,
         ),
         (
             "a lease that ends before its time",
-            grant(history(), 1000).put("a", "1", 7, 2).done(read("a", 0), 3, nothing()),
+            grant(1000).put("a", "1", 7, 2).done(read("a", 0), 3, nothing()),
             Kind::EarlyExpiry,
         ),
         ("a lease that nobody granted", history().put("a", "1", 7, 2), Kind::UnknownLease),
         (
             "a revoked lease that is used",
-            grant(history(), 1000)
-                .done(Request::LeaseRevoke { id: 7 }, 1, Body::LeaseRevoke)
-                .put("a", "1", 7, 2),
+            grant(1000).revoke(1).put("a", "1", 7, 2),
             Kind::LeaseAfterEnd,
         ),
         (
             "a revoked lease that is kept alive",
-            grant(history(), 1000).done(Request::LeaseRevoke { id: 7 }, 1, Body::LeaseRevoke).done(
-                Request::LeaseKeepAlive { id: 7 },
-                1,
-                Body::LeaseKeepAlive { id: 7, ttl: 1000 },
-            ),
+            grant(1000).revoke(1).keep_alive(1000),
             Kind::LeaseAfterEnd,
         ),
-        (
-            "a lease that is there and denied",
-            grant(history(), 1000).done(
-                Request::LeaseKeepAlive { id: 7 },
-                1,
-                Body::LeaseKeepAlive { id: 7, ttl: 0 },
-            ),
-            Kind::WrongRefusal,
-        ),
+        ("a lease that is there and denied", grant(1000).keep_alive(0), Kind::WrongRefusal),
         (
             "a read below the compaction",
             history()
@@ -281,8 +268,4 @@ fn invalid_histories() {
         let kinds = history.kinds();
         assert!(kinds.contains(&kind), "{name} is {kind}, not {kinds:?}");
     }
-}
-
-fn put_unseen() -> Request {
-    put("c", "3", 0)
 }

@@ -9,7 +9,7 @@ use super::revisions;
 use super::search;
 use super::verdict::{Search, Verdict};
 use super::watches::{self, Coverage};
-use crate::history::{Line, WatchAnswer};
+use crate::history::Line;
 
 /// Checks a history.
 pub fn check(lines: &[Line], options: &Options) -> Verdict {
@@ -38,20 +38,13 @@ pub fn check(lines: &[Line], options: &Options) -> Verdict {
 
 fn statistics(facts: &Facts<'_>) -> Verdict {
     let answers = facts.watches.iter().flat_map(|watch| &watch.answers);
-    let events = answers.map(|(_, answer)| match answer {
-        WatchAnswer::Events { events, .. } => events.len(),
-        WatchAnswer::Created { .. }
-        | WatchAnswer::Progress { .. }
-        | WatchAnswer::Compacted { .. }
-        | WatchAnswer::Canceled { .. } => 0,
-    });
     Verdict {
         violations: Vec::new(),
         omitted: 0,
         operations: facts.operations.len(),
         unknown: facts.operations.iter().filter(|operation| operation.is_unknown()).count(),
         watches: facts.watches.len(),
-        events: events.sum(),
+        events: answers.map(|(_, answer)| answer.events().len()).sum(),
         revision: facts.last_revision,
         search: Search::NotTried,
     }

@@ -120,7 +120,7 @@ impl<'a> Searcher<'a> {
     }
 
     fn note(&mut self, index: usize, operation: &Operation<'_>) {
-        self.note_revisions(operation.request);
+        self.kept.extend(operation.request.ranges().map(|range| range.revision));
         self.note_missing(operation);
         let reads = matches!(operation.request, Request::Range(_) | Request::LeaseKeepAlive { .. });
         match operation.answer {
@@ -144,27 +144,6 @@ impl<'a> Searcher<'a> {
         }
     }
 
-    fn note_revisions(&mut self, request: &Request) {
-        let mut note = |range: &Range| _ = self.kept.insert(range.revision);
-        match request {
-            Request::Range(range) => note(range),
-            Request::Txn(txn) => {
-                for op in txn.success.iter().chain(&txn.failure) {
-                    match op {
-                        Op::Range(range) => note(range),
-                        Op::Put(_) | Op::Delete(_) => {}
-                    }
-                }
-            }
-            Request::Put(_)
-            | Request::Delete(_)
-            | Request::Compact { .. }
-            | Request::LeaseGrant { .. }
-            | Request::LeaseRevoke { .. }
-            | Request::LeaseKeepAlive { .. } => {}
-        }
-    }
-
     fn note_missing(&mut self, operation: &Operation<'_>) {
         match (operation.request, operation.answer) {
             // Granted again: it had ended.
@@ -179,9 +158,7 @@ impl<'a> Searcher<'a> {
                 self.missing.insert(*id);
             }
             (request, Answer::Refused(Refusal::LeaseNotFound)) => {
-                super::evidence::for_each_put(request, &mut |put| {
-                    self.missing.insert(put.lease);
-                });
+                self.missing.extend(request.puts().map(|put| put.lease));
             }
             _ => {}
         }

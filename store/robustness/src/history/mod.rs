@@ -11,6 +11,7 @@ mod file;
 #[cfg(test)]
 mod file_test;
 mod line;
+mod parts;
 mod recorder;
 #[cfg(test)]
 mod strategies;

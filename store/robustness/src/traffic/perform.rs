@@ -3,49 +3,48 @@
 use bytes::Bytes;
 use store::{
     CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse, Error, EventType,
-    KeyRange, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp, ResponseOp, Store,
-    TxnResponse,
+    KeyRange, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseOp, Store, TxnResponse,
 };
 
 use crate::history::{self, Body, Op, Outcome, Refusal, Request, Response, Target};
 
 /// Executes the request and returns its outcome.
 pub async fn perform(store: &dyn Store, request: Request) -> Outcome {
-    let done = match request {
-        Request::Range(range) => store.range(range_request(range)).await.map(range_response),
+    answered(store, request).await.map_or_else(|error| refused_or_unknown(&error), Outcome::Done)
+}
+
+async fn answered(store: &dyn Store, request: Request) -> Result<Response, Error> {
+    let (revision, body) = match request {
+        Request::Range(range) => {
+            let answer = store.range(range_request(range)).await?;
+            (answer.header.revision, range_body(&answer))
+        }
         Request::Put(put) => {
             let wanted = put.prev_kv;
-            store.put(put_request(put)).await.map(|answer| put_response(answer, wanted))
+            let answer = store.put(put_request(put)).await?;
+            let prev_kv = answer.prev_kv.as_ref().filter(|_| wanted).map(key_value);
+            (answer.header.revision, Body::Put { prev_kv })
         }
         Request::Delete(delete) => {
-            store.delete_range(delete_request(delete)).await.map(delete_response)
+            let answer = store.delete_range(delete_request(delete)).await?;
+            (answer.header.revision, delete_body(&answer))
         }
-        Request::Txn(txn) => store.txn(txn_request(txn)).await.map(txn_response),
-        Request::Compact { revision } => {
-            let header = store.compact(revision).await;
-            header.map(|header| Response { revision: header.revision, body: Body::Compact })
+        Request::Txn(txn) => {
+            let answer = store.txn(txn_request(txn)).await?;
+            (answer.header.revision, txn_body(&answer))
         }
+        Request::Compact { revision } => (store.compact(revision).await?.revision, Body::Compact),
         Request::LeaseGrant { id, ttl } => {
-            store.lease_grant(id, ttl).await.map(|granted| Response {
-                revision: granted.header.revision,
-                body: Body::LeaseGrant { id: granted.id, ttl: granted.ttl },
-            })
+            let answer = store.lease_grant(id, ttl).await?;
+            (answer.header.revision, Body::LeaseGrant { id: answer.id, ttl: answer.ttl })
         }
-        Request::LeaseRevoke { id } => {
-            let header = store.lease_revoke(id).await;
-            header.map(|header| Response { revision: header.revision, body: Body::LeaseRevoke })
-        }
+        Request::LeaseRevoke { id } => (store.lease_revoke(id).await?.revision, Body::LeaseRevoke),
         Request::LeaseKeepAlive { id } => {
-            store.lease_keep_alive(id).await.map(|renewed| Response {
-                revision: renewed.header.revision,
-                body: Body::LeaseKeepAlive { id: renewed.id, ttl: renewed.ttl },
-            })
+            let answer = store.lease_keep_alive(id).await?;
+            (answer.header.revision, Body::LeaseKeepAlive { id: answer.id, ttl: answer.ttl })
         }
     };
-    match done {
-        Ok(response) => Outcome::Done(response),
-        Err(error) => refused_or_unknown(&error),
-    }
+    Ok(Response { revision, body })
 }
 
 /// Only errors from applying the request are refusals: after any other error the write may have
@@ -144,31 +143,14 @@ fn key_value(kv: &store::KeyValue) -> history::KeyValue {
     }
 }
 
-fn range_response(answer: RangeResponse) -> Response {
-    Response { revision: answer.header.revision, body: range_body(&answer) }
-}
-
 fn range_body(answer: &RangeResponse) -> Body {
     let kvs = answer.kvs.iter().map(key_value).collect();
     Body::Range { kvs, count: answer.count, more: answer.more }
 }
 
-fn put_response(answer: PutResponse, wanted: bool) -> Response {
-    let prev_kv = answer.prev_kv.as_ref().filter(|_| wanted).map(key_value);
-    Response { revision: answer.header.revision, body: Body::Put { prev_kv } }
-}
-
-fn delete_response(answer: DeleteRangeResponse) -> Response {
-    Response { revision: answer.header.revision, body: delete_body(&answer) }
-}
-
 fn delete_body(answer: &DeleteRangeResponse) -> Body {
     let prev_kvs = answer.prev_kvs.iter().map(key_value).collect();
     Body::Delete { deleted: answer.deleted, prev_kvs }
-}
-
-fn txn_response(answer: TxnResponse) -> Response {
-    Response { revision: answer.header.revision, body: txn_body(&answer) }
 }
 
 fn txn_body(answer: &TxnResponse) -> Body {

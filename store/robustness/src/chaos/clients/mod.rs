@@ -12,6 +12,7 @@ mod perform;
 mod traffic;
 mod watch;
 
+pub use client::ask;
 pub use connection::{Connection, ConnectionError};
 pub use fleet::{Fleet, Shared};
 pub use perform::perform;

@@ -8,22 +8,13 @@ use super::convert::{self, Malformed};
 use super::outcome::outcome;
 use crate::history::{Body, Outcome, Request, Response};
 
+#[derive(Debug, thiserror::Error)]
 enum Failure {
-    Status(Status),
+    #[error(transparent)]
+    Status(#[from] Status),
     /// It was done, but the answer is malformed.
-    Malformed(Malformed),
-}
-
-impl From<Status> for Failure {
-    fn from(status: Status) -> Self {
-        Self::Status(status)
-    }
-}
-
-impl From<Malformed> for Failure {
-    fn from(malformed: Malformed) -> Self {
-        Self::Malformed(malformed)
-    }
+    #[error(transparent)]
+    Malformed(#[from] Malformed),
 }
 
 /// Sends it over `connection`.

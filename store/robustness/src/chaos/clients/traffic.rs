@@ -127,18 +127,15 @@ impl Traffic {
                 let end = Some(format!("{key}~"));
                 Request::Delete(Delete { key, end, prev_kv: true })
             }
-            70..85 => self.swap(key),
+            70..85 => self.swap(self.last_seen(&key), key),
             85..100 => self.several(),
             _ => unreachable!("the range ends at 100"),
         }
     }
 
-    /// Puts a key if it has not changed since it was last seen.
-    fn swap(&mut self, key: String) -> Request {
-        let seen = self.seen.get(&key).copied().unwrap_or_default();
-        let compares = vec![equal(&key, Target::ModRevision(seen))];
-        let success = vec![Op::Put(self.put(key.clone(), 0))];
-        Request::Txn(Txn { compares, success, failure: vec![Op::Range(single(key))] })
+    /// The `mod_revision` that a key had when it was last seen; 0 if it never was.
+    fn last_seen(&self, key: &str) -> i64 {
+        self.seen.get(key).copied().unwrap_or_default()
     }
 
     /// Several operations in one transaction.
@@ -194,18 +191,13 @@ impl Traffic {
 
     fn kubernetes(&mut self) -> Request {
         let key = self.key(PODS, OBJECTS);
-        let seen = self.seen.get(&key).copied().unwrap_or_default();
+        let seen = self.last_seen(&key);
         match self.rng.random_range(0..100) {
-            0..20 => self.guarded(key, 0),
-            20..60 => self.guarded(key, seen),
+            0..20 => self.swap(0, key),
+            20..60 => self.swap(seen, key),
             60..70 => {
-                let success =
-                    vec![Op::Delete(Delete { key: key.clone(), end: None, prev_kv: true })];
-                Request::Txn(Txn {
-                    compares: vec![equal(&key, Target::ModRevision(seen))],
-                    success,
-                    failure: vec![Op::Range(single(key))],
-                })
+                let delete = Delete { key: key.clone(), end: None, prev_kv: true };
+                guarded(seen, key, Op::Delete(delete))
             }
             70..85 => Request::Range(single(key)),
             85..95 => Request::Range(all(PODS, PODS_END)),
@@ -215,12 +207,9 @@ impl Traffic {
     }
 
     /// A creation (`mod_revision` 0) or an update.
-    fn guarded(&mut self, key: String, mod_revision: i64) -> Request {
-        Request::Txn(Txn {
-            compares: vec![equal(&key, Target::ModRevision(mod_revision))],
-            success: vec![Op::Put(self.put(key.clone(), 0))],
-            failure: vec![Op::Range(single(key))],
-        })
+    fn swap(&mut self, mod_revision: i64, key: String) -> Request {
+        let put = self.put(key.clone(), 0);
+        guarded(mod_revision, key, Op::Put(put))
     }
 
     fn compacting(&mut self) -> Request {
@@ -258,8 +247,11 @@ fn all(key: &str, end: &str) -> Range {
     Range { key: key.to_owned(), end: Some(end.to_owned()), ..Range::default() }
 }
 
-fn equal(key: &str, target: Target) -> Compare {
-    Compare { key: key.to_owned(), result: CompareResult::Equal, target }
+/// Writes if the key has `mod_revision`, and reads it otherwise.
+fn guarded(mod_revision: i64, key: String, write: Op) -> Request {
+    let target = Target::ModRevision(mod_revision);
+    let compares = vec![Compare { key: key.clone(), result: CompareResult::Equal, target }];
+    Request::Txn(Txn { compares, success: vec![write], failure: vec![Op::Range(single(key))] })
 }
 
 #[cfg(test)]
@@ -287,25 +279,13 @@ mod tests {
             .collect()
     }
 
-    fn values(request: &Request) -> Vec<String> {
-        let value = |op: &Op| match op {
-            Op::Put(put) => Some(put.value.clone()),
-            Op::Range(_) | Op::Delete(_) => None,
-        };
-        match request {
-            Request::Put(put) => vec![put.value.clone()],
-            Request::Txn(txn) => txn.success.iter().chain(&txn.failure).filter_map(value).collect(),
-            _ => Vec::new(),
-        }
-    }
-
     #[test]
     fn a_seed_decides_and_no_value_comes_twice() {
         let mut seen = BTreeSet::new();
         for (name, profile) in (1..).zip(PROFILES) {
             let asked = requests(profile, name);
             assert_eq!(asked, requests(profile, name), "{profile:?}");
-            for value in asked.iter().flat_map(values) {
+            for Put { value, .. } in asked.iter().flat_map(|request| request.puts()) {
                 assert!(seen.insert(value.clone()), "{value} twice");
             }
         }

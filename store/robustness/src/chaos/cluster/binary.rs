@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::ClusterError;
+use crate::chaos::disk::io_error;
 
 /// The `coracle` binary.
 #[derive(Clone, Debug)]
@@ -13,14 +14,9 @@ impl Binary {
     pub fn find(named: Option<&Path>) -> Result<Self, ClusterError> {
         let path = match named {
             Some(path) => path.to_owned(),
-            None => {
-                let own = std::env::current_exe().map_err(|source| ClusterError::Io {
-                    action: "find",
-                    path: "/proc/self/exe".into(),
-                    source,
-                })?;
-                own.with_file_name("coracle")
-            }
+            None => std::env::current_exe()
+                .map_err(io_error("find", Path::new("/proc/self/exe")))?
+                .with_file_name("coracle"),
         };
         if path.is_file() { Ok(Self(path)) } else { Err(ClusterError::NoBinary { path }) }
     }

@@ -10,8 +10,6 @@ use crate::chaos::network::NetworkError;
 pub enum ClusterError {
     #[error("{} is missing: build it with cargo build -p coracle, or name another with --binary", path.display())]
     NoBinary { path: PathBuf },
-    #[error("cannot {action} {}: {source}", path.display())]
-    Io { action: &'static str, path: PathBuf, source: io::Error },
     #[error("cannot {action} {member}: {source}; its log is {}", log.display())]
     Process { action: &'static str, member: String, log: PathBuf, source: io::Error },
     #[error(transparent)]

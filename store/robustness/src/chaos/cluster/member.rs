@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::{Binary, CLIENT_PORT, ClusterError, ELECTION_TIMEOUT, PEER_PORT, Pki};
 use crate::chaos::disk::{
-    Controls, DiskError, FaultLibrary, LossMode, LossStatistics, Volume, power_loss,
+    Controls, DiskError, FaultLibrary, LossMode, LossStatistics, Volume, io_error, power_loss,
 };
 use crate::chaos::network::{Network, Node};
 
@@ -96,10 +96,6 @@ impl Member {
             journal,
             log: logs.join(format!("m{slot}.log")),
         })
-    }
-
-    pub fn node(&self) -> Node {
-        Node::Member(self.slot)
     }
 
     pub fn log(&self) -> &Path {
@@ -251,9 +247,9 @@ impl Member {
         self.kill()?;
         self.volume.wipe()?;
         let pages = self.journal.join("pages");
-        std::fs::remove_dir_all(&self.journal)
-            .and_then(|()| std::fs::create_dir_all(&pages))
-            .map_err(|source| ClusterError::Io { action: "empty", path: pages, source })
+        let emptied =
+            std::fs::remove_dir_all(&self.journal).and_then(|()| std::fs::create_dir_all(&pages));
+        Ok(emptied.map_err(io_error("empty", &pages))?)
     }
 
     /// An error about this member's behaviour.
@@ -264,11 +260,8 @@ impl Member {
 
     fn open_log(&self) -> Result<File, ClusterError> {
         make(self.log.parent().expect("it lies in a directory"))?;
-        OpenOptions::new()
-            .append(true)
-            .create(true)
-            .open(&self.log)
-            .map_err(|source| ClusterError::Io { action: "open", path: self.log.clone(), source })
+        let opened = OpenOptions::new().append(true).create(true).open(&self.log);
+        Ok(opened.map_err(io_error("open", &self.log))?)
     }
 
     fn failed(&self, action: &'static str, source: io::Error) -> ClusterError {
@@ -288,9 +281,6 @@ fn url(slot: usize, port: u16) -> String {
     format!("https://{}:{port}", Network::address(Node::Member(slot)))
 }
 
-fn make(directory: &Path) -> Result<(), ClusterError> {
-    std::fs::create_dir_all(directory).map_err(|source| {
-        let path = directory.to_owned();
-        ClusterError::Disk(DiskError::Io { action: "create directory", path, source })
-    })
+fn make(directory: &Path) -> Result<(), DiskError> {
+    std::fs::create_dir_all(directory).map_err(io_error("create directory", directory))
 }

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::member::Start;
 use super::{Admin, Binary, ClusterError, Health, Member, Pki};
-use crate::chaos::disk::FaultLibrary;
+use crate::chaos::disk::{FaultLibrary, io_error};
 use crate::chaos::network::Network;
 
 /// Timeout of the recovery after a fault: elections, a snapshot for a lagging member, and a busy
@@ -44,11 +44,7 @@ impl Cluster {
         founding: ClusterSettings,
     ) -> Result<Self, ClusterError> {
         // Canonical, as the fault library sees paths.
-        let directory = &directory.canonicalize().map_err(|source| ClusterError::Io {
-            action: "find",
-            path: directory.to_owned(),
-            source,
-        })?;
+        let directory = &directory.canonicalize().map_err(io_error("find", directory))?;
         let network = Network::build(founding.members)?;
         let pki = Pki::create(&directory.join("pki"), founding.members)?;
         let library = FaultLibrary::compile(directory)?;

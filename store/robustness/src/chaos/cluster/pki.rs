@@ -11,6 +11,7 @@ use std::sync::{Mutex, MutexGuard};
 use store::remote::Tls;
 
 use super::ClusterError;
+use crate::chaos::disk::io_error;
 use crate::chaos::network::{Network, Node};
 
 /// All certificates, and the files of members.
@@ -29,11 +30,7 @@ struct Inner {
 
 impl Pki {
     pub fn create(directory: &Path, members: usize) -> Result<Self, ClusterError> {
-        std::fs::create_dir_all(directory).map_err(|source| ClusterError::Io {
-            action: "create directory",
-            path: directory.to_owned(),
-            source,
-        })?;
+        std::fs::create_dir_all(directory).map_err(io_error("create directory", directory))?;
         let current = certs::Authority::generate("chaos authority 1")?;
         let client = client(&current, current.certificate_pem().to_owned())?;
         let inner = Inner { current, next: None, made: 1, client };

@@ -59,13 +59,9 @@ pub fn pages(bytes: &[u8]) -> Option<Pages> {
 
 /// Changes of directories that are not synced.
 pub fn unsynced_names(path: &Path) -> Result<Vec<Name>, DiskError> {
-    let text = match fs::read_to_string(path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(io_error("read", path)(error)),
-    };
+    let text = base::file::optional(fs::read_to_string(path)).map_err(io_error("read", path))?;
     let mut names: Vec<Name> = Vec::new();
-    for line in text.lines() {
+    for line in text.unwrap_or_default().lines() {
         let fields: Vec<&str> = line.split('\t').collect();
         let saved = |name: &str| (name != "-").then(|| name.to_owned());
         let name = match fields[..] {

@@ -32,7 +32,7 @@ pub enum DiskError {
     Journal { path: std::path::PathBuf, reason: String },
 }
 
-fn io_error(
+pub(super) fn io_error(
     action: &'static str,
     path: &std::path::Path,
 ) -> impl FnOnce(std::io::Error) -> DiskError {

@@ -10,6 +10,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
+use base::file::optional;
 use rand::Rng;
 use rand::rngs::StdRng;
 
@@ -153,8 +154,8 @@ fn restore(file: &File, page: u64, before: &[u8]) -> io::Result<()> {
 
 fn undo(name: &Name, saved: &Path) -> io::Result<()> {
     match name {
-        Name::Create { path } => gone(fs::remove_file(path)),
-        Name::MakeDirectory { path } => gone(fs::remove_dir_all(path)),
+        Name::Create { path } => optional(fs::remove_file(path)).map(drop),
+        Name::MakeDirectory { path } => optional(fs::remove_dir_all(path)).map(drop),
         Name::RemoveDirectory { path } => fs::create_dir(path),
         Name::Rename { from, to, saved: replaced } => {
             fs::rename(to, from)?;
@@ -166,13 +167,5 @@ fn undo(name: &Name, saved: &Path) -> io::Result<()> {
         Name::Remove { path, saved: Some(name) } => fs::hard_link(saved.join(name), path),
         // There was no file to save.
         Name::Remove { saved: None, .. } => Ok(()),
-    }
-}
-
-/// A missing file need not be removed.
-fn gone(removed: io::Result<()>) -> io::Result<()> {
-    match removed {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
     }
 }

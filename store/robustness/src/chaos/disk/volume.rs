@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use base::file::optional;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
 use super::{DiskError, io_error};
@@ -73,11 +74,7 @@ impl Volume {
     /// Frees the space again.
     pub fn free(&self) -> Result<(), DiskError> {
         let path = self.filler();
-        match fs::remove_file(&path) {
-            Ok(()) => Ok(()),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(error) => Err(io_error("remove", &path)(error)),
-        }
+        optional(fs::remove_file(&path)).map(drop).map_err(io_error("remove", &path))
     }
 
     /// Nothing may have a file open for writing.
@@ -92,11 +89,7 @@ impl Volume {
     /// Removes everything, like a new disk.
     pub fn wipe(&self) -> Result<(), DiskError> {
         for directory in [self.data(), self.saved()] {
-            match fs::remove_dir_all(&directory) {
-                Ok(()) => {}
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => return Err(io_error("remove", &directory)(error)),
-            }
+            optional(fs::remove_dir_all(&directory)).map_err(io_error("remove", &directory))?;
         }
         let saved = self.saved();
         fs::create_dir(&saved).map_err(io_error("create directory", &saved))

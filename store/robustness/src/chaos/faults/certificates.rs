@@ -11,8 +11,7 @@ use tonic::Code;
 
 use super::Environment;
 use crate::chaos::clients::Connection;
-use crate::chaos::cluster::{Cluster, ClusterError, PEER_PORT};
-use crate::chaos::network::Network;
+use crate::chaos::cluster::{Cluster, ClusterError};
 
 /// More than the interval at which members check their files.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(60);
@@ -38,8 +37,7 @@ async fn wait_for_all(
 ) -> Result<(), ClusterError> {
     let deadline = Instant::now() + RELOAD_TIMEOUT;
     for member in &cluster.members {
-        let peer = format!("https://{}:{PEER_PORT}", Network::address(member.node()));
-        for url in [member.client_url(), peer] {
+        for url in [member.client_url(), member.peer_url()] {
             while accepts(&url, tls).await != taken {
                 if Instant::now() >= deadline {
                     return Err(member.misbehaved(format!("{problem} at {url}")));

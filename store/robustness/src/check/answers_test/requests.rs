@@ -1,8 +1,22 @@
 //! Wrong answers to requests.
 
-use super::{Row, find, one};
+use rand::rngs::StdRng;
+
+use super::{By, find, pick};
 use crate::check::Kind;
 use crate::history::*;
+
+/// Edits a random line of those to which `edit` applies; for the others it returns `None`.
+fn one(lines: &mut [Line], random: &mut StdRng, edit: impl Fn(&mut What) -> Option<()>) -> bool {
+    let fits = |index: &usize| edit(&mut lines[*index].what.clone()).is_some();
+    let fit: Vec<usize> = (0..lines.len()).filter(fits).collect();
+    pick(&fit, random).and_then(|index| edit(&mut lines[index].what)).is_some()
+}
+
+/// [`find`] for an edit of [`one`] line.
+fn find_edit(name: &str, kinds: &[Kind], by: By, edit: fn(&mut What) -> Option<()>) {
+    find(name, kinds, by, |lines, random| one(lines, random, edit));
+}
 
 fn done(what: &mut What) -> Option<&mut Response> {
     match what {
@@ -45,187 +59,56 @@ fn txn(what: &mut What) -> Option<&mut bool> {
 
 #[test]
 fn wrong_answers_to_requests_are_found() {
-    for row in [
-        Row {
-            name: "a wrong prev_kv",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| prev_kv(what).is_some(),
-                    |what| prev_kv(what).unwrap().version += 1,
-                )
-            },
-            kinds: &[Kind::WrongPrevKv],
-            searched: true,
-        },
-        Row {
-            name: "a missing prev_kv",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| prev_kv(what).is_some(),
-                    |what| {
-                        done(what).unwrap().body = Body::Put { prev_kv: None };
-                    },
-                )
-            },
-            kinds: &[Kind::WrongPrevKv],
-            searched: true,
-        },
-        Row {
-            name: "a wrong version",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| read(what).is_some(),
-                    |what| read(what).unwrap().0[0].version += 1,
-                )
-            },
-            kinds: &[Kind::WrongRead],
-            searched: true,
-        },
-        Row {
-            name: "a wrong create revision",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| read(what).is_some(),
-                    |what| read(what).unwrap().0[0].create_revision -= 1,
-                )
-            },
-            kinds: &[Kind::WrongRead],
-            searched: true,
-        },
-        Row {
-            name: "a key that a read leaves out",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| read(what).is_some(),
-                    |what| {
-                        let (kvs, count) = read(what).unwrap();
-                        kvs.remove(0);
-                        *count -= 1;
-                    },
-                )
-            },
-            kinds: &[Kind::WrongRead],
-            searched: true,
-        },
-        Row {
-            name: "a wrong count",
-            change: |lines, random| {
-                one(lines, random, |what| read(what).is_some(), |what| *read(what).unwrap().1 += 1)
-            },
-            kinds: &[Kind::WrongRead],
-            searched: true,
-        },
-        Row {
-            name: "a value that was never written",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| read(what).is_some(),
-                    |what| {
-                        read(what).unwrap().0[0].value = "nobody's".to_owned();
-                    },
-                )
-            },
-            kinds: &[Kind::UnwrittenValue],
-            searched: true,
-        },
-        Row {
-            name: "a wrong number of deletions",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| deletion(what).is_some(),
-                    |what| *deletion(what).unwrap() += 1,
-                )
-            },
-            kinds: &[Kind::WrongAnswer],
-            searched: true,
-        },
-        Row {
-            name: "the other branch",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| txn(what).is_some(),
-                    |what| {
-                        let succeeded = txn(what).unwrap();
-                        *succeeded = !*succeeded;
-                    },
-                )
-            },
-            kinds: &[Kind::WrongAnswer],
-            searched: true,
-        },
-        Row {
-            name: "swapped revisions",
-            change: |lines, _| swap_revisions(lines),
-            kinds: &[Kind::WrongRevision],
-            searched: true,
-        },
-        Row {
-            name: "a revision out of thin air",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| done(what).is_some(),
-                    |what| done(what).unwrap().revision = 1 << 40,
-                )
-            },
-            kinds: &[Kind::ImpossibleRevision],
-            searched: false,
-        },
-        Row {
-            name: "a compaction that was not requested",
-            change: |lines, random| {
-                one(
-                    lines,
-                    random,
-                    |what| read(what).is_some(),
-                    |what| refuse(what, Refusal::Compacted),
-                )
-            },
-            kinds: &[Kind::UnaskedCompaction, Kind::WrongRefusal],
-            searched: true,
-        },
-        Row {
-            name: "a future revision that is none",
-            change: |lines, random| {
-                let latest: Vec<u64> = lines.iter().filter_map(latest_read).collect();
-                let fits = |what: &mut What| match what {
-                    What::Return { op, .. } => latest.contains(op),
-                    _ => false,
-                };
-                one(lines, random, fits, |what| refuse(what, Refusal::FutureRevision))
-            },
-            kinds: &[Kind::WrongRefusal],
-            searched: true,
-        },
-        Row {
-            name: "a write that was refused and shows",
-            change: |lines, random| {
-                let reason = "no leader".to_owned();
-                one(lines, random, is_put, |what| refuse(what, Refusal::NotServed { reason }))
-            },
-            kinds: &[Kind::RefusedButDone],
-            searched: false,
-        },
-    ] {
-        find(&row);
-    }
+    find_edit("a wrong prev_kv", &[Kind::WrongPrevKv], By::Both, |what| {
+        prev_kv(what).map(|kv| kv.version += 1)
+    });
+    find_edit("a missing prev_kv", &[Kind::WrongPrevKv], By::Both, |what| {
+        prev_kv(what)?;
+        done(what).map(|response| response.body = Body::Put { prev_kv: None })
+    });
+    find_edit("a wrong version", &[Kind::WrongRead], By::Both, |what| {
+        read(what).map(|(kvs, _)| kvs[0].version += 1)
+    });
+    find_edit("a wrong create revision", &[Kind::WrongRead], By::Both, |what| {
+        read(what).map(|(kvs, _)| kvs[0].create_revision -= 1)
+    });
+    find_edit("a key that a read leaves out", &[Kind::WrongRead], By::Both, |what| {
+        let (kvs, count) = read(what)?;
+        kvs.remove(0);
+        *count -= 1;
+        Some(())
+    });
+    find_edit("a wrong count", &[Kind::WrongRead], By::Both, |what| {
+        read(what).map(|(_, count)| *count += 1)
+    });
+    find_edit("a value that was never written", &[Kind::UnwrittenValue], By::Both, |what| {
+        read(what).map(|(kvs, _)| kvs[0].value = "nobody's".to_owned())
+    });
+    find_edit("a wrong number of deletions", &[Kind::WrongAnswer], By::Both, |what| {
+        deletion(what).map(|deleted| *deleted += 1)
+    });
+    find_edit("the other branch", &[Kind::WrongAnswer], By::Both, |what| {
+        txn(what).map(|succeeded| *succeeded = !*succeeded)
+    });
+    find("swapped revisions", &[Kind::WrongRevision], By::Both, |lines, _| swap_revisions(lines));
+    find_edit("a revision out of thin air", &[Kind::ImpossibleRevision], By::Checkers, |what| {
+        done(what).map(|response| response.revision = 1 << 40)
+    });
+    let kinds = [Kind::UnaskedCompaction, Kind::WrongRefusal];
+    find_edit("a compaction that was not requested", &kinds, By::Both, |what| {
+        read(what).is_some().then(|| refuse(what, Refusal::Compacted))
+    });
+    find("a future revision that is none", &[Kind::WrongRefusal], By::Both, |lines, random| {
+        let latest: Vec<u64> = lines.iter().filter_map(latest_read).collect();
+        one(lines, random, |what| {
+            let fits = matches!(&*what, What::Return { op, .. } if latest.contains(op));
+            fits.then(|| refuse(what, Refusal::FutureRevision))
+        })
+    });
+    let kinds = [Kind::RefusedButDone];
+    find_edit("a write that was refused and shows", &kinds, By::Checkers, |what| {
+        is_put(what).then(|| refuse(what, Refusal::NotServed { reason: "no leader".to_owned() }))
+    });
 }
 
 /// The number of a linearizable read that names no revision.

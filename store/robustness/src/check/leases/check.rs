@@ -149,29 +149,11 @@ fn attached<'a>(request: &'a Request, body: &Body) -> impl Iterator<Item = i64> 
         (Request::Txn(txn), Body::Txn { succeeded: false, .. }) => (None, Some(&txn.failure)),
         _ => (None, None),
     };
-    let puts = put.into_iter().chain(ops.into_iter().flatten().filter_map(as_put));
+    let puts = put.into_iter().chain(ops.into_iter().flatten().filter_map(Op::as_put));
     puts.map(|put| put.lease).filter(|lease| *lease != 0)
 }
 
 fn leases_named(request: &Request) -> impl Iterator<Item = i64> {
-    let (revoked, put, txn) = match request {
-        Request::LeaseRevoke { id } => (Some(*id), None, None),
-        Request::Put(put) => (None, Some(put), None),
-        Request::Txn(txn) => (None, None, Some(txn)),
-        Request::Range(_)
-        | Request::Delete(_)
-        | Request::Compact { .. }
-        | Request::LeaseGrant { .. }
-        | Request::LeaseKeepAlive { .. } => (None, None, None),
-    };
-    let ops = txn.into_iter().flat_map(|txn| txn.success.iter().chain(&txn.failure));
-    let puts = put.into_iter().chain(ops.filter_map(as_put));
-    revoked.into_iter().chain(puts.map(|put| put.lease).filter(|lease| *lease != 0))
-}
-
-fn as_put(op: &Op) -> Option<&Put> {
-    match op {
-        Op::Put(put) => Some(put),
-        Op::Range(_) | Op::Delete(_) => None,
-    }
+    let revoked = if let Request::LeaseRevoke { id } = request { Some(*id) } else { None };
+    revoked.into_iter().chain(request.puts().map(|put| put.lease).filter(|lease| *lease != 0))
 }

@@ -55,10 +55,7 @@ pub(in crate::check) fn is_linearizable(request: &Request) -> bool {
     match request {
         Request::Range(range) => !range.serializable,
         // As in etcd, a transaction of nothing but serializable reads is one itself.
-        Request::Txn(txn) => {
-            let ops = || txn.success.iter().chain(&txn.failure);
-            ops().next().is_none() || !ops().all(is_serializable)
-        }
+        Request::Txn(_) => request.ops().next().is_none() || !request.ops().all(is_serializable),
         Request::Put(_)
         | Request::Delete(_)
         | Request::Compact { .. }
@@ -69,8 +66,5 @@ pub(in crate::check) fn is_linearizable(request: &Request) -> bool {
 }
 
 fn is_serializable(op: &Op) -> bool {
-    match op {
-        Op::Range(range) => range.serializable,
-        Op::Put(_) | Op::Delete(_) => false,
-    }
+    op.as_range().is_some_and(|range| range.serializable)
 }

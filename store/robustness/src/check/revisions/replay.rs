@@ -50,17 +50,9 @@ pub(super) struct Replay<'a> {
 
 impl<'a> Context<'a> {
     pub(super) fn kept(facts: &Facts<'_>) -> HashSet<i64> {
-        let mut kept = HashSet::new();
-        for operation in &facts.operations {
-            let Request::Txn(txn) = operation.request else { continue };
-            for op in txn.success.iter().chain(&txn.failure) {
-                match op {
-                    Op::Range(range) if range.revision > 0 => _ = kept.insert(range.revision),
-                    Op::Range(_) | Op::Put(_) | Op::Delete(_) => {}
-                }
-            }
-        }
-        kept
+        let ops = facts.operations.iter().flat_map(|operation| operation.request.ops());
+        let revisions = ops.filter_map(Op::as_range).map(|range| range.revision);
+        revisions.filter(|revision| *revision > 0).collect()
     }
 }
 

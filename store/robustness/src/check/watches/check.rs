@@ -191,8 +191,7 @@ impl Checker<'_> {
     fn earlier(&self, line: usize, revision: i64) -> Vec<(usize, &str)> {
         let mut earlier = Vec::new();
         for (at, answer) in self.watch.answers.iter().take_while(|(at, _)| *at < line) {
-            let WatchAnswer::Events { events, .. } = answer else { continue };
-            let here = events.iter().filter(|event| event.kv.mod_revision == revision);
+            let here = answer.events().iter().filter(|event| event.kv.mod_revision == revision);
             earlier.extend(here.map(|event| (*at, event.kv.key.as_str())));
         }
         earlier
@@ -266,16 +265,10 @@ impl Checker<'_> {
 
     /// An event is missing before line `line`, which has later ones. It may still follow.
     fn missed(&mut self, revision: i64, change: &Change, line: usize) {
-        let mut later = self.watch.answers.iter().filter(|(at, _)| *at >= line);
-        let comes = later.any(|(_, answer)| match answer {
-            WatchAnswer::Events { events, .. } => events
-                .iter()
-                .any(|event| event.kv.mod_revision == revision && event.kv.key == change.kv.key),
-            WatchAnswer::Created { .. }
-            | WatchAnswer::Progress { .. }
-            | WatchAnswer::Compacted { .. }
-            | WatchAnswer::Canceled { .. } => false,
-        });
+        let later = self.watch.answers.iter().filter(|(at, _)| *at >= line);
+        let comes = later
+            .flat_map(|(_, answer)| answer.events())
+            .any(|event| event.kv.mod_revision == revision && event.kv.key == change.kv.key);
         if comes {
             return; // It is reported where it appears.
         }
@@ -352,21 +345,6 @@ impl Checker<'_> {
         let text = format!("watch {} {}", self.watch.number, text.into());
         self.found += 1;
         self.violations.push(Violation::new(kind, lines, text));
-    }
-}
-
-impl Watch<'_> {
-    fn last_event(&self) -> Option<i64> {
-        let describe = self.answers.iter().filter_map(|(_, answer)| match answer {
-            WatchAnswer::Events { events, .. } => {
-                events.iter().map(|event| event.kv.mod_revision).max()
-            }
-            WatchAnswer::Created { .. }
-            | WatchAnswer::Progress { .. }
-            | WatchAnswer::Compacted { .. }
-            | WatchAnswer::Canceled { .. } => None,
-        });
-        describe.max()
     }
 }
 

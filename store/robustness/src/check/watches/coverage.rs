@@ -11,27 +11,23 @@ impl Watch<'_> {
             return Some(self.start_revision);
         }
         // Without a start revision: after the revision of the `created` answer.
-        self.answers.iter().find_map(|(_, answer)| match answer {
-            WatchAnswer::Created { revision } => Some(revision + 1),
-            WatchAnswer::Events { .. }
-            | WatchAnswer::Progress { .. }
-            | WatchAnswer::Compacted { .. }
-            | WatchAnswer::Canceled { .. } => None,
+        self.answers.iter().find_map(|(_, answer)| {
+            if let WatchAnswer::Created { revision } = answer { Some(revision + 1) } else { None }
         })
+    }
+
+    /// The greatest revision of an event.
+    pub(super) fn last_event(&self) -> Option<i64> {
+        let events = self.answers.iter().flat_map(|(_, answer)| answer.events());
+        events.map(|event| event.kv.mod_revision).max()
     }
 
     /// The last revision up to which everything was delivered.
     pub(super) fn delivered(&self) -> Option<i64> {
-        let describe = self.answers.iter().filter_map(|(_, answer)| match answer {
-            WatchAnswer::Events { events, .. } => {
-                events.iter().map(|event| event.kv.mod_revision).max()
-            }
-            WatchAnswer::Progress { revision } => Some(*revision),
-            WatchAnswer::Created { .. }
-            | WatchAnswer::Compacted { .. }
-            | WatchAnswer::Canceled { .. } => None,
+        let progress = self.answers.iter().filter_map(|(_, answer)| {
+            if let WatchAnswer::Progress { revision } = answer { Some(*revision) } else { None }
         });
-        describe.max()
+        progress.chain(self.last_event()).max()
     }
 
     pub(super) fn covers(&self, key: &str) -> bool {
@@ -88,15 +84,9 @@ impl Span<'_> {
 }
 
 fn events<'a>(watch: &Watch<'a>) -> Vec<(i64, &'a str, bool)> {
-    let mut events = Vec::new();
-    for (_, answer) in &watch.answers {
-        let WatchAnswer::Events { events: describe, .. } = answer else { continue };
-        events.extend(
-            describe
-                .iter()
-                .map(|event| (event.kv.mod_revision, event.kv.key.as_str(), event.delete)),
-        );
-    }
+    let told = watch.answers.iter().flat_map(|&(_, answer)| answer.events());
+    let mut events: Vec<_> =
+        told.map(|event| (event.kv.mod_revision, event.kv.key.as_str(), event.delete)).collect();
     events.sort_unstable();
     events.dedup();
     events
