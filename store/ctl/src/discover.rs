@@ -108,11 +108,9 @@ fn read(directory: &Path) -> anyhow::Result<Option<Found>> {
 
 fn parse(directory: &Path) -> anyhow::Result<Option<RunFile>> {
     let path = directory.join("run.json");
-    let text = match fs::read(&path) {
-        Ok(text) => text,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(error).with_context(|| format!("cannot read {}", path.display())),
-    };
+    let text = base::file::optional(fs::read(&path))
+        .with_context(|| format!("cannot read {}", path.display()))?;
+    let Some(text) = text else { return Ok(None) };
     let run = serde_json::from_slice(&text)
         .with_context(|| format!("{} is not what `coracle up` writes", path.display()))?;
     Ok(Some(run))

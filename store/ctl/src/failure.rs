@@ -55,24 +55,13 @@ pub fn exit_code(called: ProgramName, error: &anyhow::Error) -> u8 {
         (_, Some(Kind::Command(code))) => code,
         (ProgramName::Ctl, Some(Kind::Input | Kind::Feature)) => 2,
         (ProgramName::Ctl, Some(Kind::Connection | Kind::Interrupted)) => 1,
-        (ProgramName::Ctl, None) => {
-            if usage {
-                2
-            } else {
-                1
-            }
-        }
+        (ProgramName::Ctl, None) if usage => 2,
         (_, Some(Kind::Connection)) => 2,
         (_, Some(Kind::Input)) => 3,
         (_, Some(Kind::Feature)) => 4,
         (_, Some(Kind::Interrupted)) => 5,
-        (_, None) => {
-            if usage {
-                128
-            } else {
-                1
-            }
-        }
+        (_, None) if usage => 128,
+        (_, None) => 1,
     }
 }
 

@@ -1,8 +1,11 @@
 //! Go's flag syntax for clap: `--flag=false`, values that begin with a dash, repeated options (the last
 //! counts), commands by a unique prefix. An empty environment variable counts as unset.
 
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+
 use clap::builder::{Resettable, ValueParser};
-use clap::{Arg, ArgAction, Command};
+use clap::{Arg, ArgAction, Command, Parser};
 
 /// Applies that syntax to a command and its subcommands.
 pub fn with_go_syntax(command: Command) -> Command {
@@ -11,6 +14,16 @@ pub fn with_go_syntax(command: Command) -> Command {
         .infer_subcommands(true)
         .mut_args(accept_go_values)
         .mut_subcommands(with_go_syntax)
+}
+
+/// Parses the words of a line of input in that syntax. The error is the first line of clap's.
+pub fn parse_words<T: Parser>(words: Vec<Vec<u8>>) -> Result<T, String> {
+    let words = words.into_iter().map(OsString::from_vec);
+    let matches = with_go_syntax(T::command()).try_get_matches_from(words);
+    matches.and_then(|matches| T::from_arg_matches(&matches)).map_err(|error| {
+        let text = error.to_string();
+        text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned()
+    })
 }
 
 fn accept_go_values(arg: Arg) -> Arg {

@@ -20,6 +20,6 @@ mod values;
 
 pub use flag_order::reorder;
 pub use global::{Format, Global};
-pub use go_flags::with_go_syntax;
+pub use go_flags::parse_words;
 pub use program::{Arguments, Command, ProgramName, parse, program};
 pub use snapshot::Snapshot;

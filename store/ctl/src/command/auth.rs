@@ -20,14 +20,12 @@ pub async fn run(run: &Context, command: Auth) -> anyhow::Result<()> {
         }
         Auth::Enable => {
             enable(run, &session).await?;
-            line(format_args!("Authentication Enabled"))?;
-            Ok(())
+            line(format_args!("Authentication Enabled"))
         }
         Auth::Disable => {
             let request = pb::AuthDisableRequest {};
             within(run.timeout, session.auth().auth_disable(request)).await?;
-            line(format_args!("Authentication Disabled"))?;
-            Ok(())
+            line(format_args!("Authentication Disabled"))
         }
     }
 }

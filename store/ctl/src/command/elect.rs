@@ -12,7 +12,7 @@ use super::keep_alive::HeldLease;
 use super::queue::{QueueEntry, prefix_of};
 use super::request::prefix_end;
 use super::watcher::{WatchOptions, Watcher};
-use super::{Context, refusal, within};
+use super::{Context, within};
 use crate::arguments::concurrency::Elect;
 use crate::connect::Session;
 use crate::{Usage, signals};
@@ -64,11 +64,10 @@ async fn observe(run: &Context, prefix: Bytes) -> anyhow::Result<()> {
     let session = run.session().await?;
     loop {
         let (header, leader) = leader(run, &session, &prefix).await?;
-        let mut revision = header.revision;
         let key = leader.key.clone();
         show(run, Some(header), leader)?;
-        let options = WatchOptions::new((key, Bytes::new()), revision + 1);
-        let mut watcher = open(&session, options).await?;
+        let options = WatchOptions::new((key, Bytes::new()), header.revision + 1);
+        let mut watcher = Watcher::open(&session, options).await?;
         'leads: loop {
             let answer = watcher.next().await?;
             anyhow::ensure!(!answer.canceled, "elect: observer lost");
@@ -76,16 +75,10 @@ async fn observe(run: &Context, prefix: Bytes) -> anyhow::Result<()> {
                 if event.r#type() == EventType::Delete {
                     break 'leads;
                 }
-                let kv = event.kv.unwrap_or_default();
-                revision = revision.max(kv.mod_revision);
-                show(run, answer.header, kv)?;
+                show(run, answer.header, event.kv.unwrap_or_default())?;
             }
         }
     }
-}
-
-async fn open(session: &Session, options: WatchOptions) -> anyhow::Result<Watcher> {
-    Watcher::open(session.clone(), options).await.map_err(|status| refusal(&status))
 }
 
 /// The oldest key of the election; waits until there is one.
@@ -108,7 +101,7 @@ async fn leader(
         return Ok((header, kv));
     }
     let options = WatchOptions::new((prefix.clone(), prefix_end(prefix)), header.revision);
-    let mut watcher = open(session, options).await?;
+    let mut watcher = Watcher::open(session, options).await?;
     loop {
         let answer = watcher.next().await?;
         anyhow::ensure!(!answer.canceled, "elect: observer lost");

@@ -81,6 +81,5 @@ pub async fn compact(run: &Run, arguments: &Compaction) -> anyhow::Result<()> {
     let request =
         pb::CompactionRequest { revision: arguments.revision, physical: arguments.physical };
     within(run.timeout, run.session().await?.kv().compact(request)).await?;
-    line(format_args!("compacted revision {}", arguments.revision))?;
-    Ok(())
+    line(format_args!("compacted revision {}", arguments.revision))
 }

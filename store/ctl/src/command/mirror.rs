@@ -17,7 +17,7 @@ use tokio::time::interval;
 
 use super::request::{Range, prefix_end};
 use super::watcher::{WatchOptions, Watcher};
-use super::{Context, refusal, within};
+use super::{Context, within};
 use crate::Usage;
 use crate::arguments::mirror::MakeMirror;
 use crate::connect::{Login, Session, Tls};
@@ -125,8 +125,7 @@ impl Mirror {
             _ => self.copy(timeout).await?,
         };
         let options = WatchOptions::new(self.rename.range(), seen + 1);
-        let opened = Watcher::open(self.source.clone(), options).await;
-        let mut watcher = opened.map_err(|status| refusal(&status))?;
+        let mut watcher = Watcher::open(&self.source, options).await?;
         loop {
             let answer = watcher.next().await?;
             anyhow::ensure!(

@@ -15,7 +15,7 @@ use store_proto::mvccpb::event::EventType;
 
 use super::request::prefix_end;
 use super::watcher::{WatchOptions, Watcher};
-use super::{refusal, within};
+use super::within;
 use crate::connect::Session;
 
 /// This process's entry in a queue.
@@ -62,21 +62,17 @@ impl QueueEntry {
         };
         let entry = Self { session, timeout, prefix, key, revision, header };
         if present.is_some_and(|kv| kv.value != value) {
-            entry.set_value(put).await?;
+            let done = entry.if_ours(request_op::Request::RequestPut(put)).await?;
+            anyhow::ensure!(done, "election: not leader");
         }
         Ok(entry)
     }
 
-    /// Changes the value, provided that the key still is the one created by this entry.
-    async fn set_value(&self, put: pb::PutRequest) -> anyhow::Result<()> {
-        let txn = pb::TxnRequest {
-            compare: vec![created_at(&self.key, self.revision)],
-            success: vec![op(request_op::Request::RequestPut(put))],
-            failure: Vec::new(),
-        };
-        let answer = within(self.timeout, self.session.kv().txn(txn)).await?;
-        anyhow::ensure!(answer.succeeded, "election: not leader");
-        Ok(())
+    /// Makes a request, provided that the key still is the one created by this entry: true if so.
+    async fn if_ours(&self, request: request_op::Request) -> anyhow::Result<bool> {
+        let compare = vec![created_at(&self.key, self.revision)];
+        let txn = pb::TxnRequest { compare, success: vec![op(request)], failure: Vec::new() };
+        Ok(within(self.timeout, self.session.kv().txn(txn)).await?.succeeded)
     }
 
     /// Returns when no older key is left: true if it had to wait. Only the next older key is watched,
@@ -103,8 +99,7 @@ impl QueueEntry {
 
     async fn wait_deleted(&self, key: Bytes, revision: i64) -> anyhow::Result<()> {
         let options = WatchOptions::new((key, Bytes::new()), revision);
-        let opened = Watcher::open(self.session.clone(), options).await;
-        let mut watcher = opened.map_err(|status| refusal(&status))?;
+        let mut watcher = Watcher::open(&self.session, options).await?;
         loop {
             let answer = watcher.next().await?;
             if answer.events.iter().any(|event| event.r#type() == EventType::Delete) {
@@ -123,12 +118,7 @@ impl QueueEntry {
     /// Leaves the queue.
     pub async fn leave(&self) -> anyhow::Result<()> {
         let delete = pb::DeleteRangeRequest { key: self.key.clone(), ..Default::default() };
-        let txn = pb::TxnRequest {
-            compare: vec![created_at(&self.key, self.revision)],
-            success: vec![op(request_op::Request::RequestDeleteRange(delete))],
-            failure: Vec::new(),
-        };
-        within(self.timeout, self.session.kv().txn(txn)).await.map(|_| ())
+        self.if_ours(request_op::Request::RequestDeleteRange(delete)).await.map(|_| ())
     }
 }
 

@@ -14,20 +14,17 @@ use crate::arguments::auth::{Keys, Permission, Role};
 use crate::output::Answer;
 
 pub async fn run(run: &Context, command: Role) -> anyhow::Result<()> {
-    let done = |sentence: String, header: &Option<pb::ResponseHeader>| {
-        run.printer.print(&Answer::Done { sentence, header })
-    };
     match command {
         Role::Add { role } => {
             let request = pb::AuthRoleAddRequest { name: role.clone() };
             let answer = within(run.timeout, run.session().await?.auth().role_add(request)).await?;
-            done(format!("Role {role} created"), &answer.header)
+            run.printer.done(&format!("Role {role} created"), answer.header)
         }
         Role::Delete { role } => {
             let request = pb::AuthRoleDeleteRequest { role: role.clone() };
             let mut client = run.session().await?.auth();
             let answer = within(run.timeout, client.role_delete(request)).await?;
-            done(format!("Role {role} deleted"), &answer.header)
+            run.printer.done(&format!("Role {role} deleted"), answer.header)
         }
         Role::Get { role } => {
             let request = pb::AuthRoleGetRequest { role: role.clone() };
@@ -52,7 +49,7 @@ pub async fn run(run: &Context, command: Role) -> anyhow::Result<()> {
                 pb::AuthRoleGrantPermissionRequest { name: role.clone(), perm: Some(perm) };
             let mut client = run.session().await?.auth();
             let answer = within(run.timeout, client.role_grant_permission(request)).await?;
-            done(format!("Role {role} updated"), &answer.header)
+            run.printer.done(&format!("Role {role} updated"), answer.header)
         }
         Role::RevokePermission { role, keys } => {
             let (key, range_end) = range(&keys)?;
@@ -60,7 +57,7 @@ pub async fn run(run: &Context, command: Role) -> anyhow::Result<()> {
             let request = pb::AuthRoleRevokePermissionRequest { role, key, range_end };
             let mut client = run.session().await?.auth();
             let answer = within(run.timeout, client.role_revoke_permission(request)).await?;
-            done(sentence, &answer.header)
+            run.printer.done(&sentence, answer.header)
         }
     }
 }

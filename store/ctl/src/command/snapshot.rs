@@ -17,7 +17,7 @@ use super::refusal;
 use crate::arguments::snapshot::{Convert, Layout, Restore, Save};
 use crate::arguments::{Global, ProgramName, Snapshot};
 use crate::connect::Target;
-use crate::output::{Printer, line};
+use crate::output::{Answer, Printer, line};
 use crate::{Host, Progress, RestoredAs, SnapshotFormat, Usage};
 
 const DIGEST_BYTES: usize = 32;
@@ -38,7 +38,9 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     match command {
         Snapshot::Save(arguments) => save(&Target::resolve(global, host)?, &arguments, host).await,
-        Snapshot::Status { file } => printer.snapshot_status(&host.snapshots.status(&file)?),
+        Snapshot::Status { file } => {
+            printer.print(&Answer::Snapshot(&host.snapshots.status(&file)?))
+        }
         Snapshot::Restore(arguments) => restore(called, arguments, host),
         Snapshot::Convert(arguments) => convert(&arguments, host),
     }
@@ -59,17 +61,11 @@ fn restore(called: ProgramName, arguments: Restore, host: &Host<'_>) -> anyhow::
     host.snapshots.restore(&restore, &|progress| bar.show(progress))?;
     bar.clear();
     let (file, data_dir) = (restore.snapshot.display(), restore.data_dir.display());
-    match &restore.member {
-        RestoredAs::Host => {
-            line(format_args!(
-                "restored {file} into {data_dir}, for `coracle up --data-dir {data_dir}`"
-            ))?;
-        }
-        RestoredAs::Member { name, .. } => {
-            line(format_args!("restored {file} into {data_dir}, for member {name}"))?;
-        }
-    }
-    Ok(())
+    let user = match &restore.member {
+        RestoredAs::Host => format!("`coracle up --data-dir {data_dir}`"),
+        RestoredAs::Member { name, .. } => format!("member {name}"),
+    };
+    line(format_args!("restored {file} into {data_dir}, for {user}"))
 }
 
 /// Interprets the flags as etcdutl does. Only `coracle ctl` may restore for `coracle up`: if no flag
@@ -133,8 +129,7 @@ fn convert(arguments: &Convert, host: &Host<'_>) -> anyhow::Result<()> {
     let skip_hash_check = arguments.skip_hash_check;
     host.snapshots.convert(from, to, format, skip_hash_check, &|progress| bar.show(progress))?;
     bar.clear();
-    line(format_args!("Snapshot written to {}", to.display()))?;
-    Ok(())
+    line(format_args!("Snapshot written to {}", to.display()))
 }
 
 /// Streams into `FILE.part`, checks the digest at its end, syncs and renames, so that a file under the

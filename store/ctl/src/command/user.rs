@@ -26,7 +26,7 @@ pub async fn run(run: &Context, command: User) -> anyhow::Result<()> {
             };
             let mut client = run.session().await?.auth();
             let answer = within(run.timeout, client.user_add(request)).await?;
-            done(run, format!("User {name} created"), &answer.header)
+            run.printer.done(&format!("User {name} created"), answer.header)
         }
         User::Passwd { name, interactive } => {
             let password = if interactive { ask_and_confirm(&name)? } else { read()? };
@@ -34,7 +34,7 @@ pub async fn run(run: &Context, command: User) -> anyhow::Result<()> {
                 pb::AuthUserChangePasswordRequest { name, password, ..Default::default() };
             let mut client = run.session().await?.auth();
             let answer = within(run.timeout, client.user_change_password(request)).await?;
-            done(run, "Password updated".to_owned(), &answer.header)
+            run.printer.done("Password updated", answer.header)
         }
         command => with_session(run, run.session().await?, command).await,
     }
@@ -46,7 +46,7 @@ async fn with_session(run: &Context, session: Session, command: User) -> anyhow:
         User::Delete { name } => {
             let request = pb::AuthUserDeleteRequest { name: name.clone() };
             let answer = within(run.timeout, client.user_delete(request)).await?;
-            done(run, format!("User {name} deleted"), &answer.header)
+            run.printer.done(&format!("User {name} deleted"), answer.header)
         }
         User::Get { name, detail } => {
             let request = pb::AuthUserGetRequest { name: name.clone() };
@@ -64,23 +64,15 @@ async fn with_session(run: &Context, session: Session, command: User) -> anyhow:
         User::GrantRole { name, role } => {
             let request = pb::AuthUserGrantRoleRequest { user: name.clone(), role: role.clone() };
             let answer = within(run.timeout, client.user_grant_role(request)).await?;
-            done(run, format!("Role {role} is granted to user {name}"), &answer.header)
+            run.printer.done(&format!("Role {role} is granted to user {name}"), answer.header)
         }
         User::RevokeRole { name, role } => {
             let request = pb::AuthUserRevokeRoleRequest { name: name.clone(), role: role.clone() };
             let answer = within(run.timeout, client.user_revoke_role(request)).await?;
-            done(run, format!("Role {role} is revoked from user {name}"), &answer.header)
+            run.printer.done(&format!("Role {role} is revoked from user {name}"), answer.header)
         }
         User::Add { .. } | User::Passwd { .. } => unreachable!("answered before connecting"),
     }
-}
-
-fn done(
-    run: &Context,
-    sentence: String,
-    header: &Option<pb::ResponseHeader>,
-) -> anyhow::Result<()> {
-    run.printer.print(&Answer::Done { sentence, header })
 }
 
 async fn details(

@@ -10,6 +10,5 @@ const API_VERSION: &str = "3.6";
 pub fn run(called: ProgramName) -> anyhow::Result<()> {
     line(format_args!("{} version: {ETCD_VERSION}", called.name()))?;
     line(format_args!("API version: {API_VERSION}"))?;
-    line(format_args!("Coracle version: {}", env!("CARGO_PKG_VERSION")))?;
-    Ok(())
+    line(format_args!("Coracle version: {}", env!("CARGO_PKG_VERSION")))
 }

@@ -4,21 +4,20 @@
 
 use std::ffi::OsString;
 use std::io::BufRead;
-use std::os::unix::ffi::OsStringExt;
 
 use clap::Parser;
 use store_proto::mvccpb;
 use tokio::process::Command;
 use tokio::sync::mpsc;
 
+use super::Context;
 use super::request::{Range, range_of};
 use super::watcher::{
     ProgressReceiver, ProgressRequests, WatchOptions, Watcher, progress_requests,
 };
-use super::{Context, refusal};
 use crate::Usage;
 use crate::arguments::kv::Watch;
-use crate::arguments::with_go_syntax;
+use crate::arguments::parse_words;
 use crate::connect::Session;
 use crate::failure::{Failure, Kind};
 use crate::go::quote::quote;
@@ -105,8 +104,7 @@ impl Follower {
         options: WatchOptions,
         mut progress: ProgressReceiver,
     ) -> anyhow::Result<()> {
-        let opened = Watcher::open(self.session.clone(), options).await;
-        let mut watcher = opened.map_err(|status| refusal(&status))?;
+        let mut watcher = Watcher::open(&self.session, options).await?;
         loop {
             let answer = tokio::select! {
                 answer = watcher.next() => answer?,
@@ -115,14 +113,13 @@ impl Follower {
                     continue;
                 }
             };
+            let revision = answer.header.as_ref().map_or(0, |header| header.revision);
             if answer.canceled {
                 eprintln!("watch was canceled ({})", reason(&answer));
             } else if answer.events.is_empty() {
-                let revision = answer.header.as_ref().map_or(0, |header| header.revision);
                 line(format_args!("progress notify: {revision}"))?;
             }
             self.printer.print(&Answer::Watch(&answer))?;
-            let revision = answer.header.as_ref().map_or(0, |header| header.revision);
             if !self.exec.is_empty() {
                 for event in &answer.events {
                     self.execute(revision, event).await?;
@@ -233,22 +230,11 @@ fn unreadable(reason: &str) -> anyhow::Error {
 }
 
 fn parse(words: &[Vec<u8>]) -> Result<Watch, Usage> {
-    let words = words.iter().map(|word| OsString::from_vec(word.clone()));
-    let command = with_go_syntax(<Line as clap::CommandFactory>::command());
-    let parsed = command
-        .try_get_matches_from(words)
-        .and_then(|matches| <Line as clap::FromArgMatches>::from_arg_matches(&matches));
-    match parsed {
-        Ok(line) if line.watch.interactive => {
-            Err(Usage("--interactive is already in force".to_owned()))
-        }
-        Ok(line) => Ok(line.watch),
-        Err(error) => {
-            let text = error.to_string();
-            let first = text.lines().next().unwrap_or_default();
-            Err(Usage(first.trim_start_matches("error: ").to_owned()))
-        }
+    let Line { watch } = parse_words::<Line>(words.to_vec()).map_err(Usage)?;
+    if watch.interactive {
+        return Err(Usage("--interactive is already in force".to_owned()));
     }
+    Ok(watch)
 }
 
 /// Lines of standard input, read by a thread that is never joined: a read from a terminal cannot

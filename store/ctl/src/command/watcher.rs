@@ -70,9 +70,10 @@ pub fn progress_requests() -> (ProgressRequests, ProgressReceiver) {
 }
 
 impl Watcher {
-    pub async fn open(session: Session, options: WatchOptions) -> Result<Self, Status> {
-        let (requests, answers) = create(&session, &options).await?;
-        Ok(Self { session, options, requests, answers, renewed: false })
+    pub async fn open(session: &Session, options: WatchOptions) -> anyhow::Result<Self> {
+        let (requests, answers) =
+            create(session, &options).await.map_err(|status| refusal(&status))?;
+        Ok(Self { session: session.clone(), options, requests, answers, renewed: false })
     }
 
     /// The next answer: events, progress, or the end (`canceled`), after which there are none. The

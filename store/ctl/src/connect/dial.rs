@@ -34,6 +34,14 @@ pub struct Dialer {
 }
 
 impl Dialer {
+    pub fn wants_tls(&self, address: &Address) -> bool {
+        match address.security {
+            Security::Plain => false,
+            Security::Tls => true,
+            Security::AsConfigured => self.tls_by_default,
+        }
+    }
+
     /// The way to an endpoint, and its URL.
     fn route(&self, address: &Address, versions: Versions) -> anyhow::Result<(Connector, Uri)> {
         let connector = match &address.transport {
@@ -41,12 +49,7 @@ impl Dialer {
             Transport::Unix { path } => Connector::unix(path),
         };
         let connector = connector.timeout(self.dial_timeout.unwrap_or(Duration::MAX));
-        let wants_tls = match address.security {
-            Security::Plain => false,
-            Security::Tls => true,
-            Security::AsConfigured => self.tls_by_default,
-        };
-        let (connector, scheme) = match (&self.tls, wants_tls) {
+        let (connector, scheme) = match (&self.tls, self.wants_tls(address)) {
             (_, false) => (connector, "http"),
             (Some(tls), true) => (connector.tls(tls, versions), "https"),
             (None, true) => anyhow::bail!("TLS is wanted, but no certificates are configured"),

@@ -1,7 +1,7 @@
 //! Selection of endpoints and certificates: from flags and environment, else from the running cluster
 //! of this host.
 
-use super::address::{Address, Security};
+use super::address::Address;
 use super::dial::Dialer;
 use super::session::Limits;
 use super::tls::Tls;
@@ -113,12 +113,7 @@ impl Target {
             .map(|endpoint| Address::parse(endpoint))
             .collect::<Result<Vec<_>, _>>()?;
         let mut dialer = self.dialer.clone();
-        let secured = |address: &Address| match address.security {
-            Security::Plain => false,
-            Security::Tls => true,
-            Security::AsConfigured => dialer.tls_by_default,
-        };
-        if dialer.tls.is_none() && addresses.iter().any(secured) {
+        if dialer.tls.is_none() && addresses.iter().any(|address| dialer.wants_tls(address)) {
             dialer.tls = Some(self.tls.client()?);
         }
         Ok(Self { endpoints, addresses, dialer, ..self.clone() })
@@ -139,17 +134,13 @@ impl Target {
 
     /// Connects to the first endpoint that answers.
     pub async fn any(&self) -> anyhow::Result<Session> {
-        self.session(self.addresses.clone()).ready().await
+        let Self { addresses, dialer, login, limits, debug, .. } = self.clone();
+        Session::new(addresses, dialer, login, limits, debug).ready().await
     }
 
     /// Connects to this endpoint only.
     pub async fn only(&self, endpoint: &str) -> anyhow::Result<Session> {
-        let one = self.with_endpoints(vec![endpoint.to_owned()])?;
-        one.session(one.addresses.clone()).ready().await
-    }
-
-    fn session(&self, addresses: Vec<Address>) -> Session {
-        Session::new(addresses, self.dialer.clone(), self.login.clone(), self.limits, self.debug)
+        self.with_endpoints(vec![endpoint.to_owned()])?.any().await
     }
 
     /// Reads over HTTP/1.1, as `/metrics`, from the first endpoint.

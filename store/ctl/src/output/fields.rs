@@ -17,26 +17,22 @@ pub fn print(answer: &Answer<'_>, hex: bool) -> Option<String> {
         Answer::Del(response) => out.del(response),
         Answer::Txn(response) => out.txn(response),
         Answer::Watch(response) => out.watch(response),
-        Answer::Granted(response) => {
-            out.header(&response.header);
-            out.lease(response.id);
-            out.line("TTL", response.ttl);
-        }
-        Answer::KeptAlive(response) => {
-            out.header(&response.header);
-            out.lease(response.id);
-            out.line("TTL", response.ttl);
+        Answer::Granted(pb::LeaseGrantResponse { header, id, ttl, .. })
+        | Answer::KeptAlive(pb::LeaseKeepAliveResponse { header, id, ttl }) => {
+            out.header(header);
+            out.lease("ID", *id);
+            out.line("TTL", ttl);
         }
         Answer::TimeToLive { response, .. } => {
             out.header(&response.header);
-            out.lease(response.id);
+            out.lease("ID", response.id);
             out.line("TTL", response.ttl);
             out.line("GrantedTTL", response.granted_ttl);
             response.keys.iter().for_each(|key| out.line("Key", quote(key)));
         }
         Answer::Leases(response) => {
             out.header(&response.header);
-            response.leases.iter().for_each(|lease| out.lease(lease.id));
+            response.leases.iter().for_each(|lease| out.lease("ID", lease.id));
         }
         Answer::Members(response) => {
             out.header(&response.header);
@@ -69,9 +65,8 @@ pub fn print(answer: &Answer<'_>, hex: bool) -> Option<String> {
         }
         Answer::Roles(response) => {
             out.header(&response.header);
-            let roles: Vec<String> =
-                response.roles.iter().map(|role| quote(role.as_bytes())).collect();
-            let roles: String = roles.iter().map(|role| format!(" {role}")).collect();
+            let roles = response.roles.iter().map(|role| format!(" {}", quote(role.as_bytes())));
+            let roles: String = roles.collect();
             out.text.push_str(&format!("\"Roles\" :{roles}\n"));
         }
         Answer::Snapshot(status) => {
@@ -116,11 +111,7 @@ impl Lines {
         }
     }
 
-    fn lease(&mut self, id: i64) {
-        self.lease_named("ID", id);
-    }
-
-    fn lease_named(&mut self, name: &str, id: i64) {
+    fn lease(&mut self, name: &str, id: i64) {
         if self.hex {
             self.line(name, format_args!("{id:016x}"));
         } else {
@@ -145,7 +136,7 @@ impl Lines {
         self.line(&format!("{prefix}ModRevision"), kv.mod_revision);
         self.line(&format!("{prefix}Version"), kv.version);
         self.line(&format!("{prefix}Value"), quote(&kv.value));
-        self.lease_named(&format!("{prefix}Lease"), kv.lease);
+        self.lease(&format!("{prefix}Lease"), kv.lease);
     }
 
     fn range(&mut self, response: &pb::RangeResponse) {

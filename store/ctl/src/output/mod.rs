@@ -16,7 +16,6 @@ pub use answer::{Answer, Hash, Health};
 use anyhow::Context;
 use store_proto::etcdserverpb as pb;
 
-use crate::SnapshotStatus;
 use crate::arguments::Format;
 use crate::failure::{Failure, Kind};
 use crate::signals::end_by_sigpipe;
@@ -48,8 +47,9 @@ impl Printer {
         self.print(&Answer::Get { response, values_only: false })
     }
 
-    pub fn snapshot_status(&self, status: &SnapshotStatus) -> anyhow::Result<()> {
-        self.print(&Answer::Snapshot(status))
+    /// Prints an answer without fields of its own.
+    pub fn done(&self, sentence: &str, header: Option<pb::ResponseHeader>) -> anyhow::Result<()> {
+        self.print(&Answer::Done { sentence: sentence.to_owned(), header: &header })
     }
 
     pub fn is_simple(&self) -> bool {

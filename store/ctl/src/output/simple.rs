@@ -10,26 +10,20 @@ use crate::command::request::prefix_end;
 use crate::text;
 
 pub fn print(answer: &Answer<'_>, hex: bool) -> Vec<u8> {
-    match answer {
-        Answer::Get { response, values_only } => pairs(&response.kvs, *values_only, hex),
-        Answer::Put(response) => put(response, hex),
-        Answer::Del(response) => del(response, hex),
-        Answer::Txn(response) => txn(response, hex),
-        Answer::Watch(response) => events(&response.events, hex),
-        Answer::Health(answers) => healthy(answers).into_bytes(),
-        Answer::Members(response) => lines(answer::members(response)).into_bytes(),
-        Answer::Status(answers) => lines(answer::status(answers)).into_bytes(),
-        Answer::HashKv(answers) => lines(answer::hash_kv(answers)).into_bytes(),
-        Answer::Snapshot(status) => lines(answer::snapshot(status)).into_bytes(),
-        Answer::FileHash(hash) => lines(answer::file_hash(hash)).into_bytes(),
-        Answer::TimeToLive { response, keys } => time_to_live(response, *keys),
-        other => sentence(other).into_bytes(),
-    }
-}
-
-/// Answers without keys or values, as text.
-fn sentence(answer: &Answer<'_>) -> String {
-    match answer {
+    let text: String = match answer {
+        // Keys and values need not be text.
+        Answer::Get { response, values_only } => return pairs(&response.kvs, *values_only, hex),
+        Answer::Put(response) => return put(response, hex),
+        Answer::Del(response) => return del(response, hex),
+        Answer::Txn(response) => return txn(response, hex),
+        Answer::Watch(response) => return events(&response.events, hex),
+        Answer::TimeToLive { response, keys } => return time_to_live(response, *keys),
+        Answer::Health(answers) => healthy(answers),
+        Answer::Members(response) => lines(answer::members(response)),
+        Answer::Status(answers) => lines(answer::status(answers)),
+        Answer::HashKv(answers) => lines(answer::hash_kv(answers)),
+        Answer::Snapshot(status) => lines(answer::snapshot(status)),
+        Answer::FileHash(hash) => lines(answer::file_hash(hash)),
         Answer::Granted(response) => {
             format!("lease {:016x} granted with TTL({}s)\n", response.id, response.ttl)
         }
@@ -65,19 +59,8 @@ fn sentence(answer: &Answer<'_>) -> String {
         Answer::Users(response) => response.users.iter().map(|user| format!("{user}\n")).collect(),
         Answer::Roles(response) => response.roles.iter().map(|role| format!("{role}\n")).collect(),
         Answer::Role { name, response } => role(name, response),
-        Answer::Get { .. }
-        | Answer::Put(_)
-        | Answer::Del(_)
-        | Answer::Txn(_)
-        | Answer::Watch(_)
-        | Answer::TimeToLive { .. }
-        | Answer::Members(_)
-        | Answer::Health(_)
-        | Answer::Status(_)
-        | Answer::HashKv(_)
-        | Answer::Snapshot(_)
-        | Answer::FileHash(_) => String::new(), // Printed by their own functions.
-    }
+    };
+    text.into_bytes()
 }
 
 fn cluster_of(header: &Option<pb::ResponseHeader>) -> u64 {

@@ -1,7 +1,6 @@
 //! Parser of a transaction's operations: `get`, `put` and `del` with their commands' flags.
 
-use std::ffi::OsString;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::ffi::OsStrExt;
 
 use clap::{Parser, Subcommand};
 use store_proto::etcdserverpb as pb;
@@ -9,7 +8,7 @@ use store_proto::etcdserverpb::request_op::Request;
 
 use super::words;
 use crate::arguments::kv::{Del, Get, Put};
-use crate::arguments::with_go_syntax;
+use crate::arguments::parse_words;
 use crate::command::request;
 
 #[derive(Parser)]
@@ -27,26 +26,17 @@ enum Operation {
 }
 
 pub fn parse(line: &str) -> Result<pb::RequestOp, String> {
-    let words = words(line)?.into_iter().map(OsString::from_vec);
-    let command = with_go_syntax(<Line as clap::CommandFactory>::command());
-    let parsed = command
-        .try_get_matches_from(words)
-        .and_then(|matches| <Line as clap::FromArgMatches>::from_arg_matches(&matches));
-    let operation = parsed.map_err(|error| {
-        let reason = error.to_string();
-        let reason = reason.lines().next().unwrap_or_default().trim_start_matches("error: ");
-        format!("invalid txn request: {line} ({reason})")
-    })?;
+    let invalid = |reason: &str| format!("invalid txn request: {line} ({reason})");
+    let Line { operation } =
+        parse_words::<Line>(words(line)?).map_err(|reason| invalid(&reason))?;
     let text = |error: crate::Usage| error.to_string();
-    let request = match operation.operation {
+    let request = match operation {
         Operation::Get(get) => Request::RequestRange(request::range(&get).map_err(text)?),
         Operation::Put(put) => {
             let value = match &put.value {
                 Some(value) => value.as_bytes().to_vec(),
                 None if put.ignore_value => Vec::new(),
-                None => {
-                    return Err(format!("invalid txn request: {line} (put needs a value here)"));
-                }
+                None => return Err(invalid("put needs a value here")),
             };
             Request::RequestPut(request::put(&put, value).map_err(text)?)
         }

@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use bytes::Bytes;
-use store_proto::etcdserverpb as pb;
 use tokio::task::JoinSet;
 
-use super::super::{Context, within};
+use super::super::Context;
 use super::report::Report;
 use crate::arguments::check::{Datascale, Load, Workload};
 use crate::failure::AlreadyReported;
@@ -17,8 +15,6 @@ use crate::output::line;
 
 const KEY_BYTES: usize = 512;
 const VALUE_BYTES: usize = 512;
-/// Timeout of one write.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Name of the metric.
 const RESIDENT: &str = "process_resident_memory_bytes";
 
@@ -57,8 +53,7 @@ pub async fn run(run: &Context, workload: Workload<Datascale>) -> anyhow::Result
         return Err(AlreadyReported.into());
     }
     let used = (after? - before) / f64::from(1 << 20);
-    line(format_args!("PASS: Approximate system memory used : {used:.2} MB."))?;
-    Ok(())
+    line(format_args!("PASS: Approximate system memory used : {used:.2} MB."))
 }
 
 async fn write(sessions: Vec<crate::connect::Session>, prefix: &str, pairs: u64) -> Report {
@@ -73,10 +68,7 @@ async fn write(sessions: Vec<crate::connect::Session>, prefix: &str, pairs: u64)
             let mut written = Vec::new();
             while next.fetch_add(1, Ordering::Relaxed) < pairs {
                 let key = super::key(&prefix, KEY_BYTES);
-                let request = pb::PutRequest { key, value: value.clone(), ..Default::default() };
-                let start = Instant::now();
-                let outcome = within(WRITE_TIMEOUT, session.kv().put(request)).await;
-                written.push((start.elapsed(), outcome.map(|_| ())));
+                written.push(super::timed_put(&session, key, value.clone()).await);
                 bar.inc(1);
             }
             written
@@ -84,12 +76,7 @@ async fn write(sessions: Vec<crate::connect::Session>, prefix: &str, pairs: u64)
     }
     let mut report = Report::default();
     while let Some(written) = clients.join_next().await {
-        match written {
-            Ok(written) => {
-                written.into_iter().for_each(|(took, outcome)| report.note(took, outcome));
-            }
-            Err(error) => report.note(Duration::ZERO, Err(error.into())),
-        }
+        report.note_client(written);
     }
     bar.finish_and_clear();
     report

@@ -4,13 +4,14 @@ mod datascale;
 mod perf;
 mod report;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt};
 use indicatif::{ProgressBar, ProgressStyle};
 use store_proto::etcdserverpb as pb;
 
+use self::report::Written;
 use super::request::prefix_end;
 use super::{Context, within};
 use crate::arguments::check::Check;
@@ -20,6 +21,8 @@ use crate::output::line;
 
 /// Connections opened concurrently.
 const OPENING: usize = 32;
+/// Timeout of one write.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout of the clean-up.
 const CLEANUP: Duration = Duration::from_secs(30);
 
@@ -58,6 +61,13 @@ fn key(prefix: &str, size: usize) -> Bytes {
     [prefix.as_bytes(), &random].concat().into()
 }
 
+async fn timed_put(session: &Session, key: Bytes, value: Bytes) -> Written {
+    let request = pb::PutRequest { key, value, ..Default::default() };
+    let start = Instant::now();
+    let outcome = within(WRITE_TIMEOUT, session.kv().put(request)).await;
+    (start.elapsed(), outcome.map(|_| ()))
+}
+
 /// Deletes the keys written by the check; returns the revision of the deletion.
 async fn delete(session: &Session, prefix: &str) -> anyhow::Result<i64> {
     let key = Bytes::copy_from_slice(prefix.as_bytes());
@@ -71,8 +81,7 @@ async fn compact(session: &Session, revision: i64) -> anyhow::Result<()> {
     line(format_args!("Compacting with revision {revision}"))?;
     let request = pb::CompactionRequest { revision, physical: true };
     within(CLEANUP, session.kv().compact(request)).await?;
-    line(format_args!("Compacted with revision {revision}"))?;
-    Ok(())
+    line(format_args!("Compacted with revision {revision}"))
 }
 
 async fn defragment(run: &Context) -> anyhow::Result<()> {

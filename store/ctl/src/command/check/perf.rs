@@ -5,13 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use store_proto::etcdserverpb as pb;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout_at};
 
-use super::super::{Context, within};
-use super::report::{Figures, Report};
+use super::super::Context;
+use super::report::{Figures, Report, Written};
 use crate::arguments::check::{Load, Perf, Workload};
 use crate::connect::Session;
 use crate::failure::AlreadyReported;
@@ -21,8 +20,6 @@ use crate::signals;
 const KEY_BYTES: usize = 256;
 const VALUE_BYTES: usize = 1024;
 const DURATION: Duration = Duration::from_secs(60);
-/// Timeout of one write.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Greatest latency that passes, in seconds.
 const MAX_LATENCY: f64 = 0.5;
@@ -85,10 +82,7 @@ async fn put_all(sessions: Vec<Session>, prefix: &str, rate: u32) -> Report {
     let mut report = Report::default();
     loop {
         tokio::select! {
-            Some(written) = clients.join_next() => match written {
-                Ok(written) => written.into_iter().for_each(|(took, outcome)| report.note(took, outcome)),
-                Err(error) => report.note(Duration::ZERO, Err(error.into())),
-            },
+            Some(written) = clients.join_next() => report.note_client(written),
             _ = seconds.tick() => bar.inc(1),
             () = signals::terminated() => clients.abort_all(),
             else => break,
@@ -101,8 +95,6 @@ async fn put_all(sessions: Vec<Session>, prefix: &str, rate: u32) -> Report {
     report
 }
 
-type Written = (Duration, anyhow::Result<()>);
-
 async fn client(
     session: Session,
     prefix: String,
@@ -113,14 +105,8 @@ async fn client(
     let mut written = Vec::new();
     let turn = || async { ticks.lock().await.tick().await };
     while timeout_at(deadline, turn()).await.is_ok() {
-        let request = pb::PutRequest {
-            key: super::key(&prefix, KEY_BYTES),
-            value: value.clone(),
-            ..Default::default()
-        };
-        let start = Instant::now();
-        let outcome = within(WRITE_TIMEOUT, session.kv().put(request)).await;
-        written.push((start.elapsed(), outcome.map(|_| ())));
+        let key = super::key(&prefix, KEY_BYTES);
+        written.push(super::timed_put(&session, key, value.clone()).await);
     }
     written
 }

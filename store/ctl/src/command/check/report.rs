@@ -3,7 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tokio::task::JoinError;
+
 use crate::output::line;
+
+/// Latency and outcome of a write.
+pub type Written = (Duration, anyhow::Result<()>);
 
 #[derive(Debug, Default)]
 pub struct Report {
@@ -26,6 +31,12 @@ impl Report {
             Ok(()) => self.latencies.push(took.as_secs_f64()),
             Err(error) => *self.errors.entry(format!("{error:#}")).or_default() += 1,
         }
+    }
+
+    /// Notes the writes of a client that has ended.
+    pub fn note_client(&mut self, joined: Result<Vec<Written>, JoinError>) {
+        let written = joined.unwrap_or_else(|error| vec![(Duration::ZERO, Err(error.into()))]);
+        written.into_iter().for_each(|(took, outcome)| self.note(took, outcome));
     }
 
     pub fn figures(&self, total: Duration) -> Figures {
