@@ -34,14 +34,8 @@ impl Stock {
 
         let mut etcd = Command::new(peers.join("etcd"));
         etcd.arg("--data-dir").arg(stock.directory.path().join("etcd"));
-        etcd.args([
-            "--listen-client-urls",
-            &client,
-            "--advertise-client-urls",
-            &client,
-            "--listen-peer-urls",
-            &peer,
-        ]);
+        etcd.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        etcd.args(["--listen-peer-urls", &peer]);
         stock.spawn(etcd)?;
 
         let mut apiserver = Command::new(peers.join("kube-apiserver"));

@@ -72,7 +72,7 @@ pub async fn run(ours: &std::path::Path, options: &Options) -> anyhow::Result<()
             eprintln!("{}, run {} of {}", program.name, repeat + 1, options.repeats);
             let cluster =
                 Cluster::start(program, options.members, pki.as_ref(), dir.path()).await?;
-            runs.push(drive(&cluster.endpoints, &cluster.pids(), &rows, true).await?);
+            runs.push(drive(&cluster.endpoints, &cluster.pids(), &rows).await?);
         }
     }
     let [mut coracle, mut etcd] =
@@ -119,14 +119,10 @@ mod tests {
     #[test]
     fn medians_are_taken_figure_by_figure() {
         let run = |per_second, p99| Measured {
-            row: "a".into(),
             per_second,
-            p50: 0.0,
-            p90: 0.0,
             p99,
-            max: 0.0,
-            cpu_per_1000: None,
             peak_mib: Some(per_second),
+            ..Measured::default()
         };
         let runs = [vec![run(3.0, 1.0)], vec![run(1.0, 9.0)], vec![run(2.0, 5.0)]];
         let median = medians(&runs).remove(0);

@@ -49,12 +49,7 @@ impl KeepAliveClient {
         while let Some(prefix) = self.pending.get(at + 1..at + 5) {
             let length = u32::from_be_bytes(prefix.try_into().expect("four bytes")) as usize;
             let Some(message) = self.pending.get(at + 5..at + 5 + length) else { break };
-            let number = |wanted| {
-                Fields(message)
-                    .find(|(field, _)| *field == wanted)
-                    .map_or(0, |(_, value)| value.number())
-            };
-            let (lease, ttl) = (number(2), number(3));
+            let (lease, ttl) = (Fields(message).get(2).number(), Fields(message).get(3).number());
             ensure!(ttl > 0, "a lease was lost");
             let Some(began) = self.began.remove(&lease) else {
                 bail!("a response for an unknown lease")

@@ -104,7 +104,7 @@ pub async fn run(options: &Options) -> anyhow::Result<()> {
         .iter()
         .map(|url| Endpoint::parse(url, tls.as_ref()))
         .collect::<Result<_, _>>()?;
-    let measured = drive(&endpoints, &options.pid, &options.selection.rows()?, true).await?;
+    let measured = drive(&endpoints, &options.pid, &options.selection.rows()?).await?;
     table::runs(options.selection.output, &measured)
 }
 
@@ -113,15 +113,12 @@ async fn drive(
     endpoints: &[Endpoint],
     pids: &[u32],
     rows: &[Row],
-    tell: bool,
 ) -> anyhow::Result<Vec<Measured>> {
     row::prepare(endpoints).await?;
     let (mut measured, mut compacted) = (Vec::new(), 0);
     for row in rows {
         let one = row.run(endpoints, pids).await?;
-        if tell {
-            eprintln!("{:24} {:>10.0}/s  p99 {:.2} ms", one.row, one.per_second, one.p99);
-        }
+        eprintln!("{:24} {:>10.0}/s  p99 {:.2} ms", one.row, one.per_second, one.p99);
         measured.push(one);
         row::compact(&endpoints[0], &mut compacted).await?;
     }

@@ -14,7 +14,7 @@ use super::{leases, watchers};
 use crate::wire::{Connection, Endpoint};
 
 /// Results of one row in one run. Latencies are in milliseconds, CPU in seconds.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct Measured {
     pub row: String,
     pub per_second: f64,
@@ -86,13 +86,6 @@ pub const ROWS: &[Row] = &[
     row("keepalive-1000", 1000, 200_000, Work::KeepAlive),
 ];
 
-/// Number of keys that the reading rows read.
-const DATA_KEYS: u64 = 10_000;
-const DATA_SIZE: usize = 256;
-/// Number of keys that the writing rows write.
-const PUT_KEYS: u64 = 50_000;
-/// Number of keys in one range.
-const SPAN: u64 = 1_000;
 /// Size of a small Kubernetes object.
 const OBJECT_SIZE: usize = 1024;
 
@@ -123,30 +116,15 @@ impl Row {
         match self.work {
             Work::Put { size } => {
                 let value = value(size);
-                let puts = |connection| Puts {
-                    random: seed(connection),
-                    keys: PUT_KEYS,
-                    value: value.clone(),
-                };
+                let puts = |connection| Puts { random: seed(connection), value: value.clone() };
                 self.unary(endpoints, &recorder, puts).await?;
             }
             Work::Get { serializable } => {
-                let gets = |connection| Gets {
-                    random: seed(connection),
-                    keys: DATA_KEYS,
-                    serializable,
-                    least: DATA_SIZE,
-                };
+                let gets = |connection| Gets { random: seed(connection), serializable };
                 self.unary(endpoints, &recorder, gets).await?;
             }
             Work::Range => {
-                let least = DATA_SIZE * SPAN as usize;
-                let ranges = |connection| Ranges {
-                    random: seed(connection),
-                    keys: DATA_KEYS,
-                    span: SPAN,
-                    least,
-                };
+                let ranges = |connection| Ranges { random: seed(connection) };
                 self.unary(endpoints, &recorder, ranges).await?;
             }
             Work::Update => {
@@ -163,11 +141,7 @@ impl Row {
             }
             Work::Mixed => {
                 let value = value(DATA_SIZE);
-                let mixed = |connection| Mixed {
-                    random: seed(connection),
-                    keys: DATA_KEYS,
-                    value: value.clone(),
-                };
+                let mixed = |connection| Mixed { random: seed(connection), value: value.clone() };
                 self.unary(endpoints, &recorder, mixed).await?;
             }
             Work::Watch(fan) => watchers::run(endpoints, fan, recorder.clone()).await?,
@@ -179,29 +153,20 @@ impl Row {
         Ok(recorder.measured(self.name))
     }
 
+    /// Runs the clients, distributed over connections and these over the endpoints.
     async fn unary<W: Workload>(
         &self,
         endpoints: &[Endpoint],
         recorder: &Rc<Recorder>,
         workload: impl Fn(usize) -> W,
     ) -> anyhow::Result<()> {
-        spread(endpoints, self.clients, recorder, workload).await
+        let connections = connections(self.clients);
+        let runs = (0..connections).map(|connection| {
+            let endpoint = endpoints[connection % endpoints.len()].clone();
+            unary::run(endpoint, self.clients / connections, workload(connection), recorder.clone())
+        });
+        super::all(runs.collect()).await
     }
-}
-
-/// Runs the clients, distributed over connections and these over the endpoints.
-pub async fn spread<W: Workload>(
-    endpoints: &[Endpoint],
-    clients: usize,
-    recorder: &Rc<Recorder>,
-    workload: impl Fn(usize) -> W,
-) -> anyhow::Result<()> {
-    let connections = connections(clients);
-    let runs = (0..connections).map(|connection| {
-        let endpoint = endpoints[connection % endpoints.len()].clone();
-        unary::run(endpoint, clients / connections, workload(connection), recorder.clone())
-    });
-    super::all(runs.collect()).await
 }
 
 /// Puts `count` distinct keys, distributed over the connections.

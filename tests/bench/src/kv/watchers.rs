@@ -171,12 +171,8 @@ fn on_frame(message: &[u8], shared: &Shared, now: Instant) -> anyhow::Result<()>
             }
             (4, Value::Number(1)) => bail!("the server cancelled a watch"),
             (11, Value::Bytes(event)) => {
-                let part = |of, wanted| {
-                    Fields(of)
-                        .find(|(field, _)| *field == wanted)
-                        .map_or(&[][..], |(_, value)| value.bytes())
-                };
-                let Some(number) = part(part(event, 2), 5).first_chunk::<8>() else {
+                let kv = Fields(event).get(2).bytes();
+                let Some(number) = Fields(kv).get(5).bytes().first_chunk::<8>() else {
                     bail!("an event without its put's value")
                 };
                 shared.event(u64::from_be_bytes(*number) as usize, now)?;
@@ -194,25 +190,19 @@ async fn write(endpoint: Endpoint, fan: FanOut, shared: Rc<Shared>) -> anyhow::R
         shared.notify.notified().await;
     }
     let filler = value(248);
-    let (mut sent, mut calls) = (0, HashMap::new());
+    let mut sent: u64 = 0;
     while shared.delivered.get() < fan.puts {
         while sent < fan.puts && sent < shared.delivered.get() + fan.in_flight as u64 {
             let key = Bytes::from(format!("{PREFIX}{:04}", sent % 1000));
             let value = [&sent.to_be_bytes()[..], &filler].concat().into();
             let put = pb::PutRequest { key, value, ..Default::default() }.encode_to_vec();
             shared.sent.borrow_mut().push((Instant::now(), fan.watchers()));
-            calls.insert(connection.http.call(PUT, &put), ());
+            connection.http.call(PUT, &put);
             sent += 1;
         }
-        let poll = connection.poll(|frame, _| {
-            match frame {
-                Frame::Head { stream, end: true } | Frame::Data { stream, end: true, .. } => {
-                    calls.remove(&stream);
-                }
-                Frame::Reset { code, .. } => bail!("the server reset a put ({code})"),
-                _ => {}
-            }
-            Ok(())
+        let poll = connection.poll(|frame, _| match frame {
+            Frame::Reset { code, .. } => bail!("the server reset a put ({code})"),
+            _ => Ok(()),
         });
         tokio::select! {
             outcome = poll => outcome?,

@@ -14,6 +14,14 @@ pub const PUT: &str = "/etcdserverpb.KV/Put";
 pub const RANGE: &str = "/etcdserverpb.KV/Range";
 pub const TXN: &str = "/etcdserverpb.KV/Txn";
 
+/// Number of keys that the reading rows read.
+pub const DATA_KEYS: u64 = 10_000;
+pub const DATA_SIZE: usize = 256;
+/// Number of keys that the writing rows write.
+const PUT_KEYS: u64 = 50_000;
+/// Number of keys in one range.
+const SPAN: u64 = 1_000;
+
 /// A small, fast random generator: xorshift.
 pub struct Random(u64);
 
@@ -41,25 +49,23 @@ pub fn data_key(number: u64) -> Bytes {
     format!("/bench/data/{number:08}").into()
 }
 
+/// Writes a put into `message` and returns its method.
+fn encode_put(key: Bytes, value: &Bytes, message: &mut Vec<u8>) -> &'static str {
+    let put = pb::PutRequest { key, value: value.clone(), ..Default::default() };
+    put.encode(message).expect("a vector grows");
+    PUT
+}
+
 /// Puts to random keys.
 pub struct Puts {
     pub random: Random,
-    pub keys: u64,
     pub value: Bytes,
-}
-
-impl Puts {
-    fn encode(&mut self, message: &mut Vec<u8>) -> &'static str {
-        let key = format!("/bench/put/{:08}", self.random.below(self.keys)).into();
-        let put = pb::PutRequest { key, value: self.value.clone(), ..Default::default() };
-        put.encode(message).expect("a vector grows");
-        PUT
-    }
 }
 
 impl Workload for Puts {
     fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
-        self.encode(message)
+        let key = format!("/bench/put/{:08}", self.random.below(PUT_KEYS));
+        encode_put(key.into(), &self.value, message)
     }
 
     fn on_response(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
@@ -71,15 +77,13 @@ impl Workload for Puts {
 /// Gets of one random key.
 pub struct Gets {
     pub random: Random,
-    pub keys: u64,
     pub serializable: bool,
-    pub least: usize,
 }
 
 impl Workload for Gets {
     fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
         let get = pb::RangeRequest {
-            key: data_key(self.random.below(self.keys)),
+            key: data_key(self.random.below(DATA_KEYS)),
             serializable: self.serializable,
             ..Default::default()
         };
@@ -88,7 +92,7 @@ impl Workload for Gets {
     }
 
     fn on_response(&mut self, _client: usize, _kept: &[u8], length: usize) -> anyhow::Result<()> {
-        ensure!(length > self.least, "a get found nothing");
+        ensure!(length > DATA_SIZE, "a get found nothing");
         Ok(())
     }
 }
@@ -96,17 +100,14 @@ impl Workload for Gets {
 /// Ranges of a fixed number of keys, returned in one response.
 pub struct Ranges {
     pub random: Random,
-    pub keys: u64,
-    pub span: u64,
-    pub least: usize,
 }
 
 impl Workload for Ranges {
     fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
-        let first = self.random.below(self.keys - self.span + 1);
+        let first = self.random.below(DATA_KEYS - SPAN + 1);
         let range = pb::RangeRequest {
             key: data_key(first),
-            range_end: data_key(first + self.span),
+            range_end: data_key(first + SPAN),
             ..Default::default()
         };
         range.encode(message).expect("a vector grows");
@@ -114,7 +115,8 @@ impl Workload for Ranges {
     }
 
     fn on_response(&mut self, _client: usize, _kept: &[u8], length: usize) -> anyhow::Result<()> {
-        ensure!(length > self.least, "a range response is too short: {length} bytes");
+        let least = DATA_SIZE * SPAN as usize;
+        ensure!(length > least, "a range response is too short: {length} bytes");
         Ok(())
     }
 }
@@ -165,17 +167,14 @@ impl Workload for Updates {
 /// Four linearizable gets for each put, on the same keys.
 pub struct Mixed {
     pub random: Random,
-    pub keys: u64,
     pub value: Bytes,
 }
 
 impl Workload for Mixed {
     fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
-        let key = data_key(self.random.below(self.keys));
+        let key = data_key(self.random.below(DATA_KEYS));
         if self.random.below(5) == 0 {
-            let put = pb::PutRequest { key, value: self.value.clone(), ..Default::default() };
-            put.encode(message).expect("a vector grows");
-            return PUT;
+            return encode_put(key, &self.value, message);
         }
         let get = pb::RangeRequest { key, ..Default::default() };
         get.encode(message).expect("a vector grows");
@@ -201,9 +200,7 @@ impl Workload for Fill {
     fn next_request(&mut self, _client: usize, message: &mut Vec<u8>) -> &'static str {
         let key = (self.key)(self.next);
         self.next += self.step;
-        let put = pb::PutRequest { key, value: self.value.clone(), ..Default::default() };
-        put.encode(message).expect("a vector grows");
-        PUT
+        encode_put(key, &self.value, message)
     }
 
     fn on_response(&mut self, _client: usize, kept: &[u8], _length: usize) -> anyhow::Result<()> {
@@ -214,7 +211,5 @@ impl Workload for Fill {
 
 /// The revision in the header of any response: field 3 of field 1.
 pub fn revision(answer: &[u8]) -> i64 {
-    let field = |of, wanted| Fields(of).find(|(number, _)| *number == wanted);
-    let header = field(answer, 1).map_or(&[][..], |(_, header)| header.bytes());
-    field(header, 3).map_or(0, |(_, revision)| revision.number() as i64)
+    Fields(Fields(answer).get(1).bytes()).get(3).number() as i64
 }

@@ -39,6 +39,11 @@ impl Fields<'_> {
 }
 
 impl<'a> Fields<'a> {
+    /// The first field with this number; one that is missing reads as 0 and as no bytes.
+    pub fn get(mut self, wanted: u64) -> Value<'a> {
+        self.find(|(field, _)| *field == wanted).map_or(Value::Number(0), |(_, value)| value)
+    }
+
     fn take(&mut self, length: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(length)?;
         self.0 = rest;
