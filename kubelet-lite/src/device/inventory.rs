@@ -122,9 +122,14 @@ pub async fn report(shared: &Shared) {
         (name, count.unwrap_or_default())
     };
     loop {
-        let counts = known(&shared.layout).into_iter().flatten().map(count).collect();
-        if shared.observe(|node| node.devices = counts) {
-            shared.pods.retry_all();
+        match known(&shared.layout) {
+            Ok(names) => {
+                let counts = names.into_iter().map(count).collect();
+                if shared.observe(|node| node.devices = counts) {
+                    shared.pods.retry_all();
+                }
+            }
+            Err(error) => tracing::warn!(error, "the node's counts of devices are not updated"),
         }
         let _ = changes.changed().await; // The sender outlives this.
     }

@@ -15,6 +15,7 @@ use crate::pod::handle::Handle;
 use crate::pod::image_gc;
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
+use crate::runtime::Error;
 
 /// Time for an evicted pod to free what it holds before the next is chosen; as upstream.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -69,7 +70,11 @@ async fn reclaim(shared: &Shared, shortage: Shortage) {
 async fn evict_one(shared: &Shared, shortage: Shortage) {
     let mut ranked = Vec::new();
     for (handle, pod) in candidates(shared) {
-        let used = usage(shared, &pod, shortage.signal).await;
+        // A pod that cannot be measured is still a candidate, or the shortage would never end.
+        let used = usage(shared, &pod, shortage.signal).await.unwrap_or_else(|error| {
+            tracing::warn!(pod = pod.key(), %error, "pod not measured");
+            0
+        });
         ranked.push((rank::rank(&pod, shortage.signal, used), handle, used));
     }
     let Some((_, handle, used)) = ranked.into_iter().min_by_key(|(rank, ..)| *rank) else { return };
@@ -84,11 +89,11 @@ async fn evict_one(shared: &Shared, shortage: Shortage) {
 }
 
 /// 0 for what is not measured by pod; then priority alone decides.
-async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> u64 {
+async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> Result<u64, Error> {
     let runtime = shared.config.runtime.clone();
-    match signal {
+    Ok(match signal {
         Signal::Memory => {
-            let (sandboxes, _) = runtime.pod(pod.uid()).await.unwrap_or_default();
+            let (sandboxes, _) = runtime.pod(pod.uid()).await?;
             let read = move || {
                 sandboxes
                     .iter()
@@ -98,9 +103,9 @@ async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> u64 {
             };
             blocking(read).await
         }
-        Signal::Disk => PodUsage::measure(&shared.layout, &*runtime, pod).await.total(),
+        Signal::Disk => PodUsage::measure(&shared.layout, &*runtime, pod).await?.total(),
         Signal::Inodes | Signal::Pids => 0,
-    }
+    })
 }
 
 async fn enforce_limits(shared: &Shared) {
@@ -111,8 +116,10 @@ async fn enforce_limits(shared: &Shared) {
                 continue;
             }
             let usage = PodUsage::measure(&shared.layout, &*shared.config.runtime, &pod).await;
-            if let Some(message) = limits::exceeded(&pod, &usage) {
-                handle.disrupt(Disruption::at_once(REASON, message));
+            match usage.map(|usage| limits::exceeded(&pod, &usage)) {
+                Ok(Some(message)) => handle.disrupt(Disruption::at_once(REASON, message)),
+                Ok(None) => {}
+                Err(error) => tracing::warn!(pod = pod.key(), %error, "pod not measured"),
             }
         }
     }

@@ -55,7 +55,7 @@ async fn stream(
         let from = usize::try_from(from).unwrap_or(usize::MAX);
         let bytes = text.into_inner();
         send(sender, filter.feed(bytes.get(from..).unwrap_or_default())).await;
-        while options.follow && is_running(&*runtime, &container).await && !filter.is_full() {
+        while options.follow && is_running(&*runtime, &container).await? && !filter.is_full() {
             tokio::time::sleep(POLL_INTERVAL * 10).await;
         }
         return Ok(());
@@ -74,7 +74,7 @@ async fn stream(
     let mut chunk = vec![0; CHUNK_BYTES];
     loop {
         // Checked before reading: all that it wrote until its end is then in the file.
-        let running = options.follow && is_running(&*runtime, &container).await;
+        let running = options.follow && is_running(&*runtime, &container).await?;
         let next = match options.follow {
             true => rotation::successor(&container.log_path, file.get_ref()).await?,
             false => None,
@@ -110,7 +110,7 @@ async fn open_file(
         match File::open(&container.log_path).await {
             Ok(file) => return Ok(Some(file)),
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error),
-            Err(_) if wait && is_running(runtime, container).await => {
+            Err(_) if wait && is_running(runtime, container).await? => {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
             Err(_) => return Ok(None),
@@ -124,10 +124,8 @@ async fn send(sender: &mpsc::Sender<std::io::Result<Bytes>>, bytes: Vec<u8>) {
     }
 }
 
-async fn is_running(runtime: &dyn Runtime, container: &Container) -> bool {
-    let Ok((_, containers)) = runtime.pod(&container.pod_uid).await else { return false };
-    let known = containers.iter().find(|known| known.id == container.id);
-    known.is_some_and(|known| {
-        matches!(known.state, ContainerState::Running | ContainerState::Created)
-    })
+async fn is_running(runtime: &dyn Runtime, container: &Container) -> std::io::Result<bool> {
+    let (_, containers) = runtime.pod(&container.pod_uid).await.map_err(std::io::Error::other)?;
+    let state = containers.iter().find(|known| known.id == container.id).map(|known| known.state);
+    Ok(matches!(state, Some(ContainerState::Running | ContainerState::Created)))
 }

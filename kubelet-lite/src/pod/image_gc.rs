@@ -68,8 +68,10 @@ pub async fn free(shared: &Shared, bytes: u64) -> Result<(), Error> {
     }
     let mut images = runtime.list_images().await?;
     for name in names {
-        if let Ok(Some(used)) = runtime.image_status(&name).await {
-            images.retain(|image| image.id != used.id);
+        match runtime.image_status(&name).await {
+            Ok(Some(used)) => images.retain(|image| image.id != used.id),
+            Ok(None) | Err(Error::InvalidImageName { .. }) => {}
+            Err(error) => return Err(error), // The image may be in use.
         }
     }
     let unused = images.into_iter().filter(|image| !image.pinned).map(|image| Unused {

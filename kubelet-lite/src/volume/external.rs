@@ -31,18 +31,20 @@ pub enum State {
 }
 
 /// Needs neither the API nor a driver, so that the containers of an adopted pod restart without them.
-pub fn state(layout: &Layout, uid: &str, volume: &Volume) -> State {
-    let Ok(target) = fs::read_link(layout.volume(uid, volume)) else { return State::Missing };
+pub fn state(layout: &Layout, uid: &str, volume: &Volume) -> Result<State, Fault> {
+    let link = layout.volume(uid, volume);
+    let target = base::file::optional(fs::read_link(&link)).map_err(failed(&link))?;
+    let Some(target) = target else { return Ok(State::Missing) };
     let Ok(own) = target.strip_prefix(layout.root()) else {
         // A link from before the data directory was moved leads nowhere.
-        return if target.exists() { State::Ready } else { State::Missing };
+        return Ok(if target.exists() { State::Ready } else { State::Missing });
     };
-    let records = record::of_pod(&layout.pod(uid)).unwrap_or_default();
-    match records.iter().find(|record| record.target() == own) {
+    let records = record::of_pod(&layout.pod(uid))?;
+    Ok(match records.iter().find(|record| record.target() == own) {
         Some(record) if record.is_published(layout) => State::Published,
         None if directory::is_mounted(&target) => State::Ready,
         Some(_) | None => State::Missing,
-    }
+    })
 }
 
 /// Idempotent.

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::state::host_file;
+
 /// All capabilities, in the kernel's numbering.
 const NAMES: [&str; 41] = [
     "CHOWN",
@@ -69,7 +71,7 @@ pub(crate) type Capabilities = BTreeSet<&'static str>;
 
 /// This process's bounding set: a container cannot get more than that.
 pub(crate) fn available() -> Capabilities {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let status = host_file("/proc/self/status");
     let mask = status
         .lines()
         .find_map(|line| line.strip_prefix("CapBnd:"))

@@ -29,6 +29,9 @@ pub(crate) enum ShimError {
     Timeout,
     #[error("{0}")]
     Refused(String),
+    /// The command is missing in the container, or is not a program.
+    #[error("{0}")]
+    NoProgram(String),
     #[error("unexpected reply of the pod's shim")]
     UnexpectedReply,
 }
@@ -105,6 +108,10 @@ impl ShimClient {
         }
         let answered = tokio::time::timeout(TIMEOUT, receiver).await;
         match answered {
+            // Shims of earlier versions, and runc, tell it only by this prefix.
+            Ok(Ok((Reply::Failed { reason }, _))) if reason.starts_with("exec: ") => {
+                Err(ShimError::NoProgram(reason))
+            }
             Ok(Ok((Reply::Failed { reason }, _))) => Err(ShimError::Refused(reason)),
             Ok(Ok(reply)) => Ok(reply),
             Ok(Err(_)) => Err(ShimError::Disconnected),

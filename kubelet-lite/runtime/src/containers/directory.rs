@@ -218,9 +218,13 @@ pub(crate) fn save(path: &Path, document: &impl Serialize) -> io::Result<()> {
     file::replace(path, &bytes, file::PUBLIC, Survives::ProcessCrash)
 }
 
+/// `None` if there is no such file.
+pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
+    file::optional(fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)))
+}
+
 fn load<T: DeserializeOwned>(path: &Path) -> Option<T> {
-    let loaded = fs::read(path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
-    file::optional(loaded)
+    read(path)
         .inspect_err(|error| tracing::warn!(path = %path.display(), %error, "record not read"))
         .ok()?
 }

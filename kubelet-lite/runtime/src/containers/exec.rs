@@ -1,11 +1,12 @@
 //! Commands run in a running container (exec).
 
+use std::fs::File;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
 use std::time::Duration;
 
-use super::client::ShimClient;
+use super::client::{ShimClient, ShimError};
 use super::pod::{Pod, PodState};
 use super::protocol::{Exec, Request};
 use super::state::{Containers, blocking, failed};
@@ -36,16 +37,13 @@ impl Containers {
             stderr: running.stderr.clone(),
             exec,
         });
-        if let Err(error) = shim.call(request).await {
-            let reason = error.to_string();
-            return match reason.starts_with("exec: ") {
-                true => Ok(ExecOutput {
-                    exit_code: NOT_FOUND,
-                    stdout: vec![],
-                    stderr: reason.into_bytes(),
-                }),
-                false => Err(failed(EXEC)(reason)),
-            };
+        match shim.call(request).await {
+            Ok(_) => {}
+            Err(ShimError::NoProgram(reason)) => {
+                let stderr = reason.into_bytes();
+                return Ok(ExecOutput { exit_code: NOT_FOUND, stdout: vec![], stderr });
+            }
+            Err(error) => return Err(failed(EXEC)(error)),
         }
         let exited = |state: &mut PodState| state.execs.get(&exec).copied().flatten();
         let Some(exit_code) = pod.wait_for(timeout, exited).await else {
@@ -55,7 +53,7 @@ impl Containers {
         running.exited = true;
         let (stdout, stderr) = (running.stdout.clone(), running.stderr.clone());
         blocking(EXEC, move || {
-            Ok(ExecOutput { exit_code, stdout: read(&stdout), stderr: read(&stderr) })
+            Ok(ExecOutput { exit_code, stdout: read(&stdout)?, stderr: read(&stderr)? })
         })
         .await
     }
@@ -95,11 +93,9 @@ impl Drop for Running {
     }
 }
 
-fn read(path: &Path) -> Vec<u8> {
-    use std::io::Read;
+fn read(path: &Path) -> Result<Vec<u8>, Error> {
     let mut bytes = vec![];
-    if let Ok(file) = std::fs::File::open(path) {
-        let _ = file.take(OUTPUT_LIMIT).read_to_end(&mut bytes);
-    }
-    bytes
+    let file = File::open(path).map_err(failed(EXEC))?;
+    file.take(OUTPUT_LIMIT).read_to_end(&mut bytes).map_err(failed(EXEC))?;
+    Ok(bytes)
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::capability::Capabilities;
-use super::directory::{SandboxDirectory, SandboxRecord, save};
+use super::directory::{SandboxDirectory, SandboxRecord, read, save};
 use runtime_contract::{IdRange, Propagation};
 
 const FILE: &str = "launch.json";
@@ -98,11 +98,9 @@ impl Launch {
 
     /// A runtime of an earlier version writes no file.
     pub(crate) fn load(bundle: &Path) -> Result<Self, String> {
-        match std::fs::read(bundle.join(FILE)) {
-            Ok(json) => serde_json::from_slice(&json).map_err(|error| format!("{FILE}: {error}")),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
-            Err(error) => Err(format!("{FILE}: {error}")),
-        }
+        let launch =
+            read::<Self>(&bundle.join(FILE)).map_err(|error| format!("{FILE}: {error}"))?;
+        Ok(launch.unwrap_or_default())
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::cgroup;
 use super::host_namespaces::HostNamespaces;
+use super::state::host_file;
 use super::user::Identity;
 use runtime_contract::host::user_namespace::Ids;
 
@@ -36,7 +37,7 @@ impl Rootless {
         if let Err(reason) = &limits {
             tracing::info!(reason, "containers run without limits");
         }
-        let setgroups = std::fs::read_to_string("/proc/self/setgroups").unwrap_or_default();
+        let setgroups = host_file("/proc/self/setgroups");
         Some(Self {
             users: Ids::users(),
             groups: Ids::groups(),

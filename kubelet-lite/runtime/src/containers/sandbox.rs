@@ -18,7 +18,7 @@ use super::protocol::{Reply, Request, SHIM_VERSION, StartPause};
 use super::rootfs;
 use super::rootless::Rootless;
 use super::spec::PauseSpec;
-use super::state::{Containers, blocking, failed, now, random_id};
+use super::state::{Containers, blocking, failed, host_file, now, random_id};
 use super::sysctl;
 use runtime_contract::host::mounts;
 use runtime_contract::{Error, Sandbox, SandboxConfig};
@@ -384,7 +384,7 @@ fn prepare(
     let cgroup = format!("{}/pause", record.cgroup);
     let gid_map = match record.users {
         Some(_) => String::new(),
-        None => std::fs::read_to_string("/proc/self/gid_map").unwrap_or_default(),
+        None => host_file("/proc/self/gid_map"),
     };
     let spec = PauseSpec {
         rootfs: pause_rootfs,
@@ -425,7 +425,7 @@ fn hostname(own: &str) -> String {
 /// Content of the pod's resolv.conf: its own DNS configuration, or the host's file if it has none.
 fn resolv_conf(dns: &DnsRecord) -> String {
     if dns.nameservers.is_empty() && dns.searches.is_empty() && dns.options.is_empty() {
-        return std::fs::read_to_string(HOST_RESOLV_CONF).unwrap_or_default();
+        return host_file(HOST_RESOLV_CONF);
     }
     let mut text = String::new();
     for (keyword, words) in [("search", &dns.searches), ("options", &dns.options)] {

@@ -124,6 +124,13 @@ pub(crate) fn failed<E: std::fmt::Display>(operation: &'static str) -> impl Fn(E
     move |error| Error::Failed { operation, reason: error.to_string() }
 }
 
+/// A file of the host that the runtime can do without: empty if it is missing. Other failures are logged.
+pub(crate) fn host_file(path: &str) -> String {
+    let text = base::file::optional(std::fs::read_to_string(path));
+    let text = text.inspect_err(|error| tracing::warn!(path, %error, "file not read"));
+    text.ok().flatten().unwrap_or_default()
+}
+
 pub(crate) fn now() -> i64 {
     i64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX)
 }

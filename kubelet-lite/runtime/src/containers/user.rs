@@ -1,7 +1,7 @@
 //! User and groups of a container's process, from the pod and the image's `/etc/passwd`.
 
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, Read};
 use std::path::Path;
 
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
@@ -48,19 +48,19 @@ pub(crate) enum UserError {
 impl Accounts {
     /// Reads the files below `rootfs`, resolving links within it.
     pub(crate) fn read(rootfs: &Path) -> Self {
-        let read = |path: &str| -> Option<String> {
+        let text = |path: &str| -> io::Result<String> {
             let flags = OFlags::DIRECTORY | OFlags::PATH | OFlags::CLOEXEC;
-            let root = openat(CWD, rootfs, flags, Mode::empty()).ok()?;
+            let root = openat(CWD, rootfs, flags, Mode::empty())?;
             let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
-            let file = openat2(root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT).ok()?;
-            let mut text = String::new();
-            File::from(file).take(FILE_LIMIT).read_to_string(&mut text).ok()?;
-            Some(text)
+            let file = openat2(root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)?;
+            io::read_to_string(File::from(file).take(FILE_LIMIT))
         };
-        Self {
-            passwd: read("etc/passwd").unwrap_or_default(),
-            group: read("etc/group").unwrap_or_default(),
-        }
+        let read = |path: &str| {
+            let text = base::file::optional(text(path))
+                .inspect_err(|error| tracing::warn!(path, %error, "file of an image not read"));
+            text.ok().flatten().unwrap_or_default()
+        };
+        Self { passwd: read("etc/passwd"), group: read("etc/group") }
     }
 
     /// As CRI runtimes do: the pod's user before the image's, the user's primary group unless one is

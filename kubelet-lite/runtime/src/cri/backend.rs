@@ -160,7 +160,7 @@ impl Runtime for Cri {
     }
 
     async fn writable_layer_bytes(&self, id: &str) -> Option<u64> {
-        self.stats(id).await.pop()?.writable_layer.used_bytes
+        self.stats(id).await?.pop()?.writable_layer.used_bytes
     }
 
     async fn image_directory(&self) -> Option<PathBuf> {
@@ -189,7 +189,10 @@ impl Runtime for Cri {
 
     async fn shutdown(&self) -> Result<(), Error> {
         let end = |sandbox: m::Sandbox| async move {
-            for container in self.running(&sandbox.id).await.unwrap_or_default() {
+            let running = self.running(&sandbox.id).await;
+            let running = running
+                .inspect_err(|status| tracing::warn!(%status, "a pod is killed without grace"));
+            for container in running.unwrap_or_default() {
                 let _ = self.stop_container(&container.id, SHUTDOWN_GRACE).await; // Killed next.
             }
             // Docker refuses a removal while the pod's own is under way.

@@ -85,18 +85,19 @@ impl Cri {
         Ok(containers)
     }
 
-    /// Of a container, or of those in a sandbox.
-    pub(super) async fn stats(&self, id: &str) -> Vec<m::Stats> {
+    /// Of a container, or of those in a sandbox. `None` after a failure, which is logged.
+    pub(super) async fn stats(&self, id: &str) -> Option<Vec<m::Stats>> {
         let filter = match self.known().sandboxes.contains_key(id) {
             true => m::StatsFilter { sandbox_id: id.to_owned(), id: String::new() },
             false => m::StatsFilter { id: id.to_owned(), sandbox_id: String::new() },
         };
         let list = self.call::<m::StatsList>("ListContainerStats", &m::ListStats { filter }).await;
-        list.unwrap_or_default().items
+        let list = list.inspect_err(|status| tracing::warn!(id, %status, "usage not measured"));
+        Some(list.ok()?.items)
     }
 
     pub(super) async fn measure(&self, id: &str) -> Option<Usage> {
-        let stats = self.stats(id).await;
+        let stats = self.stats(id).await?;
         let sum = |read: fn(&m::Stats) -> Option<u64>| {
             stats.iter().filter_map(read).reduce(u64::saturating_add)
         };

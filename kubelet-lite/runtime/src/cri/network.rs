@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use base::file::{PUBLIC, Survives, replace};
+use base::file::{PUBLIC, Survives, list, replace};
 use ipnet::Ipv4Net;
 use network::nat::Masquerade;
 use network::{Names, NatTable};
@@ -33,14 +33,15 @@ impl BuiltinNetwork {
     /// Returns the table, which repairs itself while it is kept.
     pub(super) fn install(&self, names: &Names) -> Result<NatTable, String> {
         let file = self.file(names);
-        if let Some(other) = self.other_than(&file) {
+        let unlisted = |error| format!("{}: {error}", self.config_dir.display());
+        if let Some(other) = self.other_than(&file).map_err(unlisted)? {
             return Err(format!(
                 "the runtime has the network {} already: use it with --cni-conf-dir, or remove it",
                 other.display()
             ));
         }
         self.link_plugin()?;
-        let list = json!({"cniVersion": "0.4.0", "name": PLUGIN, "plugins": [
+        let plugins = json!({"cniVersion": "0.4.0", "name": PLUGIN, "plugins": [
             {"type": PLUGIN, "subnet": self.pod_cidr, "bridge": names.bridge(),
                 "subnet6": self.ipv6.map(|ranges| ranges.node),
                 "nodeDir": self.node_dir.to_string_lossy(),
@@ -58,7 +59,7 @@ impl BuiltinNetwork {
             }
             Err(error) => tracing::warn!(%error, "pods will not reach beyond this machine"),
         }
-        let text = format!("{list:#}\n");
+        let text = format!("{plugins:#}\n");
         let written = fs::create_dir_all(&self.config_dir)
             .and_then(|()| replace(&file, text.as_bytes(), PUBLIC, Survives::ProcessCrash));
         written.map(|()| nat).map_err(|error| format!("{}: {error}", file.display()))
@@ -68,12 +69,12 @@ impl BuiltinNetwork {
         self.config_dir.join(format!("10-{PLUGIN}-{}.conflist", names.tag()))
     }
 
-    fn other_than(&self, own: &Path) -> Option<PathBuf> {
-        let mut files = fs::read_dir(&self.config_dir).ok()?.flatten().map(|entry| entry.path());
+    fn other_than(&self, own: &Path) -> std::io::Result<Option<PathBuf>> {
+        let mut files = list(&self.config_dir)?.into_iter().map(|name| self.config_dir.join(name));
         let is_read = |ending: &std::ffi::OsStr| {
             matches!(ending.to_str(), Some("conf" | "conflist" | "json"))
         };
-        files.find(|file| file != own && file.extension().is_some_and(is_read))
+        Ok(files.find(|file| file != own && file.extension().is_some_and(is_read)))
     }
 
     /// Beside each `portmap`, since CRI does not tell which directory the runtime uses.

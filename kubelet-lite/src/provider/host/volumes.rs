@@ -136,22 +136,20 @@ impl Volumes {
             if !volume.is_external() {
                 continue;
             }
-            let state = external::state(&scope.shared.layout, pod.uid(), volume);
+            let failed = |fault: Fault| {
+                setup::Error { volume: volume.name.clone(), reason: fault.to_string() }.to_string()
+            };
+            let state = external::state(&scope.shared.layout, pod.uid(), volume).map_err(failed)?;
             if state == State::Ready {
                 continue;
             }
-            let result = external::set_up(&scope.shared, pod, volume).await;
-            let failed = |fault: Fault| setup::Error {
-                volume: volume.name.clone(),
-                reason: fault.to_string(),
-            };
-            match result.map_err(failed) {
+            match external::set_up(&scope.shared, pod, volume).await.map_err(failed) {
                 Ok(needed) => upkeep = upkeep.max(needed),
-                Err(error) if state == State::Missing => return Err(error.to_string()),
+                Err(error) if state == State::Missing => return Err(error),
                 Err(error) => {
                     // The first attempt for an adopted pod may come before its driver has registered.
                     if self.is_ready {
-                        scope.shared.event(pod, Warning, "FailedMount", error.to_string());
+                        scope.shared.event(pod, Warning, "FailedMount", error);
                     }
                     upkeep = Upkeep::Periodic;
                 }

@@ -33,15 +33,8 @@ pub(crate) fn root() -> &'static Path {
 
 /// The root of every mounted hierarchy.
 fn hierarchies() -> Vec<PathBuf> {
-    if is_unified() {
-        return vec![root().to_owned()];
-    }
-    let Ok(entries) = fs::read_dir(root()) else {
-        return vec![];
-    };
     // `cpu` may be a link to `cpu,cpuacct`: the same hierarchy, to be worked on once.
-    let directories = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|t| t.is_dir()));
-    directories.map(|entry| entry.path()).collect()
+    if is_unified() { vec![root().to_owned()] } else { groups(root()) }
 }
 
 /// Names of v1's hierarchies, including links among them; empty on v2.
@@ -49,10 +42,7 @@ pub(crate) fn hierarchy_names() -> Vec<String> {
     if is_unified() {
         return vec![];
     }
-    let Ok(entries) = fs::read_dir(root()) else {
-        return vec![];
-    };
-    entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect()
+    entries(root()).into_iter().filter_map(|entry| entry.file_name().into_string().ok()).collect()
 }
 
 /// True on v2 with its single hierarchy.
@@ -213,12 +203,17 @@ pub(crate) fn children(path: &str) -> Vec<String> {
     names
 }
 
+/// The directories in a group, without links.
 fn groups(group: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = fs::read_dir(group) else {
-        return vec![];
-    };
-    let directories = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|t| t.is_dir()));
-    directories.map(|entry| entry.path()).collect()
+    let is_directory = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| kind.is_dir());
+    entries(group).into_iter().filter(is_directory).map(|entry| entry.path()).collect()
+}
+
+/// None if the group is missing. Other failures are logged: a clean-up goes on in the other groups.
+fn entries(group: &Path) -> Vec<fs::DirEntry> {
+    let listed = fs::read_dir(group).and_then(|all| all.collect::<io::Result<Vec<_>>>());
+    let warn = |error: &io::Error| tracing::warn!(?group, %error, "cgroup not listed");
+    base::file::optional(listed).inspect_err(warn).ok().flatten().unwrap_or_default()
 }
 
 fn join(hierarchy: &Path, path: &str) -> PathBuf {

@@ -6,6 +6,7 @@ use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::path::Path;
 use std::rc::Rc;
 
+use base::error::chain;
 use libcontainer::container::Container;
 use libcontainer::container::builder::ContainerBuilder;
 use libcontainer::oci_spec::runtime::Spec;
@@ -21,7 +22,7 @@ use super::output::{Output, ShimEnds};
 use super::stage::Stage;
 use super::{device_filter, oom, terminal};
 use crate::containers::cgroup;
-use crate::containers::directory::SECCOMP_FILE;
+use crate::containers::directory::{SECCOMP_FILE, read};
 use crate::containers::launch::Launch;
 use crate::containers::seccomp::Filter;
 use crate::containers::spec::CAPABILITIES_ANNOTATION;
@@ -195,12 +196,7 @@ impl Child<'_> {
     /// The filter that the runtime has compiled. A container without one has no file.
     fn seccomp(&self) -> Result<Option<Filter>, String> {
         let path = self.bundle.join(SECCOMP_FILE);
-        match std::fs::read(&path) {
-            Ok(json) => serde_json::from_slice(&json).map(Some).map_err(|error| error.to_string()),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error.to_string()),
-        }
-        .map_err(|error| format!("{}: {error}", path.display()))
+        read(&path).map_err(|error| format!("{}: {error}", path.display()))
     }
 
     fn builder(
@@ -238,7 +234,7 @@ fn restrict_devices(spec: &Spec) -> Result<(), String> {
 }
 
 /// The process's own error message, or libcontainer's if there is none.
-fn reported_or(errors: &File, error: &dyn std::error::Error) -> String {
+fn reported_or(errors: &File, error: &(dyn std::error::Error + 'static)) -> String {
     reported_error(errors).unwrap_or_else(|| chain(error))
 }
 
@@ -254,17 +250,4 @@ fn reported_error(mut errors: &File) -> Option<String> {
     let _ = (&mut errors).take(ERROR_LIMIT).read_to_end(&mut bytes);
     let text = String::from_utf8_lossy(&bytes).trim().to_owned();
     (!text.is_empty()).then_some(text)
-}
-
-fn chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let next = error.to_string();
-        if !text.contains(&next) {
-            text = format!("{text}: {next}");
-        }
-        cause = error.source();
-    }
-    text
 }

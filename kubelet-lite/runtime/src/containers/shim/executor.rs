@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::ffi::CString;
+use std::io::ErrorKind;
 use std::os::fd::{BorrowedFd, RawFd};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -156,7 +157,7 @@ fn lookup(args: &[String], env: &[String]) -> Result<PathBuf, String> {
         let candidate = Path::new(directory).join(name);
         match is_program(&candidate) {
             Ok(()) => return Ok(candidate),
-            Err(reason) => denied |= reason == "permission denied",
+            Err(reason) => denied |= reason == NotProgram::Denied,
         }
     }
     Err(match denied {
@@ -165,15 +166,23 @@ fn lookup(args: &[String], env: &[String]) -> Result<PathBuf, String> {
     })
 }
 
-fn is_program(path: &Path) -> Result<(), &'static str> {
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum NotProgram {
+    #[error("is a directory")]
+    Directory,
+    #[error("permission denied")]
+    Denied,
+    #[error("no such file or directory")]
+    Missing,
+}
+
+fn is_program(path: &Path) -> Result<(), NotProgram> {
     match std::fs::metadata(path) {
-        Ok(metadata) if metadata.is_dir() => Err("is a directory"),
-        Ok(metadata) if metadata.permissions().mode() & 0o111 == 0 => Err("permission denied"),
+        Ok(metadata) if metadata.is_dir() => Err(NotProgram::Directory),
+        Ok(metadata) if metadata.permissions().mode() & 0o111 == 0 => Err(NotProgram::Denied),
         Ok(_) => Ok(()),
-        Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => {
-            Err("permission denied")
-        }
-        Err(_) => Err("no such file or directory"),
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => Err(NotProgram::Denied),
+        Err(_) => Err(NotProgram::Missing),
     }
 }
 
