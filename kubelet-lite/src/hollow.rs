@@ -13,7 +13,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
@@ -186,22 +185,12 @@ fn describe_containers(uid: &str, pod: &Pod) -> impl Iterator<Item = Container> 
         finished_at: entry.finished_at,
         exit_code: entry.exit_code,
         signal: entry.signal,
-        reason: String::new(),
-        message: String::new(),
-        log_path: PathBuf::new(),
+        ..Container::default()
     })
 }
 
 fn image(name: &str) -> Image {
-    Image {
-        id: format!("hollow:{name}"),
-        tags: vec![name.to_owned()],
-        digests: Vec::new(),
-        size_bytes: 0,
-        uid: None,
-        username: None,
-        pinned: false,
-    }
+    Image { id: format!("hollow:{name}"), tags: vec![name.to_owned()], ..Image::default() }
 }
 
 #[async_trait]
@@ -224,11 +213,11 @@ impl Runtime for Hollow {
         let mut pods = self.pods();
         let old = pods.by_uid.remove(&*config.uid);
         pods.addresses.returned.extend(old.and_then(|old| old.address));
-        let address = if config.host_network { None } else { Some(pods.addresses.take()) };
-        let Some(address) = address.map_or(Some(None), |taken| taken.map(Some)) else {
+        let address = if config.host_network { None } else { pods.addresses.take() };
+        if address.is_none() && !config.host_network {
             let reason = "no address is left in the node's pod range".to_owned();
             return Err(Error::Failed { operation: "pod network", reason });
-        };
+        }
         let seconds = config.annotations.get(RUN_SECONDS).and_then(|text| text.parse().ok());
         let code = config.annotations.get(EXIT_CODE).and_then(|text| text.parse().ok());
         let pod = Pod {

@@ -89,12 +89,8 @@ fn edit(edits: &Value, config: &mut ContainerConfig) -> Result<(), &'static str>
         let container_path = PathBuf::from(text(mount, "containerPath"));
         config.mounts.retain(|known| known.container_path != container_path);
         let readonly = items(mount, "options").iter().any(|option| option == "ro");
-        config.mounts.push(Mount {
-            host_path: text(mount, "hostPath").into(),
-            container_path,
-            readonly,
-            ..Mount::default()
-        });
+        let bound = Mount::bind(text(mount, "hostPath"), container_path);
+        config.mounts.push(Mount { readonly, ..bound });
     }
     let groups = &mut config.security.supplemental_groups;
     for group in items(edits, "additionalGids").iter().filter_map(Value::as_i64) {

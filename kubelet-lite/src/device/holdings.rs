@@ -114,10 +114,8 @@ fn add(mut allocation: Allocation, config: &mut ContainerConfig) {
     config.annotations.extend(allocation.annotations);
     config.cdi_devices.extend(allocation.cdi_devices);
     config.mounts.extend(allocation.mounts.into_iter().map(|mount| Mount {
-        host_path: mount.host_path.into(),
-        container_path: mount.container_path.into(),
         readonly: mount.read_only,
-        ..Mount::default()
+        ..Mount::bind(mount.host_path, mount.container_path)
     }));
     config.devices.extend(allocation.devices.into_iter().map(|node| Device {
         host_path: node.host_path.into(),

@@ -243,13 +243,9 @@ mod tests {
     #[test]
     fn the_largest_images_are_listed() {
         let image = |size_bytes| Image {
-            id: String::new(),
             tags: vec![format!("t{size_bytes}")],
-            digests: vec![],
             size_bytes,
-            uid: None,
-            username: None,
-            pinned: false,
+            ..Image::default()
         };
         let images: Vec<Image> = (0..60).map(image).collect();
         let list = image_list(&images);

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use super::machine;
 use crate::pod::time::{NANOS_PER_SECOND, system_clock};
 use crate::runtime::{Container, ContainerState, Error, Runtime, Sandbox, SandboxState, Usage};
 
@@ -59,9 +60,8 @@ impl Sample {
             pods.push(PodSample { sandbox, containers });
         }
         let read = move || {
-            let file = |path| std::fs::read_to_string(path).unwrap_or_default();
-            let node =
-                (Self::NODE.to_owned(), of_machine(&file("/proc/stat"), &file("/proc/meminfo")));
+            let node = of_machine(&machine::read("/proc/stat"), &machine::read("/proc/meminfo"));
+            let node = (Self::NODE.to_owned(), node);
             let usage =
                 ids.into_iter().filter_map(|id| runtime.usage(&id).map(|usage| (id, usage)));
             Self { time: system_clock()(), pods, usage: usage.chain([node]).collect() }

@@ -127,12 +127,8 @@ fn own_files(
     if !has_hosts {
         let path = layout.etc_hosts(pod.uid());
         let text = if pod.spec.host_network {
-            host_hosts(
-                &String::from_utf8_lossy(
-                    &base::file::optional(fs::read("/etc/hosts"))?.unwrap_or_default(),
-                ),
-                pod,
-            )
+            let host = base::file::optional(fs::read("/etc/hosts"))?.unwrap_or_default();
+            host_hosts(&String::from_utf8_lossy(&host), pod)
         } else {
             hosts(pod, pod_ips, shared)
         };
@@ -140,25 +136,15 @@ fn own_files(
             fs::write(&path, text)?;
             fs::set_permissions(&path, fs::Permissions::from_mode(0o644))?;
         }
-        mounts.push(Mount {
-            host_path: path,
-            container_path: "/etc/hosts".into(),
-            ..Mount::default()
-        });
+        mounts.push(Mount::bind(path, "/etc/hosts"));
     }
     if !has_log {
         let path = layout.termination_log(pod.uid(), &spec.name, input.attempt);
-        if let Some(parent) = path.parent() {
-            fs::create_dir_all(parent)?;
-        }
+        fs::create_dir_all(base::file::parent(&path))?;
         fs::write(&path, "")?;
         // Any user of the container may write it, as upstream.
         fs::set_permissions(&path, fs::Permissions::from_mode(0o666))?;
-        mounts.push(Mount {
-            host_path: path,
-            container_path: message_path.into(),
-            ..Mount::default()
-        });
+        mounts.push(Mount::bind(path, message_path));
     }
     Ok(())
 }

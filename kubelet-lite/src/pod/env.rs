@@ -30,10 +30,8 @@ pub enum Error {
     NoConfigMap(String),
     #[error("secret {0:?} not found")]
     NoSecret(String),
-    #[error("couldn't find key {key} in ConfigMap {object}")]
-    NoConfigMapKey { key: String, object: String },
-    #[error("couldn't find key {key} in Secret {object}")]
-    NoSecretKey { key: String, object: String },
+    #[error("couldn't find key {key} in {kind} {object}")]
+    NoKey { key: String, kind: &'static str, object: String },
     #[error("unsupported fieldPath: {0}")]
     Field(String),
     #[error("unsupported container resource: {0}")]
@@ -151,16 +149,10 @@ fn from_source(
     }
     let found = if let Some(wanted) = &source.config_map_key_ref {
         let values = references.config_maps.get(&wanted.name);
-        key_of(pod, wanted, values, Error::NoConfigMap, |key, object| Error::NoConfigMapKey {
-            key,
-            object,
-        })
+        key_of(pod, wanted, values, Error::NoConfigMap, "ConfigMap")
     } else if let Some(wanted) = &source.secret_key_ref {
         let values = references.secrets.get(&wanted.name);
-        key_of(pod, wanted, values, Error::NoSecret, |key, object| Error::NoSecretKey {
-            key,
-            object,
-        })
+        key_of(pod, wanted, values, Error::NoSecret, "Secret")
     } else {
         Err(Error::Source(name.to_owned()))
     };
@@ -174,7 +166,7 @@ fn key_of<'a>(
     wanted: &KeyRef,
     values: Option<&'a Values>,
     missing: fn(String) -> Error,
-    missing_key: fn(String, String) -> Error,
+    kind: &'static str,
 ) -> Result<Option<&'a [u8]>, Error> {
     let optional = wanted.optional == Some(true);
     let Some(values) = values else {
@@ -184,7 +176,8 @@ fn key_of<'a>(
         Some(value) => Ok(Some(value)),
         None if optional => Ok(None),
         None => {
-            Err(missing_key(wanted.key.clone(), format!("{}/{}", pod.namespace(), wanted.name)))
+            let object = format!("{}/{}", pod.namespace(), wanted.name);
+            Err(Error::NoKey { key: wanted.key.clone(), kind, object })
         }
     }
 }

@@ -14,6 +14,7 @@ pub struct Handle {
     updated: Notify,
 }
 
+#[derive(Default)]
 struct Slot {
     pod: Arc<Pod>,
     gone: bool,
@@ -35,14 +36,7 @@ pub struct Desired {
 
 impl Handle {
     pub fn new(pod: Arc<Pod>, gone: bool) -> Self {
-        let slot = Slot {
-            pod,
-            gone,
-            references_changed: false,
-            allocated: None,
-            reported: None,
-            disruption: None,
-        };
+        let slot = Slot { pod, gone, ..Slot::default() };
         Self { slot: Mutex::new(slot), wake: Notify::new(), updated: Notify::new() }
     }
 

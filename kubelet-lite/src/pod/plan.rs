@@ -48,6 +48,13 @@ pub enum Action {
     RemoveSandbox { id: String },
 }
 
+impl Action {
+    pub(super) fn stop(container: &Container, grace_seconds: i64, cause: Cause) -> Self {
+        let (id, name) = (container.id.clone(), container.name.clone());
+        Self::StopContainer { id, name, grace_seconds, cause }
+    }
+}
+
 /// Stage of the pod once `actions` is empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Stage {
@@ -161,10 +168,7 @@ fn deadline(input: Input<'_>) -> Option<i64> {
 }
 
 fn wake_at(plan: &mut Plan, at: Option<i64>) {
-    plan.wake = match (plan.wake, at) {
-        (Some(a), Some(b)) => Some(a.min(b)),
-        (a, b) => a.or(b),
-    };
+    plan.wake = plan.wake.into_iter().chain(at).min();
 }
 
 fn run(input: Input<'_>) -> Plan {
@@ -247,18 +251,12 @@ fn run_container(input: Input<'_>, spec: &Spec, plan: &mut Plan) {
     }
     match container.state {
         ContainerState::Running => {
-            plan.actions.extend(reason_to_stop(input, spec, container).map(|cause| {
-                let id = container.id.clone();
-                let grace_seconds = probe_grace(pod, spec, cause);
-                Action::StopContainer { id, name: spec.name.clone(), grace_seconds, cause }
-            }));
+            let stop = |cause| Action::stop(container, probe_grace(pod, spec, cause), cause);
+            plan.actions.extend(reason_to_stop(input, spec, container).map(stop));
         }
-        ContainerState::Unknown => plan.actions.push(Action::StopContainer {
-            id: container.id.clone(),
-            name: spec.name.clone(),
-            grace_seconds: grace(pod),
-            cause: Cause::Unknown,
-        }),
+        ContainerState::Unknown => {
+            plan.actions.push(Action::stop(container, grace(pod), Cause::Unknown))
+        }
         ContainerState::Created => plan.actions.push(start()),
         ContainerState::Exited if actual::restarts(pod, spec, container) => {
             let ended = container.finished_at.max(container.created_at);
@@ -327,19 +325,12 @@ fn tidy(input: Input<'_>, plan: &mut Plan) {
 pub(super) fn stop(input: Input<'_>) -> Plan {
     let Input { pod, actual, .. } = input;
     let is_sidecar = |name: &str| pod.spec.init_containers.iter().any(|spec| spec.name == name);
-    let mut actions: Vec<Action> = actual
-        .running()
-        .filter(|container| !is_sidecar(&container.name))
-        .map(|container| end(pod, container))
-        .collect();
+    let end = |container: &Container| Action::stop(container, grace(pod), Cause::PodEnds);
+    let others = actual.running().filter(|container| !is_sidecar(&container.name));
+    let mut actions: Vec<Action> = others.map(end).collect();
     if actions.is_empty() {
-        let last = pod
-            .spec
-            .init_containers
-            .iter()
-            .rev()
-            .find_map(|spec| actual.running().find(|container| container.name == spec.name));
-        actions.extend(last.map(|container| end(pod, container)));
+        let running = |spec: &Spec| actual.running().find(|container| container.name == spec.name);
+        actions.extend(pod.spec.init_containers.iter().rev().find_map(running).map(end));
     }
     if actions.is_empty() {
         let ready = actual.sandboxes.iter().filter(|box_| box_.state == SandboxState::Ready);
@@ -347,15 +338,6 @@ pub(super) fn stop(input: Input<'_>) -> Plan {
     }
     let stage = if actions.is_empty() { Stage::Stopped } else { Stage::Stopping };
     Plan { actions, stage, ..Plan::default() }
-}
-
-fn end(pod: &Pod, container: &Container) -> Action {
-    Action::StopContainer {
-        id: container.id.clone(),
-        name: container.name.clone(),
-        grace_seconds: grace(pod),
-        cause: Cause::PodEnds,
-    }
 }
 
 fn erase(input: Input<'_>) -> Plan {

@@ -26,16 +26,8 @@ fn deleted(mut pod: Pod, grace: i64) -> Pod {
 }
 
 fn sandbox(attempt: u32, state: SandboxState) -> Sandbox {
-    Sandbox {
-        id: format!("s{attempt}"),
-        name: "p".into(),
-        namespace: "default".into(),
-        uid: "u".into(),
-        attempt,
-        state,
-        created_at: 0,
-        ips: vec!["10.0.0.2".into()],
-    }
+    let ips = vec!["10.0.0.2".into()];
+    Sandbox { id: format!("s{attempt}"), attempt, state, ips, ..Sandbox::default() }
 }
 
 /// `name/attempt` in sandbox `s<sandbox>`.
@@ -49,20 +41,15 @@ fn container(
     Container {
         id: format!("{name}/{attempt}"),
         sandbox_id: format!("s{sandbox}"),
-        pod_uid: "u".into(),
         name: name.into(),
         attempt,
         image: "i".into(),
-        image_ref: String::new(),
         state,
         created_at: 1,
         started_at: 2,
         finished_at: if state == ContainerState::Exited { 3 * S } else { 0 },
         exit_code,
-        signal: 0,
-        reason: String::new(),
-        message: String::new(),
-        log_path: Default::default(),
+        ..Container::default()
     }
 }
 
@@ -79,17 +66,22 @@ fn within(containers: Vec<Container>) -> Actual {
     Actual::new(vec![sandbox(0, SandboxState::Ready)], containers)
 }
 
+/// Memory of a pod's worker.
+#[derive(Default)]
+struct History {
+    crashes: BackOffs,
+    probe_results: ProbeResults,
+}
+
+impl History {
+    fn plan_at(&self, pod: &Pod, gone: bool, actual: &Actual, now: i64) -> Plan {
+        let Self { crashes, probe_results } = self;
+        plan(Input { pod, gone, start_time: Time(0), actual, crashes, probe_results, now })
+    }
+}
+
 fn plan_at(pod: &Pod, gone: bool, actual: &Actual, now: i64) -> Plan {
-    let (crashes, probe_results) = (BackOffs::default(), ProbeResults::default());
-    plan(Input {
-        pod,
-        gone,
-        start_time: Time(0),
-        actual,
-        crashes: &crashes,
-        probe_results: &probe_results,
-        now,
-    })
+    History::default().plan_at(pod, gone, actual, now)
 }
 
 /// Short text of each action.
@@ -159,19 +151,9 @@ fn a_sidecar_starts_first_is_restarted_and_ends_last() {
     check("starts", &pod, &within(vec![]), &["start side/0"]);
     let actual = within(vec![running("side")]);
     check("is waited for", &pod, &actual, &[]);
-    let mut probe_results = ProbeResults::default();
-    probe_results.set("side/0", Kind::Startup, true);
-    let crashes = BackOffs::default();
-    let input = Input {
-        pod: &pod,
-        gone: false,
-        start_time: Time(0),
-        actual: &actual,
-        crashes: &crashes,
-        probe_results: &probe_results,
-        now: 0,
-    };
-    assert_eq!(texts(&plan(input)), ["start c/0"]);
+    let mut history = History::default();
+    history.probe_results.set("side/0", Kind::Startup, true);
+    assert_eq!(texts(&history.plan_at(&pod, false, &actual, 0)), ["start c/0"]);
     check(
         "restarted beside",
         &pod,
@@ -232,20 +214,9 @@ fn ended_containers_follow_the_restart_policy() {
 fn a_crash_loop_waits_for_its_delay() {
     let pod = pod(json!({}));
     let actual = within(vec![exited("c", 1)]);
-    let mut crashes = BackOffs::default();
-    crashes.advance("c", S);
-    let probe_results = ProbeResults::default();
-    let at = |now| {
-        plan(Input {
-            pod: &pod,
-            gone: false,
-            start_time: Time(0),
-            actual: &actual,
-            crashes: &crashes,
-            probe_results: &probe_results,
-            now,
-        })
-    };
+    let mut history = History::default();
+    history.crashes.advance("c", S);
+    let at = |now| history.plan_at(&pod, false, &actual, now);
     let waits = at(12 * S);
     assert_eq!((waits.actions.len(), waits.wake), (0, Some(13 * S)));
     assert_eq!(waits.crash_loops, ["c"]);
@@ -342,19 +313,9 @@ fn containers_are_stopped_for_their_own_reasons() {
     let probe = json!({"tcpSocket": {"port": 1}, "terminationGracePeriodSeconds": 4});
     let pod = pod(json!({"containers": [{"name": "c", "image": "i", "livenessProbe": probe}]}));
     let actual = within(vec![running("c")]);
-    let crashes = BackOffs::default();
-    let mut probe_results = ProbeResults::default();
-    probe_results.set("c/0", Kind::Liveness, false);
-    let input = Input {
-        pod: &pod,
-        gone: false,
-        start_time: Time(0),
-        actual: &actual,
-        crashes: &crashes,
-        probe_results: &probe_results,
-        now: 0,
-    };
-    assert_eq!(texts(&plan(input)), ["stop c/0 4s Liveness"]);
+    let mut history = History::default();
+    history.probe_results.set("c/0", Kind::Liveness, false);
+    assert_eq!(texts(&history.plan_at(&pod, false, &actual, 0)), ["stop c/0 4s Liveness"]);
     let mut other = running("c");
     other.image = "old".into();
     check("another image", &pod, &within(vec![other]), &["stop c/0 30s ImageChanged"]);

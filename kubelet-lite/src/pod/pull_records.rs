@@ -227,17 +227,13 @@ fn write(path: &Path, document: &impl Serialize) -> io::Result<()> {
 }
 
 fn file_name(text: &str) -> String {
-    format!("sha256-{}", hex(&Sha256::digest(text)))
+    format!("sha256-{:x}", Sha256::digest(text))
 }
 
 fn hash_of(credentials: &PullCredentials) -> String {
     let auth = &credentials.auth;
     let pair = serde_json::to_vec(&(&auth.username, &auth.password));
-    hex(&Sha256::digest(pair.expect("two texts always encode")))
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    format!("{:x}", Sha256::digest(pair.expect("two texts always encode")))
 }
 
 /// The image's name without tag and digest.

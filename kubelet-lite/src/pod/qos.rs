@@ -123,9 +123,8 @@ pub fn container_resources(pod: &Pod, container: &Container, memory_capacity: i6
         cpu_quota: cpu_limit.map(cpu_quota),
         cpu_period: cpu_limit.and(u64::try_from(CPU_PERIOD).ok()),
         memory_limit_bytes: limit("memory").map(|memory| memory.value()),
-        swap_bytes: None,
-        pids_limit: None,
         oom_score_adj: Some(oom_score(pod, container, memory_capacity)),
+        ..Resources::default()
     }
 }
 
@@ -146,9 +145,7 @@ pub fn pod_resources(pod: &Pod) -> Resources {
         cpu_quota: cpu_limit.map(cpu_quota),
         cpu_period: cpu_limit.and(u64::try_from(CPU_PERIOD).ok()),
         memory_limit_bytes: limits("memory"),
-        swap_bytes: None,
-        pids_limit: None,
-        oom_score_adj: None,
+        ..Resources::default()
     }
 }
 

@@ -120,16 +120,14 @@ fn container_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
         status.last_state = State::terminated(terminated(input, previous));
     }
     // An init container that has done its work counts as ready, and not before.
-    let regular_init = pod
-        .spec
-        .init_containers
-        .iter()
-        .any(|init| init.name == spec.name && !actual::is_sidecar(init));
+    let regular_init = actual::runs_before_others(pod, spec);
     match container.state {
         ContainerState::Running => {
             let started = input.probe_results.is_started(&container.id, spec);
             status.started = Some(started);
-            status.ready = started && !regular_init && is_ready(input, spec, container);
+            // Probes decide in a terminating pod too, as upstream.
+            let is_ready = input.probe_results.is_ready(&container.id, spec);
+            status.ready = started && !regular_init && is_ready;
             let started_at = Some(Time::from_nanos(container.started_at));
             status.state = State { running: Some(Running { started_at }), ..State::default() };
         }
@@ -150,11 +148,6 @@ fn container_status(input: Input<'_>, spec: &Spec) -> ContainerStatus {
     status
 }
 
-/// Readiness of a running container. Probes decide in a terminating pod too, as upstream.
-fn is_ready(input: Input<'_>, spec: &Spec, container: &Container) -> bool {
-    input.probe_results.is_ready(&container.id, spec)
-}
-
 /// State of a container without a record in the runtime.
 fn absent(
     input: Input<'_>,
@@ -167,7 +160,7 @@ fn absent(
     let Some(written) = written.filter(|written| !written.container_id.is_empty()) else {
         return if ended && input.plan.stage != Stage::Run && input.pod.is_deleted() {
             // It has not been started and never will be.
-            not_located(input.now, "")
+            not_located("")
         } else {
             waiting_reason(input, spec)
         };
@@ -183,16 +176,16 @@ fn absent(
         return written.state.clone();
     }
     if ended {
-        return not_located(input.now, &written.container_id);
+        return not_located(&written.container_id);
     }
-    status.last_state = not_located(input.now, &written.container_id);
+    status.last_state = not_located(&written.container_id);
     if written.state.running.is_none() {
         status.last_state.clone_from(&written.last_state);
     }
     waiting_reason(input, spec)
 }
 
-fn not_located(_now: Time, container_id: &str) -> State {
+fn not_located(container_id: &str) -> State {
     State::terminated(Terminated {
         exit_code: 137,
         reason: "ContainerStatusUnknown".to_owned(),

@@ -21,16 +21,8 @@ struct World {
 fn world(spec: Value, status: Value, containers: Vec<Container>) -> World {
     let meta = json!({"name": "p", "namespace": "default", "uid": "u", "generation": 2});
     let pod = json!({"metadata": meta, "spec": spec, "status": status});
-    let sandbox = Sandbox {
-        id: "s".into(),
-        name: "p".into(),
-        namespace: "default".into(),
-        uid: "u".into(),
-        attempt: 0,
-        state: SandboxState::Ready,
-        created_at: 0,
-        ips: vec!["10.0.0.2".into(), "fd00::2".into()],
-    };
+    let ips = vec!["10.0.0.2".into(), "fd00::2".into()];
+    let sandbox = Sandbox { id: "s".into(), state: SandboxState::Ready, ips, ..Sandbox::default() };
     World {
         pod: serde_json::from_value(pod).expect("a pod"),
         actual: Actual::new(vec![sandbox], containers),
@@ -44,7 +36,6 @@ fn container(name: &str, attempt: u32, state: ContainerState, exit_code: i32) ->
     Container {
         id: format!("{name}{attempt}"),
         sandbox_id: "s".into(),
-        pod_uid: "u".into(),
         name: name.into(),
         attempt,
         image: "i".into(),
@@ -54,10 +45,7 @@ fn container(name: &str, attempt: u32, state: ContainerState, exit_code: i32) ->
         started_at: 2 * NANOS_PER_SECOND,
         finished_at: if state == ContainerState::Exited { 3 * NANOS_PER_SECOND } else { 0 },
         exit_code,
-        signal: 0,
-        reason: String::new(),
-        message: String::new(),
-        log_path: Default::default(),
+        ..Container::default()
     }
 }
 

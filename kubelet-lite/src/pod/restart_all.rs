@@ -52,12 +52,7 @@ impl Restart {
     /// Stops the old life and backs off. `None` once the new one may go on.
     pub fn plan(&self, input: Input<'_>) -> Option<Plan> {
         let old = input.actual.running().filter(|record| self.supersedes(record));
-        let stop = |record: &Container| Action::StopContainer {
-            id: record.id.clone(),
-            name: record.name.clone(),
-            grace_seconds: MIN_GRACE_SECONDS,
-            cause: Cause::PodEnds,
-        };
+        let stop = |record: &Container| Action::stop(record, MIN_GRACE_SECONDS, Cause::PodEnds);
         let actions: Vec<Action> = old.map(stop).collect();
         if !actions.is_empty() {
             return Some(Plan { actions, ..Plan::default() });

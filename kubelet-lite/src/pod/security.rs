@@ -127,14 +127,10 @@ mod tests {
 
     #[test]
     fn the_containers_own_word_wins_and_the_impossible_is_refused() {
-        let image = |uid, username: Option<&str>| Image {
-            id: String::new(),
-            tags: vec![],
-            digests: vec![],
-            size_bytes: 0,
-            pinned: false,
+        let image = |uid, name: Option<&str>| Image {
             uid,
-            username: username.map(str::to_owned),
+            username: name.map(str::to_owned),
+            ..Image::default()
         };
         let root = image(None, None);
         let check = |of_pod: serde_json::Value, own: serde_json::Value, image: &Image| {

@@ -7,6 +7,11 @@ use super::*;
 
 const LONG: Duration = Duration::from_secs(60);
 
+fn loopback(ports: Vec<(String, i32)>) -> Target {
+    let dial = crate::runtime::dial_directly;
+    Target { dial, container_id: "c".into(), ip: "127.0.0.1".into(), ports }
+}
+
 /// Answers each request by its path: `/status/CODE`, or `/to/LOCATION` with a redirect.
 async fn server() -> Target {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -29,12 +34,7 @@ async fn server() -> Target {
             let _ = stream.write_all(answer.as_bytes()).await;
         }
     });
-    Target {
-        dial: crate::runtime::dial_directly,
-        container_id: "c".into(),
-        ip: "127.0.0.1".into(),
-        ports: vec![("web".into(), port)],
-    }
+    loopback(vec![("web".into(), port)])
 }
 
 async fn get(target: &Target, path: &str) -> Outcome {
@@ -66,12 +66,7 @@ async fn a_refused_connection_reads_as_upstreams() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("an address").port();
     drop(listener);
-    let target = Target {
-        dial: crate::runtime::dial_directly,
-        container_id: String::new(),
-        ip: "127.0.0.1".into(),
-        ports: vec![],
-    };
+    let target = loopback(vec![]);
     let action = serde_json::from_value(json!({"port": port, "path": "healthz"}));
     let refused = format!("dial tcp 127.0.0.1:{port}: connect: connection refused");
     assert_eq!(
@@ -86,12 +81,7 @@ async fn a_refused_connection_reads_as_upstreams() {
 async fn a_silent_server_times_out() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("an address").port();
-    let target = Target {
-        dial: crate::runtime::dial_directly,
-        container_id: String::new(),
-        ip: "127.0.0.1".into(),
-        ports: vec![],
-    };
+    let target = loopback(vec![]);
     let action = serde_json::from_value(json!({"port": port})).expect("an action");
     let outcome = http_get(&target, &action, Duration::from_millis(50)).await;
     let Outcome::Failure(reason) = outcome else { panic!("a failure: {outcome:?}") };

@@ -68,10 +68,7 @@ pub fn write(dir: &Path, payload: &Payload, group: Group, stamp: &str) -> io::Re
     let fresh = make_directory(dir, stamp)?;
     write_files(&dir.join(&fresh), payload, group)?;
     let next = dir.join(NEW_DATA);
-    match fs::remove_file(&next) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-        Ok(()) | Err(_) => {}
-    }
+    base::file::optional(fs::remove_file(&next))?;
     symlink(&fresh, &next)?;
     fs::rename(&next, dir.join(DATA))?;
     link_all(dir, payload)?;

@@ -78,11 +78,8 @@ pub fn host_path(source: &HostPath) -> Result<(), String> {
     if path.components().any(|part| part == std::path::Component::ParentDir) {
         return Err(format!("invalid HostPath `{}`: must not contain '..'", source.path));
     }
-    let found = match fs::metadata(path) {
-        Ok(meta) => Some(meta.file_type()),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-        Err(error) => return Err(format!("hostPath {}: {error}", source.path)),
-    };
+    let found = base::file::optional(fs::metadata(path).map(|meta| meta.file_type()));
+    let found = found.map_err(|error| format!("hostPath {}: {error}", source.path))?;
     let created = |result: io::Result<()>| {
         result.map_err(|error| format!("hostPath {}: cannot create it: {error}", source.path))
     };

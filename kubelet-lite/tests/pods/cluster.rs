@@ -86,11 +86,7 @@ impl Cluster {
     }
 
     pub async fn kubelet(&self) -> Running {
-        self.kubelet_at(10250).await
-    }
-
-    pub async fn kubelet_at(&self, port: u16) -> Running {
-        self.kubelet_with(|config| config.kubelet_port = port).await
+        self.kubelet_with(|_| ()).await
     }
 
     pub async fn kubelet_with(&self, change: impl FnOnce(&mut KubeletConfig)) -> Running {
@@ -157,6 +153,22 @@ impl Cluster {
         self.until(&pod_path(name), what, holds).await
     }
 
+    pub async fn until_phase(&self, name: &str, phase: &str) -> Value {
+        self.until_pod(name, phase, |pod| pod["status"]["phase"] == phase).await
+    }
+
+    /// Waits until the pod's first container waits for this reason.
+    pub async fn until_waiting(&self, name: &str, reason: &str) -> Value {
+        self.until_pod(name, reason, |pod| container(pod)["state"]["waiting"]["reason"] == reason)
+            .await
+    }
+
+    /// Deletes a pod, and waits until it is gone.
+    pub async fn remove_pod(&self, name: &str) {
+        self.delete(&pod_path(name), json!({})).await;
+        self.until_pod(name, "gone", Value::is_null).await;
+    }
+
     /// Waits for an event about a pod. Returns its message.
     pub async fn until_event(&self, pod: &str, reason: &str) -> String {
         let matching = |list: &Value| {
@@ -182,6 +194,11 @@ impl Cluster {
 
 pub fn pod_path(name: &str) -> String {
     format!("/api/v1/namespaces/default/pods/{name}")
+}
+
+/// The status of a pod's first container.
+pub fn container(pod: &Value) -> &Value {
+    &pod["status"]["containerStatuses"][0]
 }
 
 pub fn condition<'a>(object: &'a Value, kind: &str) -> &'a Value {

@@ -70,9 +70,8 @@ async fn a_volume_stays_staged_until_its_last_pod_is_gone_even_over_a_restart() 
     let is_expanded = |claim: &Value| claim["status"]["capacity"]["storage"] == "2Mi";
     cluster.until(&format!("{CLAIMS}/data"), "expanded", is_expanded).await;
     cluster.pod("b", json!({}), spec).await;
-    cluster.until_pod("b", "running", |pod| pod["status"]["phase"] == "Running").await;
-    cluster.delete(&pod_path("a"), json!({})).await;
-    cluster.until_pod("a", "gone", Value::is_null).await;
+    cluster.until_phase("b", "Running").await;
+    cluster.remove_pod("a").await;
     let counts = || {
         ["NodeExpandVolume", "NodeUnpublishVolume", "NodeUnstageVolume"]
             .map(|one| driver.count(one))

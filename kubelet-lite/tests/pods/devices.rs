@@ -23,10 +23,6 @@ struct Register {
     resource: String,
 }
 
-fn is_running(pod: &Value) -> bool {
-    pod["status"]["phase"] == "Running"
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_healthy_device_goes_to_one_pod_at_a_time() {
     let runtime = Arc::new(Recorder::new());
@@ -60,12 +56,12 @@ async fn a_healthy_device_goes_to_one_pod_at_a_time() {
         json!({"containers": [{"name": "c", "image": "i:1", "resources": {"limits": {GPU: "1"}}}]});
     cluster.pod("a", json!({}), spec.clone()).await;
     plugin.until_call("Allocate", &field(1, field(1, "1"))).await;
-    cluster.until_pod("a", "running", is_running).await;
+    cluster.until_phase("a", "Running").await;
     assert_eq!(runtime.config("c").devices[0].container_path.to_str(), Some("/dev/gpu"));
     cluster.pod("b", json!({}), spec).await;
     assert!(cluster.until_event("b", "FailedAllocateDevices").await.contains("Available: 0"));
     cluster.delete(&pod_path("a"), json!({})).await;
-    cluster.until_pod("b", "running", is_running).await;
+    cluster.until_phase("b", "Running").await;
     drop(server);
     cluster.until("/api/v1/nodes/n1", "withdrawn", offers("0")).await;
 }
@@ -99,12 +95,11 @@ async fn a_shared_claim_is_unprepared_after_its_last_pod() {
     let _server = driver.serve(&cluster.files().join("plugins_registry/dra.sock"));
     let _kubelet =
         cluster.kubelet_with(|config| config.cdi_directories = vec![cluster.files().into()]).await;
-    cluster.until_pod("a", "running", is_running).await;
-    cluster.until_pod("b", "running", is_running).await;
+    cluster.until_phase("a", "Running").await;
+    cluster.until_phase("b", "Running").await;
     assert!(runtime.config("c").env.contains(&("GPU".into(), "d".into())));
     for (name, calls) in [("a", 0), ("b", 1)] {
-        cluster.delete(&pod_path(name), json!({})).await;
-        cluster.until_pod(name, "gone", Value::is_null).await;
+        cluster.remove_pod(name).await;
         assert_eq!(driver.count("NodeUnprepareResources"), calls);
     }
 }

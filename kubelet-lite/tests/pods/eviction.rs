@@ -10,7 +10,7 @@ use crate::cluster::{Cluster, condition};
 use crate::recorder::Recorder;
 
 async fn evicted(cluster: &Cluster, name: &str, part: &str) -> Value {
-    let pod = cluster.until_pod(name, "failed", |pod| pod["status"]["phase"] == "Failed").await;
+    let pod = cluster.until_phase(name, "Failed").await;
     assert_eq!(pod["status"]["reason"], "Evicted");
     assert!(pod["status"]["message"].to_string().contains(part), "{pod:#}");
     pod
@@ -31,7 +31,7 @@ async fn a_limit_ends_its_pod_and_pressure_the_others() {
         let spec = json!({"volumes": [{"name": "v", "emptyDir": {"sizeLimit": "8Ki"}}],
             "containers": [{"name": name, "image": "i:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}]});
         cluster.pod(name, json!({}), spec).await;
-        cluster.until_pod(name, "running", |pod| pod["status"]["phase"] == "Running").await;
+        cluster.until_phase(name, "Running").await;
     }
     let file = runtime.config("greedy").mounts[0].host_path.join("file");
     std::fs::write(&file, [1; 64 << 10]).expect("written");

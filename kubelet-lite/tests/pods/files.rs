@@ -7,14 +7,10 @@ use std::sync::Arc;
 use kubelet_lite::rest::{self, PatchKind};
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, pod_path};
+use crate::cluster::Cluster;
 use crate::recorder::Recorder;
 
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
-
-fn running(pod: &Value) -> bool {
-    pod["status"]["phase"] == "Running"
-}
 
 async fn map(cluster: &Cluster, name: &str, data: Value) {
     let map =
@@ -50,7 +46,7 @@ async fn volumes_and_variables_are_filled_and_follow_their_objects() {
         }]
     });
     cluster.pod("web", json!({}), spec).await;
-    cluster.until_pod("web", "running", running).await;
+    cluster.until_phase("web", "Running").await;
     let config = recorder.config("c");
     assert_eq!(config.args, ["--mode=fast"]);
     assert_eq!(config.resources.memory_limit_bytes, Some(64 << 20));
@@ -83,8 +79,7 @@ async fn volumes_and_variables_are_filled_and_follow_their_objects() {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;
     }
 
-    cluster.delete(&pod_path("web"), json!({})).await;
-    cluster.until_pod("web", "gone", Value::is_null).await;
+    cluster.remove_pod("web").await;
     cluster.until_runtime_is_empty().await;
     let left = || fs::read_dir(cluster.files().join("pods")).map_or(0, Iterator::count);
     while left() > 0 {
@@ -105,20 +100,15 @@ async fn what_a_pod_lacks_is_told_and_waited_for() {
         "containers": [{"name": "volume", "image": "hello:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}]
     });
     cluster.pod("volume", json!({}), spec).await;
-    let waits = |reason: &'static str| {
-        move |pod: &Value| {
-            pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == reason
-        }
-    };
-    cluster.until_pod("env", "refused", waits("CreateContainerConfigError")).await;
+    cluster.until_waiting("env", "CreateContainerConfigError").await;
     assert_eq!(cluster.until_event("env", "Failed").await, r#"Error: configmap "late" not found"#);
-    cluster.until_pod("volume", "waiting", waits("ContainerCreating")).await;
+    cluster.until_waiting("volume", "ContainerCreating").await;
     let message = cluster.until_event("volume", "FailedMount").await;
     assert_eq!(message, r#"MountVolume.SetUp failed for volume "v" : configmap "late" not found"#);
 
     map(&cluster, "late", json!({"A": "1"})).await;
-    cluster.until_pod("env", "running", running).await;
-    cluster.until_pod("volume", "running", running).await;
+    cluster.until_phase("env", "Running").await;
+    cluster.until_phase("volume", "Running").await;
     assert!(recorder.config("env").env.contains(&("A".to_owned(), "1".to_owned())));
 }
 
@@ -131,19 +121,13 @@ async fn an_image_that_cannot_be_had_is_told_as_upstream_tells_it() {
     cluster.pod("never", json!({}), never).await;
     let pull = json!({"containers": [{"name": "c", "image": "missing:1"}]});
     cluster.pod("pull", json!({}), pull).await;
-    let reason = |wanted: &'static str| {
-        move |pod: &Value| {
-            pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == wanted
-        }
-    };
-    cluster.until_pod("never", "refused", reason("ErrImageNeverPull")).await;
-    let pod = cluster.until_pod("pull", "failed", reason("ErrImagePull")).await;
+    cluster.until_waiting("never", "ErrImageNeverPull").await;
+    let pod = cluster.until_waiting("pull", "ErrImagePull").await;
     assert_eq!(pod["status"]["phase"], "Pending");
-    cluster.until_pod("pull", "backing off", reason("ImagePullBackOff")).await;
+    cluster.until_waiting("pull", "ImagePullBackOff").await;
     assert_eq!(
         cluster.until_event("pull", "BackOff").await,
         "Back-off pulling image \"missing:1\""
     );
-    cluster.delete(&pod_path("pull"), json!({})).await;
-    cluster.until_pod("pull", "gone", Value::is_null).await;
+    cluster.remove_pod("pull").await;
 }

@@ -21,10 +21,6 @@ fn spec(secrets: &[&str]) -> Value {
     json!({"imagePullSecrets": secrets, "containers": [container]})
 }
 
-fn is_running(pod: &Value) -> bool {
-    pod["status"]["phase"] == "Running"
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_private_image_runs_for_pods_with_its_secret_alone() {
     let cluster = Cluster::with(Arc::new(Recorder::new())).await;
@@ -33,7 +29,7 @@ async fn a_private_image_runs_for_pods_with_its_secret_alone() {
     secret(&cluster, "right", "right").await;
 
     cluster.pod("first", json!({}), spec(&["wrong", "gone", "right"])).await;
-    cluster.until_pod("first", "running", is_running).await;
+    cluster.until_phase("first", "Running").await;
     let missing = cluster.until_event("first", "FailedToRetrieveImagePullSecret").await;
     assert!(missing.contains("(gone)"), "{missing}");
 
@@ -49,7 +45,7 @@ async fn a_private_image_runs_for_pods_with_its_secret_alone() {
         cluster.until_pod(name, "denied", is_denied).await;
     }
     cluster.pod("second", json!({}), spec(&["right"])).await;
-    cluster.until_pod("second", "running", is_running).await;
+    cluster.until_phase("second", "Running").await;
     let message = cluster.until_event("second", "Pulled").await;
     assert!(message.contains("already present on machine"), "{message}");
     kubelet.stop().await;

@@ -5,16 +5,12 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, condition, pod_path};
 use crate::recorder::Recorder;
 
-fn phase<'a>(wanted: &'a str) -> impl Fn(&Value) -> bool + 'a {
-    move |pod| pod["status"]["phase"] == wanted
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pod_runs_and_is_deleted_in_full() {
     let cluster = Cluster::hollow().await;
     let kubelet = cluster.kubelet().await;
     cluster.pod("web", json!({}), json!({})).await;
-    let pod = cluster.until_pod("web", "running", phase("Running")).await;
+    let pod = cluster.until_phase("web", "Running").await;
     let status = &pod["status"];
     assert_eq!(status["podIP"], "10.77.0.2");
     assert_eq!(status["podIPs"], json!([{"ip": "10.77.0.2"}]));
@@ -30,8 +26,7 @@ async fn a_pod_runs_and_is_deleted_in_full() {
     let started = cluster.until_event("web", "Started").await;
     assert!(started.starts_with("Container simulated"), "{started}");
 
-    cluster.delete(&pod_path("web"), json!({})).await;
-    cluster.until_pod("web", "gone", Value::is_null).await;
+    cluster.remove_pod("web").await;
     cluster.until_runtime_is_empty().await;
     assert_eq!(cluster.until_event("web", "Killing").await, "Stopping container c");
     kubelet.stop().await;
@@ -46,20 +41,17 @@ async fn containers_that_end_decide_the_phase_by_the_restart_policy() {
     cluster.pod("bad", ends("3"), json!({"restartPolicy": "Never"})).await;
     cluster.pod("loop", ends("1"), json!({})).await;
 
-    let good = cluster.until_pod("good", "succeeded", phase("Succeeded")).await;
+    let good = cluster.until_phase("good", "Succeeded").await;
     assert_eq!(condition(&good, "Ready")["reason"], "PodCompleted");
     let ended = &good["status"]["containerStatuses"][0]["state"]["terminated"];
     assert_eq!((&ended["reason"], &ended["exitCode"]), (&json!("Completed"), &json!(0)));
 
-    let bad = cluster.until_pod("bad", "failed", phase("Failed")).await;
+    let bad = cluster.until_phase("bad", "Failed").await;
     let ended = &bad["status"]["containerStatuses"][0]["state"]["terminated"];
     assert_eq!((&ended["reason"], &ended["exitCode"]), (&json!("Error"), &json!(3)));
     assert_eq!(bad["status"]["containerStatuses"][0]["restartCount"], 0);
 
-    let waits = |pod: &Value| {
-        pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "CrashLoopBackOff"
-    };
-    let looping = cluster.until_pod("loop", "in a crash loop", waits).await;
+    let looping = cluster.until_waiting("loop", "CrashLoopBackOff").await;
     let container = &looping["status"]["containerStatuses"][0];
     assert_eq!(
         (&looping["status"]["phase"], &container["restartCount"]),
@@ -100,7 +92,7 @@ async fn init_containers_run_in_order_and_a_sidecar_stays() {
     assert_eq!(condition(&waiting, "Initialized")["reason"], "ContainersNotInitialized");
     let state = &waiting["status"]["containerStatuses"][0]["state"];
     assert_eq!(state["waiting"]["reason"], "PodInitializing");
-    let done = cluster.until_pod("steps", "succeeded", phase("Succeeded")).await;
+    let done = cluster.until_phase("steps", "Succeeded").await;
     let inits = done["status"]["initContainerStatuses"].as_array().expect("statuses");
     let ended = |at: usize, field: &str| {
         inits[at]["state"]["terminated"][field].as_str().unwrap_or_default().to_owned()
@@ -113,7 +105,7 @@ async fn a_deadline_fails_the_pod() {
     let cluster = Cluster::hollow().await;
     let _kubelet = cluster.kubelet().await;
     cluster.pod("late", json!({}), json!({"activeDeadlineSeconds": 1})).await;
-    let pod = cluster.until_pod("late", "failed", phase("Failed")).await;
+    let pod = cluster.until_phase("late", "Failed").await;
     assert_eq!(pod["status"]["reason"], "DeadlineExceeded");
     let message = "Pod was active on the node longer than the specified deadline";
     assert_eq!(pod["status"]["message"], message);
@@ -125,7 +117,7 @@ async fn a_pod_that_would_change_the_node_fails_before_it_starts() {
     let _kubelet = cluster.kubelet().await;
     let sysctls = json!([{"name": "vm.swappiness", "value": "1"}]);
     cluster.pod("unsafe", json!({}), json!({"securityContext": {"sysctls": sysctls}})).await;
-    let pod = cluster.until_pod("unsafe", "failed", phase("Failed")).await;
+    let pod = cluster.until_phase("unsafe", "Failed").await;
     assert_eq!(pod["status"]["reason"], "SysctlForbidden");
     let message = "Pod was rejected: forbidden sysctl: \"vm.swappiness\" not allowlisted";
     assert_eq!(pod["status"]["message"], message);
@@ -140,9 +132,9 @@ async fn a_kubelet_that_comes_back_adopts_what_runs_and_ends_what_is_gone() {
     cluster.pod("stays", json!({}), json!({})).await;
     cluster.pod("goes", json!({}), json!({})).await;
     cluster.pod("ends", json!({}), json!({})).await;
-    let before = cluster.until_pod("stays", "running", phase("Running")).await;
-    cluster.until_pod("goes", "running", phase("Running")).await;
-    cluster.until_pod("ends", "running", phase("Running")).await;
+    let before = cluster.until_phase("stays", "Running").await;
+    cluster.until_phase("goes", "Running").await;
+    cluster.until_phase("ends", "Running").await;
     kubelet.stop().await;
     cluster.delete(&pod_path("goes"), json!({"gracePeriodSeconds": 0})).await;
     cluster.delete(&pod_path("ends"), json!({})).await;
@@ -163,7 +155,7 @@ async fn a_pod_whose_sandbox_is_lost_gets_another_and_counts_on() {
     let cluster = Cluster::hollow().await;
     let kubelet = cluster.kubelet().await;
     cluster.pod("web", json!({}), json!({})).await;
-    cluster.until_pod("web", "running", phase("Running")).await;
+    cluster.until_phase("web", "Running").await;
     kubelet.stop().await;
     cluster.runtime.shutdown().await.expect("everything ends");
     let _kubelet = cluster.kubelet().await;
@@ -185,7 +177,7 @@ async fn a_pod_whose_host_port_is_taken_fails() {
         let port = json!({"containerPort": 80, "hostPort": 8080, "protocol": protocol});
         let spec = json!({"containers": [{"name": "c", "image": "i", "ports": [port]}]});
         cluster.pod(name, json!({}), spec).await;
-        cluster.until_pod(name, phase, |pod| pod["status"]["phase"] == phase).await;
+        cluster.until_phase(name, phase).await;
     }
 }
 
@@ -194,7 +186,7 @@ async fn a_pod_whose_worker_panics_gets_another() {
     let cluster = Cluster::with(std::sync::Arc::new(Recorder::new())).await;
     let kubelet = cluster.kubelet().await;
     cluster.pod("panics", json!({}), json!({})).await;
-    cluster.until_pod("panics", "running", phase("Running")).await;
+    cluster.until_phase("panics", "Running").await;
     kubelet.stop().await;
 }
 
@@ -203,11 +195,10 @@ async fn a_kubelet_that_runs_again_has_workers_for_its_pods() {
     let cluster = Cluster::hollow().await;
     let mut kubelet = cluster.kubelet().await;
     cluster.pod("old", json!({}), json!({})).await;
-    cluster.until_pod("old", "running", phase("Running")).await;
+    cluster.until_phase("old", "Running").await;
     kubelet.run_again().await;
     cluster.pod("new", json!({}), json!({})).await;
-    cluster.until_pod("new", "running", phase("Running")).await;
+    cluster.until_phase("new", "Running").await;
     assert!(kubelet.node.pods.find("default", "new").is_some());
-    cluster.delete(&pod_path("old"), json!({})).await;
-    cluster.until_pod("old", "gone", Value::is_null).await;
+    cluster.remove_pod("old").await;
 }

@@ -33,7 +33,7 @@ async fn the_server_serves_logs_pods_and_health() {
     let cluster = Cluster::hollow().await;
     let kubelet = cluster.kubelet().await;
     cluster.pod("web", json!({}), json!({})).await;
-    cluster.until_pod("web", "running", |pod| pod["status"]["phase"] == "Running").await;
+    cluster.until_phase("web", "Running").await;
     let nodes = Nodes::new(vec![kubelet.node.clone()]);
     let logs = "/containerLogs/default/web/c";
     let line = "hollow container c\n".to_owned();
@@ -86,7 +86,7 @@ async fn a_followed_log_ends_with_its_container() {
     let cluster = Cluster::with(recorder.clone()).await;
     let kubelet = cluster.kubelet().await;
     cluster.pod("web", json!({}), json!({"restartPolicy": "Never"})).await;
-    cluster.until_pod("web", "running", |pod| pod["status"]["phase"] == "Running").await;
+    cluster.until_phase("web", "Running").await;
     let log = recorder.config("c").log_path;
     let append = |text: &str| {
         let mut file = File::options().create(true).append(true).open(&log).expect("the log opens");
@@ -125,7 +125,7 @@ async fn logs_go_through_the_apiserver_to_those_who_may() {
         Cluster::with_tls(runtime, Some(of_apiserver.expect("a configuration").into())).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
-    let kubelet = cluster.kubelet_at(address.port()).await;
+    let kubelet = cluster.kubelet_with(|config| config.kubelet_port = address.port()).await;
     let pair = pki.issue_kubelet_server(&host).expect("a certificate");
     let tls = certs::server_config(&pair, ca, certs::ClientAuth::Required, &["http/1.1"]);
     let (tls, cancel) = (tls.expect("a configuration"), CancellationToken::new());
@@ -133,7 +133,7 @@ async fn logs_go_through_the_apiserver_to_those_who_may() {
     let server = tokio::spawn(KubeletServer::serve(listener, tls, nodes, cancel.clone()));
 
     cluster.pod("web", json!({}), json!({})).await;
-    cluster.until_pod("web", "running", |pod| pod["status"]["phase"] == "Running").await;
+    cluster.until_phase("web", "Running").await;
     let logs = "/api/v1/namespaces/default/pods/web/log";
     assert_eq!(cluster.text(logs).await.expect("a log"), "hollow container c\n");
     let refused =

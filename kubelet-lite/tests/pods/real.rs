@@ -7,7 +7,7 @@ use kubelet_lite::runtime::Runtime;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::cluster::{Cluster, condition, pod_path};
+use crate::cluster::{Cluster, condition, container, pod_path};
 
 const HELLO: &str = "coracle/hello:1";
 
@@ -20,10 +20,6 @@ async fn get(address: &str) -> std::io::Result<String> {
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await?;
     Ok(answer)
-}
-
-fn container(pod: &Value) -> &Value {
-    &pod["status"]["containerStatuses"][0]
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -94,8 +90,7 @@ async fn pods_run_for_real() {
     let answer = get(&format!("{ip}:8080")).await.expect("an answer");
     assert!(answer.contains("hello from web at"), "{answer}");
 
-    let ended = |phase: &'static str| move |pod: &Value| pod["status"]["phase"] == phase;
-    cluster.until_pod("cat", "succeeded", ended("Succeeded")).await;
+    cluster.until_phase("cat", "Succeeded").await;
     let nodes = kubelet_lite::server::Nodes::new(vec![kubelet.node.clone()]);
     let request = axum::http::Request::get("/containerLogs/default/cat/c");
     let request = request.body(axum::body::Body::empty()).expect("a request");
@@ -104,10 +99,10 @@ async fn pods_run_for_real() {
     let body = axum::body::to_bytes(response.into_body(), 4096).await.expect("a body");
     assert_eq!(String::from_utf8_lossy(&body).trim_end(), "from the map");
 
-    cluster.until_pod("group", "succeeded", ended("Succeeded")).await;
-    let said = cluster.until_pod("said", "succeeded", ended("Succeeded")).await;
+    cluster.until_phase("group", "Succeeded").await;
+    let said = cluster.until_phase("said", "Succeeded").await;
     assert_eq!(container(&said)["state"]["terminated"]["message"], "bye");
-    let greedy = cluster.until_pod("greedy", "failed", ended("Failed")).await;
+    let greedy = cluster.until_phase("greedy", "Failed").await;
     assert_eq!(container(&greedy)["state"]["terminated"]["reason"], "OOMKilled");
     assert_eq!(container(&greedy)["state"]["terminated"]["exitCode"], 137);
     let restarted = |pod: &Value| container(pod)["restartCount"].as_u64() >= Some(1);
@@ -118,8 +113,7 @@ async fn pods_run_for_real() {
     kubelet.stop().await;
     let kubelet = cluster.kubelet().await;
     let path = pod_path("web");
-    cluster.delete(&pod_path("sick"), json!({})).await;
-    cluster.until_pod("sick", "gone", Value::is_null).await;
+    cluster.remove_pod("sick").await;
     let after = cluster.get(&path).await.expect("there");
     assert_eq!(container(&after)["containerID"], container(&web)["containerID"]);
 

@@ -33,11 +33,6 @@ impl Recorder {
         }
     }
 
-    fn record(&self, config: &ContainerConfig) {
-        let mut configs = self.configs.lock().expect("not poisoned");
-        configs.insert(config.name.clone(), config.clone());
-    }
-
     /// The last configuration of a container, by its name.
     pub fn config(&self, name: &str) -> ContainerConfig {
         let configs = self.configs.lock().expect("not poisoned");
@@ -78,7 +73,7 @@ impl Runtime for Recorder {
         sandbox: &str,
         config: ContainerConfig,
     ) -> Result<String, Error> {
-        self.record(&config);
+        self.configs.lock().expect("not poisoned").insert(config.name.clone(), config.clone());
         self.hollow.create_container(sandbox, config).await
     }
 

@@ -3,7 +3,7 @@
 use kubelet_lite::StaticPods;
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, pod_path};
+use crate::cluster::{Cluster, container, pod_path};
 
 fn admit(pod: &mut Value) -> Result<(), String> {
     let rows = resources::resource::builtin();
@@ -27,7 +27,6 @@ async fn a_static_pod_follows_its_file_and_outlives_its_mirror() {
             format!("apiVersion: v1\nkind: Pod\nmetadata: {{name: web}}\nspec: {spec}\n");
         std::fs::write(&file, manifest).expect("our own");
     };
-    let container = |pod: &Value| pod["status"]["containerStatuses"][0].clone();
     let runs = |pod: &Value, image: &str| {
         container(pod)["ready"] == true && container(pod)["image"] == image
     };
@@ -40,10 +39,8 @@ async fn a_static_pod_follows_its_file_and_outlives_its_mirror() {
     cluster.delete(&pod_path("web-n1"), json!({})).await;
     let is_new =
         |pod: &Value| runs(pod, "one") && pod["metadata"]["uid"] != first["metadata"]["uid"];
-    assert_eq!(
-        container(&cluster.until_pod("web-n1", "mirrored again", is_new).await),
-        container(&first)
-    );
+    let second = cluster.until_pod("web-n1", "mirrored again", is_new).await;
+    assert_eq!(container(&second), container(&first));
 
     write("two");
     cluster.until_pod("web-n1", "replaced", |pod| runs(pod, "two")).await;

@@ -14,7 +14,7 @@ async fn a_token_is_replaced_before_it_expires_and_kept_if_that_fails() {
     let sources = json!([{"serviceAccountToken": {"path": "t", "expirationSeconds": 1000}}]);
     let spec = json!({"volumes": [{"name": "v", "projected": {"sources": sources}}]});
     cluster.pod("p", json!({}), spec).await;
-    let pod = cluster.until_pod("p", "running", |pod| pod["status"]["phase"] == "Running").await;
+    let pod = cluster.until_phase("p", "Running").await;
     let mut pod: Pod = serde_json::from_value(pod).expect("a pod");
     let mut issued = Issued::default();
     let mut token_at = async |pod: &Pod, now| {

@@ -47,6 +47,12 @@ pub struct Device {
 }
 
 impl Mount {
+    /// A writable bind mount without options.
+    pub fn bind(host_path: impl Into<PathBuf>, container_path: impl Into<PathBuf>) -> Self {
+        let (host_path, container_path) = (host_path.into(), container_path.into());
+        Self { host_path, container_path, ..Self::default() }
+    }
+
     /// Marks the host's mount that holds the source as shared, if propagation is asked for. systemd
     /// does that to all mounts; in a container and with other init systems they are private.
     pub fn share_source(&self) -> io::Result<()> {

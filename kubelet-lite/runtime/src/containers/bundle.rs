@@ -139,9 +139,7 @@ impl Creation {
             unmasked_proc: security.unmasked_proc,
             namespaces: PodNamespaces {
                 pause: self.pause,
-                host_network: self.pod.network.is_none(),
-                host_ipc: self.pod.host_ipc,
-                host_pid: self.pod.host_pid,
+                host: HostNamespaces::of(&self.pod),
                 shares_pids: self.pod.shares_pids,
                 pid_target: self.record.pid_target,
             },

@@ -1,6 +1,5 @@
 //! Configuration of the `containers` runtime, and the check whether the machine supports it.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 
 use ipnet::Ipv4Net;
@@ -24,8 +23,6 @@ pub struct ContainersConfig {
     /// Program to run as a pod's shim: this binary, whose first argument `shim` leads to
     /// [`super::shim_main`].
     pub shim_exe: PathBuf,
-    /// Arguments before the sandbox's directory on the shim's command line.
-    pub shim_args: Vec<OsString>,
     pub handlers: super::Handlers,
 }
 
@@ -45,7 +42,6 @@ impl ContainersConfig {
             ipv6: None,
             cni: None,
             shim_exe: shim_exe.into(),
-            shim_args: vec!["shim".into()],
             handlers: super::Handlers::default(),
         }
     }

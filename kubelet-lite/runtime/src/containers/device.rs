@@ -63,12 +63,8 @@ impl Devices {
                 self.nodes.push(node);
             } else {
                 // That guards the mode and owner of the host's node; the device stays writable.
-                self.mounts.push(Mount {
-                    host_path,
-                    container_path,
-                    readonly: true,
-                    ..Mount::default()
-                });
+                self.mounts
+                    .push(Mount { readonly: true, ..Mount::bind(host_path, container_path) });
             }
         }
         Ok(())

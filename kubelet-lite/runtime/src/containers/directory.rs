@@ -51,7 +51,7 @@ pub(crate) struct SandboxRecord {
     pub host_ipc: bool,
     pub shares_pids: bool,
     pub cgroup: String,
-    pub dns: DnsRecord,
+    pub dns: runtime_contract::DnsConfig,
     pub users: Option<runtime_contract::IdRange>,
     /// The OCI runtime that starts its containers, in place of libcontainer.
     pub program: Option<PathBuf>,
@@ -75,15 +75,8 @@ pub(crate) struct NetworkRecord {
     pub cni: Option<Box<network::cni::Attachment>>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct DnsRecord {
-    pub nameservers: Vec<String>,
-    pub searches: Vec<String>,
-    pub options: Vec<String>,
-}
-
 /// A container, as far as its listing and its start need to know it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ContainerRecord {
     pub id: String,
     pub name: String,

@@ -220,26 +220,7 @@ mod tests {
     use super::*;
 
     fn entry(status: Status) -> PodContainer {
-        PodContainer {
-            record: ContainerRecord {
-                id: "c".into(),
-                name: "main".into(),
-                attempt: 0,
-                image: "hello".into(),
-                image_ref: "sha256:0".into(),
-                created_at: 1,
-                log_path: "/log".into(),
-                tty: false,
-                stdin: false,
-                stdin_once: false,
-                pid_target: None,
-                oom_score_adj: None,
-                stop_signal: 15,
-                cgroup: "/c".into(),
-            },
-            status,
-            lost: false,
-        }
+        PodContainer { record: ContainerRecord::default(), status, lost: false }
     }
 
     #[test]

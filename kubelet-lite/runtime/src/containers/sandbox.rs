@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::cgroup;
 use super::client::{Listener, ShimClient, ShimError};
-use super::directory::{DnsRecord, SandboxDirectory, SandboxRecord, save};
+use super::directory::{SandboxDirectory, SandboxRecord, save};
 use super::host_namespaces::HostNamespaces;
 use super::launch::Launch;
 use super::pause;
@@ -21,7 +21,7 @@ use super::spec::PauseSpec;
 use super::state::{Containers, blocking, failed, host_file, now, random_id};
 use super::sysctl;
 use runtime_contract::host::mounts;
-use runtime_contract::{Error, Sandbox, SandboxConfig};
+use runtime_contract::{DnsConfig, Error, Sandbox, SandboxConfig};
 
 const CREATE: &str = "create pod sandbox";
 const STOP: &str = "stop pod sandbox";
@@ -81,11 +81,7 @@ impl Containers {
             host_ipc: config.host_ipc,
             shares_pids: config.share_process_namespace && !config.host_pid,
             cgroup: format!("/{}/{}", self.names.cgroup(), &id[..16]),
-            dns: DnsRecord {
-                nameservers: config.dns.nameservers.clone(),
-                searches: config.dns.searches.clone(),
-                options: config.dns.options.clone(),
-            },
+            dns: config.dns.clone(),
             users: config.users,
             program,
             shim_version: SHIM_VERSION,
@@ -194,7 +190,7 @@ impl Containers {
         let log = std::fs::File::create(pod.directory.path().join("shim.log"));
         let mut command = tokio::process::Command::new(&self.config.shim_exe);
         command
-            .args(&self.config.shim_args)
+            .arg("shim")
             .arg(pod.directory.path())
             .env_clear()
             .current_dir("/")
@@ -316,7 +312,6 @@ impl Containers {
     pub(crate) async fn close(&self) -> Result<(), Error> {
         use futures::StreamExt;
         const AT_ONCE: usize = 16;
-        let mut first_failure = Ok(());
         let ended = futures::stream::iter(self.all_pods())
             .map(|pod| async move {
                 self.signal_all(&pod).await;
@@ -325,9 +320,7 @@ impl Containers {
             })
             .buffer_unordered(AT_ONCE);
         let results: Vec<Result<(), Error>> = ended.collect().await;
-        for result in results {
-            first_failure = first_failure.and(result);
-        }
+        let first_failure: Result<(), Error> = results.into_iter().collect();
         let network = network::cleanup(&self.names).await.map_err(failed("shut down"));
         let (group, sandboxes) = (format!("/{}", self.names.cgroup()), self.sandboxes());
         let local = blocking("shut down", move || {
@@ -365,12 +358,8 @@ pub(crate) fn remove_tree(directory: &Path) -> Result<(), Error> {
     for mount in mounts::mounts_below(directory).map_err(failed(REMOVE))? {
         mounts::unmount(&mount).map_err(failed(REMOVE))?;
     }
-    match std::fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(failed(REMOVE)(format!("{}: {error}", directory.display())))
-        }
-        _ => Ok(()),
-    }
+    let removed = base::file::optional(std::fs::remove_dir_all(directory));
+    removed.map(drop).map_err(|error| failed(REMOVE)(format!("{}: {error}", directory.display())))
 }
 
 fn prepare(
@@ -423,7 +412,7 @@ fn hostname(own: &str) -> String {
 }
 
 /// Content of the pod's resolv.conf: its own DNS configuration, or the host's file if it has none.
-fn resolv_conf(dns: &DnsRecord) -> String {
+fn resolv_conf(dns: &DnsConfig) -> String {
     if dns.nameservers.is_empty() && dns.searches.is_empty() && dns.options.is_empty() {
         return host_file(HOST_RESOLV_CONF);
     }
@@ -445,7 +434,7 @@ mod tests {
 
     #[test]
     fn a_pods_own_dns_is_written_out() {
-        let dns = DnsRecord {
+        let dns = DnsConfig {
             nameservers: vec!["10.96.0.10".into()],
             searches: vec!["default.svc.cluster.local".into(), "svc.cluster.local".into()],
             options: vec!["ndots:5".into()],

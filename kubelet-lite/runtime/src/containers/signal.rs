@@ -1,47 +1,14 @@
 //! Stop signals: names and numbers as Docker and containerd take them.
 
+use nix::sys::signal::Signal;
+
 /// The C library keeps the kernel's first two real-time signals for itself.
 const RTMIN: i32 = 34;
 const RTMAX: i32 = 64;
 
-const NAMED: [(&str, i32); 36] = [
-    ("HUP", 1),
-    ("INT", 2),
-    ("QUIT", 3),
-    ("ILL", 4),
-    ("TRAP", 5),
-    ("ABRT", 6),
-    ("IOT", 6),
-    ("BUS", 7),
-    ("FPE", 8),
-    ("KILL", 9),
-    ("USR1", 10),
-    ("SEGV", 11),
-    ("USR2", 12),
-    ("PIPE", 13),
-    ("ALRM", 14),
-    ("TERM", 15),
-    ("STKFLT", 16),
-    ("CHLD", 17),
-    ("CLD", 17),
-    ("CONT", 18),
-    ("STOP", 19),
-    ("TSTP", 20),
-    ("TTIN", 21),
-    ("TTOU", 22),
-    ("URG", 23),
-    ("XCPU", 24),
-    ("XFSZ", 25),
-    ("VTALRM", 26),
-    ("PROF", 27),
-    ("WINCH", 28),
-    ("IO", 29),
-    ("POLL", 29),
-    ("PWR", 30),
-    ("SYS", 31),
-    ("RTMIN", RTMIN),
-    ("RTMAX", RTMAX),
-];
+/// Names that nix does not know.
+const ALIASES: [(&str, i32); 5] =
+    [("IOT", 6), ("CLD", 17), ("POLL", 29), ("RTMIN", RTMIN), ("RTMAX", RTMAX)];
 
 /// The number of `SIGTERM`, `term`, `15`, `SIGRTMIN+3` or `RTMAX-1`. `None` if it is not a signal.
 pub(crate) fn number(text: &str) -> Option<i32> {
@@ -58,7 +25,8 @@ pub(crate) fn number(text: &str) -> Option<i32> {
         let number = RTMAX - offset.parse::<u8>().ok().map(i32::from)?;
         return Some(number).filter(|number| *number >= RTMIN);
     }
-    NAMED.iter().find(|(known, _)| *known == name).map(|(_, number)| *number)
+    let alias = ALIASES.iter().find(|(known, _)| *known == name).map(|(_, number)| *number);
+    alias.or_else(|| format!("SIG{name}").parse::<Signal>().ok().map(|signal| signal as i32))
 }
 
 #[cfg(test)]
@@ -70,6 +38,7 @@ mod tests {
         for (text, expected) in [
             ("SIGTERM", Some(15)),
             ("quit", Some(3)),
+            ("SIGCLD", Some(17)),
             ("9", Some(9)),
             ("37", Some(37)),
             ("SIGRTMIN+3", Some(37)),

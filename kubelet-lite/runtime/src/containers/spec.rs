@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::capability::{self, Capabilities};
 use super::device::Devices;
+use super::host_namespaces::HostNamespaces;
 use super::user::Identity;
 use runtime_contract::{MASKED_PATHS, Mount, READONLY_PATHS, Resources};
 
@@ -13,9 +14,7 @@ use runtime_contract::{MASKED_PATHS, Mount, READONLY_PATHS, Resources};
 #[derive(Clone, Debug)]
 pub(crate) struct PodNamespaces {
     pub pause: i32,
-    pub host_network: bool,
-    pub host_ipc: bool,
-    pub host_pid: bool,
+    pub host: HostNamespaces,
     pub shares_pids: bool,
     /// A process whose PID namespace is joined instead.
     pub pid_target: Option<i32>,
@@ -120,17 +119,17 @@ impl ContainerSpec<'_> {
         let pod = &self.namespaces;
         let of_pause = |kind: &str, file: &str| json!({ "type": kind, "path": format!("/proc/{}/ns/{file}", pod.pause) });
         let mut namespaces = vec![json!({ "type": "mount" }), of_pause("uts", "uts")];
-        if !pod.host_network {
+        if !pod.host.network {
             namespaces.push(of_pause("network", "net"));
         }
-        if !pod.host_ipc {
+        if !pod.host.ipc {
             namespaces.push(of_pause("ipc", "ipc"));
         }
-        if let Some(pid) = pod.pid_target.filter(|_| !pod.host_pid) {
+        if let Some(pid) = pod.pid_target.filter(|_| !pod.host.pid) {
             namespaces.push(json!({ "type": "pid", "path": format!("/proc/{pid}/ns/pid") }));
         } else if pod.shares_pids {
             namespaces.push(of_pause("pid", "pid"));
-        } else if !pod.host_pid {
+        } else if !pod.host.pid {
             namespaces.push(json!({ "type": "pid" }));
         }
         // As in containerd, a privileged container sees the host's cgroups.
@@ -256,8 +255,7 @@ fn mount(destination: &str, kind: &str, source: &str, options: &[&str]) -> Value
 }
 
 fn bind(destination: &str, source: &Path, readonly: bool) -> Value {
-    let (host_path, container_path) = (source.into(), destination.into());
-    volume(&Mount { host_path, container_path, readonly, ..Mount::default() })
+    volume(&Mount { readonly, ..Mount::bind(source, destination) })
 }
 
 fn volume(own: &Mount) -> Value {
@@ -318,7 +316,6 @@ pub(crate) fn command_line(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::path::PathBuf;
 
     fn strings(words: &[&str]) -> Vec<String> {
         words.iter().map(ToString::to_string).collect()
@@ -368,9 +365,7 @@ mod tests {
             no_new_privs: true,
             namespaces: PodNamespaces {
                 pause: 42,
-                host_network: host,
-                host_ipc: host,
-                host_pid: host,
+                host: HostNamespaces { network: host, ipc: host, pid: host },
                 pid_target: None,
                 shares_pids: false,
             },
@@ -442,12 +437,7 @@ mod tests {
 
     #[test]
     fn own_mounts_replace_the_defaults_and_come_outer_first() {
-        let own = |path: &str| Mount {
-            host_path: PathBuf::from("/h"),
-            container_path: PathBuf::from(path),
-            readonly: true,
-            ..Mount::default()
-        };
+        let own = |path: &str| Mount { readonly: true, ..Mount::bind("/h", path) };
         let spec = spec(false, false, &[own("/a/b"), own("/a"), own("/etc/resolv.conf")]);
         let mounts = spec["mounts"].as_array().expect("a list");
         let at: Vec<&str> = mounts.iter().filter_map(|m| m["destination"].as_str()).collect();

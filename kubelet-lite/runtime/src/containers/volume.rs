@@ -31,7 +31,7 @@ pub(crate) fn mounts<'a>(
         }
         rootfs::create_directory(rootfs, &container_path)?;
         let host_path = resolve(rootfs, &container_path)?;
-        mounts.push(Mount { host_path, container_path, ..Mount::default() });
+        mounts.push(Mount::bind(host_path, container_path));
     }
     Ok(mounts)
 }
@@ -54,11 +54,7 @@ mod tests {
         let root = rootfs.path().canonicalize().expect("a path");
         std::fs::create_dir_all(root.join("srv/data")).expect("a directory");
         std::os::unix::fs::symlink("/srv/data", root.join("data")).expect("a link");
-        let pod = Mount {
-            host_path: "/host".into(),
-            container_path: "/cache".into(),
-            ..Mount::default()
-        };
+        let pod = Mount::bind("/host", "/cache");
         let volumes = ["/data", "/cache/", "new/one", "/"].map(str::to_owned);
         let mounts = mounts(&root, volumes.iter(), &[pod]).expect("mounts");
         let found: Vec<(&Path, &Path)> = mounts

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::Path;
 
 use super::config::{
-    ConfigFile, Descriptor, ImageConfig, Manifest, OCI_CONFIG, OCI_LAYER, OCI_MANIFEST, RootFs,
+    ConfigFile, ImageConfig, Manifest, OCI_CONFIG, OCI_LAYER, OCI_MANIFEST, RootFs,
 };
 use super::error::Error;
 use super::platform::architecture;
@@ -53,7 +53,7 @@ pub(super) fn register(store: &Store) -> Result<(), Error> {
         config,
         layers: vec![layer],
     };
-    let manifest: Descriptor = staging.add_document(&manifest, OCI_MANIFEST)?;
+    let manifest = staging.add_document(&manifest, OCI_MANIFEST)?;
     let names = vec![HELLO_REFERENCE.to_owned()];
     staging.commit(&[Staged { manifest, names, digests: vec![] }]).map(|_| ())
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use objects::view::nullable;
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
@@ -51,7 +52,8 @@ pub(crate) struct Manifest {
     pub layers: Vec<Descriptor>,
 }
 
-/// Defaults for running the image: the `config` part of its configuration.
+/// Defaults for running the image: the `config` part of its configuration. Docker writes `null` for an
+/// empty list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ImageConfig {
     #[serde(rename = "User", default, skip_serializing_if = "String::is_empty")]
@@ -133,13 +135,4 @@ pub(crate) fn parse<T: serde::de::DeserializeOwned>(bytes: &[u8], what: &str) ->
         what: what.to_owned(),
         reason: error.to_string(),
     })
-}
-
-/// Docker writes `null` for an empty list.
-fn nullable<'de, D, T>(deserializer: D) -> Result<T, D::Error>
-where
-    D: serde::Deserializer<'de>,
-    T: Default + Deserialize<'de>,
-{
-    Ok(Option::deserialize(deserializer)?.unwrap_or_default())
 }

@@ -1,8 +1,7 @@
 //! SHA-256 digests: the names of blobs, images and layers.
 
-use std::fmt::Write;
 use std::fs::File;
-use std::io::Read;
+use std::io::{self, BufReader};
 use std::path::Path;
 
 use runtime_contract::is_digest;
@@ -21,12 +20,7 @@ pub(super) fn hex_of(digest: &str) -> Result<&str, Error> {
 }
 
 pub(super) fn of_hash(hash: Sha256) -> String {
-    let mut digest = String::with_capacity(PREFIX.len() + 64);
-    digest.push_str(PREFIX);
-    for byte in hash.finalize() {
-        write!(digest, "{byte:02x}").expect("a string takes all that is written");
-    }
-    digest
+    format!("{PREFIX}{:x}", hash.finalize())
 }
 
 pub(super) fn of_bytes(bytes: &[u8]) -> String {
@@ -42,18 +36,8 @@ pub(super) fn of_file(path: &Path) -> Result<(String, u64), Error> {
 }
 
 /// Feeds the rest of `file` to `hash` and returns how many bytes that were.
-pub(super) fn hash_rest(file: &mut File, hash: &mut Sha256) -> std::io::Result<u64> {
-    let mut buffer = vec![0; 128 * 1024];
-    let mut size = 0;
-    loop {
-        match file.read(&mut buffer)? {
-            0 => return Ok(size),
-            read => {
-                hash.update(&buffer[..read]);
-                size += read as u64;
-            }
-        }
-    }
+pub(super) fn hash_rest(file: &mut File, hash: &mut Sha256) -> io::Result<u64> {
+    io::copy(&mut BufReader::with_capacity(128 * 1024, file), hash)
 }
 
 /// The OCI ChainID of each layer, from the bottom up: it names a layer together with those below.

@@ -24,18 +24,14 @@ impl Operation<'_> {
         let Some(bytes) = due(claim, size).filter(|_| !self.source.read_only) else {
             return Ok(());
         };
+        let secret = &self.source.csi.node_expand_secret_ref;
         let request = Expand {
             volume_id: self.record.volume_handle.clone(),
             volume_path: self.driver.path(&self.record.target()),
             required_bytes: Some(bytes),
             staging_path: self.staging_path(),
             capability: self.capability(),
-            secrets: secrets(
-                &shared.client,
-                "nodeExpandSecretRef",
-                &self.source.csi.node_expand_secret_ref,
-            )
-            .await?,
+            secrets: secrets(&shared.client, "nodeExpandSecretRef", secret).await?,
         };
         let _turn = shared.csi.lock(self.record.unique_name()).await;
         let begun = json!({"allocatedResourceStatuses": {"storage": "NodeResizeInProgress"}});

@@ -182,6 +182,7 @@ impl<'a> Operation<'a> {
     }
 
     async fn publish_request(&self, publish_context: Strings) -> Result<Publish, Fault> {
+        let secret = &self.source.csi.node_publish_secret_ref;
         let mut request = Publish {
             volume_id: self.record.volume_handle.clone(),
             publish_context,
@@ -189,12 +190,7 @@ impl<'a> Operation<'a> {
             target_path: self.driver.path(&self.record.target()),
             capability: self.capability(),
             readonly: self.source.read_only,
-            secrets: secrets(
-                &self.shared.client,
-                "nodePublishSecretRef",
-                &self.source.csi.node_publish_secret_ref,
-            )
-            .await?,
+            secrets: secrets(&self.shared.client, "nodePublishSecretRef", secret).await?,
             volume_context: self.source.csi.volume_attributes.clone(),
         };
         if self.settings.pod_info_on_mount {

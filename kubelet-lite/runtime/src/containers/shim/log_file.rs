@@ -16,9 +16,7 @@ pub(super) struct LogFile {
 
 impl LogFile {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
-        if let Some(parent) = path.parent() {
-            fs::create_dir_all(parent)?;
-        }
+        fs::create_dir_all(base::file::parent(path))?;
         let file = File::options().create(true).append(true).mode(0o640).open(path)?;
         Ok(Self { path: path.to_owned(), size: file.metadata()?.len(), file })
     }

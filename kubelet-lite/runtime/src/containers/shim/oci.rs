@@ -11,6 +11,7 @@ use std::process::Command;
 use std::{fs, io};
 
 use nix::poll::{PollFd, PollFlags, poll};
+use nix::sys::signal::{SIGKILL, kill};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::child::Child;
@@ -33,12 +34,8 @@ impl Oci<'_> {
         let mut create = self.command("create");
         create.arg("--bundle").arg(self.child.bundle);
         let created = self.spawn(create, output)?;
-        self.run(self.command("start")).inspect_err(|_| {
-            let _ = nix::sys::signal::kill(
-                nix::unistd::Pid::from_raw(created.0),
-                nix::sys::signal::SIGKILL,
-            );
-        })?;
+        let pid = nix::unistd::Pid::from_raw(created.0);
+        self.run(self.command("start")).inspect_err(|_| _ = kill(pid, SIGKILL))?;
         Ok(created)
     }
 

@@ -5,9 +5,10 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::fd::AsFd;
 use std::os::unix::net::{UnixListener, UnixStream};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
+use base::file::parent;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, Signal, kill, killpg};
@@ -29,6 +30,7 @@ use crate::containers::protocol::{
     Decoder, Exec, ExitEvent, Frame, Input, Phase, Reply, Request, Spawn, StartContainer,
     StartPause, Status,
 };
+use crate::containers::state::now;
 
 /// Most clients at once. The kubelet has one connection, and a new one after a crash.
 const CLIENT_LIMIT: usize = 8;
@@ -221,14 +223,9 @@ impl Server {
             return Ok(Reply::Started { pid });
         }
         let output = Output::nothing().map_err(|error| error.to_string())?;
-        let state = self.state_directory()?;
-        let child = Child {
-            id: PAUSE,
-            state: &state,
-            bundle: &start.bundle,
-            oom_score_adj: start.oom_score_adj,
-            tty: false,
-        };
+        let state = &self.state_directory()?;
+        let (bundle, oom_score_adj) = (&start.bundle, start.oom_score_adj);
+        let child = Child { id: PAUSE, state, bundle, oom_score_adj, tty: false };
         let (pid, _) = child.start(output)?;
         self.pause = Some(pid);
         Ok(Reply::Started { pid })
@@ -284,14 +281,9 @@ impl Server {
         let output = output.map_err(|error| format!("output: {error}"))?;
         let log = LogFile::open(&start.log_path)
             .map_err(|error| format!("log {}: {error}", start.log_path.display()))?;
-        let state = self.state_directory()?;
-        let child = Child {
-            id: &start.container,
-            state: &state,
-            bundle: &start.bundle,
-            oom_score_adj: start.oom_score_adj,
-            tty: start.tty,
-        };
+        let state = &self.state_directory()?;
+        let StartContainer { container: id, bundle, .. } = start;
+        let child = Child { id, state, bundle, oom_score_adj: start.oom_score_adj, tty: start.tty };
         let (pid, ends) = child.start(output)?;
         Ok((pid, Streams::new(ends, log)))
     }
@@ -316,15 +308,9 @@ impl Server {
 
     fn run_command(&mut self, exec: Spawn, output: Output) -> Result<Ends, String> {
         let container = self.running(&exec.container)?;
-        let bundle = container.status_file.parent().unwrap_or(Path::new("")).to_owned();
-        let state = self.state_directory()?;
-        let child = Child {
-            id: &exec.container,
-            state: &state,
-            bundle: &bundle,
-            oom_score_adj: container.oom_score_adj,
-            tty: exec.tty,
-        };
+        let (bundle, oom_score_adj) = (parent(&container.status_file), container.oom_score_adj);
+        let state = &self.state_directory()?;
+        let child = Child { id: &exec.container, state, bundle, oom_score_adj, tty: exec.tty };
         let (pid, ends) = child.exec(exec.command, output)?;
         self.execs.insert(pid, exec.exec);
         Ok(streams::labelled(ends))
@@ -480,8 +466,4 @@ impl Container {
             eprintln!("shim: {}: {error}", self.status_file.display());
         }
     }
-}
-
-fn now() -> i64 {
-    i64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(i64::MAX)
 }

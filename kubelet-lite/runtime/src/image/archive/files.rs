@@ -98,9 +98,8 @@ impl Archive {
             self.links.insert(path, target);
         } else if kind.is_file() {
             let target = self.directory.join(&path);
-            if let Some(parent) = target.parent() {
-                fs::create_dir_all(parent).map_err(Error::io("create", parent))?;
-            }
+            let parent = base::file::parent(&target);
+            fs::create_dir_all(parent).map_err(Error::io("create", parent))?;
             let mut file = File::create(&target).map_err(Error::io("create", &target))?;
             io::copy(entry, &mut file).map_err(Error::io("write", &target))?;
         }

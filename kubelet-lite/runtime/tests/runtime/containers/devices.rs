@@ -35,7 +35,7 @@ async fn a_volume_at_dev_is_left_as_it_is() {
     std::fs::create_dir_all(host_path.join("only")).expect("our own");
     let mut config = node.container_config("c", &["/dev"]);
     config.command = vec!["ls".into()];
-    config.mounts = vec![Mount { host_path, container_path: "/dev".into(), ..Mount::default() }];
+    config.mounts = vec![Mount::bind(host_path, "/dev")];
     assert_eq!(node.output(&node.sandbox("dev").await, config).await, "only\n");
     node.finish().await;
 }

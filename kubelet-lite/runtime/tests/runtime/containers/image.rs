@@ -3,6 +3,7 @@
 use runtime_contract::{ContainerConfig, Runtime};
 
 use super::support::{self, Node, eventually, text_of};
+use crate::images::support::digest;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_container_keeps_its_image() {
@@ -34,10 +35,10 @@ async fn without_overlayfs_the_image_is_copied() {
     node.finish().await;
 }
 
-/// The image of the built-in program with these additions to its configuration.
-fn import(node: &Node, name: &str, additions: serde_json::Value) {
+/// The image of the built-in program with so many layers more, and these additions to its configuration.
+fn import(node: &Node, name: &str, layers: usize, additions: serde_json::Value) {
     let archive = node.path().join("image.tar");
-    std::fs::write(&archive, archive_with(name, 0, additions)).unwrap();
+    std::fs::write(&archive, archive_with(name, layers, additions)).unwrap();
     node.runtime.images().import(&archive, |_| ()).unwrap();
 }
 
@@ -59,12 +60,7 @@ fn archive_with(name: &str, count: usize, additions: serde_json::Value) -> Vec<u
         layer("data/seed", 0o644, b"of the image"),
     ];
     layers.extend((0..count).map(|n| layer("last", 0o644, n.to_string().as_bytes())));
-    let digests = layers.iter().map(|layer| {
-        use sha2::Digest;
-        let hex: String =
-            sha2::Sha256::digest(layer).iter().map(|byte| format!("{byte:02x}")).collect();
-        format!("sha256:{hex}")
-    });
+    let digests = layers.iter().map(|layer| digest(layer));
     let mut settings = serde_json::json!({ "Entrypoint": ["/hello"], "Env": ["PATH=/"] });
     settings.as_object_mut().unwrap().extend(additions.as_object().unwrap().clone());
     let config = serde_json::json!({
@@ -87,9 +83,7 @@ fn archive_with(name: &str, count: usize, additions: serde_json::Value) -> Vec<u
 async fn an_image_of_many_layers_is_mounted() {
     let node = Node::start().await;
     // Their paths take three pages; a mount's options may take one.
-    let archive = node.path().join("deep.tar");
-    std::fs::write(&archive, archive_with("deep:1", 100, serde_json::json!({}))).unwrap();
-    node.runtime.images().import(&archive, |_| ()).unwrap();
+    import(&node, "deep:1", 100, serde_json::json!({}));
     let sandbox = node.sandbox("deep").await;
     let mut config = node.container_config("main", &["cat", "/last"]);
     config.image = "deep:1".to_owned();
@@ -108,7 +102,7 @@ async fn containers_are_stopped_with_their_images_signal() {
         [("systemd", "SIGRTMIN+3", 37), ("nginx", "SIGQUIT", 3), ("unknown", "SIGNOTHING", 15)]
     {
         let image = format!("{name}:1");
-        import(&node, &image, serde_json::json!({ "StopSignal": signal }));
+        import(&node, &image, 0, serde_json::json!({ "StopSignal": signal }));
         let config = ContainerConfig { image, ..node.container_config(name, &["signal"]) };
         let id = node.run(&sandbox, config).await;
         let log = node.container(&id).await.log_path;
@@ -123,13 +117,12 @@ async fn containers_are_stopped_with_their_images_signal() {
 async fn an_images_volumes_are_writable_on_a_readonly_root() {
     let node = Node::start().await;
     let sandbox = node.sandbox("volumes").await;
-    import(&node, "volumes:1", serde_json::json!({ "Volumes": { "/data": {}, "/": {} } }));
+    import(&node, "volumes:1", 0, serde_json::json!({ "Volumes": { "/data": {}, "/": {} } }));
     let run = async |name: &str, args: &[&str]| {
         let mut config = node.container_config(name, args);
         config.image = "volumes:1".into();
         config.security.readonly_rootfs = true;
-        let id = node.run(&sandbox, config).await;
-        (node.ended(&id).await.exit_code, text_of(&node.path().join(format!("logs/{name}.log"))))
+        node.outcome(&sandbox, config).await
     };
     assert_eq!(run("seed", &["cat", "/data/seed"]).await, (0, "of the image".to_owned()));
     assert_eq!(run("volume", &["write", "/data/file", "x"]).await.0, 0);

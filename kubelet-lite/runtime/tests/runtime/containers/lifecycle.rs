@@ -241,12 +241,7 @@ async fn environment_mounts_and_working_directory_are_the_pods() {
     let volume = node.path().join("volume");
     std::fs::create_dir(&volume).unwrap();
     std::fs::write(volume.join("in"), "from the host").unwrap();
-    let mount = |readonly| Mount {
-        host_path: volume.clone(),
-        container_path: "/data/deep".into(),
-        readonly,
-        ..Mount::default()
-    };
+    let mount = |readonly| Mount { readonly, ..Mount::bind(&volume, "/data/deep") };
     let mut config = node.container_config("read", &["cat", "/data/deep/in"]);
     config.mounts = vec![mount(true)];
     assert_eq!(node.output(&sandbox, config).await, "from the host");

@@ -2,7 +2,7 @@
 
 use runtime_contract::{ContainerConfig, Mount, Resources, Runtime, SeccompProfile, Security};
 
-use super::support::{self, Node, text_of};
+use super::support::{self, Node};
 
 /// A field of `/proc/<pid>/status`.
 fn field(status: &str, name: &str) -> String {
@@ -50,11 +50,8 @@ async fn users_and_capabilities_are_as_requested() {
 
     let mut config = node.container_config("readonly", &["write", "/file", "x"]);
     config.security.readonly_rootfs = true;
-    let id = node.run(&sandbox, config).await;
-    let ended = node.ended(&id).await;
-    assert_eq!(ended.exit_code, 1);
-    let said = text_of(&ended.log_path);
-    assert!(said.contains("Read-only file system"), "{said}");
+    let (code, said) = node.outcome(&sandbox, config).await;
+    assert!(code == 1 && said.contains("Read-only file system"), "{said}");
     node.finish().await;
 }
 
@@ -149,9 +146,7 @@ async fn seccomp_profiles_are_applied() {
     let sandbox = node.sandbox("seccomp").await;
     let run = async |name: &str, security: Security, args: &[&str]| {
         let config = ContainerConfig { security, ..node.container_config(name, args) };
-        let id = node.run(&sandbox, config).await;
-        let ended = node.ended(&id).await;
-        (ended.exit_code, text_of(&ended.log_path))
+        node.outcome(&sandbox, config).await
     };
     let default = Security { seccomp: SeccompProfile::RuntimeDefault, ..Security::default() };
     for (name, security, expected) in [
@@ -200,15 +195,9 @@ async fn devices_of_the_host_are_closed() {
     nix::sys::stat::mknod(&volume.join("kmsg"), kind, mode, device).unwrap();
     let run = async |name: &str, privileged: bool| {
         let mut config = node.container_config(name, &["write", "/volume/kmsg", ""]);
-        config.mounts = vec![Mount {
-            host_path: volume.clone(),
-            container_path: "/volume".into(),
-            readonly: false,
-            ..Mount::default()
-        }];
+        config.mounts = vec![Mount::bind(&volume, "/volume")];
         config.security.privileged = privileged;
-        let id = node.run(&sandbox, config).await;
-        (node.ended(&id).await.exit_code, text_of(&node.path().join(format!("logs/{name}.log"))))
+        node.outcome(&sandbox, config).await
     };
     let (code, said) = run("plain", false).await;
     assert!(code == 1 && said.contains("Operation not permitted"), "{said}");
@@ -262,10 +251,8 @@ async fn limits_are_enforced_and_an_oom_kill_is_reported() {
     let file = format!("/sys/fs/cgroup/{}", values[0].0);
     // A container cannot lift its own limit.
     let lift = node.container_config("lift", &["write", &file, "99999744"]);
-    let id = node.run(&sandbox, lift).await;
-    assert_eq!(node.ended(&id).await.exit_code, 1);
-    let said = text_of(&node.path().join("logs/lift.log"));
-    assert!(said.contains("Read-only file system"), "{said}");
+    let (code, said) = node.outcome(&sandbox, lift).await;
+    assert!(code == 1 && said.contains("Read-only file system"), "{said}");
     let small = node.container_config("small", &["allocate", "8"]);
     assert_eq!(node.output(&sandbox, small).await, "allocated 8 MiB\n");
     node.finish().await;

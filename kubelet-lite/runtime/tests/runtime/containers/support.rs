@@ -123,6 +123,12 @@ impl Node {
         .await
     }
 
+    /// Runs a container to its end. Returns its exit code and what it printed.
+    pub async fn outcome(&self, sandbox: &Sandbox, config: ContainerConfig) -> (i32, String) {
+        let ended = self.ended(&self.run(sandbox, config).await).await;
+        (ended.exit_code, text_of(&ended.log_path))
+    }
+
     /// Runs hello with these arguments to its end and returns what it printed.
     pub async fn output(&self, sandbox: &Sandbox, config: ContainerConfig) -> String {
         let id = self.run(sandbox, config).await;
@@ -134,10 +140,6 @@ impl Node {
     /// Shuts the runtime down and asserts that nothing is left.
     pub async fn finish(self) {
         self.runtime.shutdown().await.expect("a shutdown");
-        self.assert_clean().await;
-    }
-
-    pub async fn assert_clean(&self) {
         let left = network::leftovers(&self.names()).await.expect("a listing");
         assert!(left.is_empty(), "{left:?}");
         let mounts = std::fs::read_to_string("/proc/self/mountinfo").expect("the mount table");

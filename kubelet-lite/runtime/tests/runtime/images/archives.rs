@@ -7,7 +7,7 @@ use container_runtime::image::{Error, HELLO_REFERENCE, Progress};
 use serde_json::json;
 
 use super::support::{
-    ARCHITECTURE, TestStore, digest, gzip, image, layout, link, named, raw, tar, two_layers,
+    ARCHITECTURE, TestStore, digest, file, gzip, image, layout, link, named, tar, two_layers,
 };
 
 #[test]
@@ -89,16 +89,10 @@ fn what_docker_saves_is_imported() {
     }]);
     let manifest = serde_json::to_vec(&manifest).unwrap();
     let mut archive = tar::Builder::new(vec![]);
-    let add = |archive: &mut tar::Builder<Vec<u8>>, path: &str, bytes: &[u8]| {
-        let mut header = tar::Header::new_gnu();
-        header.set_entry_type(tar::EntryType::Regular);
-        header.set_mode(0o644);
-        raw(archive, header, path, bytes);
-    };
-    add(&mut archive, "manifest.json", &manifest);
-    add(&mut archive, "c.json", &made.config);
-    add(&mut archive, "a/layer.tar", &layers[0]);
-    add(&mut archive, "real/layer.tar", &layers[1]);
+    file(&mut archive, "manifest.json", &manifest);
+    file(&mut archive, "c.json", &made.config);
+    file(&mut archive, "a/layer.tar", &layers[0]);
+    file(&mut archive, "real/layer.tar", &layers[1]);
     link(&mut archive, tar::EntryType::Symlink, "b/layer.tar", "../real/layer.tar");
     let archive = test.file("saved.tar", &archive.into_inner().unwrap());
     let imported = test.store.import(&archive, |_| ()).unwrap();

@@ -4,7 +4,9 @@ use std::fs;
 
 use container_runtime::image::unpack_layer;
 
-use super::support::{ARCHITECTURE, TestStore, digest, gzip, image, layout, link, named, raw, tar};
+use super::support::{
+    ARCHITECTURE, TestStore, digest, file, gzip, image, layout, link, named, raw, tar,
+};
 
 #[test]
 fn layers_apply_deletions() {
@@ -61,12 +63,6 @@ fn no_layer_leads_out_of_its_root() {
     fs::create_dir(&outside).unwrap();
     fs::write(outside.join("victim"), "whole").unwrap();
     let outside = outside.to_str().unwrap();
-    let file = |path: &str| -> (tar::Header, String) {
-        let mut header = tar::Header::new_gnu();
-        header.set_entry_type(tar::EntryType::Regular);
-        header.set_mode(0o644);
-        (header, path.to_owned())
-    };
     let attempt = |name: &str, entries: &dyn Fn(&mut tar::Builder<Vec<u8>>)| {
         let mut layer = tar::Builder::new(vec![]);
         entries(&mut layer);
@@ -77,15 +73,13 @@ fn no_layer_leads_out_of_its_root() {
         (target, unpacked.map_err(|error| error.to_string()))
     };
     let (_, climbing) = attempt("climbing", &|layer| {
-        let (header, path) = file("a/../../outside/victim");
-        raw(layer, header, &path, b"broken");
+        file(layer, "a/../../outside/victim", b"broken");
     });
     assert!(climbing.unwrap_err().contains("leads out of the root"));
     // Through a link that the layer planted: within the root, or not at all.
     let (target, _) = attempt("planted", &|layer| {
         link(layer, tar::EntryType::Symlink, "way", outside);
-        let (header, path) = file("way/victim");
-        raw(layer, header, &path, b"broken");
+        file(layer, "way/victim", b"broken");
     });
     assert!(target.join("way").is_symlink());
     let (_, hard) = attempt("hard", &|layer| {
@@ -95,8 +89,7 @@ fn no_layer_leads_out_of_its_root() {
     // Over a link: the link is replaced, not followed.
     let (target, replaced) = attempt("replaced", &|layer| {
         link(layer, tar::EntryType::Symlink, "victim", &format!("{outside}/victim"));
-        let (header, path) = file("victim");
-        raw(layer, header, &path, b"own");
+        file(layer, "victim", b"own");
     });
     replaced.unwrap();
     assert_eq!(fs::read(target.join("victim")).unwrap(), b"own");

@@ -5,4 +5,4 @@ mod archives;
 mod layers;
 mod pulls;
 mod registry;
-mod support;
+pub mod support;

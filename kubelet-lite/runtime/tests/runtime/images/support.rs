@@ -11,8 +11,7 @@ use sha2::{Digest, Sha256};
 pub const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
 
 pub fn digest(bytes: &[u8]) -> String {
-    let hex: String = Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("sha256:{hex}")
+    format!("sha256:{:x}", Sha256::digest(bytes))
 }
 
 /// A tar of entries: path, and content or `None` for a directory.
@@ -39,6 +38,13 @@ pub fn raw(tar: &mut tar::Builder<Vec<u8>>, mut header: tar::Header, path: &str,
     header.set_gid(u64::from(nix::unistd::getegid().as_raw()));
     header.set_cksum();
     tar.append(&header, content).expect("memory");
+}
+
+pub fn file(tar: &mut tar::Builder<Vec<u8>>, path: &str, content: &[u8]) {
+    let mut header = tar::Header::new_gnu();
+    header.set_entry_type(tar::EntryType::Regular);
+    header.set_mode(0o644);
+    raw(tar, header, path, content);
 }
 
 pub fn link(tar: &mut tar::Builder<Vec<u8>>, kind: tar::EntryType, path: &str, target: &str) {
