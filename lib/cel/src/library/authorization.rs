@@ -7,69 +7,63 @@ use std::sync::Arc;
 
 use objects::validation::names;
 
-use super::Function;
+use super::{Function, function};
 use crate::failure::Failure;
 use crate::types::Library;
 use crate::value::{Outcome, Value};
 
 pub(crate) const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "path",
-        signatures: &["authorizer_path Authorizer.(string) PathCheck"],
-        call: path,
-    },
-    Function {
-        name: "group",
-        signatures: &["authorizer_group Authorizer.(string) GroupCheck"],
-        call: group,
-    },
-    Function {
-        name: "serviceAccount",
-        signatures: &["authorizer_serviceaccount Authorizer.(string, string) Authorizer"],
-        call: service_account,
-    },
-    Function {
-        name: "resource",
-        signatures: &["groupcheck_resource GroupCheck.(string) ResourceCheck"],
-        call: resource,
-    },
-    Function {
-        name: "subresource",
-        signatures: &["resourcecheck_subresource ResourceCheck.(string) ResourceCheck"],
-        call: subresource,
-    },
-    Function {
-        name: "namespace",
-        signatures: &["resourcecheck_namespace ResourceCheck.(string) ResourceCheck"],
-        call: namespace,
-    },
-    Function {
-        name: "name",
-        signatures: &["resourcecheck_name ResourceCheck.(string) ResourceCheck"],
-        call: name,
-    },
-    Function {
-        name: "fieldSelector",
-        signatures: &["authorizer_fieldselector ResourceCheck.(string) ResourceCheck"],
-        call: field_selector,
-    },
-    Function {
-        name: "labelSelector",
-        signatures: &["authorizer_labelselector ResourceCheck.(string) ResourceCheck"],
-        call: label_selector,
-    },
-    Function {
-        name: "check",
-        signatures: &[
+    function("path", &["authorizer_path Authorizer.(string) PathCheck"], path),
+    function("group", &["authorizer_group Authorizer.(string) GroupCheck"], group),
+    function(
+        "serviceAccount",
+        &["authorizer_serviceaccount Authorizer.(string, string) Authorizer"],
+        service_account,
+    ),
+    function("resource", &["groupcheck_resource GroupCheck.(string) ResourceCheck"], resource),
+    function(
+        "subresource",
+        &["resourcecheck_subresource ResourceCheck.(string) ResourceCheck"],
+        |args| narrowed(args, |access| &mut access.subresource),
+    ),
+    function(
+        "namespace",
+        &["resourcecheck_namespace ResourceCheck.(string) ResourceCheck"],
+        |args| narrowed(args, |access| &mut access.namespace),
+    ),
+    function("name", &["resourcecheck_name ResourceCheck.(string) ResourceCheck"], |args| {
+        narrowed(args, |access| &mut access.name)
+    }),
+    function(
+        "fieldSelector",
+        &["authorizer_fieldselector ResourceCheck.(string) ResourceCheck"],
+        |args| narrowed(args, |access| &mut access.field_selector),
+    ),
+    function(
+        "labelSelector",
+        &["authorizer_labelselector ResourceCheck.(string) ResourceCheck"],
+        |args| narrowed(args, |access| &mut access.label_selector),
+    ),
+    function(
+        "check",
+        &[
             "pathcheck_check PathCheck.(string) Decision",
             "resourcecheck_check ResourceCheck.(string) Decision",
         ],
-        call: check,
-    },
-    Function { name: "errored", signatures: &["decision_errored Decision.() bool"], call: errored },
-    Function { name: "error", signatures: &["decision_error Decision.() string"], call: error },
-    Function { name: "allowed", signatures: &["decision_allowed Decision.() bool"], call: allowed },
-    Function { name: "reason", signatures: &["decision_reason Decision.() string"], call: reason },
+        check,
+    ),
+    function("errored", &["decision_errored Decision.() bool"], |args| {
+        Ok(Value::Bool(decision(args)?.error.is_some()))
+    }),
+    function("error", &["decision_error Decision.() string"], |args| {
+        Ok(Value::string(decision(args)?.error.clone().unwrap_or_default()))
+    }),
+    function("allowed", &["decision_allowed Decision.() bool"], |args| {
+        Ok(Value::Bool(decision(args)?.allowed))
+    }),
+    function("reason", &["decision_reason Decision.() string"], |args| {
+        Ok(Value::string(decision(args)?.reason.clone()))
+    }),
 ];
 
 /// Decides about access. Without a service account, the user is the one of the request.
@@ -184,26 +178,6 @@ fn narrowed<'a>(args: &[Value<'a>], field: fn(&mut Access) -> &mut String) -> Ou
     Ok(question.into())
 }
 
-fn subresource<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    narrowed(args, |access| &mut access.subresource)
-}
-
-fn namespace<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    narrowed(args, |access| &mut access.namespace)
-}
-
-fn name<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    narrowed(args, |access| &mut access.name)
-}
-
-fn field_selector<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    narrowed(args, |access| &mut access.field_selector)
-}
-
-fn label_selector<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    narrowed(args, |access| &mut access.label_selector)
-}
-
 fn check<'a>(args: &[Value<'a>]) -> Outcome<'a> {
     let asked = asked(args, Library::PathCheck).or_else(|_| asked(args, Library::ResourceCheck));
     let (mut question, verb) = asked?;
@@ -217,20 +191,4 @@ fn decision<'v>(args: &'v [Value]) -> Result<&'v Decision, Failure> {
         [Value::Decision(decision)] => Ok(decision),
         _ => Err(Failure::NoOverload),
     }
-}
-
-fn errored<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::Bool(decision(args)?.error.is_some()))
-}
-
-fn error<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::string(decision(args)?.error.clone().unwrap_or_default()))
-}
-
-fn allowed<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::Bool(decision(args)?.allowed))
-}
-
-fn reason<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::string(decision(args)?.reason.clone()))
 }

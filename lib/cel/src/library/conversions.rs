@@ -1,43 +1,36 @@
 //! Conversions between types: `int('12')`, `string(1.5)`, `timestamp('2026-01-01T00:00:00Z')`.
 
-use super::Function;
+use super::{Function, function};
 use crate::failure::Failure;
 use crate::value::{Outcome, Text, Timestamp, Value, shown_double};
 
 pub const FUNCTIONS: &[Function] = &[
-    Function { name: "type", signatures: &["type (A) type(A)"], call: type_of },
-    Function { name: "dyn", signatures: &["to_dyn (A) dyn"], call: same },
-    Function {
-        name: "bool",
-        signatures: &["bool_to_bool (bool) bool", "string_to_bool (string) bool"],
-        call: to_bool,
-    },
-    Function {
-        name: "bytes",
-        signatures: &["bytes_to_bytes (bytes) bytes", "string_to_bytes (string) bytes"],
-        call: to_bytes,
-    },
-    Function {
-        name: "double",
-        signatures: &[
+    function("type", &["type (A) type(A)"], type_of),
+    function("dyn", &["to_dyn (A) dyn"], same),
+    function("bool", &["bool_to_bool (bool) bool", "string_to_bool (string) bool"], to_bool),
+    function(
+        "bytes",
+        &["bytes_to_bytes (bytes) bytes", "string_to_bytes (string) bytes"],
+        to_bytes,
+    ),
+    function(
+        "double",
+        &[
             "double_to_double (double) double",
             "int64_to_double (int) double",
             "string_to_double (string) double",
             "uint64_to_double (uint) double",
         ],
-        call: to_double,
-    },
-    Function {
-        name: "duration",
-        signatures: &[
-            "duration_to_duration (duration) duration",
-            "string_to_duration (string) duration",
-        ],
-        call: to_duration,
-    },
-    Function {
-        name: "int",
-        signatures: &[
+        to_double,
+    ),
+    function(
+        "duration",
+        &["duration_to_duration (duration) duration", "string_to_duration (string) duration"],
+        to_duration,
+    ),
+    function(
+        "int",
+        &[
             "int64_to_int64 (int) int",
             "double_to_int64 (double) int",
             "duration_to_int64 (duration) int",
@@ -45,11 +38,11 @@ pub const FUNCTIONS: &[Function] = &[
             "timestamp_to_int64 (timestamp) int",
             "uint64_to_int64 (uint) int",
         ],
-        call: to_int,
-    },
-    Function {
-        name: "string",
-        signatures: &[
+        to_int,
+    ),
+    function(
+        "string",
+        &[
             "string_to_string (string) string",
             "bool_to_string (bool) string",
             "bytes_to_string (bytes) string",
@@ -59,27 +52,27 @@ pub const FUNCTIONS: &[Function] = &[
             "timestamp_to_string (timestamp) string",
             "uint64_to_string (uint) string",
         ],
-        call: to_string,
-    },
-    Function {
-        name: "timestamp",
-        signatures: &[
+        to_string,
+    ),
+    function(
+        "timestamp",
+        &[
             "timestamp_to_timestamp (timestamp) timestamp",
             "int64_to_timestamp (int) timestamp",
             "string_to_timestamp (string) timestamp",
         ],
-        call: to_timestamp,
-    },
-    Function {
-        name: "uint",
-        signatures: &[
+        to_timestamp,
+    ),
+    function(
+        "uint",
+        &[
             "uint64_to_uint64 (uint) uint",
             "double_to_uint64 (double) uint",
             "int64_to_uint64 (int) uint",
             "string_to_uint64 (string) uint",
         ],
-        call: to_uint,
-    },
+        to_uint,
+    ),
 ];
 
 /// Conversions, which run once if their argument is a literal.

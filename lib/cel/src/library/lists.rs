@@ -1,6 +1,6 @@
 //! Lists: order, sums, search, parts.
 
-use super::{Function, operators};
+use super::{Function, function, operators};
 use crate::failure::Failure;
 use crate::value::{List, Outcome, Value};
 
@@ -26,47 +26,32 @@ macro_rules! comparable {
 }
 
 pub const FUNCTIONS: &[Function] = &[
-    Function { name: "isSorted", signatures: comparable!("is_sorted_bool", bool), call: is_sorted },
-    Function {
-        name: "sum",
-        signatures: &[
+    function("isSorted", comparable!("is_sorted_bool", bool), is_sorted),
+    function(
+        "sum",
+        &[
             "list_int_sum_int list(int).() int",
             "list_uint_sum_uint list(uint).() uint",
             "list_double_sum_double list(double).() double",
             "list_duration_sum_duration list(duration).() duration",
         ],
-        call: sum,
-    },
-    Function { name: "max", signatures: comparable!("max", item), call: max },
-    Function { name: "min", signatures: comparable!("min", item), call: min },
-    Function {
-        name: "indexOf",
-        signatures: &["list_a_index_of_int list(A).(A) int"],
-        call: index_of,
-    },
-    Function {
-        name: "lastIndexOf",
-        signatures: &["list_a_last_index_of_int list(A).(A) int"],
-        call: last_index_of,
-    },
-    Function {
-        name: "includes",
-        signatures: &["list_includes_dyn_dyn dyn.(dyn) bool"],
-        call: includes,
-    },
-    Function { name: "slice", signatures: &["list_slice list(T).(int, int) list(T)"], call: slice },
-    Function {
-        name: "flatten",
-        signatures: &[
-            "list_flatten list(list(T)).() list(T)",
-            "list_flatten_int list(dyn).(int) list(dyn)",
-        ],
-        call: flatten,
-    },
-    Function { name: "sort", signatures: comparable!("sort", list), call: sort },
-    Function {
-        name: "@sortByAssociatedKeys",
-        signatures: &[
+        sum,
+    ),
+    function("max", comparable!("max", item), |args| extreme(args, "max", true)),
+    function("min", comparable!("min", item), |args| extreme(args, "min", false)),
+    function("indexOf", &["list_a_index_of_int list(A).(A) int"], index_of),
+    function("lastIndexOf", &["list_a_last_index_of_int list(A).(A) int"], last_index_of),
+    function("includes", &["list_includes_dyn_dyn dyn.(dyn) bool"], includes),
+    function("slice", &["list_slice list(T).(int, int) list(T)"], slice),
+    function(
+        "flatten",
+        &["list_flatten list(list(T)).() list(T)", "list_flatten_int list(dyn).(int) list(dyn)"],
+        flatten,
+    ),
+    function("sort", comparable!("sort", list), sort),
+    function(
+        "@sortByAssociatedKeys",
+        &[
             "list_int_sortByAssociatedKeys list(T).(list(int)) list(T)",
             "list_uint_sortByAssociatedKeys list(T).(list(uint)) list(T)",
             "list_double_sortByAssociatedKeys list(T).(list(double)) list(T)",
@@ -76,15 +61,11 @@ pub const FUNCTIONS: &[Function] = &[
             "list_string_sortByAssociatedKeys list(T).(list(string)) list(T)",
             "list_bytes_sortByAssociatedKeys list(T).(list(bytes)) list(T)",
         ],
-        call: sort_by_keys,
-    },
-    Function { name: "lists.range", signatures: &["lists_range (int) list(int)"], call: range },
-    Function { name: "reverse", signatures: &["list_reverse list(T).() list(T)"], call: reverse },
-    Function {
-        name: "distinct",
-        signatures: &["list_distinct list(T).() list(T)"],
-        call: distinct,
-    },
+        sort_by_keys,
+    ),
+    function("lists.range", &["lists_range (int) list(int)"], range),
+    function("reverse", &["list_reverse list(T).() list(T)"], reverse),
+    function("distinct", &["list_distinct list(T).() list(T)"], distinct),
 ];
 
 type Items<'a> = Result<Vec<Value<'a>>, Failure>;
@@ -126,14 +107,6 @@ fn extreme<'a>(args: &[Value<'a>], name: &str, greatest: bool) -> Outcome<'a> {
         let better = if greatest { order.is_gt() } else { order.is_lt() };
         Ok(if better { item } else { best })
     })
-}
-
-fn max<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    extreme(args, "max", true)
-}
-
-fn min<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    extreme(args, "min", false)
 }
 
 fn found<'a>(index: Option<usize>) -> Outcome<'a> {

@@ -3,29 +3,27 @@
 use regex::Regex;
 
 use super::strings::texts;
-use super::{Function, pattern};
+use super::{Function, function, pattern};
 use crate::failure::Failure;
 use crate::value::{Outcome, Value};
 
 pub const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "matches",
-        signatures: &["matches (string, string) bool", "matches_string string.(string) bool"],
-        call: matches,
-    },
-    Function {
-        name: "find",
-        signatures: &["string_find_string string.(string) string"],
-        call: find,
-    },
-    Function {
-        name: "findAll",
-        signatures: &[
+    function(
+        "matches",
+        &["matches (string, string) bool", "matches_string string.(string) bool"],
+        |args| with_pattern(args, matches_regex),
+    ),
+    function("find", &["string_find_string string.(string) string"], |args| {
+        with_pattern(args, find_regex)
+    }),
+    function(
+        "findAll",
+        &[
             "string_find_all_string string.(string) list(string)",
             "string_find_all_string_int string.(string, int) list(string)",
         ],
-        call: find_all,
-    },
+        |args| with_pattern(args, find_all_regex),
+    ),
 ];
 
 /// A function's body for a precompiled regular expression; its other arguments keep
@@ -47,18 +45,6 @@ fn with_pattern<'a>(args: &[Value<'a>], call: WithRegex) -> Outcome<'a> {
         return Err(Failure::NoOverload);
     };
     call(&pattern::compile(pattern).map_err(Failure::new)?, args)
-}
-
-fn matches<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    with_pattern(args, matches_regex)
-}
-
-fn find<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    with_pattern(args, find_regex)
-}
-
-fn find_all<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    with_pattern(args, find_all_regex)
 }
 
 fn matches_regex<'a>(regex: &Regex, args: &[Value<'a>]) -> Outcome<'a> {

@@ -43,6 +43,14 @@ pub(crate) struct Function {
     pub call: Native,
 }
 
+const fn function(
+    name: &'static str,
+    signatures: &'static [&'static str],
+    call: Native,
+) -> Function {
+    Function { name, signatures, call }
+}
+
 #[derive(Debug)]
 pub(crate) struct Overload {
     pub id: &'static str,
@@ -72,7 +80,15 @@ pub(crate) fn special<'a>(_: &[Value<'a>]) -> Outcome<'a> {
     Err(Failure::NoOverload)
 }
 
-const LIBRARIES: [&[Function]; 13] = [
+/// The argument of a function that takes one text.
+fn only_text<'v>(args: &'v [Value]) -> Result<&'v str, Failure> {
+    match args {
+        [Value::String(text)] => Ok(text),
+        _ => Err(Failure::NoOverload),
+    }
+}
+
+const LIBRARIES: [&[Function]; 14] = [
     operators::FUNCTIONS,
     conversions::FUNCTIONS,
     times::FUNCTIONS,
@@ -86,6 +102,7 @@ const LIBRARIES: [&[Function]; 13] = [
     url::FUNCTIONS,
     named_format::FUNCTIONS,
     authorization::FUNCTIONS,
+    semver::FUNCTIONS,
 ];
 
 const LIMITED: [(&str, Known); 2] =
@@ -97,7 +114,7 @@ fn functions() -> &'static Functions {
     static FUNCTIONS: OnceLock<Functions> = OnceLock::new();
     FUNCTIONS.get_or_init(|| {
         let mut functions = Functions::new();
-        for function in LIBRARIES.into_iter().flatten().chain(semver::FUNCTIONS) {
+        for function in LIBRARIES.into_iter().flatten() {
             let overloads = functions.entry(function.name).or_default();
             let limit = LIMITED.iter().find(|(name, _)| *name == function.name);
             let known_to = limit.map_or(Known::All, |(_, known)| *known);

@@ -2,8 +2,8 @@
 
 use objects::validation::names;
 
-use super::Function;
 use super::url::Url;
+use super::{Function, function, only_text};
 use crate::failure::Failure;
 use crate::value::{Outcome, Timestamp, Value};
 
@@ -17,51 +17,40 @@ pub struct NamedFormat {
 }
 
 macro_rules! formats {
-    ($($name:literal $function:ident $pattern:literal $check:expr;)*) => {
+    ($($name:literal $pattern:literal $check:expr;)*) => {
         static FORMATS: [NamedFormat; [$($name),*].len()] =
             [$(NamedFormat { name: $name, check: $check, pattern: $pattern }),*];
 
         pub(crate) const FUNCTIONS: &[Function] = &[
-            Function {
-                name: "format.named",
-                signatures: &["format-named (string) optional(NamedFormat)"],
-                call: named,
-            },
-            Function {
-                name: "validate",
-                signatures: &["format-validate NamedFormat.(string) optional(list(string))"],
-                call: validate,
-            },
-            $(Function {
-                name: concat!("format.", $name),
-                signatures: &[concat!("format.", $name, " () NamedFormat")],
-                call: $function,
-            }),*
+            function("format.named", &["format-named (string) optional(NamedFormat)"], named),
+            function(
+                "validate",
+                &["format-validate NamedFormat.(string) optional(list(string))"],
+                validate,
+            ),
+            $(function(
+                concat!("format.", $name),
+                &[concat!("format.", $name, " () NamedFormat")],
+                |_| find($name),
+            )),*
         ];
-
-        $(fn $function<'a>(_: &[Value<'a>]) -> Outcome<'a> {
-            find($name)
-        })*
     };
 }
 
 formats! {
-    "dns1123Label" dns1123_label 30 names::dns1123_label;
-    "dns1123Subdomain" dns1123_subdomain 60 names::dns1123_subdomain;
-    "dns1035Label" dns1035_label 30 names::dns1035_label;
-    "qualifiedName" qualified_name 60 names::qualified_name;
-    "dns1123LabelPrefix" dns1123_label_prefix 30
-        |text| names::as_prefix(names::dns1123_label, text);
-    "dns1123SubdomainPrefix" dns1123_subdomain_prefix 60
-        |text| names::as_prefix(names::dns1123_subdomain, text);
-    "dns1035LabelPrefix" dns1035_label_prefix 30
-        |text| names::as_prefix(names::dns1035_label, text);
-    "labelValue" label_value 40 names::label_value;
-    "uri" uri 1103 |text| Url::parse(text).err().into_iter().collect();
-    "uuid" uuid 70 |text| unless(is_uuid(text), "does not match the UUID format");
-    "byte" byte 84 |text| unless(is_base64(text), "invalid base64");
-    "date" date 71 |text| unless(Timestamp::date(text).is_some(), "invalid date");
-    "datetime" datetime 71 |text| unless(Timestamp::parse(text).is_some(), "invalid datetime");
+    "dns1123Label" 30 names::dns1123_label;
+    "dns1123Subdomain" 60 names::dns1123_subdomain;
+    "dns1035Label" 30 names::dns1035_label;
+    "qualifiedName" 60 names::qualified_name;
+    "dns1123LabelPrefix" 30 |text| names::as_prefix(names::dns1123_label, text);
+    "dns1123SubdomainPrefix" 60 |text| names::as_prefix(names::dns1123_subdomain, text);
+    "dns1035LabelPrefix" 30 |text| names::as_prefix(names::dns1035_label, text);
+    "labelValue" 40 names::label_value;
+    "uri" 1103 |text| Url::parse(text).err().into_iter().collect();
+    "uuid" 70 |text| unless(is_uuid(text), "does not match the UUID format");
+    "byte" 84 |text| unless(is_base64(text), "invalid base64");
+    "date" 71 |text| unless(Timestamp::date(text).is_some(), "invalid date");
+    "datetime" 71 |text| unless(Timestamp::parse(text).is_some(), "invalid datetime");
 }
 
 fn unless(valid: bool, message: &str) -> Vec<String> {
@@ -94,13 +83,7 @@ fn find<'a>(name: &str) -> Outcome<'a> {
 }
 
 fn named<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    match args {
-        [Value::String(name)] => Ok(match find(name) {
-            Ok(format) => Value::present(format),
-            Err(_) => Value::Optional(None),
-        }),
-        _ => Err(Failure::NoOverload),
-    }
+    Ok(find(only_text(args)?).map_or(Value::Optional(None), Value::present))
 }
 
 fn validate<'a>(args: &[Value<'a>]) -> Outcome<'a> {

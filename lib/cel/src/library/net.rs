@@ -5,73 +5,47 @@ use std::sync::Arc;
 
 use ipnet::IpNet;
 
-use super::Function;
+use super::{Function, function, only_text};
 use crate::failure::Failure;
 use crate::value::{Outcome, Value};
 
 pub const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "ip",
-        signatures: &["string_to_ip (string) IP", "cidr_ip CIDR.() IP"],
-        call: ip,
-    },
-    Function { name: "isIP", signatures: &["is_ip (string) bool"], call: is_ip },
-    Function {
-        name: "ip.isCanonical",
-        signatures: &["ip_is_canonical (string) bool"],
-        call: is_canonical,
-    },
-    Function { name: "family", signatures: &["ip_family IP.() int"], call: family },
-    Function {
-        name: "isUnspecified",
-        signatures: &["ip_is_unspecified IP.() bool"],
-        call: is_unspecified,
-    },
-    Function { name: "isLoopback", signatures: &["ip_is_loopback IP.() bool"], call: is_loopback },
-    Function {
-        name: "isLinkLocalMulticast",
-        signatures: &["ip_is_link_local_multicast IP.() bool"],
-        call: is_link_local_multicast,
-    },
-    Function {
-        name: "isLinkLocalUnicast",
-        signatures: &["ip_is_link_local_unicast IP.() bool"],
-        call: is_link_local_unicast,
-    },
-    Function {
-        name: "isGlobalUnicast",
-        signatures: &["ip_is_global_unicast IP.() bool"],
-        call: is_global_unicast,
-    },
-    Function {
-        name: "string",
-        signatures: &["ip_to_string (IP) string", "cidr_to_string (CIDR) string"],
-        call: to_string,
-    },
-    Function { name: "cidr", signatures: &["string_to_cidr (string) CIDR"], call: cidr },
-    Function { name: "isCIDR", signatures: &["is_cidr (string) bool"], call: is_cidr },
-    Function {
-        name: "containsIP",
-        signatures: &[
-            "cidr_contains_ip_string CIDR.(string) bool",
-            "cidr_contains_ip_ip CIDR.(IP) bool",
-        ],
-        call: contains_ip,
-    },
-    Function {
-        name: "containsCIDR",
-        signatures: &[
-            "cidr_contains_cidr_string CIDR.(string) bool",
-            "cidr_contains_cidr CIDR.(CIDR) bool",
-        ],
-        call: contains_cidr,
-    },
-    Function {
-        name: "prefixLength",
-        signatures: &["cidr_prefix_length CIDR.() int"],
-        call: prefix_length,
-    },
-    Function { name: "masked", signatures: &["cidr_masked CIDR.() CIDR"], call: masked },
+    function("ip", &["string_to_ip (string) IP", "cidr_ip CIDR.() IP"], ip),
+    function("isIP", &["is_ip (string) bool"], |args| {
+        Ok(Value::Bool(parse_ip(only_text(args)?).is_ok()))
+    }),
+    function("ip.isCanonical", &["ip_is_canonical (string) bool"], is_canonical),
+    function("family", &["ip_family IP.() int"], family),
+    function("isUnspecified", &["ip_is_unspecified IP.() bool"], |args| {
+        test(args, IpAddr::is_unspecified)
+    }),
+    function("isLoopback", &["ip_is_loopback IP.() bool"], |args| test(args, IpAddr::is_loopback)),
+    function("isLinkLocalMulticast", &["ip_is_link_local_multicast IP.() bool"], |args| {
+        test(args, link_local_multicast)
+    }),
+    function("isLinkLocalUnicast", &["ip_is_link_local_unicast IP.() bool"], |args| {
+        test(args, link_local_unicast)
+    }),
+    function("isGlobalUnicast", &["ip_is_global_unicast IP.() bool"], is_global_unicast),
+    function("string", &["ip_to_string (IP) string", "cidr_to_string (CIDR) string"], to_string),
+    function("cidr", &["string_to_cidr (string) CIDR"], |args| {
+        Ok(Value::Cidr(Arc::new(parse_cidr(only_text(args)?)?)))
+    }),
+    function("isCIDR", &["is_cidr (string) bool"], |args| {
+        Ok(Value::Bool(parse_cidr(only_text(args)?).is_ok()))
+    }),
+    function(
+        "containsIP",
+        &["cidr_contains_ip_string CIDR.(string) bool", "cidr_contains_ip_ip CIDR.(IP) bool"],
+        contains_ip,
+    ),
+    function(
+        "containsCIDR",
+        &["cidr_contains_cidr_string CIDR.(string) bool", "cidr_contains_cidr CIDR.(CIDR) bool"],
+        contains_cidr,
+    ),
+    function("prefixLength", &["cidr_prefix_length CIDR.() int"], prefix_length),
+    function("masked", &["cidr_masked CIDR.() CIDR"], masked),
 ];
 
 fn parse_ip(text: &str) -> Result<IpAddr, Failure> {
@@ -117,18 +91,9 @@ fn ip<'a>(args: &[Value<'a>]) -> Outcome<'a> {
     }
 }
 
-fn is_ip<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    match args {
-        [Value::String(text)] => Ok(Value::Bool(parse_ip(text).is_ok())),
-        _ => Err(Failure::NoOverload),
-    }
-}
-
 fn is_canonical<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    match args {
-        [Value::String(text)] => Ok(Value::Bool(parse_ip(text)?.to_string() == **text)),
-        _ => Err(Failure::NoOverload),
-    }
+    let text = only_text(args)?;
+    Ok(Value::Bool(parse_ip(text)?.to_string() == text))
 }
 
 fn family<'a>(args: &[Value<'a>]) -> Outcome<'a> {
@@ -145,14 +110,6 @@ fn test<'a>(args: &[Value<'a>], test: impl Fn(&IpAddr) -> bool) -> Outcome<'a> {
     }
 }
 
-fn is_unspecified<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    test(args, IpAddr::is_unspecified)
-}
-
-fn is_loopback<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    test(args, IpAddr::is_loopback)
-}
-
 fn link_local_multicast(address: &IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => address.octets().starts_with(&[224, 0, 0]),
@@ -165,14 +122,6 @@ fn link_local_unicast(address: &IpAddr) -> bool {
         IpAddr::V4(address) => address.is_link_local(),
         IpAddr::V6(address) => address.is_unicast_link_local(),
     }
-}
-
-fn is_link_local_multicast<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    test(args, link_local_multicast)
-}
-
-fn is_link_local_unicast<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    test(args, link_local_unicast)
 }
 
 /// As Go has it: private addresses are global.
@@ -190,20 +139,6 @@ fn is_global_unicast<'a>(args: &[Value<'a>]) -> Outcome<'a> {
 fn to_string<'a>(args: &[Value<'a>]) -> Outcome<'a> {
     match args {
         [value @ (Value::Ip(_) | Value::Cidr(_))] => Ok(Value::string(value.to_string())),
-        _ => Err(Failure::NoOverload),
-    }
-}
-
-fn cidr<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    match args {
-        [Value::String(text)] => parse_cidr(text).map(|block| Value::Cidr(Arc::new(block))),
-        _ => Err(Failure::NoOverload),
-    }
-}
-
-fn is_cidr<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    match args {
-        [Value::String(text)] => Ok(Value::Bool(parse_cidr(text).is_ok())),
         _ => Err(Failure::NoOverload),
     }
 }

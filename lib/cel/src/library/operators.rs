@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Function, special};
+use super::{Function, function, special};
 use crate::failure::Failure;
 use crate::value::{Key, Outcome, Value};
 
@@ -25,20 +25,16 @@ const COMPARISONS: &[&str] = &[
 ];
 
 pub const FUNCTIONS: &[Function] = &[
-    Function { name: "_?_:_", signatures: &["conditional (bool, A, A) A"], call: special },
-    Function { name: "_&&_", signatures: &["logical_and (bool, bool) bool"], call: special },
-    Function { name: "_||_", signatures: &["logical_or (bool, bool) bool"], call: special },
-    Function { name: "!_", signatures: &["logical_not (bool) bool"], call: not },
-    Function {
-        name: "@not_strictly_false",
-        signatures: &["not_strictly_false (bool) bool"],
-        call: special,
-    },
-    Function { name: "_==_", signatures: &["equals (A, A) bool"], call: special },
-    Function { name: "_!=_", signatures: &["not_equals (A, A) bool"], call: special },
-    Function {
-        name: "_+_",
-        signatures: &[
+    function("_?_:_", &["conditional (bool, A, A) A"], special),
+    function("_&&_", &["logical_and (bool, bool) bool"], special),
+    function("_||_", &["logical_or (bool, bool) bool"], special),
+    function("!_", &["logical_not (bool) bool"], not),
+    function("@not_strictly_false", &["not_strictly_false (bool) bool"], special),
+    function("_==_", &["equals (A, A) bool"], special),
+    function("_!=_", &["not_equals (A, A) bool"], special),
+    function(
+        "_+_",
+        &[
             "add_bytes (bytes, bytes) bytes",
             "add_double (double, double) double",
             "add_duration_duration (duration, duration) duration",
@@ -49,11 +45,11 @@ pub const FUNCTIONS: &[Function] = &[
             "add_string (string, string) string",
             "add_uint64 (uint, uint) uint",
         ],
-        call: add,
-    },
-    Function {
-        name: "_-_",
-        signatures: &[
+        add,
+    ),
+    function(
+        "_-_",
+        &[
             "subtract_double (double, double) double",
             "subtract_duration_duration (duration, duration) duration",
             "subtract_int64 (int, int) int",
@@ -61,58 +57,46 @@ pub const FUNCTIONS: &[Function] = &[
             "subtract_timestamp_timestamp (timestamp, timestamp) duration",
             "subtract_uint64 (uint, uint) uint",
         ],
-        call: subtract,
-    },
-    Function {
-        name: "_*_",
-        signatures: &[
+        subtract,
+    ),
+    function(
+        "_*_",
+        &[
             "multiply_double (double, double) double",
             "multiply_int64 (int, int) int",
             "multiply_uint64 (uint, uint) uint",
         ],
-        call: multiply,
-    },
-    Function {
-        name: "_/_",
-        signatures: &[
+        multiply,
+    ),
+    function(
+        "_/_",
+        &[
             "divide_double (double, double) double",
             "divide_int64 (int, int) int",
             "divide_uint64 (uint, uint) uint",
         ],
-        call: divide,
-    },
-    Function {
-        name: "_%_",
-        signatures: &["modulo_int64 (int, int) int", "modulo_uint64 (uint, uint) uint"],
-        call: modulo,
-    },
-    Function {
-        name: "-_",
-        signatures: &["negate_double (double) double", "negate_int64 (int) int"],
-        call: negate,
-    },
-    Function { name: "_<_", signatures: COMPARISONS, call: less },
-    Function { name: "_<=_", signatures: COMPARISONS, call: less_equals },
-    Function { name: "_>_", signatures: COMPARISONS, call: greater },
-    Function { name: "_>=_", signatures: COMPARISONS, call: greater_equals },
-    Function {
-        name: "_[_]",
-        signatures: &[
+        divide,
+    ),
+    function("_%_", &["modulo_int64 (int, int) int", "modulo_uint64 (uint, uint) uint"], modulo),
+    function("-_", &["negate_double (double) double", "negate_int64 (int) int"], negate),
+    function("_<_", COMPARISONS, |args| compare(args, Ordering::is_lt)),
+    function("_<=_", COMPARISONS, |args| compare(args, Ordering::is_le)),
+    function("_>_", COMPARISONS, |args| compare(args, Ordering::is_gt)),
+    function("_>=_", COMPARISONS, |args| compare(args, Ordering::is_ge)),
+    function(
+        "_[_]",
+        &[
             "index_list (list(A), int) A",
             "index_map (map(A, B), A) B",
             "optional_list_index_int (optional(list(V)), int) optional(V)",
             "optional_map_index_value (optional(map(K, V)), K) optional(V)",
         ],
-        call: special,
-    },
-    Function {
-        name: "@in",
-        signatures: &["in_list (A, list(A)) bool", "in_map (A, map(A, B)) bool"],
-        call: contained,
-    },
-    Function {
-        name: "size",
-        signatures: &[
+        special,
+    ),
+    function("@in", &["in_list (A, list(A)) bool", "in_map (A, map(A, B)) bool"], contained),
+    function(
+        "size",
+        &[
             "size_bytes (bytes) int",
             "bytes_size bytes.() int",
             "size_list (list(A)) int",
@@ -122,8 +106,8 @@ pub const FUNCTIONS: &[Function] = &[
             "size_string (string) int",
             "string_size string.() int",
         ],
-        call: size,
-    },
+        size,
+    ),
 ];
 
 const INT: Failure = Failure::Other(std::borrow::Cow::Borrowed("integer overflow"));
@@ -229,22 +213,6 @@ fn compare<'a>(args: &[Value<'a>], holds: fn(Ordering) -> bool) -> Outcome<'a> {
         [a, b] => Ok(Value::Bool(holds(a.order(b)?))),
         _ => Err(Failure::NoOverload),
     }
-}
-
-fn less<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    compare(args, Ordering::is_lt)
-}
-
-fn less_equals<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    compare(args, Ordering::is_le)
-}
-
-fn greater<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    compare(args, Ordering::is_gt)
-}
-
-fn greater_equals<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    compare(args, Ordering::is_ge)
 }
 
 fn contained<'a>(args: &[Value<'a>]) -> Outcome<'a> {

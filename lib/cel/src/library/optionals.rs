@@ -1,60 +1,34 @@
 //! Optional values.
 
-use super::{Function, special};
+use super::{Function, function, special};
 use crate::failure::Failure;
 use crate::value::{Outcome, Value};
 
 pub const FUNCTIONS: &[Function] = &[
-    Function { name: "optional.of", signatures: &["optional_of (V) optional(V)"], call: of },
-    Function {
-        name: "optional.ofNonZeroValue",
-        signatures: &["optional_ofNonZeroValue (V) optional(V)"],
-        call: of_non_zero,
-    },
-    Function { name: "optional.none", signatures: &["optional_none () optional(V)"], call: none },
-    Function { name: "value", signatures: &["optional_value optional(V).() V"], call: value },
-    Function {
-        name: "hasValue",
-        signatures: &["optional_hasValue optional(V).() bool"],
-        call: has_value,
-    },
-    Function {
-        name: "or",
-        signatures: &["optional_or_optional optional(V).(optional(V)) optional(V)"],
-        call: special,
-    },
-    Function {
-        name: "orValue",
-        signatures: &["optional_orValue_value optional(V).(V) V"],
-        call: special,
-    },
-    Function {
-        name: "_?._",
-        signatures: &["select_optional_field (dyn, string) optional(V)"],
-        call: special,
-    },
-    Function {
-        name: "_[?_]",
-        signatures: &[
+    function("optional.of", &["optional_of (V) optional(V)"], of),
+    function("optional.ofNonZeroValue", &["optional_ofNonZeroValue (V) optional(V)"], of_non_zero),
+    function("optional.none", &["optional_none () optional(V)"], |_| Ok(Value::Optional(None))),
+    function("value", &["optional_value optional(V).() V"], value),
+    function("hasValue", &["optional_hasValue optional(V).() bool"], has_value),
+    function("or", &["optional_or_optional optional(V).(optional(V)) optional(V)"], special),
+    function("orValue", &["optional_orValue_value optional(V).(V) V"], special),
+    function("_?._", &["select_optional_field (dyn, string) optional(V)"], special),
+    function(
+        "_[?_]",
+        &[
             "list_optindex_optional_int (list(V), int) optional(V)",
             "optional_list_optindex_optional_int (optional(list(V)), int) optional(V)",
             "map_optindex_optional_value (map(K, V), K) optional(V)",
             "optional_map_optindex_optional_value (optional(map(K, V)), K) optional(V)",
         ],
-        call: special,
-    },
-    Function { name: "first", signatures: &["list_first list(V).() optional(V)"], call: first },
-    Function { name: "last", signatures: &["list_last list(V).() optional(V)"], call: last },
-    Function {
-        name: "optional.unwrap",
-        signatures: &["optional_unwrap (list(optional(V))) list(V)"],
-        call: unwrap,
-    },
-    Function {
-        name: "unwrapOpt",
-        signatures: &["optional_unwrapOpt list(optional(V)).() list(V)"],
-        call: unwrap,
-    },
+        special,
+    ),
+    function("first", &["list_first list(V).() optional(V)"], |args| item(args, |_| Some(0))),
+    function("last", &["list_last list(V).() optional(V)"], |args| {
+        item(args, |length| length.checked_sub(1))
+    }),
+    function("optional.unwrap", &["optional_unwrap (list(optional(V))) list(V)"], unwrap),
+    function("unwrapOpt", &["optional_unwrapOpt list(optional(V)).() list(V)"], unwrap),
 ];
 
 fn of<'a>(args: &[Value<'a>]) -> Outcome<'a> {
@@ -66,10 +40,6 @@ fn of_non_zero<'a>(args: &[Value<'a>]) -> Outcome<'a> {
         [value] if value.is_zero() => Ok(Value::Optional(None)),
         args => of(args),
     }
-}
-
-fn none<'a>(_: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::Optional(None))
 }
 
 fn value<'a>(args: &[Value<'a>]) -> Outcome<'a> {
@@ -94,14 +64,6 @@ fn item<'a>(args: &[Value<'a>], index: fn(usize) -> Option<usize>) -> Outcome<'a
         Some(item) => Ok(Value::present(item?)),
         None => Ok(Value::Optional(None)),
     }
-}
-
-fn first<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    item(args, |_| Some(0))
-}
-
-fn last<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    item(args, |length| length.checked_sub(1))
 }
 
 fn unwrap<'a>(args: &[Value<'a>]) -> Outcome<'a> {

@@ -4,45 +4,33 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::sync::Arc;
 
-use super::Function;
+use super::{Function, function};
 use crate::failure::Failure;
 use crate::value::{Outcome, Value};
 
 pub(crate) const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "semver",
-        signatures: &[
-            "string_to_semver (string) Semver",
-            "string_bool_to_semver (string, bool) Semver",
-        ],
-        call: semver,
-    },
-    Function {
-        name: "isSemver",
-        signatures: &[
-            "is_semver_string (string) bool",
-            "is_semver_string_bool (string, bool) bool",
-        ],
-        call: is_semver,
-    },
-    Function {
-        name: "isGreaterThan",
-        signatures: &["semver_is_greater_than Semver.(Semver) bool"],
-        call: is_greater_than,
-    },
-    Function {
-        name: "isLessThan",
-        signatures: &["semver_is_less_than Semver.(Semver) bool"],
-        call: is_less_than,
-    },
-    Function {
-        name: "compareTo",
-        signatures: &["semver_compare_to Semver.(Semver) int"],
-        call: compare_to,
-    },
-    Function { name: "major", signatures: &["semver_major Semver.() int"], call: major },
-    Function { name: "minor", signatures: &["semver_minor Semver.() int"], call: minor },
-    Function { name: "patch", signatures: &["semver_patch Semver.() int"], call: patch },
+    function(
+        "semver",
+        &["string_to_semver (string) Semver", "string_bool_to_semver (string, bool) Semver"],
+        semver,
+    ),
+    function(
+        "isSemver",
+        &["is_semver_string (string) bool", "is_semver_string_bool (string, bool) bool"],
+        is_semver,
+    ),
+    function("isGreaterThan", &["semver_is_greater_than Semver.(Semver) bool"], |args| {
+        Ok(Value::Bool(order(args)?.is_gt()))
+    }),
+    function("isLessThan", &["semver_is_less_than Semver.(Semver) bool"], |args| {
+        Ok(Value::Bool(order(args)?.is_lt()))
+    }),
+    function("compareTo", &["semver_compare_to Semver.(Semver) int"], |args| {
+        Ok(Value::Int(order(args)? as i64))
+    }),
+    function("major", &["semver_major Semver.() int"], |args| number_at(args, 0)),
+    function("minor", &["semver_minor Semver.() int"], |args| number_at(args, 1)),
+    function("patch", &["semver_patch Semver.() int"], |args| number_at(args, 2)),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -184,33 +172,9 @@ fn order(args: &[Value]) -> Result<Ordering, Failure> {
     }
 }
 
-fn is_greater_than<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::Bool(order(args)?.is_gt()))
-}
-
-fn is_less_than<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::Bool(order(args)?.is_lt()))
-}
-
-fn compare_to<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    Ok(Value::Int(order(args)? as i64))
-}
-
 fn number_at<'a>(args: &[Value<'a>], index: usize) -> Outcome<'a> {
     match args {
         [Value::Semver(version)] => Ok(Value::Int(version.numbers[index] as i64)),
         _ => Err(Failure::NoOverload),
     }
-}
-
-fn major<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    number_at(args, 0)
-}
-
-fn minor<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    number_at(args, 1)
-}
-
-fn patch<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    number_at(args, 2)
 }

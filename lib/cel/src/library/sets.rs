@@ -2,34 +2,26 @@
 
 use std::sync::Arc;
 
-use super::Function;
+use super::{Function, function};
 use crate::failure::Failure;
 use crate::value::{Entries, Key, List, Map, Outcome, Value};
 
 pub const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "sets.contains",
-        signatures: &["list_sets_contains_list (list(T), list(T)) bool"],
-        call: contains,
-    },
-    Function {
-        name: "sets.equivalent",
-        signatures: &["list_sets_equivalent_list (list(T), list(T)) bool"],
-        call: equivalent,
-    },
-    Function {
-        name: "sets.intersects",
-        signatures: &["list_sets_intersects_list (list(T), list(T)) bool"],
-        call: intersects,
-    },
-    Function {
-        name: "cel.@mapInsert",
-        signatures: &[
+    function("sets.contains", &["list_sets_contains_list (list(T), list(T)) bool"], |args| {
+        both(args, has_all)
+    }),
+    function("sets.equivalent", &["list_sets_equivalent_list (list(T), list(T)) bool"], |args| {
+        both(args, |a, b| has_all(a, b) && has_all(b, a))
+    }),
+    function("sets.intersects", &["list_sets_intersects_list (list(T), list(T)) bool"], intersects),
+    function(
+        "cel.@mapInsert",
+        &[
             "@mapInsert_map_key_value (map(K, V), K, V) map(K, V)",
             "@mapInsert_map_map (map(K, V), map(K, V)) map(K, V)",
         ],
-        call: insert,
-    },
+        insert,
+    ),
 ];
 
 fn both<'a>(args: &[Value<'a>], test: impl Fn(&List, &List) -> bool) -> Outcome<'a> {
@@ -41,14 +33,6 @@ fn both<'a>(args: &[Value<'a>], test: impl Fn(&List, &List) -> bool) -> Outcome<
 
 fn has_all(list: &List, wanted: &List) -> bool {
     wanted.iter().all(|item| item.is_ok_and(|item| list.contains(&item)))
-}
-
-fn contains<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    both(args, has_all)
-}
-
-fn equivalent<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    both(args, |a, b| has_all(a, b) && has_all(b, a))
 }
 
 fn intersects<'a>(args: &[Value<'a>]) -> Outcome<'a> {

@@ -1,100 +1,81 @@
 //! Texts: search, parts, replacement. Positions count characters.
 
-use super::{Function, formatting};
+use super::{Function, formatting, function, only_text};
 use crate::failure::Failure;
 use crate::value::{Outcome, Room, Value};
 
 pub const FUNCTIONS: &[Function] = &[
-    Function {
-        name: "contains",
-        signatures: &["contains_string string.(string) bool"],
-        call: contains,
-    },
-    Function {
-        name: "endsWith",
-        signatures: &["ends_with_string string.(string) bool"],
-        call: ends_with,
-    },
-    Function {
-        name: "startsWith",
-        signatures: &["starts_with_string string.(string) bool"],
-        call: starts_with,
-    },
-    Function {
-        name: "charAt",
-        signatures: &["string_char_at_int string.(int) string"],
-        call: char_at,
-    },
-    Function {
-        name: "indexOf",
-        signatures: &[
+    function("contains", &["contains_string string.(string) bool"], |args| {
+        test(args, |text, part| text.contains(part))
+    }),
+    function("endsWith", &["ends_with_string string.(string) bool"], |args| {
+        test(args, |text, part| text.ends_with(part))
+    }),
+    function("startsWith", &["starts_with_string string.(string) bool"], |args| {
+        test(args, |text, part| text.starts_with(part))
+    }),
+    function("charAt", &["string_char_at_int string.(int) string"], char_at),
+    function(
+        "indexOf",
+        &[
             "string_index_of_string string.(string) int",
             "string_index_of_string_int string.(string, int) int",
         ],
-        call: index_of,
-    },
-    Function {
-        name: "lastIndexOf",
-        signatures: &[
+        index_of,
+    ),
+    function(
+        "lastIndexOf",
+        &[
             "string_last_index_of_string string.(string) int",
             "string_last_index_of_string_int string.(string, int) int",
         ],
-        call: last_index_of,
-    },
-    Function {
-        name: "lowerAscii",
-        signatures: &["string_lower_ascii string.() string"],
-        call: lower,
-    },
-    Function {
-        name: "upperAscii",
-        signatures: &["string_upper_ascii string.() string"],
-        call: upper,
-    },
-    Function {
-        name: "replace",
-        signatures: &[
+        last_index_of,
+    ),
+    function("lowerAscii", &["string_lower_ascii string.() string"], |args| {
+        map_text(args, str::to_ascii_lowercase)
+    }),
+    function("upperAscii", &["string_upper_ascii string.() string"], |args| {
+        map_text(args, str::to_ascii_uppercase)
+    }),
+    function(
+        "replace",
+        &[
             "string_replace_string_string string.(string, string) string",
             "string_replace_string_string_int string.(string, string, int) string",
         ],
-        call: replace,
-    },
-    Function {
-        name: "split",
-        signatures: &[
+        replace,
+    ),
+    function(
+        "split",
+        &[
             "string_split_string string.(string) list(string)",
             "string_split_string_int string.(string, int) list(string)",
         ],
-        call: split,
-    },
-    Function {
-        name: "substring",
-        signatures: &[
+        split,
+    ),
+    function(
+        "substring",
+        &[
             "string_substring_int string.(int) string",
             "string_substring_int_int string.(int, int) string",
         ],
-        call: substring,
-    },
-    Function { name: "trim", signatures: &["string_trim string.() string"], call: trim },
-    Function {
-        name: "join",
-        signatures: &[
-            "list_join list(string).() string",
-            "list_join_string list(string).(string) string",
-        ],
-        call: join,
-    },
-    Function { name: "strings.quote", signatures: &["strings_quote (string) string"], call: quote },
-    Function {
-        name: "format",
-        signatures: &["string_format string.(list(dyn)) string"],
-        call: formatting::format,
-    },
-    Function {
-        name: "jsonpatch.escapeKey",
-        signatures: &["string_jsonpatch_escapeKey_string (string) string"],
-        call: escape_key,
-    },
+        substring,
+    ),
+    function("trim", &["string_trim string.() string"], |args| {
+        map_text(args, |text| text.trim().to_owned())
+    }),
+    function(
+        "join",
+        &["list_join list(string).() string", "list_join_string list(string).(string) string"],
+        join,
+    ),
+    function("strings.quote", &["strings_quote (string) string"], quote),
+    function("format", &["string_format string.(list(dyn)) string"], formatting::format),
+    function(
+        "jsonpatch.escapeKey",
+        &["string_jsonpatch_escapeKey_string (string) string"],
+        escape_key,
+    ),
 ];
 
 /// Least number of bytes that a text in a list takes.
@@ -105,18 +86,6 @@ fn test<'a>(args: &[Value<'a>], test: impl Fn(&str, &str) -> bool) -> Outcome<'a
         [Value::String(text), Value::String(part)] => Ok(Value::Bool(test(text, part))),
         _ => Err(Failure::NoOverload),
     }
-}
-
-fn contains<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    test(args, |text, part| text.contains(part))
-}
-
-fn ends_with<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    test(args, |text, part| text.ends_with(part))
-}
-
-fn starts_with<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    test(args, |text, part| text.starts_with(part))
 }
 
 /// A list of parts of a text.
@@ -198,22 +167,7 @@ fn last_index_of<'a>(args: &[Value<'a>]) -> Outcome<'a> {
 }
 
 fn map_text<'a>(args: &[Value<'a>], map: impl Fn(&str) -> String) -> Outcome<'a> {
-    match args {
-        [Value::String(text)] => Ok(Value::string(map(text))),
-        _ => Err(Failure::NoOverload),
-    }
-}
-
-fn lower<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    map_text(args, str::to_ascii_lowercase)
-}
-
-fn upper<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    map_text(args, str::to_ascii_uppercase)
-}
-
-fn trim<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    map_text(args, |text| text.trim().to_owned())
+    Ok(Value::string(map(only_text(args)?)))
 }
 
 /// A key of a JSON pointer.

@@ -4,31 +4,29 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use super::Function;
+use super::{Function, function, only_text};
 use crate::failure::Failure;
 use crate::value::{Outcome, Text, Value};
 
 pub(crate) const FUNCTIONS: &[Function] = &[
-    Function { name: "url", signatures: &["string_to_url (string) URL"], call: url },
-    Function { name: "isURL", signatures: &["is_url_string (string) bool"], call: is_url },
-    Function { name: "getScheme", signatures: &["url_get_scheme URL.() string"], call: get_scheme },
-    Function { name: "getHost", signatures: &["url_get_host URL.() string"], call: get_host },
-    Function {
-        name: "getHostname",
-        signatures: &["url_get_hostname URL.() string"],
-        call: get_hostname,
-    },
-    Function { name: "getPort", signatures: &["url_get_port URL.() string"], call: get_port },
-    Function {
-        name: "getEscapedPath",
-        signatures: &["url_get_escaped_path URL.() string"],
-        call: get_escaped_path,
-    },
-    Function {
-        name: "getQuery",
-        signatures: &["url_get_query URL.() map(string, list(string))"],
-        call: get_query,
-    },
+    function("url", &["string_to_url (string) URL"], url),
+    function("isURL", &["is_url_string (string) bool"], |args| {
+        Ok(Value::Bool(Url::parse(only_text(args)?).is_ok()))
+    }),
+    function("getScheme", &["url_get_scheme URL.() string"], |args| {
+        part(args, |url| url.scheme.clone())
+    }),
+    function("getHost", &["url_get_host URL.() string"], |args| part(args, |url| url.host.clone())),
+    function("getHostname", &["url_get_hostname URL.() string"], |args| {
+        part(args, |url| url.hostname().to_owned())
+    }),
+    function("getPort", &["url_get_port URL.() string"], |args| {
+        part(args, |url| url.port().to_owned())
+    }),
+    function("getEscapedPath", &["url_get_escaped_path URL.() string"], |args| {
+        part(args, Url::escaped_path)
+    }),
+    function("getQuery", &["url_get_query URL.() map(string, list(string))"], get_query),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -201,21 +199,9 @@ fn unescape(text: &str) -> Result<Vec<u8>, String> {
 }
 
 fn url<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    match args {
-        [Value::String(text)] => {
-            Url::parse(text).map(|url| Value::Url(Arc::new(url))).map_err(|what| {
-                Failure::new(format!("URL parse error during conversion from string: {what}"))
-            })
-        }
-        _ => Err(Failure::NoOverload),
-    }
-}
-
-fn is_url<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    match args {
-        [Value::String(text)] => Ok(Value::Bool(Url::parse(text).is_ok())),
-        _ => Err(Failure::NoOverload),
-    }
+    Url::parse(only_text(args)?).map(|url| Value::Url(Arc::new(url))).map_err(|what| {
+        Failure::new(format!("URL parse error during conversion from string: {what}"))
+    })
 }
 
 fn part<'a>(args: &[Value<'a>], part: impl Fn(&Url) -> String) -> Outcome<'a> {
@@ -223,26 +209,6 @@ fn part<'a>(args: &[Value<'a>], part: impl Fn(&Url) -> String) -> Outcome<'a> {
         [Value::Url(url)] => Ok(Value::string(part(url))),
         _ => Err(Failure::NoOverload),
     }
-}
-
-fn get_scheme<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    part(args, |url| url.scheme.clone())
-}
-
-fn get_host<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    part(args, |url| url.host.clone())
-}
-
-fn get_hostname<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    part(args, |url| url.hostname().to_owned())
-}
-
-fn get_port<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    part(args, |url| url.port().to_owned())
-}
-
-fn get_escaped_path<'a>(args: &[Value<'a>]) -> Outcome<'a> {
-    part(args, Url::escaped_path)
 }
 
 fn get_query<'a>(args: &[Value<'a>]) -> Outcome<'a> {
