@@ -6,88 +6,73 @@ use crate::config::Config;
 use crate::context::Context;
 use crate::objects::{ReplicaSet, ReplicationController};
 use crate::{
-    autoscaler, bootstrap_token, certificates, cron_job, daemon_set, deployment, disruption,
-    endpoints, garbage_collector, job, namespace, node_ipam, node_lifecycle, pod_gc, policy_status,
-    replicaset, resource_quota, role_aggregation, root_ca, service_account, service_cidr,
-    stateful_set, storage_protection, token_secret, volume,
+    attach_detach, autoscaler, bootstrap_token, certificates, cron_job, daemon_set, deployment,
+    disruption, endpoints, garbage_collector, job, namespace, node_ipam, node_lifecycle,
+    pod_certificate, pod_gc, policy_status, replicaset, resource_claim, resource_quota,
+    role_aggregation, root_ca, service_account, service_cidr, stateful_set, storage_migration,
+    storage_protection, token_secret, volume,
 };
 
 /// `None` if the configuration lacks what the controller needs.
 type Start = fn(Context, &Config) -> Option<BoxFuture<'static, ()>>;
 
+fn task(run: impl Future<Output = ()> + Send + 'static) -> Option<BoxFuture<'static, ()>> {
+    Some(Box::pin(run))
+}
+
 /// By upstream's names without `-controller`. Those that the first Pod needs come first.
 pub const CONTROLLERS: &[(&str, Start)] = &[
-    ("serviceaccount", |context, _| Some(Box::pin(service_account::run(context)))),
+    ("serviceaccount", |context, _| task(service_account::run(context))),
     ("serviceaccount-token", |context, config| {
-        Some(Box::pin(token_secret::run(
-            context,
-            config.root_ca.clone(),
-            config.token_keys.clone(),
-        )))
+        task(token_secret::run(context, config.root_ca.clone(), config.token_keys.clone()))
     }),
     ("root-ca-certificate-publisher", |context, config| {
-        Some(Box::pin(root_ca::run(context, config.root_ca.clone()?)))
+        task(root_ca::run(context, config.root_ca.clone()?))
     }),
-    ("certificatesigningrequest-approving", |context, _| {
-        Some(Box::pin(certificates::run_approver(context)))
-    }),
+    ("certificatesigningrequest-approving", |context, _| task(certificates::run_approver(context))),
     ("certificatesigningrequest-signing", |context, config| {
-        Some(Box::pin(certificates::run_signer(context, config.signing.clone()?)))
+        task(certificates::run_signer(context, config.signing.clone()?))
     }),
-    ("podcertificaterequest-signing", |context, _| {
-        Some(Box::pin(crate::pod_certificate::run(context)))
-    }),
-    ("certificatesigningrequest-cleaner", |context, _| {
-        Some(Box::pin(certificates::run_cleaner(context)))
-    }),
-    ("clusterrole-aggregation", |context, _| Some(Box::pin(role_aggregation::run(context)))),
+    ("podcertificaterequest-signing", |context, _| task(pod_certificate::run(context))),
+    ("certificatesigningrequest-cleaner", |context, _| task(certificates::run_cleaner(context))),
+    ("clusterrole-aggregation", |context, _| task(role_aggregation::run(context))),
     ("bootstrap-signer", |context, config| {
-        Some(Box::pin(bootstrap_token::run_signer(context, config.root_ca.clone())))
+        task(bootstrap_token::run_signer(context, config.root_ca.clone()))
     }),
-    ("token-cleaner", |context, _| Some(Box::pin(bootstrap_token::run(context)))),
-    ("endpoints", |context, _| Some(Box::pin(endpoints::run_subsets(context)))),
-    ("endpointslice", |context, _| Some(Box::pin(endpoints::run_slices(context)))),
-    ("endpointslice-mirroring", |context, _| Some(Box::pin(endpoints::run_mirror(context)))),
-    ("garbage-collector", |context, _| Some(Box::pin(garbage_collector::run(context)))),
-    ("namespace", |context, _| Some(Box::pin(namespace::run(context)))),
-    ("pod-garbage-collector", |context, _| Some(Box::pin(pod_gc::run(context)))),
-    ("resourcequota", |context, _| Some(Box::pin(resource_quota::run(context)))),
-    ("disruption", |context, _| Some(Box::pin(disruption::run(context)))),
-    ("disruption", |context, _| Some(Box::pin(disruption::run_stale_conditions(context)))),
-    ("validatingadmissionpolicy-status", |context, _| Some(Box::pin(policy_status::run(context)))),
-    ("service-cidr", |context, _| Some(Box::pin(service_cidr::run(context)))),
-    ("storage-protection", |context, _| Some(Box::pin(storage_protection::run(context)))),
-    ("node-ipam", |context, config| {
-        Some(Box::pin(node_ipam::run(context, config.cluster_cidr.subscribe())))
-    }),
-    ("node-lifecycle", |context, _| Some(Box::pin(node_lifecycle::run_monitor(context)))),
-    ("taint-eviction", |context, _| Some(Box::pin(node_lifecycle::run_eviction(context)))),
-    ("deployment", |context, _| Some(Box::pin(deployment::run(context)))),
-    ("replicaset", |context, _| Some(Box::pin(replicaset::run::<ReplicaSet>(context)))),
-    ("replicationcontroller", |context, _| {
-        Some(Box::pin(replicaset::run::<ReplicationController>(context)))
-    }),
-    ("job", |context, _| Some(Box::pin(job::run(context)))),
-    ("ttl-after-finished", |context, _| Some(Box::pin(job::run_ttl(context)))),
-    ("cronjob", |context, _| Some(Box::pin(cron_job::run(context)))),
-    ("statefulset", |context, _| Some(Box::pin(stateful_set::run(context)))),
-    ("daemonset", |context, _| Some(Box::pin(daemon_set::run(context)))),
-    ("resourceclaim", |context, _| Some(Box::pin(crate::resource_claim::run_templates(context)))),
-    ("resourceclaim", |context, _| Some(Box::pin(crate::resource_claim::run_release(context)))),
-    ("device-taint-eviction", |context, _| {
-        Some(Box::pin(crate::resource_claim::run_eviction(context)))
-    }),
-    ("storage-version-migrator", |context, _| {
-        Some(Box::pin(crate::storage_migration::run(context)))
-    }),
-    ("horizontal-pod-autoscaler", |context, _| Some(Box::pin(autoscaler::run(context)))),
-    ("persistentvolume-binder", |context, _| Some(Box::pin(volume::run_binder(context)))),
-    ("persistentvolume-attach-detach", |context, _| {
-        Some(Box::pin(crate::attach_detach::run(context)))
-    }),
-    ("ephemeral-volume", |context, _| Some(Box::pin(volume::run_ephemeral(context)))),
+    ("token-cleaner", |context, _| task(bootstrap_token::run(context))),
+    ("endpoints", |context, _| task(endpoints::run_subsets(context))),
+    ("endpointslice", |context, _| task(endpoints::run_slices(context))),
+    ("endpointslice-mirroring", |context, _| task(endpoints::run_mirror(context))),
+    ("garbage-collector", |context, _| task(garbage_collector::run(context))),
+    ("namespace", |context, _| task(namespace::run(context))),
+    ("pod-garbage-collector", |context, _| task(pod_gc::run(context))),
+    ("resourcequota", |context, _| task(resource_quota::run(context))),
+    ("disruption", |context, _| task(disruption::run(context))),
+    ("disruption", |context, _| task(disruption::run_stale_conditions(context))),
+    ("validatingadmissionpolicy-status", |context, _| task(policy_status::run(context))),
+    ("service-cidr", |context, _| task(service_cidr::run(context))),
+    ("storage-protection", |context, _| task(storage_protection::run(context))),
+    ("node-ipam", |context, config| task(node_ipam::run(context, config.cluster_cidr.subscribe()))),
+    ("node-lifecycle", |context, _| task(node_lifecycle::run_monitor(context))),
+    ("taint-eviction", |context, _| task(node_lifecycle::run_eviction(context))),
+    ("deployment", |context, _| task(deployment::run(context))),
+    ("replicaset", |context, _| task(replicaset::run::<ReplicaSet>(context))),
+    ("replicationcontroller", |context, _| task(replicaset::run::<ReplicationController>(context))),
+    ("job", |context, _| task(job::run(context))),
+    ("ttl-after-finished", |context, _| task(job::run_ttl(context))),
+    ("cronjob", |context, _| task(cron_job::run(context))),
+    ("statefulset", |context, _| task(stateful_set::run(context))),
+    ("daemonset", |context, _| task(daemon_set::run(context))),
+    ("resourceclaim", |context, _| task(resource_claim::run_templates(context))),
+    ("resourceclaim", |context, _| task(resource_claim::run_release(context))),
+    ("device-taint-eviction", |context, _| task(resource_claim::run_eviction(context))),
+    ("storage-version-migrator", |context, _| task(storage_migration::run(context))),
+    ("horizontal-pod-autoscaler", |context, _| task(autoscaler::run(context))),
+    ("persistentvolume-binder", |context, _| task(volume::run_binder(context))),
+    ("persistentvolume-attach-detach", |context, _| task(attach_detach::run(context))),
+    ("ephemeral-volume", |context, _| task(volume::run_ephemeral(context))),
     ("local-path", |context, config| {
-        Some(Box::pin(volume::run_local(context, config.local_volumes.clone()?)))
+        task(volume::run_local(context, config.local_volumes.clone()?))
     }),
 ];
 

@@ -1,7 +1,6 @@
 //! Objects for tests.
 
-use client::light::{Node, Pod};
-use client::light::{NodeCondition, PodCondition};
+use client::light::{Node, NodeCondition, Pod, PodCondition};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::json;
@@ -35,6 +34,16 @@ pub fn on_node(mut pod: Pod, node: &str) -> Pod {
 
 pub fn with_phase(mut pod: Pod, phase: &str) -> Pod {
     pod.status.phase = Some(phase.into());
+    pod
+}
+
+pub fn created_at(mut pod: Pod, second: i64) -> Pod {
+    pod.metadata.creation_timestamp = Some(stamp(at(second)));
+    pod
+}
+
+pub fn terminating(mut pod: Pod) -> Pod {
+    pod.metadata.deletion_timestamp = Some(stamp(at(1)));
     pod
 }
 

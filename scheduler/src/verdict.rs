@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use crate::cluster::{Cluster, NodeId, PodInfo};
-use crate::decide::{add_scores, scorers};
-use crate::framework::{CycleState, Profile, Rejection};
+use crate::decide::Cycle;
+use crate::framework::{Profile, Rejection};
 
 #[derive(Debug, Default, Serialize)]
 pub struct Verdict {
@@ -23,22 +23,22 @@ pub struct Verdict {
 
 /// Best first.
 pub fn verdicts(profile: &Profile, cluster: &Cluster, pod: &PodInfo) -> Vec<Verdict> {
-    let mut state = CycleState::default();
+    let mut cycle = Cycle::new(profile, cluster, pod);
+    let state = &mut cycle.state;
     let mut everywhere: BTreeMap<_, _> = profile
         .pre_enqueue
         .iter()
         .filter_map(|plugin| reason(plugin.name(), plugin.pre_enqueue(pod)))
         .collect();
     for plugin in &profile.pre_filter {
-        everywhere
-            .extend(reason(plugin.name(), plugin.pre_filter(&mut state, pod, cluster).map(drop)));
+        everywhere.extend(reason(plugin.name(), plugin.pre_filter(state, pod, cluster).map(drop)));
     }
     let judged = cluster.nodes().iter().map(|id| {
         let (node, mut rejections) = (cluster.node(*id), everywhere.clone());
         if let Some(crowded) = cluster.nominations.crowd(node, pod) {
             rejections.extend(profile.filter.iter().filter_map(|plugin| {
                 let (name, text) =
-                    reason(plugin.name(), plugin.filter_changed(&state, pod, cluster, &crowded))?;
+                    reason(plugin.name(), plugin.filter_changed(state, pod, cluster, &crowded))?;
                 Some((name, format!("{text} (with the pods nominated for it)")))
             }));
         }
@@ -46,7 +46,7 @@ pub fn verdicts(profile: &Profile, cluster: &Cluster, pod: &PodInfo) -> Vec<Verd
             profile
                 .filter
                 .iter()
-                .filter_map(|plugin| reason(plugin.name(), plugin.filter(&state, pod, node))),
+                .filter_map(|plugin| reason(plugin.name(), plugin.filter(state, pod, node))),
         );
         let total = rejections.is_empty().then_some(0);
         (*id, Verdict { node: node.name.to_string(), rejections, total, ..Verdict::default() })
@@ -55,11 +55,10 @@ pub fn verdicts(profile: &Profile, cluster: &Cluster, pod: &PodInfo) -> Vec<Verd
         judged.partition(|(_, verdict)| verdict.total.is_some());
     let feasible: Vec<NodeId> = fitting.iter().map(|(id, _)| *id).collect();
     if !feasible.is_empty() {
-        for (plugin, weight) in scorers(profile, cluster, pod, &mut state, &feasible) {
-            let mut scores = vec![0; feasible.len()];
-            add_scores(plugin, weight, cluster, pod, &state, &feasible, &mut scores);
+        for (plugin, weight) in cycle.scorers(&feasible) {
+            let scores = cycle.scores(plugin, &feasible);
             for ((_, verdict), score) in fitting.iter_mut().zip(scores) {
-                verdict.scores.insert(plugin.name(), score);
+                verdict.scores.insert(plugin.name(), score * weight);
                 verdict.total = Some(verdict.scores.values().sum());
             }
         }

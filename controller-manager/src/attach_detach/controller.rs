@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
+use client::light::csi::{Attachment, Driver};
 use client::light::{Claim, Node, Pod, Volume};
 use client::{Delta, ObjectKey};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 
-use super::objects::{Attached, Attachment, Driver, NodeVolumes};
+use super::objects::{Attached, NodeVolumes};
 use super::plan::{Facts, Health, Phase, Step, plan};
 use crate::context::Context;
 use crate::error::Result;
@@ -35,7 +36,9 @@ pub async fn run(context: Context) {
         })
         .watches::<Claim>(|delta, api| api.queue("", &delta.object().spec.volume_name))
         .watches::<Attachment>(|delta, api| api.queue("", delta.object().volume()))
-        .watches(queue_all::<Driver>(|old, new| old.spec != new.spec))
+        .watches(queue_all::<Driver>(|old, new| {
+            old.spec.attach_required != new.spec.attach_required
+        }))
         .watches(queue_all::<Node>(|old, new| health(old) != health(new)))
         .watches(queue_all::<NodeVolumes>(|old, new| is_managed(old) != is_managed(new)))
         .watches(queue_listed);

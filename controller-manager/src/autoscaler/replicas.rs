@@ -145,7 +145,8 @@ fn request(metric: &Metric, pod: &Pod) -> Result<f64, Failure> {
     if let Some(request) = whole.and_then(|whole| milli(whole.requests.get(resource))) {
         return Ok(request);
     }
-    let requests = pod.serving_containers().filter(|one| metric.includes(&one.name)).map(|one| {
+    let containers = pod.spec.serving_containers().filter(|one| metric.includes(&one.name));
+    let requests = containers.map(|one| {
         milli(one.resources.requests.get(resource)).ok_or_else(|| Failure::NoRequest {
             resource: resource.to_owned(),
             container: one.name.to_string(),

@@ -18,7 +18,7 @@ use crate::objects::{Deployment, DeploymentStatus, Light, ReplicaSet};
 /// Longest base name that leaves room for `-` and a hash.
 const NAME_LENGTH: usize = 242;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Plan {
     /// The ReplicaSet to create for the current template. Nothing else is done in the same
     /// reconcile.
@@ -54,8 +54,7 @@ pub fn plan(
     if deployment.is_terminating() {
         // The garbage collector handles the ReplicaSets of a terminating Deployment.
         let sets = Sets { new: None, old: owned.iter().map(Draft::of).collect() };
-        let (status, conditions) = status::calculate(deployment, &sets, conditions);
-        return Plan::only(DeploymentStatus { conditions: conditions.all, ..status });
+        return Plan { status: summary(deployment, &sets, conditions), ..Plan::default() };
     }
     status::note_pause(deployment, &mut conditions);
     record_found_set(deployment, &sets, &mut conditions);
@@ -88,33 +87,13 @@ pub fn plan(
     }
 }
 
-impl Plan {
-    fn only(status: DeploymentStatus) -> Self {
-        Self {
-            create: None,
-            drafts: Vec::new(),
-            delete: Vec::new(),
-            status,
-            revision: None,
-            again_in: None,
-        }
-    }
-}
-
 /// Plan for a paused or resized Deployment: no new revision.
 fn rescale(deployment: &Deployment, mut sets: Sets, conditions: Conditions) -> Plan {
     scaling::scale(deployment, &mut sets);
     let delete =
         if deployment.spec.paused { history::excess(deployment, &sets.old) } else { Vec::new() };
-    let (status, conditions) = status::calculate(deployment, &sets, conditions);
-    Plan {
-        create: None,
-        delete,
-        revision: current_revision(&sets),
-        again_in: None,
-        status: DeploymentStatus { conditions: conditions.all, ..status },
-        drafts: sets.into_all().collect(),
-    }
+    let (revision, status) = (current_revision(&sets), summary(deployment, &sets, conditions));
+    Plan { delete, revision, status, drafts: sets.into_all().collect(), ..Plan::default() }
 }
 
 /// Starts a new revision: creates its ReplicaSet, as large as the limits allow now.
@@ -124,12 +103,14 @@ fn begin(deployment: &Deployment, sets: Sets, mut conditions: Conditions) -> Pla
         let message = format!("Created new replica set {:?}", new.name);
         conditions.set(PROGRESSING, "True", CREATED, message);
     }
-    let (status, conditions) = status::calculate(deployment, &sets, conditions);
-    Plan {
-        revision: Some(new.revision.clone()),
-        create: Some(new),
-        ..Plan::only(DeploymentStatus { conditions: conditions.all, ..status })
-    }
+    let status = summary(deployment, &sets, conditions);
+    Plan { revision: Some(new.revision.clone()), create: Some(new), status, ..Plan::default() }
+}
+
+/// The status of a reconcile that does not judge the progress of a rollout.
+fn summary(deployment: &Deployment, sets: &Sets, conditions: Conditions) -> DeploymentStatus {
+    let (status, conditions) = status::calculate(deployment, sets, conditions);
+    DeploymentStatus { conditions: conditions.all, ..status }
 }
 
 /// Records a current ReplicaSet that exists without a recorded rollout: adopted, or left by a

@@ -35,28 +35,16 @@ fn scale_down_old(deployment: &Deployment, sets: &mut Sets) {
     if total(&sets.old) == 0 || spare <= 0 {
         return;
     }
-    take_unavailable(deployment, &mut sets.old, spare);
+    take(deployment, &mut sets.old, spare, |draft| draft.replicas - draft.available());
     // A status may still count Pods that an earlier step has given up.
     let staying: i32 = sets.all().map(|draft| draft.available().min(draft.replicas)).sum();
-    let spare = staying - min_available;
-    take_available(deployment, &mut sets.old, spare);
+    take(deployment, &mut sets.old, staying - min_available, |draft| draft.replicas);
 }
 
-/// Removes at most `spare` unavailable Pods, from the oldest ReplicaSet on.
-fn take_unavailable(deployment: &Deployment, old: &mut [Draft], mut spare: i32) {
+/// Removes at most `spare` of the `removable` Pods, from the oldest ReplicaSet on.
+fn take(deployment: &Deployment, old: &mut [Draft], mut spare: i32, removable: fn(&Draft) -> i32) {
     for draft in old {
-        let taken = spare.min(draft.replicas - draft.available()).max(0);
-        if taken > 0 {
-            draft.scale(draft.replicas - taken, deployment);
-            spare -= taken;
-        }
-    }
-}
-
-/// Removes at most `spare` Pods, from the oldest ReplicaSet on.
-fn take_available(deployment: &Deployment, old: &mut [Draft], mut spare: i32) {
-    for draft in old {
-        let taken = spare.min(draft.replicas).max(0);
+        let taken = spare.min(removable(draft));
         if taken > 0 {
             draft.scale(draft.replicas - taken, deployment);
             spare -= taken;

@@ -3,7 +3,7 @@
 //! The ReplicaSet of a template is found by comparison, never by the hash in its name: hashes differ
 //! between releases.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 pub use crate::hash::of_template as hash;
 
@@ -27,31 +27,23 @@ pub fn same(one: &Value, other: &Value) -> bool {
     canonical(one) == canonical(other)
 }
 
-/// The template without irrelevant differences: nulls, empty lists, empty plain maps, order of
-/// fields, the hash label.
+/// The template without irrelevant differences: nulls, empty lists, empty plain maps, the hash
+/// label.
 fn canonical(template: &Value) -> Value {
     let mut template = template.clone();
     if let Some(Value::Object(labels)) = template.pointer_mut("/metadata/labels") {
         labels.remove(HASH_LABEL);
     }
-    sorted(&template)
+    pruned(&template)
 }
 
-fn sorted(value: &Value) -> Value {
+fn pruned(value: &Value) -> Value {
     match value {
         Value::Object(fields) => {
-            let mut names: Vec<&String> = fields.keys().collect();
-            names.sort();
-            let mut object = Map::new();
-            for name in names {
-                let field = sorted(&fields[name]);
-                if !is_unset(name, &field) {
-                    object.insert(name.clone(), field);
-                }
-            }
-            Value::Object(object)
+            let fields = fields.iter().map(|(name, field)| (name.clone(), pruned(field)));
+            Value::Object(fields.filter(|(name, field)| !is_unset(name, field)).collect())
         }
-        Value::Array(items) => Value::Array(items.iter().map(sorted).collect()),
+        Value::Array(items) => Value::Array(items.iter().map(pruned).collect()),
         plain => plain.clone(),
     }
 }

@@ -72,6 +72,7 @@ fn target(port: &ServicePort, pod: &Pod) -> Option<i32> {
         Some(IntOrString::Int(number)) => Some(*number),
         Some(IntOrString::String(name)) if name.is_empty() => Some(port.port),
         Some(IntOrString::String(name)) => pod
+            .spec
             .serving_containers()
             .flat_map(|container| &container.ports)
             .find(|candidate| {

@@ -121,6 +121,7 @@ fn truncate(subsets: &mut [Subset]) -> bool {
 mod tests {
     use super::*;
     use crate::endpoints::backends::tests::{backend, named, port, service};
+    use crate::fixtures::terminating;
     use crate::objects::ServicePort;
     use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
@@ -130,11 +131,6 @@ mod tests {
 
     fn not_ready(mut pod: Pod) -> Pod {
         pod.status.conditions.clear();
-        pod
-    }
-
-    fn terminating(mut pod: Pod) -> Pod {
-        pod.metadata.deletion_timestamp = Some(crate::clock::stamp(crate::fixtures::at(1)));
         pod
     }
 

@@ -1,10 +1,8 @@
 //! The loop of a controller: watches that queue keys, and workers that reconcile them.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use base::task::Panic;
 use client::{Delta, ObjectKey, WorkQueue};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -89,7 +87,7 @@ impl<R> Controller<R> {
     ) -> Self {
         self.watches.push(Box::new(|api| {
             let cache = api.cache::<K>();
-            cache.on_change(contained(move |delta| handler(delta, &api)));
+            cache.on_change(move |delta| handler(delta, &api));
             async move { cache.synced().await }.boxed()
         }));
         self
@@ -147,12 +145,12 @@ impl<R: Reconciler> Controller<R> {
         let (objects, queue) = (context.caches.of::<R::Object>(), WorkQueue::default());
         let needed = Arc::new(Notify::new());
         let (changed, wake) = (queue.clone(), needed.clone());
-        objects.on_change(contained(move |delta| {
+        objects.on_change(move |delta| {
             if R::concerns(delta.object()) {
                 changed.add(ObjectKey::of(&**delta.object()));
                 wake.notify_one();
             }
-        }));
+        });
         needed.notified().await;
         let api =
             start(Session::new(&context, queue.clone(), R::identity(), R::SOURCE), watches).await;
@@ -197,41 +195,4 @@ async fn start(api: Session, watches: Vec<Watch>) -> Arc<Session> {
         watch(api.clone()).await;
     }
     api
-}
-
-/// Handlers run on the task that feeds the cache: a panic would end it, and leave all controllers with
-/// a cache that no longer changes.
-fn contained<K: Cached>(handler: impl Fn(&Delta<K>)) -> impl Fn(&Delta<K>) {
-    let span = tracing::Span::current();
-    move |delta| {
-        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| handler(delta))) {
-            let (key, error) = (ObjectKey::of(&**delta.object()), Panic::from(payload));
-            tracing::error!(parent: &span, kind = %K::kind(&()), %key, %error, "change not handled");
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Mutex;
-
-    use client::Cache;
-    use client::light::Pod;
-
-    use super::*;
-    use crate::fixtures::pod;
-    use crate::kit::lock;
-    use crate::objects::Light;
-
-    #[test]
-    fn a_panic_of_a_handler_costs_one_change() {
-        let seen = Arc::new(Mutex::new(Vec::new()));
-        let names = seen.clone();
-        Cache::of([pod("a"), pod("b")]).on_change(contained(move |delta: &Delta<Pod>| {
-            let mut names = lock(&names);
-            names.push(delta.object().name().to_owned());
-            assert_ne!(names.len(), 1, "the first change panics");
-        }));
-        assert_eq!(*lock(&seen), ["a", "b"]);
-    }
 }

@@ -1,7 +1,6 @@
 //! Conditions of a node whose heartbeats have stopped.
 
-use client::light::Node;
-use client::light::NodeCondition;
+use client::light::{Node, NodeCondition};
 use jiff::Timestamp;
 
 use crate::clock::stamp;

@@ -1,7 +1,6 @@
 //! Taints that follow from a node's conditions.
 
-use client::light::Node;
-use client::light::Taint;
+use client::light::{Node, Taint};
 use jiff::Timestamp;
 
 use crate::clock::stamp;

@@ -1,6 +1,8 @@
 //! Declaration of kinds, and accessors of their metadata.
 
-use client::light::{Claim, Node, Pod, ServiceAccount, StorageClass, Volume};
+use client::light::csi::{Attachment, Driver};
+use client::light::resource_slice::{Slice, TaintRule};
+use client::light::{Claim, Node, Pod, ServiceAccount, StorageClass, Volume, resource_claim};
 use kube::Resource;
 
 use crate::kit::Cached;
@@ -25,11 +27,16 @@ macro_rules! kind {
 }
 pub(crate) use kind;
 
+impl Cached for Attachment {}
 impl Cached for Claim {}
+impl Cached for Driver {}
 impl Cached for Node {}
 impl Cached for Pod {}
+impl Cached for resource_claim::Claim {}
 impl Cached for ServiceAccount {}
+impl Cached for Slice {}
 impl Cached for StorageClass {}
+impl Cached for TaintRule {}
 impl Cached for Volume {}
 
 /// A kind known at compile time, with accessors for its metadata.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use base::time;
-use client::light::{Container, Pod};
+use client::light::Pod;
 use jiff::Timestamp;
 
 /// Phases, in the order in which a scale-down deletes Pods.
@@ -35,9 +35,6 @@ pub trait PodExt {
 
     /// Highest restart count among the containers.
     fn max_restarts(&self) -> i32;
-
-    /// Containers whose ports are served while the Pod runs: the regular ones, then the sidecars.
-    fn serving_containers(&self) -> impl Iterator<Item = &Container>;
 
     /// The Pod's addresses, the primary one first.
     fn ips(&self) -> impl Iterator<Item = &str>;
@@ -75,12 +72,6 @@ impl PodExt for Pod {
 
     fn max_restarts(&self) -> i32 {
         self.status.container_statuses.iter().map(|status| status.restart_count).max().unwrap_or(0)
-    }
-
-    fn serving_containers(&self) -> impl Iterator<Item = &Container> {
-        let sidecars = self.spec.init_containers.iter();
-        let sidecars = sidecars.filter(|init| init.restart_policy.as_deref() == Some("Always"));
-        self.spec.containers.iter().chain(sidecars)
     }
 
     fn ips(&self) -> impl Iterator<Item = &str> {

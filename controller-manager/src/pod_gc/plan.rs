@@ -50,17 +50,7 @@ fn excess(pods: &[Arc<Pod>], threshold: usize) -> Vec<(Arc<Pod>, Reason)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{at, on_node, pod, with_phase};
-
-    fn created(mut pod: Pod, second: i64) -> Pod {
-        pod.metadata.creation_timestamp = Some(crate::clock::stamp(at(second)));
-        pod
-    }
-
-    fn terminating(mut pod: Pod) -> Pod {
-        pod.metadata.deletion_timestamp = Some(crate::clock::stamp(at(1)));
-        pod
-    }
+    use crate::fixtures::{created_at, on_node, pod, terminating, with_phase};
 
     fn evicted(mut pod: Pod) -> Pod {
         pod.status.reason = Some("Evicted".into());
@@ -69,7 +59,7 @@ mod tests {
 
     #[test]
     fn selects_pods_with_their_reason() {
-        let finished = |name: &str, second| created(with_phase(pod(name), "Succeeded"), second);
+        let finished = |name: &str, second| created_at(with_phase(pod(name), "Succeeded"), second);
         let pods = vec![
             on_node(pod("on-gone"), "gone"),
             on_node(pod("on-live"), "live"),

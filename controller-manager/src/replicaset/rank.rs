@@ -1,6 +1,6 @@
 //! Order in which excess Pods are deleted.
 
-use std::cmp::{Ordering, Reverse};
+use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -28,7 +28,8 @@ pub fn sort_for_deletion(pods: &mut [Arc<Pod>], related: &[Arc<Pod>], now: Times
     });
 }
 
-#[derive(PartialEq, Eq)]
+/// Compared field by field; the smallest is deleted first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     assigned: bool,
     phase: crate::objects::Phase,
@@ -57,25 +58,6 @@ impl Rank {
             uid: pod.uid().to_owned(),
         }
     }
-
-    fn key(&self) -> impl Ord + '_ {
-        (
-            (self.assigned, self.phase, self.ready, self.cost, self.crowd),
-            (self.ready_for, self.restarts, self.age, &self.uid),
-        )
-    }
-}
-
-impl Ord for Rank {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.key().cmp(&other.key())
-    }
-}
-
-impl PartialOrd for Rank {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
 }
 
 /// Binary order of magnitude of the time since then. Among Pods of similar age the uid decides,
@@ -89,7 +71,7 @@ fn log2_age(since: Option<Timestamp>, now: Timestamp) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::{at, on_node, pod, ready_at, with_phase};
+    use crate::fixtures::{at, created_at, on_node, pod, ready_at, with_phase};
 
     /// Name of the Pod that is deleted first.
     fn first(one: Pod, other: Pod, related: &[Pod]) -> String {
@@ -115,11 +97,6 @@ mod tests {
     fn restarted(mut pod: Pod, times: i32) -> Pod {
         pod.status.container_statuses =
             vec![client::light::ContainerStatus { restart_count: times, ..Default::default() }];
-        pod
-    }
-
-    fn created_at(mut pod: Pod, second: i64) -> Pod {
-        pod.metadata.creation_timestamp = Some(crate::clock::stamp(at(second)));
         pod
     }
 

@@ -1,12 +1,13 @@
 //! Eviction of Pods whose devices have a `NoExecute` taint.
 
 use base::time;
-use client::light::Pod;
-use client::placement::devices::{taint_by_rule, tolerates};
+use client::light::resource_claim::{Claim, Grant};
+use client::light::resource_slice::{Slice, TaintRule};
+use client::light::{Pod, Taint, Toleration};
+use client::placement::tolerated;
 use jiff::Timestamp;
-use serde_json::Value;
 
-use super::objects::{Allocated, Claim, Slice, TaintRule, queue_claims};
+use super::objects::queue_claims;
 use crate::clock::until;
 use crate::context::Context;
 use crate::error::Result;
@@ -58,7 +59,7 @@ impl Reconciler for Eviction {
     }
 }
 
-fn device_deadline(api: &Session, result: &Allocated) -> Option<Timestamp> {
+fn device_deadline(api: &Session, result: &Grant) -> Option<Timestamp> {
     let (mut slices, rules) = (api.cache::<Slice>().list(), api.cache::<TaintRule>().list());
     slices
         .retain(|slice| slice.spec.pool.name == result.pool && slice.spec.driver == result.driver);
@@ -68,20 +69,18 @@ fn device_deadline(api: &Session, result: &Allocated) -> Option<Timestamp> {
     let own =
         devices.filter(|device| device.name == result.device).flat_map(|device| &device.taints);
     let id = [&*result.driver, &result.pool, &result.device];
-    let taints = own.chain(rules.iter().filter_map(|rule| taint_by_rule(&rule.spec, id)));
+    let taints = own.chain(rules.iter().filter_map(|rule| rule.taint_for(id)));
     taints.filter_map(|taint| deadline(taint, &result.tolerations)).min()
 }
 
 /// The time from which the taint evicts; `None` for never.
-fn deadline(taint: &Value, tolerations: &[Value]) -> Option<Timestamp> {
-    let matching = tolerations.iter().filter(|toleration| tolerates(toleration, taint));
+fn deadline(taint: &Taint, tolerations: &[Toleration]) -> Option<Timestamp> {
+    let matching = tolerations.iter().filter(|one| tolerated(taint, std::slice::from_ref(*one)));
     // `None` is the smallest: one toleration without a limit is enough.
-    let seconds = matching
-        .map(|toleration| toleration["tolerationSeconds"].as_i64())
-        .min()
-        .unwrap_or(Some(0))?;
-    let added = taint["timeAdded"].as_str().and_then(|text| text.parse().ok()).unwrap_or_default();
-    (taint["effect"] == "NoExecute").then(|| time::add_seconds(added, seconds.max(0)))
+    let seconds =
+        matching.map(|toleration| toleration.toleration_seconds).min().unwrap_or(Some(0))?;
+    let added = taint.time_added.as_ref().map(|added| added.0).unwrap_or_default();
+    (taint.effect == "NoExecute").then(|| time::add_seconds(added, seconds.max(0)))
 }
 
 async fn evict(api: &Session, pod: &Pod) -> Result<()> {
@@ -93,7 +92,7 @@ async fn evict(api: &Session, pod: &Pod) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{from_value, json};
 
     use super::*;
 
@@ -112,11 +111,9 @@ mod tests {
             ("NoExecute", json!([limited, {"operator": "Exists"}]), None),
         ] {
             let taint = json!({"key": "k", "effect": effect, "timeAdded": "1970-01-01T00:01:00Z"});
-            assert_eq!(
-                deadline(&taint, tolerations.as_array().unwrap()).map(Timestamp::as_second),
-                expected,
-                "{tolerations}"
-            );
+            let parsed: Vec<Toleration> = from_value(tolerations.clone()).unwrap();
+            let due = deadline(&from_value(taint).unwrap(), &parsed);
+            assert_eq!(due.map(Timestamp::as_second), expected, "{tolerations}");
         }
     }
 }

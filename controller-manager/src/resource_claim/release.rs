@@ -1,11 +1,11 @@
 //! Release of claims whose Pods are done.
 
 use client::light::Pod;
-use client::placement::devices::FINALIZER;
+use client::light::resource_claim::{Claim, Consumer, FINALIZER};
 use objects::validation::names::dns1123_subdomain;
 use serde_json::{Value, json};
 
-use super::objects::{ACCOUNT, Claim, Consumer, POD_CLAIM_NAME, is_done, queue_claims};
+use super::objects::{ACCOUNT, POD_CLAIM_NAME, is_done, queue_claims};
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::owner::controller_of;

@@ -1,10 +1,11 @@
 //! Claims from templates, and reservations for Pods that have bypassed the scheduler.
 
 use client::Delta;
+use client::light::resource_claim::{Claim, Consumer};
 use client::light::{DeviceClaim, Pod};
 use serde_json::{Value, json};
 
-use super::objects::{ACCOUNT, Claim, Consumer, POD_CLAIM_NAME, Template};
+use super::objects::{ACCOUNT, POD_CLAIM_NAME, Template};
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Cached, Controller, Reconciler, Requeue, Session, owner};

@@ -21,5 +21,5 @@ pub use cache::{Cache, Delta};
 pub use connect::{Connector, connector, in_process};
 pub use event::{EventRecorder, EventType};
 pub use key::ObjectKey;
-pub use queue::{RateLimit, WorkQueue, run_workers};
+pub use queue::{WorkQueue, run_workers};
 pub use update::{UpdateError, update_with_retry};

@@ -21,7 +21,7 @@ impl NodeId {
     }
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct NodeInfo {
     pub name: Arc<str>,
     /// `None` while pods are assigned to a node that does not exist yet or any more; no new pods
@@ -39,17 +39,7 @@ pub struct NodeInfo {
 
 impl NodeInfo {
     pub fn new(name: &str) -> Self {
-        Self {
-            name: name.into(),
-            node: None,
-            allocatable: Resources::default(),
-            allowed_pods: 0,
-            requested: Resources::default(),
-            scoring_requested: Resources::default(),
-            ports: Vec::new(),
-            pods: Vec::new(),
-            with_affinity: Vec::new(),
-        }
+        Self { name: name.into(), ..Self::default() }
     }
 
     pub fn set_node(&mut self, node: Arc<Node>) {

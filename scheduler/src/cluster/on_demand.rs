@@ -4,10 +4,11 @@
 use std::sync::OnceLock;
 
 use client::Cache;
+use client::light::{csi, resource_claim, resource_slice};
 use kube::core::DynamicObject;
 use tokio::sync::Notify;
 
-use crate::views::{claim, csi, device, owner};
+use crate::views;
 
 /// Objects that are passed on whole.
 pub type Objects = Cache<DynamicObject>;
@@ -43,10 +44,10 @@ impl<T> OnDemand<T> {
 /// The kinds whose selectors tell which pods belong together.
 #[derive(Default)]
 pub struct Owners {
-    pub services: Cache<owner::Service>,
-    pub replication_controllers: Cache<owner::Controller>,
-    pub replica_sets: Cache<owner::ReplicaSet>,
-    pub stateful_sets: Cache<owner::StatefulSet>,
+    pub services: Cache<views::Service>,
+    pub replication_controllers: Cache<views::Controller>,
+    pub replica_sets: Cache<views::ReplicaSet>,
+    pub stateful_sets: Cache<views::StatefulSet>,
 }
 
 #[derive(Default)]
@@ -59,8 +60,8 @@ pub struct Csi {
 
 #[derive(Default)]
 pub struct Devices {
-    pub claims: Cache<claim::Claim>,
-    pub classes: Cache<claim::Class>,
-    pub slices: Cache<device::Slice>,
-    pub taint_rules: Cache<device::TaintRule>,
+    pub claims: Cache<resource_claim::Claim>,
+    pub classes: Cache<resource_claim::Class>,
+    pub slices: Cache<resource_slice::Slice>,
+    pub taint_rules: Cache<resource_slice::TaintRule>,
 }

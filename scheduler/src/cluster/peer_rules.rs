@@ -1,7 +1,6 @@
 //! Pod affinity, pod anti-affinity and topology spread constraints of a pod.
 
-use client::light::Pod;
-use client::light::{PodAffinityTerm, WeightedPodAffinityTerm};
+use client::light::{Pod, PodAffinityTerm, WeightedPodAffinityTerm};
 
 use super::labels::Labels;
 use super::peer_term::PeerTerm;

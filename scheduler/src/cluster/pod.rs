@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use client::ObjectKey;
-use client::light::Toleration;
-use client::light::{ClaimVolume, DeviceClaim, Pod};
+use client::light::{ClaimVolume, DeviceClaim, Pod, Toleration};
 use client::placement::NodeAffinity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 

@@ -14,12 +14,8 @@ pub struct HostPort {
 impl HostPort {
     /// The host ports of a pod. With `hostNetwork` every container port is one.
     pub fn of(spec: &PodSpec) -> Vec<Self> {
-        let sidecars = spec
-            .init_containers
-            .iter()
-            .filter(|init| init.restart_policy.as_deref() == Some("Always"));
-        let ports = spec.containers.iter().chain(sidecars).flat_map(|container| &container.ports);
-        ports
+        spec.serving_containers()
+            .flat_map(|container| &container.ports)
             .filter_map(|port| {
                 let fallback = if spec.host_network { port.container_port } else { 0 };
                 let number = port.host_port.filter(|port| *port > 0).unwrap_or(fallback);

@@ -23,7 +23,7 @@ impl Bind for DefaultBinder {
         pod: &'a PodInfo,
         node: &'a str,
     ) -> BoxFuture<'a, Result<Bound, BindError>> {
-        async move { self.post(pod, node).await }.boxed()
+        self.post(pod, node).boxed()
     }
 }
 

@@ -27,19 +27,17 @@ impl TopologyCounts {
 
     /// The count of the node's domain; 0 if it is in none.
     pub fn at(&self, node: &NodeInfo, key: &str) -> i64 {
-        self.values(key).zip(node.label(key)).map_or(0, |(values, value)| of(values, value))
+        node.label(key).map_or(0, |value| self.in_domain(key, value))
     }
 
     pub fn in_domain(&self, key: &str, value: &str) -> i64 {
-        self.values(key).map_or(0, |values| of(values, value))
+        let found = self.0.iter().find(|(known, _)| **known == *key);
+        found.and_then(|(_, values)| values.get(value)).copied().unwrap_or(0)
     }
 
     /// The sum over all keys for the node's domains.
     pub fn sum_at(&self, node: &NodeInfo) -> i64 {
-        self.0
-            .iter()
-            .filter_map(|(key, values)| node.label(key).map(|value| of(values, value)))
-            .sum()
+        self.keys().map(|key| self.at(node, key)).sum()
     }
 
     pub fn keys(&self) -> impl Iterator<Item = &str> {
@@ -53,12 +51,4 @@ impl TopologyCounts {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
-
-    fn values(&self, key: &str) -> Option<&Values> {
-        self.0.iter().find(|(known, _)| **known == *key).map(|(_, values)| values)
-    }
-}
-
-fn of(values: &Values, value: &str) -> i64 {
-    values.get(value).copied().unwrap_or(0)
 }

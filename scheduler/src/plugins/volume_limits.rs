@@ -75,11 +75,8 @@ impl PreFilter for NodeVolumeLimits {
         };
         let mut attached = HashMap::<_, Vec<_>>::new();
         for attachment in csi.attachments.list() {
-            let spec = &attachment.spec;
-            attached
-                .entry(spec.node_name.clone())
-                .or_default()
-                .push(spec.source.persistent_volume_name.clone());
+            let volumes = attached.entry(attachment.node().to_owned()).or_default();
+            volumes.push(attachment.volume().to_owned());
         }
         state.insert(Attaching { wanted, attached });
         Ok((Relevance::Relevant, Nodes::All))

@@ -65,14 +65,10 @@ impl Demand {
     pub async fn start_whole_nodes(&self) -> Objects {
         let api =
             Api::all_with(self.client.clone(), &ApiResource::erase::<client::light::Node>(&()));
-        let stop = self.token.clone();
-        listed(
-            Objects::start_pruned(api, Default::default(), stop, |node| {
-                node.metadata.managed_fields = None
-            }),
-            "nodes",
-        )
-        .await
+        let nodes = Objects::start_pruned(api, Default::default(), self.token.clone(), |node| {
+            node.metadata.managed_fields = None
+        });
+        listed(nodes, "nodes").await
     }
 
     async fn start<K>(&self, prune: fn(&mut K)) -> Cache<K>
@@ -80,11 +76,8 @@ impl Demand {
         K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     {
         let api = Api::all(self.client.clone());
-        listed(
-            Cache::start_pruned(api, Default::default(), self.token.clone(), prune),
-            &K::plural(&()),
-        )
-        .await
+        let cache = Cache::start_pruned(api, Default::default(), self.token.clone(), prune);
+        listed(cache, &K::plural(&())).await
     }
 }
 

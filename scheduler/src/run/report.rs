@@ -58,13 +58,8 @@ impl Report {
                 json!({"metadata": {"uid": &*victim.uid}, "status": {"conditions": [condition]}});
             let patch = Patch::Strategic(patch);
             pods.patch_status(&victim.key.name, &PatchParams::default(), &patch).await?;
-            let params = DeleteParams {
-                preconditions: Some(Preconditions {
-                    uid: Some(victim.uid.to_string()),
-                    resource_version: None,
-                }),
-                ..DeleteParams::default()
-            };
+            let same = Preconditions { uid: Some(victim.uid.to_string()), resource_version: None };
+            let params = DeleteParams::default().preconditions(same);
             pods.delete(&victim.key.name, &params).await.map(|_| ())
         }
         .await;
@@ -84,7 +79,7 @@ impl Report {
     }
 
     fn event_failed(&self, pod: &PodInfo, message: &str) {
-        let message = truncate(message).into_owned();
+        let message = truncate(message);
         self.recorder.event_about(reference(pod), EventType::Warning, "FailedScheduling", message);
     }
 
@@ -159,14 +154,11 @@ fn reference(pod: &PodInfo) -> ObjectReference {
 
 /// The message cut to at most `MAX_MESSAGE` bytes, between characters, ending in three dots as
 /// upstream's.
-fn truncate(message: &str) -> std::borrow::Cow<'_, str> {
+fn truncate(message: &str) -> String {
     if message.len() <= MAX_MESSAGE {
         return message.into();
     }
     const DOTS: &str = " ...";
-    let mut end = MAX_MESSAGE - DOTS.len();
-    while !message.is_char_boundary(end) {
-        end -= 1;
-    }
-    format!("{}{DOTS}", &message[..end]).into()
+    let end = message.floor_char_boundary(MAX_MESSAGE - DOTS.len());
+    format!("{}{DOTS}", &message[..end])
 }

@@ -41,10 +41,6 @@ pub struct Config {
 }
 
 impl Config {
-    pub fn labels(selector: &str) -> Self {
-        Self { label_selector: Some(selector.to_owned()), ..Self::default() }
-    }
-
     pub fn fields(selector: &str) -> Self {
         Self { field_selector: Some(selector.to_owned()), ..Self::default() }
     }

@@ -4,16 +4,35 @@ use std::fmt::Debug;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
+use base::task::Panic;
 use kube::{Api, Resource};
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use tracing::Span;
 
 use super::feed::{Config, Feed};
 use super::index::{Delta, Index};
 use crate::ObjectKey;
 
-type Handler<K> = Box<dyn Fn(&Delta<K>) + Send + Sync>;
+type Callback<K> = Box<dyn Fn(&Delta<K>) + Send + Sync>;
+
+struct Handler<K> {
+    callback: Callback<K>,
+    /// Of the registration: tells the log whose handler this is.
+    span: Span,
+}
+
+impl<K: Resource> Handler<K> {
+    /// A panic would end the feeding task, and leave all readers with a cache that no longer changes.
+    fn call(&self, delta: &Delta<K>) {
+        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| (self.callback)(delta))) {
+            let (key, error) = (ObjectKey::of(&**delta.object()), Panic::from(payload));
+            let kind = std::any::type_name::<K>();
+            tracing::error!(parent: &self.span, kind, %key, %error, "change not handled");
+        }
+    }
+}
 
 /// A cache of one kind, kept up to date by a task. Clones share it.
 pub struct Cache<K>(Arc<Shared<K>>);
@@ -35,7 +54,12 @@ impl<K> Clone for Cache<K> {
 
 impl<K: Resource> Default for Cache<K> {
     fn default() -> Self {
-        Self::empty()
+        Self(Arc::new(Shared {
+            index: RwLock::default(),
+            handlers: Mutex::default(),
+            synced: watch::Sender::new(false),
+            position: watch::Sender::new(0),
+        }))
     }
 }
 
@@ -60,25 +84,16 @@ impl<K: Resource> Cache<K> {
     where
         K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     {
-        let cache = Self::empty();
+        let cache = Self::default();
         Feed::new(api, config, prune, cache.clone()).spawn(cancel);
         cache
     }
 
     /// A cache with fixed content and no feeding task, for tests.
     pub fn of(objects: impl IntoIterator<Item = K>) -> Self {
-        let cache = Self::empty();
+        let cache = Self::default();
         cache.replace(objects.into_iter().map(Arc::new).collect());
         cache
-    }
-
-    fn empty() -> Self {
-        Self(Arc::new(Shared {
-            index: RwLock::default(),
-            handlers: Mutex::default(),
-            synced: watch::Sender::new(false),
-            position: watch::Sender::new(0),
-        }))
     }
 
     pub fn get(&self, key: &ObjectKey) -> Option<Arc<K>> {
@@ -140,10 +155,11 @@ impl<K: Resource> Cache<K> {
     /// not register handlers on this cache. One that panics misses that change; the others get it.
     pub fn on_change(&self, handler: impl Fn(&Delta<K>) + Send + Sync + 'static) {
         let mut handlers = self.0.handlers.lock().unwrap_or_else(PoisonError::into_inner);
+        let handler = Handler::<K> { callback: Box::new(handler), span: Span::current() };
         for object in self.list() {
-            handler(&Delta::Added(object));
+            handler.call(&Delta::Added(object));
         }
-        handlers.push(Box::new(handler));
+        handlers.push(handler);
     }
 
     pub(super) fn upsert(&self, object: K) {
@@ -167,12 +183,7 @@ impl<K: Resource> Cache<K> {
         let handlers = self.0.handlers.lock().unwrap_or_else(PoisonError::into_inner);
         let deltas = apply(&mut self.0.index.write().unwrap_or_else(PoisonError::into_inner));
         for delta in deltas {
-            for handler in handlers.iter() {
-                if catch_unwind(AssertUnwindSafe(|| handler(&delta))).is_err() {
-                    let object = ObjectKey::of(&**delta.object());
-                    tracing::error!(%object, "a handler has panicked, and misses this change");
-                }
-            }
+            handlers.iter().for_each(|handler| handler.call(&delta));
         }
     }
 

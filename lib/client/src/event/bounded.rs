@@ -3,22 +3,25 @@
 use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
 
-/// Holds at most `capacity` entries; a new one beyond that replaces the oldest.
+const CAPACITY: usize = 4096;
+
+/// Holds at most `CAPACITY` entries; a new one beyond that replaces the oldest.
 pub(super) struct Bounded<K, V> {
-    capacity: usize,
     entries: HashMap<K, V>,
     /// Keys of `entries`, oldest first.
     order: VecDeque<K>,
 }
 
-impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
-    pub fn new(capacity: usize) -> Self {
-        Self { capacity, entries: HashMap::new(), order: VecDeque::new() }
+impl<K, V> Default for Bounded<K, V> {
+    fn default() -> Self {
+        Self { entries: HashMap::new(), order: VecDeque::new() }
     }
+}
 
+impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
     pub fn get_or_insert_with(&mut self, key: &K, make: impl FnOnce() -> V) -> &mut V {
         if !self.entries.contains_key(key) {
-            while self.entries.len() >= self.capacity
+            while self.entries.len() >= CAPACITY
                 && let Some(oldest) = self.order.pop_front()
             {
                 self.entries.remove(&oldest);

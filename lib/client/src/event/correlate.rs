@@ -9,9 +9,6 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::bounded::Bounded;
 
-/// Capacity of each table.
-const KNOWN: usize = 4096;
-
 /// Number of different messages per object and reason that get their own Event; further ones are
 /// combined.
 const SIMILAR: usize = 10;
@@ -73,20 +70,11 @@ struct Bucket {
     filled: Timestamp,
 }
 
+#[derive(Default)]
 pub(super) struct Correlator {
     counted: Bounded<Key, Counted>,
     similar: Bounded<Subject, Similar>,
     buckets: Bounded<Arc<Object>, Bucket>,
-}
-
-impl Default for Correlator {
-    fn default() -> Self {
-        Self {
-            counted: Bounded::new(KNOWN),
-            similar: Bounded::new(KNOWN),
-            buckets: Bounded::new(KNOWN),
-        }
-    }
 }
 
 impl Subject {

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
+    ManagedFieldsEntry, ObjectMeta, OwnerReference, Time,
+};
 use serde::{Deserialize, Deserializer};
 
 /// kubectl's copy of the whole object, the only annotation that is as large as the object itself.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 #[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(remote = "ObjectMeta", rename_all = "camelCase")]
 struct Light {
     annotations: Option<BTreeMap<String, String>>,
     creation_timestamp: Option<Time>,
@@ -24,6 +26,10 @@ struct Light {
     owner_references: Option<Vec<OwnerReference>>,
     resource_version: Option<String>,
     uid: Option<String>,
+    #[serde(skip)]
+    managed_fields: Option<Vec<ManagedFieldsEntry>>,
+    #[serde(skip)]
+    self_link: Option<String>,
 }
 
 /// Reads ObjectMeta without managedFields and without kubectl's last-applied copy.
@@ -40,25 +46,7 @@ pub fn light<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D
 pub fn without_managed_fields<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<ObjectMeta, D::Error> {
-    let light = Light::deserialize(deserializer)?;
-    let shrunk = |mut owners: Vec<OwnerReference>| {
-        owners.shrink_to_fit();
-        owners
-    };
-    Ok(ObjectMeta {
-        annotations: light.annotations,
-        creation_timestamp: light.creation_timestamp,
-        deletion_grace_period_seconds: light.deletion_grace_period_seconds,
-        deletion_timestamp: light.deletion_timestamp,
-        finalizers: light.finalizers,
-        generate_name: light.generate_name,
-        generation: light.generation,
-        labels: light.labels,
-        name: light.name,
-        namespace: light.namespace,
-        owner_references: light.owner_references.map(shrunk),
-        resource_version: light.resource_version,
-        uid: light.uid,
-        ..ObjectMeta::default()
-    })
+    let mut metadata = Light::deserialize(deserializer)?;
+    metadata.owner_references.iter_mut().for_each(Vec::shrink_to_fit);
+    Ok(metadata)
 }

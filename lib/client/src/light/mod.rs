@@ -5,16 +5,21 @@
 //! fields that a consumer does not use. All other fields are dropped while parsing, so a light
 //! object must never be written back with PUT: components patch. Serialize exists for tests.
 
+mod amount;
 mod configuration;
+pub mod csi;
 mod device_claim;
 mod kind;
 mod meta;
 mod node;
 mod placement;
 mod pod;
+pub mod resource_claim;
+pub mod resource_slice;
 mod resources;
 mod storage;
 
+pub use amount::Amount;
 pub use configuration::{ConfigMap, Namespace, Secret, ServiceAccount};
 pub use device_claim::DeviceClaim;
 pub use meta::light as light_metadata;

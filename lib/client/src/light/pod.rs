@@ -139,6 +139,14 @@ pub struct PodReadinessGate {
     pub condition_type: _,
 }
 
+impl PodSpec {
+    /// Containers whose ports are served while the Pod runs: the regular ones, then the sidecars.
+    pub fn serving_containers(&self) -> impl Iterator<Item = &Container> {
+        let is_sidecar = |init: &&Container| init.restart_policy.as_deref() == Some("Always");
+        self.containers.iter().chain(self.init_containers.iter().filter(is_sidecar))
+    }
+}
+
 impl Pod {
     /// Neither Succeeded nor Failed, and not terminating: counts as a replica.
     pub fn is_active(&self) -> bool {

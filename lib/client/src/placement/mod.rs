@@ -2,7 +2,6 @@
 //! on volumes.
 
 mod affinity;
-pub mod devices;
 mod selector;
 mod taints;
 mod volumes;

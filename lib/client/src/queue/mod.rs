@@ -9,6 +9,5 @@ mod state;
 mod work;
 mod workers;
 
-pub use delay::RateLimit;
 pub use work::WorkQueue;
 pub use workers::run_workers;

@@ -5,7 +5,8 @@ use std::hash::Hash;
 
 use tokio::time::Instant;
 
-use super::delay::{Failures, RateLimit, Waiting};
+use super::delay::{Failures, Waiting};
+use crate::backoff::Bounds;
 
 pub(super) enum Next<K> {
     Ready(K),
@@ -26,7 +27,7 @@ pub(super) struct State<K> {
 }
 
 impl<K: Hash + Eq + Clone> State<K> {
-    pub fn new(limit: RateLimit) -> Self {
+    pub fn new(limit: Bounds) -> Self {
         Self {
             ready: VecDeque::new(),
             dirty: HashSet::new(),

@@ -7,8 +7,12 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::delay::RateLimit;
 use super::state::{Next, State};
+use crate::backoff::Bounds;
+
+/// Delays after consecutive failures, as in client-go.
+const RATE_LIMIT: Bounds =
+    Bounds { base: Duration::from_millis(5), max: Duration::from_secs(1000) };
 
 /// A queue of keys to reconcile. Clones share it.
 ///
@@ -29,12 +33,12 @@ impl<K> Clone for WorkQueue<K> {
 
 impl<K: Hash + Eq + Clone> Default for WorkQueue<K> {
     fn default() -> Self {
-        Self::new(RateLimit::default())
+        Self::new(RATE_LIMIT)
     }
 }
 
 impl<K: Hash + Eq + Clone> WorkQueue<K> {
-    pub fn new(limit: RateLimit) -> Self {
+    pub fn new(limit: Bounds) -> Self {
         Self(Arc::new(Shared { state: Mutex::new(State::new(limit)), changed: Notify::new() }))
     }
 

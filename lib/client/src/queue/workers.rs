@@ -68,8 +68,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_panic_costs_one_attempt_at_one_key() {
-        let (queue, cancel) =
-            (WorkQueue::new(crate::RateLimit::default()), CancellationToken::new());
+        let (queue, cancel) = (WorkQueue::default(), CancellationToken::new());
         queue.add("bad");
         queue.add("good");
         let attempts = Mutex::new(Vec::new());

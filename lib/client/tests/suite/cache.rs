@@ -200,3 +200,14 @@ async fn a_handler_that_panics_does_not_stop_the_cache() {
     world.expect_changes(&["+a", "+b", "-a"]).await;
     assert_eq!(world.script.seen().len(), 2);
 }
+
+#[test]
+fn a_panic_of_a_handler_costs_one_change() {
+    let pods = ["a", "b"].map(|name| serde_json::from_value::<Pod>(pod("ns", name, "1")).unwrap());
+    let (sender, seen) = std::sync::mpsc::channel();
+    Cache::of(pods).on_change(move |delta| {
+        sender.send(describe(delta)).unwrap();
+        assert_ne!(describe(delta), "+a", "the first change panics");
+    });
+    assert_eq!(Vec::from_iter(seen.try_iter()), ["+a", "+b"]);
+}

@@ -4,7 +4,8 @@
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-use client::{RateLimit, WorkQueue, run_workers};
+use client::backoff::Bounds;
+use client::{WorkQueue, run_workers};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -70,7 +71,7 @@ async fn a_waiting_worker_wakes_for_an_earlier_key() {
 
 #[tokio::test(start_paused = true)]
 async fn failures_double_the_delay_up_to_the_bound() {
-    let queue = WorkQueue::new(RateLimit { base: 5 * MS, max: 30 * MS });
+    let queue = WorkQueue::new(Bounds { base: 5 * MS, max: 30 * MS });
     for expected in [5, 10, 20, 30, 30] {
         let start = Instant::now();
         queue.add_rate_limited("a");

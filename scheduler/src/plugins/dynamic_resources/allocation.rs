@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use client::light::{NodeSelector, NodeSelectorRequirement, NodeSelectorTerm};
+use client::light::resource_claim::{Allocated, Allocation, Claim, Configuration, Grant};
+use client::light::{Amount, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm};
 
 use super::request::applies;
 use super::search::Pick;
-use crate::views::Amount;
-use crate::views::claim::{Allocated, Allocation, Claim, Configuration, Grant};
 
 /// `picks` are those of all claims of the pod.
 pub(super) fn allocation(claim: &Arc<Claim>, picks: &[&Pick<'_>], node: &str) -> Allocation {

@@ -1,11 +1,11 @@
 //! The share of a device's capacity that a request consumes.
 
+use client::light::resource_claim::Terms;
+use client::light::resource_slice::Policy;
 use objects::quantity::Quantity;
 
 use super::inventory::Device;
 use super::selector::qualified;
-use crate::views::claim::Terms;
-use crate::views::device::Policy;
 
 pub(super) struct Share<'a> {
     pub name: &'a str,

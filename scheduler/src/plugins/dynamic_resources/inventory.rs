@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use client::light::resource_claim::Grant;
+use client::light::resource_slice::{Counters, Published, Slice, TaintRule};
 use client::light::{Node, NodeSelector, Taint};
 use client::placement::Term;
 use objects::quantity::Quantity;
 
 use super::selector::{Domains, Entry};
 use crate::cluster::Devices;
-use crate::views::claim::Grant;
-use crate::views::device::{Counters, Published, Slice, TaintRule};
 
 /// Index into `Inventory::devices`.
 pub(super) type DeviceId = usize;
@@ -153,16 +153,9 @@ impl Inventory {
     }
 
     fn add(&mut self, mut device: Device, rules: &[Arc<TaintRule>]) {
-        for TaintRule { spec, .. } in rules.iter().map(|rule| &**rule) {
-            let Some(selector) = &spec.device_selector else { continue };
-            let parts = [&selector.driver, &selector.pool, &selector.device];
-            if parts
-                .into_iter()
-                .zip(device.id())
-                .all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == own))
-            {
-                device.taints.push(spec.taint.clone());
-            }
+        for rule in rules {
+            let taint = rule.taint_for(device.id()).cloned();
+            device.taints.extend(taint);
         }
         device.taints.retain(|taint| matches!(&*taint.effect, "NoSchedule" | "NoExecute"));
         let (node_name, selector) = device.location();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use client::ObjectKey;
 use client::light::Node;
+use client::light::resource_claim::{Allocation, Claim};
 
 use super::allocation::allocation;
 use super::inventory::{Inventory, Reach};
@@ -12,7 +13,6 @@ use super::request::Request;
 use super::search::{Pick, Supply};
 use super::usage::Usage;
 use crate::cluster::{Devices, PodInfo};
-use crate::views::claim::{Allocation, Claim};
 
 /// Consumers that the status of one claim can hold.
 const MAX_CONSUMERS: usize = 256;

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use client::placement::devices::FINALIZER;
+use client::light::resource_claim::FINALIZER;
 use futures::future::BoxFuture;
 use kube::{Client, ResourceExt};
 use tokio::sync::Notify;

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use client::light::resource_claim::{Claim, Class, Item, Terms};
 use client::placement::tolerated;
 use client::{Cache, ObjectKey};
 
 use super::inventory::Device;
 use super::selector::Selector;
-use crate::views::claim::{Claim, Class, Item, Terms};
 
 /// An exact request, or one alternative of `firstAvailable`.
 pub(super) struct Request {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use cel::{Environment, Failure, Lookup, Map, Program, Schema, Variables};
+use client::light::Amount;
+use client::light::resource_slice::Attribute;
 
 use super::inventory::Device;
-use crate::views::Amount;
-use crate::views::device::Attribute;
 
 pub(super) struct Selector(Program);
 

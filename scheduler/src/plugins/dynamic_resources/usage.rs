@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
+use client::light::resource_claim::Allocation;
 use objects::quantity::Quantity;
 
 use super::inventory::{CounterId, DeviceId, Inventory};
-use crate::views::claim::Allocation;
 
 #[derive(Default)]
 pub(super) struct Usage {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::placement::devices::FINALIZER;
+use client::light::resource_claim::{Claim, FINALIZER};
 use client::{Cache, ObjectKey};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::{Patch, PatchParams};
@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 
 use super::needs::{Choice, other_consumers};
 use crate::cluster::PodInfo;
-use crate::views::claim::Claim;
 
 /// Attempts to join the consumers of a claim while other pods do.
 const MAX_ATTEMPTS: usize = 20;

@@ -7,7 +7,7 @@ use objects::selector::{LabelSelector, Operator, Requirement};
 use super::score::{HOSTNAME, MissingLabels, prepare};
 use crate::cluster::{Cluster, Labels, NodeId, Owners, PodInfo, SpreadRule};
 use crate::framework::{CycleState, Plugin, PreScore, Relevance};
-use crate::views::owner::{ByLabels, BySelector};
+use crate::views::{ByLabels, BySelector};
 
 /// The PreScore of PodTopologySpread.
 pub struct SpreadDefaults {

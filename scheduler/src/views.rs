@@ -1,4 +1,4 @@
-//! The kinds whose selectors tell which pods belong together.
+//! Views of the kinds whose selectors tell which pods belong together. The others are in `client::light`.
 
 use client::light::light_metadata;
 use client::light_resource;

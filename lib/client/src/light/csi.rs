@@ -1,13 +1,12 @@
-//! The objects that tell the limits of CSI drivers.
+//! Views of CSI drivers, their limits and their attachments.
 
-use client::light::light_metadata;
-use client::light_resource;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use k8s_openapi::{ClusterResourceScope as Cluster, NamespaceResourceScope as Namespaced};
 use objects::view::view;
 use serde::Deserialize;
 
-use super::Amount;
+use super::{Amount, light_metadata};
+use crate::light_resource;
 
 #[view("storage.v1.CSINode")]
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -49,6 +48,7 @@ light_resource!(Driver, "storage.k8s.io", "v1", "CSIDriver", "csidrivers", Clust
 #[view("storage.v1.CSIDriverSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct DriverSpec {
+    pub attach_required: _,
     pub storage_capacity: bool,
     pub prevent_pod_scheduling_if_missing: bool,
 }
@@ -77,7 +77,8 @@ light_resource!(
 pub struct Attachment {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
-    pub spec: AttachmentSpec,
+    spec: AttachmentSpec,
+    pub status: AttachmentStatus,
 }
 light_resource!(
     Attachment,
@@ -99,4 +100,27 @@ pub struct AttachmentSpec {
 #[derive(Clone, Debug, Default, Deserialize)]
 pub struct Source {
     pub persistent_volume_name: String,
+}
+
+#[view("storage.v1.VolumeAttachmentStatus")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct AttachmentStatus {
+    pub attached: _,
+    pub attach_error: Option<AttachError>,
+}
+
+#[view("storage.v1.VolumeError")]
+#[derive(Clone, Debug, Default, Deserialize)]
+pub struct AttachError {
+    pub message: _,
+}
+
+impl Attachment {
+    pub fn node(&self) -> &str {
+        &self.spec.node_name
+    }
+
+    pub fn volume(&self) -> &str {
+        &self.spec.source.persistent_volume_name
+    }
 }

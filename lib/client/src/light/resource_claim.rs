@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use client::light::{NodeSelector, Toleration, light_metadata};
-use client::light_resource;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use k8s_openapi::{ClusterResourceScope as Cluster, NamespaceResourceScope as Namespaced};
 use objects::view::view;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Amount;
+use super::{Amount, NodeSelector, Toleration, light_metadata};
+use crate::light_resource;
+
+/// Finalizer of a claim that a scheduler has allocated.
+pub const FINALIZER: &str = "resource.kubernetes.io/delete-protection";
 
 #[view("resource.v1.ResourceClaim")]
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -21,6 +23,16 @@ pub struct Claim {
     pub status: ClaimStatus,
 }
 light_resource!(Claim, "resource.k8s.io", "v1", "ResourceClaim", "resourceclaims", Namespaced);
+
+impl Claim {
+    pub fn is_allocated(&self) -> bool {
+        self.status.allocation.is_some()
+    }
+
+    pub fn consumers(&self) -> &[Consumer] {
+        &self.status.reserved_for
+    }
+}
 
 #[view("resource.v1.ResourceClaimSpec")]
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -135,9 +147,12 @@ pub struct Grant {
     pub binding_failure_conditions: _,
 }
 
-#[view("resource.v1.ResourceClaimConsumerReference")]
-#[derive(Clone, Debug, Default, Deserialize)]
+#[view("resource.v1.ResourceClaimConsumerReference", omit_empty)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct Consumer {
+    pub api_group: _,
+    pub resource: _,
+    pub name: _,
     pub uid: _,
 }
 

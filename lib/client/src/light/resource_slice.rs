@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use client::light::{NodeSelector, Taint, light_metadata};
-use client::light_resource;
 use k8s_openapi::ClusterResourceScope as Cluster;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use objects::view::view;
 use serde::Deserialize;
 
-use super::Amount;
+use super::{Amount, NodeSelector, Taint, light_metadata};
+use crate::light_resource;
 
 #[view("resource.v1.ResourceSlice")]
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -130,4 +129,15 @@ pub struct TaintSelector {
     pub driver: _,
     pub pool: _,
     pub device: _,
+}
+
+impl TaintRule {
+    /// The taint that this rule puts on the device `[driver, pool, name]`.
+    pub fn taint_for(&self, device: [&str; 3]) -> Option<&Taint> {
+        let selector = self.spec.device_selector.as_ref()?;
+        let mut parts =
+            [&selector.driver, &selector.pool, &selector.device].into_iter().zip(device);
+        let selects = parts.all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == own));
+        selects.then_some(&self.spec.taint)
+    }
 }
