@@ -4,7 +4,7 @@ use futures::future::join_all;
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
-use crate::harness::{BROKEN, Cluster, condition, name, template, text};
+use crate::harness::{BROKEN, Cluster, condition, name, text, workload};
 
 /// Posts below the namespace `default`, and returns the status code.
 async fn post(cluster: &Cluster, path: String, object: Value) -> u16 {
@@ -37,9 +37,7 @@ async fn a_budget_lets_one_of_parallel_evictions_through() {
     const BUDGETS: &str = "policy/v1/poddisruptionbudgets";
     let cluster = Cluster::start().await;
     let selector = json!({"matchLabels": {"app": "web"}});
-    let set = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "web"},
-        "spec": {"replicas": 3, "selector": selector, "template": template("web", "hello")}});
-    cluster.create(set).await;
+    cluster.create(workload("ReplicaSet", 3, "hello")).await;
     let budget = json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
         "metadata": {"name": "b"}, "spec": {"maxUnavailable": 1, "selector": selector}});
     cluster.create(budget).await;

@@ -12,7 +12,7 @@ use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use crate::harness::{Cluster, condition, text};
+use crate::harness::{Cluster, bare, condition, text};
 
 const REQUESTS: &str = "certificates.k8s.io/v1/certificatesigningrequests";
 
@@ -36,7 +36,7 @@ fn authority() -> Arc<Issuer> {
 async fn cluster(issuer: &Arc<Issuer>) -> Cluster {
     let authority = Arc::new(Fixed(issuer.clone()));
     let signing = Signing { authority, duration: Duration::from_secs(86_400) };
-    Cluster::start_signing(signing).await
+    Cluster::start_from(|config| config.signing = Some(signing)).await
 }
 
 fn csr(name: &str, signer: &str, usages: &[&str], request: &Request) -> Value {
@@ -130,8 +130,7 @@ async fn a_kubelet_gets_both_of_its_certificates() {
     let foreign = request(subject.0, subject.1, &["n", "10.0.0.8"]);
     cluster.create_as(node, csr("foreign", signer, &usages, &foreign)).await;
     // The node reports its addresses only now.
-    let object = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n"}});
-    cluster.create(object).await;
+    cluster.create(bare("Node", "n")).await;
     let address = json!({"status": {"addresses": [{"type": "InternalIP", "address": "10.0.0.7"}]}});
     cluster.merge_status("v1/nodes", "n", address).await;
     let serves = cluster.until(REQUESTS, "serves", "a certificate", |csr| issued(csr).is_some());

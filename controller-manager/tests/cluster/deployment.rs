@@ -2,27 +2,14 @@
 
 use serde_json::{Value, json};
 
-use crate::harness::{BROKEN, Cluster, condition, name, template};
+use crate::harness::{BROKEN, Cluster, condition, name, template, workload};
 
 const DEPLOYMENTS: &str = "apps/v1/deployments";
 const SETS: &str = "apps/v1/replicasets";
 const REVISION: &str = "deployment.kubernetes.io/revision";
 
 pub fn deployment(replicas: i32, image: &str, more: Value) -> Value {
-    let mut spec = json!({
-        "replicas": replicas,
-        "selector": {"matchLabels": {"app": "web"}},
-        "template": template("web", image),
-    });
-    for (field, value) in more.as_object().into_iter().flatten() {
-        spec[field] = value.clone();
-    }
-    json!({
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": "web"},
-        "spec": spec,
-    })
+    objects::patch::merge(&workload("Deployment", replicas, image), &json!({"spec": more}))
 }
 
 /// True by the rules of `kubectl rollout status`.
@@ -72,6 +59,14 @@ fn row(image: &str, replicas: i64) -> (String, i64) {
     (image.to_owned(), replicas)
 }
 
+/// A cluster in which the first rollout of the Deployment is complete.
+async fn deployed(deployment: Value) -> Cluster {
+    let cluster = Cluster::start().await;
+    cluster.create(deployment).await;
+    cluster.until(DEPLOYMENTS, "web", "the first rollout", complete).await;
+    cluster
+}
+
 #[tokio::test]
 async fn rolls_forth_and_back() {
     let cluster = Cluster::start().await;
@@ -95,22 +90,15 @@ async fn rolls_forth_and_back() {
     let history = &again["metadata"]["annotations"]["deployment.kubernetes.io/revision-history"];
     assert_eq!(history, "1");
 
-    cluster
-        .eventually("the events of scaling", || async {
-            let events = cluster.events("web").await;
-            let message = format!("Scaled up replica set {set} from 0 to 3");
-            let told = events.contains(&("ScalingReplicaSet".to_owned(), message));
-            if told { Ok(()) } else { Err(json!(events)) }
-        })
-        .await;
+    let scaled = format!("Scaled up replica set {set} from 0 to 3");
+    let told = |reason: &str, message: &str| reason == "ScalingReplicaSet" && message == scaled;
+    cluster.until_event("web", "the events of scaling", told).await;
 }
 
 #[tokio::test]
 async fn stays_within_surge_and_unavailability() {
-    let cluster = Cluster::start().await;
     let bounds = json!({"strategy": {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}}});
-    cluster.create(deployment(6, "one", bounds)).await;
-    cluster.until(DEPLOYMENTS, "web", "the first rollout", complete).await;
+    let cluster = deployed(deployment(6, "one", bounds)).await;
     cluster.merge(DEPLOYMENTS, "web", image("two")).await;
     let within = |deployment: &Value| {
         let status = &deployment["status"];
@@ -123,10 +111,8 @@ async fn stays_within_surge_and_unavailability() {
 
 #[tokio::test]
 async fn a_stuck_rollout_keeps_old_pods_and_times_out() {
-    let cluster = Cluster::start().await;
     let deadline = json!({"progressDeadlineSeconds": 1});
-    cluster.create(deployment(3, "one", deadline)).await;
-    cluster.until(DEPLOYMENTS, "web", "the first rollout", complete).await;
+    let cluster = deployed(deployment(3, "one", deadline)).await;
     let mut broken = image("two");
     broken["spec"]["template"]["metadata"]["annotations"] = json!({BROKEN: "true"});
     cluster.merge(DEPLOYMENTS, "web", broken).await;
@@ -142,10 +128,8 @@ async fn a_stuck_rollout_keeps_old_pods_and_times_out() {
 
 #[tokio::test]
 async fn recreate_never_mixes() {
-    let cluster = Cluster::start().await;
     let recreate = json!({"strategy": {"type": "Recreate"}});
-    cluster.create(deployment(3, "one", recreate)).await;
-    cluster.until(DEPLOYMENTS, "web", "the first rollout", complete).await;
+    let cluster = deployed(deployment(3, "one", recreate)).await;
     cluster.merge(DEPLOYMENTS, "web", image("two")).await;
     cluster
         .eventually("the second rollout", || async {
@@ -161,9 +145,7 @@ async fn recreate_never_mixes() {
 
 #[tokio::test]
 async fn a_pause_holds_the_template_but_not_the_size() {
-    let cluster = Cluster::start().await;
-    cluster.create(deployment(2, "one", json!({}))).await;
-    cluster.until(DEPLOYMENTS, "web", "the first rollout", complete).await;
+    let cluster = deployed(deployment(2, "one", json!({}))).await;
     cluster.merge(DEPLOYMENTS, "web", json!({"spec": {"paused": true}})).await;
     let paused = |deployment: &Value| condition(deployment, "Progressing").1 == "DeploymentPaused";
     cluster.until(DEPLOYMENTS, "web", "the pause", paused).await;
@@ -182,9 +164,7 @@ async fn a_pause_holds_the_template_but_not_the_size() {
 
 #[tokio::test]
 async fn old_revisions_beyond_the_limit_go() {
-    let cluster = Cluster::start().await;
-    cluster.create(deployment(1, "v1", json!({"revisionHistoryLimit": 1}))).await;
-    cluster.until(DEPLOYMENTS, "web", "the first rollout", complete).await;
+    let cluster = deployed(deployment(1, "v1", json!({"revisionHistoryLimit": 1}))).await;
     for (version, revision) in [("v2", "2"), ("v3", "3")] {
         cluster.merge(DEPLOYMENTS, "web", image(version)).await;
         cluster.until(DEPLOYMENTS, "web", "a rollout", at_revision(revision)).await;
@@ -196,17 +176,10 @@ async fn old_revisions_beyond_the_limit_go() {
 
 #[tokio::test]
 async fn a_name_that_is_taken_counts_a_collision() {
-    let cluster = Cluster::start().await;
-    cluster.create(deployment(1, "one", json!({}))).await;
-    cluster.until(DEPLOYMENTS, "web", "the first rollout", complete).await;
+    let cluster = deployed(deployment(1, "one", json!({}))).await;
     let set = name(&cluster.list(SETS).await[0]);
-    let orphan = kube::api::DeleteParams {
-        propagation_policy: Some(kube::api::PropagationPolicy::Orphan),
-        ..Default::default()
-    };
-    cluster.delete(DEPLOYMENTS, "web", &orphan).await;
-    let gone = |deployment: &Value| deployment.is_null();
-    cluster.until(DEPLOYMENTS, "web", "the Deployment gone", gone).await;
+    cluster.delete(DEPLOYMENTS, "web", &kube::api::DeleteParams::orphan()).await;
+    cluster.until(DEPLOYMENTS, "web", "the Deployment gone", Value::is_null).await;
     // The name is taken by a ReplicaSet of another owner.
     let labels = json!({"app": "other", "pod-template-hash": "other"});
     cluster.merge(SETS, &set, json!({"metadata": {"labels": labels}})).await;

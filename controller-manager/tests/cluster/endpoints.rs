@@ -3,7 +3,7 @@
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, name, template};
+use crate::harness::{Cluster, name, workload};
 
 const SLICES: &str = "discovery.k8s.io/v1/endpointslices";
 
@@ -17,21 +17,6 @@ fn service() -> Value {
             "ports": [{"name": "web", "port": 80, "targetPort": "http"}],
         },
     })
-}
-
-async fn run_pods(cluster: &Cluster, replicas: i32) {
-    cluster
-        .create(json!({
-            "apiVersion": "apps/v1",
-            "kind": "ReplicaSet",
-            "metadata": {"name": "web"},
-            "spec": {
-                "replicas": replicas,
-                "selector": {"matchLabels": {"app": "web"}},
-                "template": template("web", "hello"),
-            },
-        }))
-        .await;
 }
 
 fn slices_of<'a>(slices: &'a [Value], service: &'a str) -> impl Iterator<Item = &'a Value> {
@@ -52,7 +37,7 @@ async fn follow_the_pods_of_a_service() {
         of.next().is_some_and(|slice| len(&slice["endpoints"]) == 0)
     };
     cluster.until_list(SLICES, "an empty slice", empty).await;
-    run_pods(&cluster, 3).await;
+    cluster.create(workload("ReplicaSet", 3, "hello")).await;
 
     let three = |endpoints: &Value| len(&endpoints["subsets"][0]["addresses"]) == 3;
     let endpoints = cluster.until("v1/endpoints", "web", "three addresses", three).await;
@@ -119,7 +104,7 @@ async fn a_service_without_a_selector_keeps_its_endpoints() {
 async fn many_endpoints_take_several_slices() {
     let cluster = Cluster::start().await;
     cluster.create(service()).await;
-    run_pods(&cluster, 120).await;
+    cluster.create(workload("ReplicaSet", 120, "hello")).await;
     let all = |slices: &[Value]| {
         let sizes: Vec<usize> =
             slices_of(slices, "web").map(|slice| len(&slice["endpoints"])).collect();

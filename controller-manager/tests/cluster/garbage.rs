@@ -3,45 +3,25 @@
 use std::time::Duration;
 
 use controller_manager::Timings;
-use kube::api::{DeleteParams, PropagationPolicy};
+use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, name, template, text};
+use crate::harness::{Cluster, bare, name, pod, text, workload};
 
 const SETS: &str = "apps/v1/replicasets";
 const MAPS: &str = "v1/configmaps";
 
-fn policy(policy: PropagationPolicy) -> DeleteParams {
-    DeleteParams { propagation_policy: Some(policy), ..DeleteParams::default() }
-}
-
 /// Creates a Deployment and waits until its two Pods run.
 async fn deploy(cluster: &Cluster) {
-    cluster
-        .create(json!({
-            "apiVersion": "apps/v1",
-            "kind": "Deployment",
-            "metadata": {"name": "web"},
-            "spec": {
-                "replicas": 2,
-                "selector": {"matchLabels": {"app": "web"}},
-                "template": template("web", "hello"),
-            },
-        }))
-        .await;
+    cluster.create(workload("Deployment", 2, "hello")).await;
     let running = |deployment: &Value| deployment["status"]["availableReplicas"] == 2;
     cluster.until("apps/v1/deployments", "web", "two Pods", running).await;
 }
 
 async fn map(cluster: &Cluster, name: &str, owners: Value) -> String {
-    let created = cluster
-        .create(json!({
-            "apiVersion": "v1",
-            "kind": "ConfigMap",
-            "metadata": {"name": name, "ownerReferences": owners},
-        }))
-        .await;
-    created.metadata.uid.expect("the server sets it")
+    let mut map = bare("ConfigMap", name);
+    map["metadata"]["ownerReferences"] = owners;
+    cluster.create(map).await.metadata.uid.expect("the server sets it")
 }
 
 fn owner(name: &str, uid: &str) -> Value {
@@ -58,7 +38,7 @@ fn blocking(name: &str, uid: &str) -> Value {
 async fn background_deletion_deletes_all_dependents() {
     let cluster = Cluster::start().await;
     deploy(&cluster).await;
-    cluster.delete("apps/v1/deployments", "web", &policy(PropagationPolicy::Background)).await;
+    cluster.delete("apps/v1/deployments", "web", &DeleteParams::background()).await;
     cluster.until_list(SETS, "no ReplicaSet", <[Value]>::is_empty).await;
     cluster.until_list("v1/pods", "no Pod", <[Value]>::is_empty).await;
 }
@@ -67,7 +47,7 @@ async fn background_deletion_deletes_all_dependents() {
 async fn orphan_deletion_keeps_all_dependents() {
     let cluster = Cluster::start().await;
     deploy(&cluster).await;
-    cluster.delete("apps/v1/deployments", "web", &policy(PropagationPolicy::Orphan)).await;
+    cluster.delete("apps/v1/deployments", "web", &DeleteParams::orphan()).await;
     cluster.until("apps/v1/deployments", "web", "no Deployment", Value::is_null).await;
     let sets = cluster.list(SETS).await;
     assert_eq!(sets.len(), 1);
@@ -83,7 +63,7 @@ async fn foreground_deletion_waits_for_blocking_dependents() {
     map(&cluster, "bottom", json!([blocking("middle", &middle)])).await;
     let hold = json!({"metadata": {"finalizers": ["example.com/hold"]}});
     cluster.merge(MAPS, "bottom", hold).await;
-    cluster.delete(MAPS, "top", &policy(PropagationPolicy::Foreground)).await;
+    cluster.delete(MAPS, "top", &DeleteParams::foreground()).await;
 
     let going = |map: &Value| !map["metadata"]["deletionTimestamp"].is_null();
     cluster.until(MAPS, "bottom", "the bottom on its way", going).await;
@@ -102,7 +82,7 @@ async fn foreground_deletion_waits_for_blocking_dependents() {
 async fn foreground_of_a_deployment_ends() {
     let cluster = Cluster::start().await;
     deploy(&cluster).await;
-    cluster.delete("apps/v1/deployments", "web", &policy(PropagationPolicy::Foreground)).await;
+    cluster.delete("apps/v1/deployments", "web", &DeleteParams::foreground()).await;
     cluster.until("apps/v1/deployments", "web", "no Deployment", Value::is_null).await;
     assert!(cluster.list(SETS).await.is_empty());
     assert!(cluster.list("v1/pods").await.is_empty());
@@ -132,15 +112,10 @@ async fn pods_of_a_deleted_node_are_deleted() {
     let timings =
         Timings { orphaned_pod_quarantine: Duration::from_millis(100), ..Timings::default() };
     let cluster = Cluster::start_with(timings).await;
-    let mut pod = template("web", "hello");
-    pod["apiVersion"] = json!("v1");
-    pod["kind"] = json!("Pod");
-    pod["metadata"]["name"] = json!("left");
-    pod["spec"]["nodeName"] = json!("vanished");
-    cluster.create(pod.clone()).await;
-    pod["metadata"]["name"] = json!("waiting");
-    pod["spec"]["nodeName"] = Value::Null;
-    cluster.create(pod).await;
+    let mut left = pod("left", "web");
+    left["spec"]["nodeName"] = json!("vanished");
+    cluster.create(left).await;
+    cluster.create(pod("waiting", "web")).await;
     let only = |pods: &[Value]| pods.len() == 1 && name(&pods[0]) == "waiting";
     cluster.until_list("v1/pods", "the Pod without a node alone", only).await;
 }

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use client::light::Pod;
 use client::{Cache, ObjectKey, WorkQueue, run_workers};
-use controller_manager::{Config, Signing, Timings};
-use kube::api::{ApiResource, DeleteParams, DynamicObject, Patch, PatchParams, PostParams};
+use controller_manager::{Config, Timings};
+use kube::api::{
+    ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams, PostParams,
+};
 use kube::{Api, Client, ResourceExt};
 use objects::Identity;
 use serde_json::{Value, json};
@@ -45,11 +47,6 @@ impl Cluster {
         Self::start_from(|config| config.timings = timings).await
     }
 
-    /// Starts a cluster that signs certificate requests.
-    pub async fn start_signing(signing: Signing) -> Self {
-        Self::start_from(|config| config.signing = Some(signing)).await
-    }
-
     pub async fn start_from(configure: impl FnOnce(&mut Config)) -> Self {
         let store =
             store::Embedded::open(store::Config::default()).await.expect("a store in memory");
@@ -81,16 +78,8 @@ impl Cluster {
     }
 
     pub fn api_in(&self, namespace: &str, resource: &str) -> Api<DynamicObject> {
-        let (api_version, plural) = resource.rsplit_once('/').expect("version/resource");
-        let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
-        let described = ApiResource {
-            group: group.to_owned(),
-            version: version.to_owned(),
-            api_version: api_version.to_owned(),
-            kind: kind_of(plural).to_owned(),
-            plural: plural.to_owned(),
-        };
-        match plural {
+        let described = described(resource);
+        match described.plural.as_str() {
             "certificatesigningrequests"
             | "clusterroles"
             | "nodes"
@@ -104,29 +93,14 @@ impl Cluster {
     }
 
     pub async fn create(&self, object: Value) -> DynamicObject {
-        let object: DynamicObject = serde_json::from_value(object).expect("an object");
-        let types = object.types.clone().expect("apiVersion and kind");
-        let namespace = object.namespace().unwrap_or_else(|| "default".to_owned());
-        let plural = plural_of(&types.kind);
-        let api = self.api_in(&namespace, &format!("{}/{plural}", types.api_version));
-        let created = api.create(&PostParams::default(), &object).await;
-        created.unwrap_or_else(|error| panic!("cannot create {}: {error}", object.name_any()))
+        let namespace = object["metadata"]["namespace"].as_str().unwrap_or("default");
+        post(self.api_in(namespace, &resource_of(&object)), object).await
     }
 
     /// Creates a cluster-scoped object with another identity.
     pub async fn create_as(&self, identity: Identity, object: Value) {
-        let object: DynamicObject = serde_json::from_value(object).expect("an object");
-        let types = object.types.clone().expect("apiVersion and kind");
-        let resource = format!("{}/{}", types.api_version, plural_of(&types.kind));
-        let described = self.api(&resource);
-        let path = described.resource_url().to_owned();
-        let body = serde_json::to_vec(&object).expect("an object");
-        let request = http::Request::post(path)
-            .header(http::header::CONTENT_TYPE, "application/json")
-            .body(body)
-            .expect("a request");
-        let created: kube::Result<Value> = (self.connector)(identity).request(request).await;
-        created.unwrap_or_else(|error| panic!("cannot create {}: {error}", object.name_any()));
+        let client = (self.connector)(identity);
+        post(Api::all_with(client, &described(&resource_of(&object))), object).await;
     }
 
     pub async fn merge_subresource(&self, resource: &str, name: &str, sub: &str, patch: Value) {
@@ -210,11 +184,13 @@ impl Cluster {
         }
     }
 
-    /// Reasons and messages of the Events about an object.
-    pub async fn events(&self, name: &str) -> Vec<(String, String)> {
-        let events = self.list("v1/events").await;
-        let about = events.iter().filter(|event| event["involvedObject"]["name"] == name);
-        about.map(|event| (text(&event["reason"]), text(&event["message"]))).collect()
+    /// Waits for an Event about the object whose reason and message satisfy `right`.
+    pub async fn until_event(&self, name: &str, what: &str, right: impl Fn(&str, &str) -> bool) {
+        let is_it = |event: &Value| {
+            event["involvedObject"]["name"] == name
+                && right(&text(&event["reason"]), &text(&event["message"]))
+        };
+        self.until_list("v1/events", what, |events| events.iter().any(is_it)).await;
     }
 }
 
@@ -244,39 +220,46 @@ pub fn template(app: &str, image: &str) -> Value {
     })
 }
 
-const KINDS: &[(&str, &str)] = &[
-    ("CertificateSigningRequest", "certificatesigningrequests"),
-    ("ClusterRole", "clusterroles"),
-    ("ConfigMap", "configmaps"),
-    ("Deployment", "deployments"),
-    ("Endpoints", "endpoints"),
-    ("EndpointSlice", "endpointslices"),
-    ("Event", "events"),
-    ("HorizontalPodAutoscaler", "horizontalpodautoscalers"),
-    ("Lease", "leases"),
-    ("Namespace", "namespaces"),
-    ("Node", "nodes"),
-    ("PersistentVolume", "persistentvolumes"),
-    ("PersistentVolumeClaim", "persistentvolumeclaims"),
-    ("VolumeAttachment", "volumeattachments"),
-    ("Pod", "pods"),
-    ("ReplicaSet", "replicasets"),
-    ("ReplicationController", "replicationcontrollers"),
-    ("Secret", "secrets"),
-    ("Service", "services"),
-    ("ServiceAccount", "serviceaccounts"),
-    ("PodDisruptionBudget", "poddisruptionbudgets"),
-    ("ResourceQuota", "resourcequotas"),
-    ("ServiceCIDR", "servicecidrs"),
-    ("ValidatingAdmissionPolicy", "validatingadmissionpolicies"),
-];
-
-fn plural_of(kind: &str) -> &'static str {
-    KINDS.iter().find(|(known, _)| *known == kind).expect("a kind the tests use").1
+/// A Pod of that template.
+pub fn pod(name: &str, app: &str) -> Value {
+    objects::patch::merge(&bare("Pod", name), &template(app, "hello"))
 }
 
-fn kind_of(plural: &str) -> &'static str {
-    KINDS.iter().find(|(_, known)| *known == plural).expect("a resource the tests use").0
+/// A Deployment or ReplicaSet `web` of that template.
+pub fn workload(kind: &str, replicas: i32, image: &str) -> Value {
+    json!({
+        "apiVersion": "apps/v1",
+        "kind": kind,
+        "metadata": {"name": "web"},
+        "spec": {
+            "replicas": replicas,
+            "selector": {"matchLabels": {"app": "web"}},
+            "template": template("web", image),
+        },
+    })
+}
+
+/// An object of the core group that has only a name.
+pub fn bare(kind: &str, name: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}})
+}
+
+fn resource_of(object: &Value) -> String {
+    let kind = GroupVersionKind::gvk("", "", &text(&object["kind"]));
+    format!("{}/{}", text(&object["apiVersion"]), ApiResource::from_gvk(&kind).plural)
+}
+
+/// Without its kind, which is no part of a request's path.
+fn described(resource: &str) -> ApiResource {
+    let (api_version, plural) = resource.rsplit_once('/').expect("version/resource");
+    let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
+    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, ""), plural)
+}
+
+async fn post(api: Api<DynamicObject>, object: Value) -> DynamicObject {
+    let object: DynamicObject = serde_json::from_value(object).expect("an object");
+    let created = api.create(&PostParams::default(), &object).await;
+    created.unwrap_or_else(|error| panic!("cannot create {}: {error}", object.name_any()))
 }
 
 /// Stand-in for the kubelet: marks each Pod running and ready, and removes terminating ones.

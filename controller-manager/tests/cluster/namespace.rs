@@ -3,31 +3,14 @@
 use kube::api::{DeleteParams, Patch, PatchParams};
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, condition, template};
+use crate::harness::{Cluster, bare, condition, workload};
 
 async fn fill(cluster: &Cluster) {
-    cluster
-        .create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team"}}))
-        .await;
-    cluster
-        .create(json!({
-            "apiVersion": "apps/v1",
-            "kind": "Deployment",
-            "metadata": {"name": "web", "namespace": "team"},
-            "spec": {
-                "replicas": 2,
-                "selector": {"matchLabels": {"app": "web"}},
-                "template": template("web", "hello"),
-            },
-        }))
-        .await;
-    cluster
-        .create(json!({
-            "apiVersion": "v1",
-            "kind": "ConfigMap",
-            "metadata": {"name": "held", "namespace": "team"},
-        }))
-        .await;
+    cluster.create(bare("Namespace", "team")).await;
+    for mut object in [workload("Deployment", 2, "hello"), bare("ConfigMap", "held")] {
+        object["metadata"]["namespace"] = json!("team");
+        cluster.create(object).await;
+    }
     cluster
         .eventually("two Pods", || async {
             let pods = cluster.api_in("team", "v1/pods").list(&Default::default()).await;

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use controller_manager::Timings;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, condition, name, template};
+use crate::harness::{Cluster, bare, condition, name};
 
 /// Grace period: short, but many renewal intervals long.
 const GRACE: Duration = Duration::from_secs(2);
@@ -22,9 +22,7 @@ fn timings() -> Timings {
 }
 
 async fn register(cluster: &Cluster, node: &str) {
-    let created = cluster
-        .create(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": node}}))
-        .await;
+    let created = cluster.create(bare("Node", node)).await;
     report(cluster, node).await;
     let lease = json!({
         "apiVersion": "coordination.k8s.io/v1",
@@ -38,9 +36,7 @@ async fn register(cluster: &Cluster, node: &str) {
         },
         "spec": {"holderIdentity": node, "renewTime": "2026-01-01T00:00:00.000000Z"},
     });
-    let leases = cluster.api_in("kube-node-lease", "coordination.k8s.io/v1/leases");
-    let lease = serde_json::from_value(lease).expect("a Lease");
-    leases.create(&PostParams::default(), &lease).await.expect("a Lease is created");
+    cluster.create(lease).await;
 }
 
 /// Posts the node's status, as a kubelet does.
@@ -69,10 +65,7 @@ async fn renew(cluster: &Cluster, node: &str) {
 }
 
 async fn place(cluster: &Cluster, pod: &str, node: &str, tolerations: Value) {
-    let mut object = template(pod, "hello");
-    object["apiVersion"] = json!("v1");
-    object["kind"] = json!("Pod");
-    object["metadata"]["name"] = json!(pod);
+    let mut object = crate::harness::pod(pod, pod);
     object["spec"]["nodeName"] = json!(node);
     object["spec"]["tolerations"] = tolerations;
     cluster.create(object).await;

@@ -8,28 +8,22 @@ use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
 use crate::deployment::deployment;
-use crate::harness::{CA, Cluster, condition, text};
+use crate::harness::{CA, Cluster, bare, condition, text};
 
 #[tokio::test]
 async fn a_new_authority_reaches_all_that_carry_it() {
     let (authority, followed) = tokio::sync::watch::channel(CA.to_owned());
     let cluster = Cluster::start_from(|config| config.root_ca = Some(followed)).await;
-    let object = |kind: &str, metadata: Value, more: Value| {
-        objects::patch::merge(
-            &json!({"apiVersion": "v1", "kind": kind, "metadata": metadata}),
-            &more,
-        )
-    };
-    cluster.create(object("ServiceAccount", json!({"name": "robot"}), json!({}))).await;
-    let metadata =
-        json!({"name": "token", "annotations": {"kubernetes.io/service-account.name": "robot"}});
-    cluster
-        .create(object("Secret", metadata, json!({"type": "kubernetes.io/service-account-token"})))
-        .await;
-    let metadata = json!({"name": "cluster-info", "namespace": "kube-public",
-        "annotations": {FOLLOWS_AUTHORITY: "true"}});
-    let data = json!({"data": {"kubeconfig": "certificate-authority-data: b2xk"}});
-    cluster.create(object("ConfigMap", metadata, data)).await;
+    cluster.create(bare("ServiceAccount", "robot")).await;
+    let mut token = bare("Secret", "token");
+    token["metadata"]["annotations"] = json!({"kubernetes.io/service-account.name": "robot"});
+    token["type"] = json!("kubernetes.io/service-account-token");
+    cluster.create(token).await;
+    let mut info = bare("ConfigMap", "cluster-info");
+    info["metadata"]["namespace"] = json!("kube-public");
+    info["metadata"]["annotations"] = json!({FOLLOWS_AUTHORITY: "true"});
+    info["data"] = json!({"kubeconfig": "certificate-authority-data: b2xk"});
+    cluster.create(info).await;
 
     for pem in ["first", "second"] {
         authority.send_replace(pem.to_owned());
@@ -65,9 +59,7 @@ async fn roles_are_aggregated_and_nodes_get_ranges() {
     cluster.until("rbac.authorization.k8s.io/v1/clusterroles", "admin", "the rule", has_rule).await;
 
     for (name, range) in [("a", "10.1.0.0/24"), ("b", "10.1.1.0/24")] {
-        cluster
-            .create(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}}))
-            .await;
+        cluster.create(bare("Node", name)).await;
         cluster.until("v1/nodes", name, range, |node| node["spec"]["podCIDR"] == range).await;
     }
 }

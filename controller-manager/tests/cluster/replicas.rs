@@ -3,19 +3,10 @@
 use kube::api::DeleteParams;
 use serde_json::{Value, json};
 
-use crate::harness::{CA, Cluster, condition, name, template};
+use crate::harness::{CA, Cluster, bare, condition, name, pod, template, workload};
 
 fn replica_set(replicas: i32) -> Value {
-    json!({
-        "apiVersion": "apps/v1",
-        "kind": "ReplicaSet",
-        "metadata": {"name": "web"},
-        "spec": {
-            "replicas": replicas,
-            "selector": {"matchLabels": {"app": "web"}},
-            "template": template("web", "hello"),
-        },
-    })
+    workload("ReplicaSet", replicas, "hello")
 }
 
 fn owner(object: &Value) -> &Value {
@@ -39,9 +30,7 @@ async fn each_namespace_has_its_account_and_the_ca() {
     cluster.merge(maps, "kube-root-ca.crt", broken).await;
     cluster.until(maps, "kube-root-ca.crt", "the CA corrected", right).await;
 
-    cluster
-        .create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "team"}}))
-        .await;
+    cluster.create(bare("Namespace", "team")).await;
     cluster
         .eventually("both in a new namespace", || async {
             let account = cluster.api_in("team", accounts).get_opt("default").await;
@@ -79,26 +68,18 @@ async fn a_replica_set_keeps_its_replica_count() {
     cluster.until("apps/v1/replicasets", "web", "two Pods", status(2)).await;
     assert_eq!(cluster.list("v1/pods").await.len(), 2);
 
-    let told = |reason: &'static str, begin: &'static str| {
-        let cluster = &cluster;
-        cluster.eventually(reason, move || async move {
-            let events = cluster.events("web").await;
-            let told = events.iter().any(|event| event.0 == reason && event.1.starts_with(begin));
-            if told { Ok(()) } else { Err(json!(events)) }
-        })
-    };
-    told("SuccessfulCreate", "Created pod: web-").await;
-    told("SuccessfulDelete", "Deleted pod: web-").await;
+    for (wanted, begin) in
+        [("SuccessfulCreate", "Created pod: web-"), ("SuccessfulDelete", "Deleted pod: web-")]
+    {
+        let told = |reason: &str, message: &str| reason == wanted && message.starts_with(begin);
+        cluster.until_event("web", wanted, told).await;
+    }
 }
 
 #[tokio::test]
 async fn labels_decide_ownership_of_pods() {
     let cluster = Cluster::start().await;
-    let mut stray = template("web", "hello");
-    stray["apiVersion"] = json!("v1");
-    stray["kind"] = json!("Pod");
-    stray["metadata"]["name"] = json!("stray");
-    cluster.create(stray).await;
+    cluster.create(pod("stray", "web")).await;
     cluster.create(replica_set(2)).await;
     let adopted = |pods: &[Value]| pods.len() == 2 && pods.iter().all(|pod| owner(pod) == "web");
     let pods = cluster.until_list("v1/pods", "the stray adopted", adopted).await;
@@ -122,11 +103,7 @@ async fn a_refused_creation_is_reported() {
         condition(set, "ReplicaFailure") == ("True".to_owned(), "FailedCreate".to_owned())
     };
     cluster.until("apps/v1/replicasets", "web", "the failure", failed).await;
-    cluster
-        .create(json!({
-            "apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "nobody"},
-        }))
-        .await;
+    cluster.create(bare("ServiceAccount", "nobody")).await;
     let healed = |set: &Value| {
         set["status"]["readyReplicas"] == 3 && condition(set, "ReplicaFailure").0.is_empty()
     };

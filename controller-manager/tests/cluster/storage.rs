@@ -13,15 +13,18 @@ fn claim(name: &str) -> Value {
             "resources": {"requests": {"storage": "1Gi"}}}})
 }
 
+/// A Pod that mounts the claim `data`.
+fn user(name: &str, node: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
+        "spec": {"nodeName": node, "containers": [{"name": "a", "image": "hello"}],
+            "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}})
+}
+
 #[tokio::test]
 async fn a_claim_stays_while_a_pod_mounts_it() {
     let cluster = Cluster::start().await;
     cluster.create(claim("data")).await;
-    cluster
-        .create(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "user"},
-            "spec": {"nodeName": "elsewhere", "containers": [{"name": "a", "image": "hello"}],
-                "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}}))
-        .await;
+    cluster.create(user("user", "elsewhere")).await;
     cluster.delete(CLAIMS, "data", &DeleteParams::default()).await;
     // The controller handles objects in order: once this one is gone, it has seen the first.
     cluster.create(claim("free")).await;
@@ -46,10 +49,7 @@ async fn an_exclusive_volume_moves_once_its_node_has_let_go() {
         let managed = json!({"volumes.kubernetes.io/controller-managed-attach-detach": "true"});
         let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "annotations": managed}});
         cluster.create(node).await;
-        let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
-            "spec": {"nodeName": name, "containers": [{"name": "a", "image": "hello"}],
-                "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}});
-        cluster.create(pod).await;
+        cluster.create(user(name, name)).await;
     };
     let only_on = |node: &'static str| move |all: &[Value]| matches!(all, [one] if one["spec"]["nodeName"] == node);
     add_node_with_pod("a").await;
@@ -69,15 +69,7 @@ async fn an_exclusive_volume_moves_once_its_node_has_let_go() {
 
     cluster.delete("v1/pods", "a", &DeleteParams::default().grace_period(0)).await;
     add_node_with_pod("b").await;
-    let refusal = || async {
-        cluster
-            .events("b")
-            .await
-            .into_iter()
-            .find(|(_, text)| text.starts_with("Multi-Attach"))
-            .ok_or(Value::Null)
-    };
-    cluster.eventually("a refusal", refusal).await;
+    cluster.until_event("b", "a refusal", |_, message| message.starts_with("Multi-Attach")).await;
     assert!(only_on("a")(&cluster.list(ATTACHMENTS).await));
     cluster
         .merge_subresource("v1/nodes", "a", "status", json!({"status": {"volumesInUse": null}}))

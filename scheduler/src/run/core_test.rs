@@ -31,9 +31,8 @@ fn pod(name: &str, cpu: &str) -> Value {
     })
 }
 
-fn on_node(mut pod: Value) -> Value {
-    pod["spec"]["nodeName"] = "n".into();
-    pod
+fn on_node(pod: Value) -> Value {
+    at(pod, "n")
 }
 
 fn light<T: serde::de::DeserializeOwned>(object: Value) -> Arc<T> {
@@ -41,14 +40,15 @@ fn light<T: serde::de::DeserializeOwned>(object: Value) -> Arc<T> {
 }
 
 impl World {
-    fn new(profile: Profile) -> Self {
-        Self { core: Core::new(0, 1), profile, now: Instant::now() }
+    fn new(nodes: impl IntoIterator<Item = Value>) -> Self {
+        let profile = Profile::default_plugins();
+        let mut world = Self { core: Core::new(0, 1), profile, now: Instant::now() };
+        nodes.into_iter().for_each(|node| world.node(Delta::Added(light(node))));
+        world
     }
 
     fn with_node(cpu: &str) -> Self {
-        let mut world = Self::new(Profile::default_plugins());
-        world.node(Delta::Added(light(node(cpu))));
-        world
+        Self::new([node(cpu)])
     }
 
     fn node(&mut self, delta: Delta<Node>) {
@@ -181,9 +181,7 @@ fn at(mut pod: Value, node: &str) -> Value {
 
 /// Nodes n and m in zone x, a web pod on n, and a rejected pod with anti-affinity to web pods.
 fn apart() -> World {
-    let mut world = World::new(Profile::default_plugins());
-    world.node(Delta::Added(light(zone("n", "x"))));
-    world.node(Delta::Added(light(zone("m", "x"))));
+    let mut world = World::new([zone("n", "x"), zone("m", "x")]);
     world.add(at(labelled(pod("web", "0"), json!({"app": "web"})), "n"));
     world.add(lonely("a"));
     assert_eq!(world.step(), "refuse a");
@@ -230,8 +228,7 @@ fn a_topology_change_requeues_pods() {
     world.node(Delta::Updated { old: light(zone("m", "x")), new: light(zone("m", "y")) });
     assert_eq!(world.step(), "bind a");
     // The zone with the fewest pods is gone, so the other one has the minimum.
-    let mut world = World::new(Profile::default_plugins());
-    world.node(Delta::Added(light(zone("n", "x"))));
+    let mut world = World::new([zone("n", "x")]);
     let mut small = zone("m", "y");
     small["status"]["allocatable"]["pods"] = "0".into();
     world.node(Delta::Added(light(small.clone())));
@@ -247,8 +244,7 @@ fn a_topology_change_requeues_pods() {
 
 #[test]
 fn a_matching_pod_requeues_one_with_affinity() {
-    let mut world = World::new(Profile::default_plugins());
-    world.node(Delta::Added(light(zone("n", "x"))));
+    let mut world = World::new([zone("n", "x")]);
     let mut lonesome = lonely("a");
     let terms = lonesome["spec"]["affinity"]["podAntiAffinity"].take();
     lonesome["spec"]["affinity"] = json!({"podAffinity": terms});
@@ -265,8 +261,7 @@ fn a_matching_pod_requeues_one_with_affinity() {
 
 #[test]
 fn a_failed_binding_leaves_its_topology_domain() {
-    let mut world = World::new(Profile::default_plugins());
-    world.node(Delta::Added(light(zone("n", "x"))));
+    let mut world = World::new([zone("n", "x")]);
     world.add(lonely("a"));
     world.add(lonely("b"));
     assert_eq!((world.step(), world.step()), ("bind a".to_owned(), "refuse b".to_owned()));
@@ -279,8 +274,7 @@ fn a_failed_binding_leaves_its_topology_domain() {
 fn a_namespace_change_requeues_pods() {
     let namespace =
         |labels: Value| light(json!({"metadata": {"name": "default", "labels": labels}}));
-    let mut world = World::new(Profile::default_plugins());
-    world.node(Delta::Added(light(zone("n", "x"))));
+    let mut world = World::new([zone("n", "x")]);
     world.core.namespace_changed(&Delta::Added(namespace(json!({"a": "b"}))), &world.profile);
     world.add(at(labelled(pod("web", "0"), json!({"app": "web"})), "n"));
     let mut with_affinity = lonely("a");
@@ -300,7 +294,7 @@ fn a_namespace_change_requeues_pods() {
 
 #[test]
 fn the_first_node_requeues_all_pods() {
-    let mut world = World::new(Profile::default_plugins());
+    let mut world = World::new([]);
     world.add(pod("a", "1"));
     assert_eq!(world.step(), "refuse a");
     world.node(Delta::Added(light(node("1"))));
@@ -355,12 +349,10 @@ impl Permit for Picky {
 
 #[test]
 fn a_pod_refused_by_reserve_or_permit_uses_no_resources() {
-    let mut profile = Profile::default_plugins();
-    profile.reserve.push(Arc::new(Picky));
-    profile.permit.push(Arc::new(Picky));
     for (name, reason) in [("reserve", "not reserved"), ("permit", "not permitted")] {
         let mut world = World::with_node("1");
-        std::mem::swap(&mut world.profile, &mut profile);
+        world.profile.reserve.push(Arc::new(Picky));
+        world.profile.permit.push(Arc::new(Picky));
         world.add(pod(name, "1"));
         let Step::Refused { refusal, .. } = world.core.step(&world.profile, world.now) else {
             panic!("{name} should be refused");
@@ -369,7 +361,6 @@ fn a_pod_refused_by_reserve_or_permit_uses_no_resources() {
         assert_eq!(message, format!("0/1 nodes are available: 1 {reason}."));
         world.add(pod("b", "1"));
         assert_eq!(world.step(), "bind b");
-        std::mem::swap(&mut world.profile, &mut profile);
     }
 }
 

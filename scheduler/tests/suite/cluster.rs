@@ -38,11 +38,7 @@ impl Cluster {
         let server = server.expect("an apiserver");
         let connector = client::connector(server.router());
         let admin = connector(Identity::new("admin", &["system:masters"]));
-        // The service account that a controller would create; without it pods are rejected.
-        let accounts = Api::<ServiceAccount>::namespaced(admin.clone(), "default");
-        let account = serde_json::from_value(json!({"metadata": {"name": "default"}}));
-        let account = account.expect("a service account");
-        accounts.create(&PostParams::default(), &account).await.expect("it is created");
+        add_account(&admin, "default").await;
         let cancel = CancellationToken::new();
         tokio::spawn(run(Config { extenders, ..Config::new(connector) }, cancel.clone()));
         Self { admin, _server: server, _scheduler: cancel.drop_guard() }
@@ -108,6 +104,13 @@ impl Cluster {
         };
         tokio::time::timeout(TIMEOUT, wait).await.expect("the event is written")
     }
+}
+
+/// The service account that a controller would create; without it pods are rejected.
+async fn add_account(admin: &Client, namespace: &str) {
+    let account = serde_json::from_value(json!({"metadata": {"name": "default"}}));
+    let accounts = Api::<ServiceAccount>::namespaced(admin.clone(), namespace);
+    accounts.create(&PostParams::default(), &account.unwrap()).await.expect("it is created");
 }
 
 pub fn node_of(pod: &Pod) -> Option<String> {
@@ -232,10 +235,7 @@ async fn a_namespace_is_chosen_by_its_labels() {
     let namespaces = Api::<Namespace>::all(cluster.admin.clone());
     let red = serde_json::from_value(json!({"metadata": {"name": "red"}})).expect("a namespace");
     namespaces.create(&PostParams::default(), &red).await.expect("it is created");
-    let accounts = Api::<ServiceAccount>::namespaced(cluster.admin.clone(), "red");
-    let account = serde_json::from_value(json!({"metadata": {"name": "default"}}));
-    let account = account.expect("a service account");
-    accounts.create(&PostParams::default(), &account).await.expect("it is created");
+    add_account(&cluster.admin, "red").await;
     let mut db = world::labelled(world::pod("db", json!({"nodeName": "a"})), json!({"app": "db"}));
     db["metadata"] = json!({"name": "db", "labels": {"app": "db"}});
     db["spec"]["containers"][0]["image"] = "hello".into();

@@ -4,8 +4,6 @@ use serde_json::{Value, json};
 
 use crate::world::*;
 
-const HOST: &str = "kubernetes.io/hostname";
-
 /// Two nodes in zone x, one in zone y, one without a zone.
 fn world() -> World {
     World::new([zoned("a", "x"), zoned("b", "x"), zoned("c", "y"), node("d")])
@@ -25,12 +23,6 @@ fn in_namespace(mut pod: Value, namespace: &str) -> Value {
 
 fn term(key: &str, app: &str) -> Value {
     json!({"topologyKey": key, "labelSelector": {"matchLabels": {"app": app}}})
-}
-
-/// Adds a field to a term.
-fn with(mut term: Value, field: &str, value: Value) -> Value {
-    term[field] = value;
-    term
 }
 
 fn requiring(kind: &str, terms: Value) -> Value {

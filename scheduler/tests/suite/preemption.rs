@@ -25,18 +25,11 @@ fn preemption_evicts_the_fewest_and_lowest_priority_pods() {
         .with(important("low-2", 2, "2"), "a")
         .with(important("same", 10, "1"), "a")
         .with(important("high", 9, "4"), "b");
-    assert_eq!(
-        victims(&mut world, important("p", 10, "1")),
-        Some(("a".to_owned(), vec!["low-1".to_owned()]))
-    );
-    assert_eq!(
-        victims(&mut world, important("p", 10, "3")),
-        Some(("a".to_owned(), vec!["low-1".to_owned(), "low-2".to_owned()]))
-    );
-    assert_eq!(
-        victims(&mut world, important("p", 10, "4")),
-        Some(("b".to_owned(), vec!["high".to_owned()]))
-    );
+    for (cpu, node, evicted) in [("1", "a", "low-1"), ("3", "a", "low-1 low-2"), ("4", "b", "high")]
+    {
+        let (found, uids) = victims(&mut world, important("p", 10, cpu)).expect("victims");
+        assert_eq!((&*found, &*uids.join(" ")), (node, evicted));
+    }
 }
 
 #[test]

@@ -6,8 +6,6 @@ use serde_json::{Value, json};
 
 use crate::world::*;
 
-const HOST: &str = "kubernetes.io/hostname";
-
 /// Two nodes in zone x, one in zone y, one without a zone.
 fn world() -> World {
     World::new([zoned("a", "x"), zoned("b", "x"), zoned("c", "y"), node("d")])
@@ -30,11 +28,6 @@ fn filled(mut world: World, counts: &[(&str, usize)]) -> World {
 fn rule(skew: i32, key: &str) -> Value {
     json!({"maxSkew": skew, "topologyKey": key, "whenUnsatisfiable": "DoNotSchedule",
         "labelSelector": {"matchLabels": {"app": "web"}}})
-}
-
-fn with(mut rule: Value, field: &str, value: Value) -> Value {
-    rule[field] = value;
-    rule
 }
 
 fn spreading(rules: Value) -> Value {

@@ -10,6 +10,8 @@ use scheduler::decide::{Cursor, Decision, Refusal, decide};
 use scheduler::framework::{CycleState, Profile};
 use serde_json::{Value, json};
 
+pub const HOST: &str = "kubernetes.io/hostname";
+
 /// A node with 4 cpus, 8 Gi and 110 pods, labelled with its name.
 pub fn node(name: &str) -> Value {
     json!({
@@ -42,6 +44,12 @@ pub fn zoned(name: &str, zone: &str) -> Value {
 pub fn labelled(mut pod: Value, labels: Value) -> Value {
     pod["metadata"]["labels"] = labels;
     pod
+}
+
+/// Sets a field of an object.
+pub fn with(mut object: Value, field: &str, value: Value) -> Value {
+    object[field] = value;
+    object
 }
 
 pub fn info(pod: Value) -> Arc<PodInfo> {
