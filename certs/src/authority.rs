@@ -6,7 +6,7 @@ use crate::cluster::{Validity, new_key, template};
 use crate::error::Error;
 use crate::files::Pair;
 use crate::leaf::Leaf;
-use crate::x509::{Issuer, KeyAlgorithm, PrivateKey, Template, self_sign};
+use crate::x509::{Issuer, KeyAlgorithm, Template, self_sign};
 
 const AUTHORITY_LIFETIME: Duration = Duration::days(3650);
 const LEAF_LIFETIME: Duration = Duration::days(365);
@@ -21,14 +21,13 @@ impl Authority {
     pub fn generate(common_name: &str) -> Result<Self, Error> {
         let validity = Validity::starting(OffsetDateTime::now_utc(), AUTHORITY_LIFETIME);
         let template = template::of_authority(common_name, validity);
-        Self::from_pair(self_signed(&template, common_name)?)
+        Self::from_pair(self_signed(&template, KeyAlgorithm::default(), common_name)?)
     }
 
     /// Uses an existing authority.
     pub fn from_pair(pair: Pair) -> Result<Self, Error> {
-        let issuer = Issuer::from_pem(&pair.certificate, &pair.key).map_err(|error| {
-            Error::Tls { purpose: "certificate authority", reason: error.to_string() }
-        })?;
+        let issuer = Issuer::from_pem(&pair.certificate, &pair.key)
+            .map_err(|error| Error::tls("certificate authority", error))?;
         Ok(Self { pair, issuer })
     }
 
@@ -52,18 +51,18 @@ impl Authority {
         let validity = Validity::starting(OffsetDateTime::now_utc(), LEAF_LIFETIME);
         let template = template::of_leaf(leaf, algorithm, validity);
         let certificate = self.issuer.sign(&template, key.public_key_der());
-        let certificate = certificate.map_err(|error| Error::Sign {
-            subject: leaf.common_name.clone(),
-            reason: error.to_string(),
-        })?;
+        let certificate = certificate.map_err(|error| Error::sign(&leaf.common_name, error))?;
         Ok(Pair { certificate: certificate.to_pem(), key: key_pem })
     }
 }
 
 /// Generates a key and a self-signed certificate by `template`. `subject` is for errors.
-pub(crate) fn self_signed(template: &Template, subject: &str) -> Result<Pair, Error> {
-    let (key, key_pem): (PrivateKey, String) = new_key(KeyAlgorithm::default(), subject)?;
-    let certificate = self_sign(template, &key)
-        .map_err(|error| Error::Sign { subject: subject.to_owned(), reason: error.to_string() })?;
+pub(crate) fn self_signed(
+    template: &Template,
+    algorithm: KeyAlgorithm,
+    subject: &str,
+) -> Result<Pair, Error> {
+    let (key, key_pem) = new_key(algorithm, subject)?;
+    let certificate = self_sign(template, &key).map_err(|error| Error::sign(subject, error))?;
     Ok(Pair { certificate: certificate.to_pem(), key: key_pem })
 }

@@ -6,10 +6,13 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, SignatureScheme};
+use rustls::{
+    CertificateError, DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme,
+};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::live::Revoked;
+use crate::trusted_leaf::is_root;
 
 /// Restriction by name among the certificates that the authority signed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,10 +52,12 @@ pub fn common_name(certificate: &CertificateDer<'_>) -> Option<String> {
     Some(name.to_owned())
 }
 
-/// webpki's verifier, followed by etcd's checks of names and revocation.
+/// webpki's verifier, which here also accepts the certificates of `roots` themselves, followed by etcd's
+/// checks of names and revocation.
 #[derive(Debug)]
 pub(crate) struct ClientVerifier {
     pub chain: Arc<dyn ClientCertVerifier>,
+    pub roots: Arc<RootCertStore>,
     pub allowed: Allowed,
     pub revoked: Revoked,
 }
@@ -76,7 +81,12 @@ impl ClientCertVerifier for ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
+        let verified = match self.chain.verify_client_cert(end_entity, intermediates, now) {
+            Err(_) if is_root(&self.roots, end_entity, now, |usage| usage.client_auth) => {
+                ClientCertVerified::assertion()
+            }
+            outcome => outcome?,
+        };
         if !self.allowed.accepts(end_entity) {
             return Err(CertificateError::ApplicationVerificationFailure.into());
         }

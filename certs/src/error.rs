@@ -64,6 +64,22 @@ pub enum Error {
 }
 
 impl Error {
+    pub(crate) fn not_found(path: &Path) -> Self {
+        Self::Read { path: path.to_owned(), source: std::io::ErrorKind::NotFound.into() }
+    }
+
+    pub(crate) fn malformed(path: &Path, expected: &'static str, reason: impl ToString) -> Self {
+        Self::Malformed { path: path.to_owned(), expected, reason: reason.to_string() }
+    }
+
+    pub(crate) fn sign(subject: &str, reason: impl ToString) -> Self {
+        Self::Sign { subject: subject.to_owned(), reason: reason.to_string() }
+    }
+
+    pub(crate) fn tls(purpose: &'static str, reason: impl ToString) -> Self {
+        Self::Tls { purpose, reason: reason.to_string() }
+    }
+
     /// Refuses to overwrite: fails on the first of `paths` that exists.
     pub(crate) fn refuse_existing<P: AsRef<Path>>(
         paths: impl IntoIterator<Item = P>,

@@ -1,12 +1,10 @@
 //! TLS configurations built from files and rebuilt when these change: the next handshake uses new
 //! certificates, keys, authorities and revocation lists without a restart.
 
-use std::io::ErrorKind;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::server::danger::ClientCertVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::clients::{Allowed, ClientVerifier};
@@ -17,6 +15,8 @@ use crate::live::RevocationFile;
 use crate::protocol::Protocol;
 use crate::tls::{self, ClientAuth, chain, key, roots};
 use crate::watched::Watched;
+
+const NO_CERTIFICATE: &str = "it has no BEGIN CERTIFICATE";
 
 /// Paths of a certificate and its private key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -147,12 +147,10 @@ fn server(
     protocol: &Protocol,
 ) -> Result<ServerConfig, Error> {
     let verifier = clients.map(|clients| {
-        let chain = tls::client_verifier(clients.authorities.read()?, clients.demand, protocol)?;
+        let verifier = tls::client_verifier(clients.authorities.read()?, clients.demand, protocol)?;
         let revoked = clients.revoked.as_ref().map(RevocationFile::read).transpose()?;
         let (allowed, revoked) = (clients.allowed.clone(), revoked.unwrap_or_default());
-        let verifier: Arc<dyn ClientCertVerifier> =
-            Arc::new(ClientVerifier { chain, allowed, revoked });
-        Ok::<_, Error>(verifier)
+        Ok::<_, Error>(ClientVerifier { allowed, revoked, ..verifier })
     });
     let verifier = verifier.transpose()?;
     tls::server(&read_pair(files)?, verifier, protocol, |error| unusable(files, &error))
@@ -180,11 +178,7 @@ fn unusable(pair: &PairFiles, error: &rustls::Error) -> Error {
     let (certificate, key) = (pair.certificate.clone(), pair.key.clone());
     match error {
         rustls::Error::InconsistentKeys(_) => Error::KeyMismatch { certificate, key },
-        other => Error::Malformed {
-            path: certificate,
-            expected: "usable certificate",
-            reason: other.to_string(),
-        },
+        other => Error::malformed(&certificate, "usable certificate", other),
     }
 }
 
@@ -193,16 +187,10 @@ fn read_pair(files: &PairFiles) -> Result<Pair, Error> {
         certificate: base::textfile::read(&files.certificate)?,
         key: base::textfile::read(&files.key)?,
     };
-    let malformed = |path: &Path, expected, reason| Error::Malformed {
-        path: path.to_owned(),
-        expected,
-        reason,
-    };
     if chain(&pair)?.is_empty() {
-        let reason = "it has no BEGIN CERTIFICATE".to_owned();
-        return Err(malformed(&files.certificate, "certificate", reason));
+        return Err(Error::malformed(&files.certificate, "certificate", NO_CERTIFICATE));
     }
-    key(&pair).map_err(|error| malformed(&files.key, "private key", error.to_string()))?;
+    key(&pair).map_err(|error| Error::malformed(&files.key, "private key", error))?;
     warn_of_open_key(&files.key);
     Ok(pair)
 }
@@ -220,35 +208,26 @@ fn warn_of_open_key(path: &Path) {
 
 /// Reads a bundle of authorities. An empty one is an error.
 fn bundle(path: &Path) -> Result<RootCertStore, Error> {
-    let malformed = |reason| Error::Malformed {
-        path: path.to_owned(),
-        expected: "authority certificates",
-        reason,
-    };
-    let store =
-        roots(&base::textfile::read(path)?).map_err(|error| malformed(error.to_string()))?;
+    let store = roots(&base::textfile::read(path)?).map_err(|error| no_authorities(path, error))?;
     if store.is_empty() {
-        return Err(malformed("it has no BEGIN CERTIFICATE".to_owned()));
+        return Err(no_authorities(path, NO_CERTIFICATE));
     }
     Ok(store)
 }
 
 /// Reads the signing authorities of a cluster's bundle.
 fn signers(path: &Path) -> Result<RootCertStore, Error> {
-    let malformed = |reason| Error::Malformed {
-        path: path.to_owned(),
-        expected: "authority certificates",
-        reason,
-    };
-    let Some(bundle) = Bundle::read(path)? else {
-        return Err(Error::Read { path: path.to_owned(), source: ErrorKind::NotFound.into() });
-    };
+    let bundle = Bundle::read(path)?.ok_or_else(|| Error::not_found(path))?;
     let mut store = RootCertStore::empty();
     for certificate in bundle.signers() {
         let added = store.add(certificate.der().to_vec().into());
-        added.map_err(|error| malformed(error.to_string()))?;
+        added.map_err(|error| no_authorities(path, error))?;
     }
     Ok(store)
+}
+
+fn no_authorities(path: &Path, reason: impl ToString) -> Error {
+    Error::malformed(path, "authority certificates", reason)
 }
 
 /// The system's authorities, or those that `SSL_CERT_FILE` and `SSL_CERT_DIR` name. Unreadable

@@ -9,7 +9,9 @@ use crate::cluster::Validity;
 use crate::error::Error;
 use crate::files::{write_private, write_public};
 use crate::from_files::PairFiles;
-use crate::x509::{AlternativeNames, ExtendedKeyUsage, KeyUsage, Subject, Template, oid};
+use crate::x509::{
+    AlternativeNames, ExtendedKeyUsage, KeyAlgorithm, KeyUsage, Subject, Template, oid,
+};
 
 const DAYS_PER_YEAR: i64 = 365;
 const SUBJECT: &str = "a self-signed certificate";
@@ -27,9 +29,8 @@ pub fn self_signed_at(files: PairFiles, hosts: &[String], years: u32) -> Result<
     if files.certificate.exists() && files.key.exists() {
         return Ok(files);
     }
-    let names = AlternativeNames::of_hosts(hosts)
-        .map_err(|error| Error::Sign { subject: SUBJECT.to_owned(), reason: error.to_string() })?;
-    let pair = authority::self_signed(&template(names, years), SUBJECT)?;
+    let names = AlternativeNames::of_hosts(hosts).map_err(|error| Error::sign(SUBJECT, error))?;
+    let pair = authority::self_signed(&template(names, years), KeyAlgorithm::default(), SUBJECT)?;
     write_private(&files.key, pair.key.as_bytes())?;
     write_public(&files.certificate, pair.certificate.as_bytes())?;
     Ok(files)

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 
+use crate::clients::{Allowed, ClientVerifier};
 use crate::error::Error;
 use crate::files::Pair;
 use crate::from_files::system_authorities;
+use crate::live::Revoked;
 use crate::protocol::Protocol;
 use crate::server_verifier::ServerVerifier;
-use crate::trusted_leaf::accept_roots;
 use crate::x509::normalized_pem;
 
 /// Client certificate policy of a listener.
@@ -71,11 +71,11 @@ pub fn client_config_trusting(
 }
 
 fn refused_server(error: rustls::Error) -> Error {
-    Error::Tls { purpose: "a listener", reason: error.to_string() }
+    Error::tls("a listener", error)
 }
 
 fn refused_client(error: rustls::Error) -> Error {
-    Error::Tls { purpose: "a client", reason: error.to_string() }
+    Error::tls("a client", error)
 }
 
 /// Verifies the chain of a client certificate.
@@ -83,7 +83,7 @@ pub(crate) fn client_verifier(
     roots: RootCertStore,
     client_auth: ClientAuth,
     protocol: &Protocol,
-) -> Result<Arc<dyn ClientCertVerifier>, Error> {
+) -> Result<ClientVerifier, Error> {
     let roots = Arc::new(roots);
     let verifier =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), protocol.provider());
@@ -91,16 +91,15 @@ pub(crate) fn client_verifier(
         ClientAuth::Required => verifier,
         ClientAuth::Optional => verifier.allow_unauthenticated(),
     };
-    let verifier = verifier.build();
-    let refuse = |reason: String| Error::Tls { purpose: "a listener", reason };
-    Ok(accept_roots(verifier.map_err(|error| refuse(error.to_string()))?, roots))
+    let chain = verifier.build().map_err(|error| Error::tls("a listener", error))?;
+    Ok(ClientVerifier { chain, roots, allowed: Allowed::Anyone, revoked: Revoked::default() })
 }
 
 /// Without `clients` no client certificate is requested. `unusable` describes what is wrong with the
 /// pair.
 pub(crate) fn server(
     pair: &Pair,
-    clients: Option<Arc<dyn ClientCertVerifier>>,
+    clients: Option<ClientVerifier>,
     protocol: &Protocol,
     unusable: impl FnOnce(rustls::Error) -> Error,
 ) -> Result<ServerConfig, Error> {
@@ -110,7 +109,7 @@ pub(crate) fn server(
     let verifies = clients.is_some();
     let builder = match clients {
         None => builder.with_no_client_auth(),
-        Some(clients) => builder.with_client_cert_verifier(clients),
+        Some(clients) => builder.with_client_cert_verifier(Arc::new(clients)),
     };
     let mut config = builder.with_single_cert(chain(pair)?, key(pair)?).map_err(unusable)?;
     if verifies {
@@ -152,10 +151,10 @@ pub(crate) fn roots(pem: &str) -> Result<RootCertStore, Error> {
 pub(crate) fn chain(pair: &Pair) -> Result<Vec<CertificateDer<'static>>, Error> {
     CertificateDer::pem_slice_iter(normalized_pem(&pair.certificate).as_bytes())
         .collect::<Result<_, _>>()
-        .map_err(|error| Error::Tls { purpose: "a certificate chain", reason: error.to_string() })
+        .map_err(|error| Error::tls("a certificate chain", error))
 }
 
 pub(crate) fn key(pair: &Pair) -> Result<PrivateKeyDer<'static>, Error> {
     PrivateKeyDer::from_pem_slice(normalized_pem(&pair.key).as_bytes())
-        .map_err(|error| Error::Tls { purpose: "a private key", reason: error.to_string() })
+        .map_err(|error| Error::tls("a private key", error))
 }

@@ -4,27 +4,9 @@
 //! holder has the authority's key and could sign itself a client certificate, so accepting it
 //! grants nothing more.
 
-use std::sync::Arc;
-
-use rustls::client::danger::HandshakeSignatureValid;
+use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme};
 use x509_parser::prelude::{ASN1Time, ExtendedKeyUsage, FromDer, X509Certificate};
-
-/// `chain`, which also accepts the certificates of `roots` themselves.
-pub(crate) fn accept_roots(
-    chain: Arc<dyn ClientCertVerifier>,
-    roots: Arc<RootCertStore>,
-) -> Arc<dyn ClientCertVerifier> {
-    Arc::new(TrustedLeaf { chain, roots })
-}
-
-#[derive(Debug)]
-struct TrustedLeaf {
-    chain: Arc<dyn ClientCertVerifier>,
-    roots: Arc<RootCertStore>,
-}
 
 /// True if `certificate` has the name and key of one of `roots`, is valid at `now`, and has a usage that
 /// `permits` accepts.
@@ -49,62 +31,15 @@ pub(crate) fn is_root(
             .is_ok_and(|usage| usage.is_none_or(|usage| usage.value.any || permits(usage.value)))
 }
 
-impl ClientCertVerifier for TrustedLeaf {
-    fn offer_client_auth(&self) -> bool {
-        self.chain.offer_client_auth()
-    }
-
-    fn client_auth_mandatory(&self) -> bool {
-        self.chain.client_auth_mandatory()
-    }
-
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.chain.root_hint_subjects()
-    }
-
-    fn verify_client_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        now: UnixTime,
-    ) -> Result<ClientCertVerified, rustls::Error> {
-        match self.chain.verify_client_cert(end_entity, intermediates, now) {
-            Err(_) if is_root(&self.roots, end_entity, now, |usage| usage.client_auth) => {
-                Ok(ClientCertVerified::assertion())
-            }
-            outcome => outcome,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chain.verify_tls12_signature(message, certificate, signature)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chain.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chain.supported_verify_schemes()
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use rustls::server::WebPkiClientVerifier;
+    use rustls::server::danger::ClientCertVerifier;
     use time::{Duration, OffsetDateTime};
 
     use super::*;
+    use crate::clients::ClientVerifier;
+    use crate::protocol::Protocol;
+    use crate::tls;
     use crate::x509::{
         AuthorityConstraint, ExtendedKeyUsage, KeyAlgorithm, PrivateKey, Subject, Template,
         self_sign,
@@ -121,13 +56,11 @@ mod tests {
         self_sign(&template, &key).expect("it is signed").der().to_vec().into()
     }
 
-    fn verifier(trusted: &CertificateDer<'static>) -> Arc<dyn ClientCertVerifier> {
+    fn verifier(trusted: &CertificateDer<'static>) -> ClientVerifier {
         let mut roots = RootCertStore::empty();
         roots.add(trusted.clone()).expect("an authority is trusted");
-        let roots = Arc::new(roots);
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let chain = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider);
-        accept_roots(chain.build().expect("there is an authority"), roots)
+        tls::client_verifier(roots, tls::ClientAuth::Required, &Protocol::default())
+            .expect("there is an authority")
     }
 
     #[test]

@@ -118,11 +118,8 @@ mod tests {
         let watched = Watched::new("a test", vec![path.clone()], move || {
             let text = std::fs::read_to_string(&read)
                 .map_err(|source| Error::Read { path: read.clone(), source })?;
-            let number = text.parse::<u32>().map_err(|error| Error::Malformed {
-                path: read.clone(),
-                expected: "number",
-                reason: error.to_string(),
-            })?;
+            let number =
+                text.parse::<u32>().map_err(|error| Error::malformed(&read, "number", error))?;
             Ok(Arc::new(number))
         })
         .expect("a number");

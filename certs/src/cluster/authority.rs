@@ -10,12 +10,11 @@ use super::condition::{Condition, LeafCheck};
 use super::files::{new_key, parse_key};
 use super::settings::{Settings, Validity};
 use super::template;
+use crate::authority::self_signed;
 use crate::error::Error;
 use crate::files::{Pair, pair_paths, read_optional, write_pair};
 use crate::leaf::Leaf;
-use crate::x509::{
-    Certificate, Issuer, KeyAlgorithm, KeyUsage, PrivateKey, Subject, Template, self_sign,
-};
+use crate::x509::{Certificate, Issuer, KeyAlgorithm, KeyUsage, PrivateKey, Subject, Template};
 
 /// An authority of the cluster. Without its key it is externally managed and cannot sign here.
 pub struct ClusterAuthority {
@@ -194,7 +193,7 @@ impl ClusterAuthority {
         let template = Template { not_after, ..template.clone() };
         let certificate = issuer
             .sign(&template, key.public_key_der())
-            .map_err(|error| Error::Sign { subject, reason: error.to_string() })?;
+            .map_err(|error| Error::sign(&subject, error))?;
         let chain = self.chain_pem(issuer.certificate());
         Ok(Pair { certificate: certificate.to_pem() + &chain, key: key_pem })
     }
@@ -239,15 +238,9 @@ pub(crate) fn new_authority(
     settings: &Settings,
     now: OffsetDateTime,
 ) -> Result<Pair, Error> {
-    let common_name = kind.common_name();
-    let (key, key_pem) = new_key(settings.key_algorithm, common_name)?;
     let validity = Validity::starting(now, settings.authority_lifetime);
-    let template = template::of_authority(common_name, validity);
-    let certificate = self_sign(&template, &key).map_err(|error| Error::Sign {
-        subject: common_name.to_owned(),
-        reason: error.to_string(),
-    })?;
-    Ok(Pair { certificate: certificate.to_pem(), key: key_pem })
+    let template = template::of_authority(kind.common_name(), validity);
+    self_signed(&template, settings.key_algorithm, kind.common_name())
 }
 
 /// True if the key usages allow signing certificates. A certificate without key usages allows all.

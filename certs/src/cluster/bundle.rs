@@ -43,11 +43,7 @@ impl Bundle {
 
     /// Parses the contents of `path`, which the error names.
     pub(super) fn of_file(path: &Path, pem: &str) -> Result<Self, Error> {
-        Self::parse(pem).map_err(|error| Error::Malformed {
-            path: path.to_owned(),
-            expected: "certificate",
-            reason: error.to_string(),
-        })
+        Self::parse(pem).map_err(|error| Error::malformed(path, "certificate", error))
     }
 
     pub fn certificates(&self) -> &[Certificate] {

@@ -4,15 +4,8 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use super::leaves_test::host;
 use super::*;
-
-fn host() -> HostNames {
-    HostNames {
-        node_name: "node-1".to_owned(),
-        addresses: vec!["192.0.2.7".parse().expect("literal")],
-        service_address: Some("10.96.0.1".parse().expect("literal")),
-    }
-}
 
 fn ensure(directory: &Path) -> Result<ClusterPki, String> {
     ClusterPki::ensure(directory, &host()).map_err(|error| error.to_string())

@@ -26,11 +26,7 @@ impl Found {
 }
 
 pub(crate) fn parse_key(path: &Path, pem: &str) -> Result<PrivateKey, Error> {
-    PrivateKey::from_pem(pem).map_err(|error| Error::Malformed {
-        path: path.to_owned(),
-        expected: "private key",
-        reason: error.to_string(),
-    })
+    PrivateKey::from_pem(pem).map_err(|error| Error::malformed(path, "private key", error))
 }
 
 /// Generates a key; returns it with its PEM. `subject` is for the error.

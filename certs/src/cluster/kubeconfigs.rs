@@ -17,11 +17,8 @@ use crate::leaf::Leaf;
 /// Reads a kubeconfig; `None` if it does not exist.
 pub(super) fn read(path: &Path) -> Result<Option<Embedded>, Error> {
     let Some(text) = read_optional(path)? else { return Ok(None) };
-    let embedded = Embedded::parse(&text).map_err(|reason| Error::Malformed {
-        path: path.to_owned(),
-        expected: "kubeconfig with a certificate inside",
-        reason,
-    })?;
+    let embedded = Embedded::parse(&text)
+        .map_err(|reason| Error::malformed(path, "kubeconfig with a certificate inside", reason))?;
     Ok(Some(embedded))
 }
 

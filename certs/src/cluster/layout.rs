@@ -74,10 +74,7 @@ impl Layout {
             Place::Pair(path) => write_pair(&self.pki, path, pair),
             Place::Kubeconfig(name) => {
                 let path = self.kubeconfig(name);
-                let present = read(&path)?.ok_or_else(|| Error::Read {
-                    path: path.clone(),
-                    source: std::io::ErrorKind::NotFound.into(),
-                })?;
+                let present = read(&path)?.ok_or_else(|| Error::not_found(&path))?;
                 write_private(&path, present.replaced(pair, authority.roots_pem()).as_bytes())
             }
         }

@@ -4,7 +4,7 @@ use super::leaves::{LEAVES, LeafSpec, Place};
 use super::{AuthorityKind, HostNames};
 use crate::leaf::Usage;
 
-fn host() -> HostNames {
+pub(super) fn host() -> HostNames {
     HostNames {
         node_name: "n1".to_owned(),
         addresses: vec!["192.0.2.7".parse().expect("literal")],

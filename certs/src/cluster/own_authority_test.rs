@@ -5,21 +5,14 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use super::leaves_test::host;
 use super::{
-    AuthorityKind, ClusterPki, Condition, HostNames, LEAVES, Layout, LeafSpec, Place, Renewal,
-    RenewalOptions, Settings, expirations, renew, write_all_requests, write_renewal_request,
+    AuthorityKind, ClusterPki, Condition, LEAVES, Layout, LeafSpec, Place, Renewal, RenewalOptions,
+    Settings, expirations, renew, write_all_requests, write_renewal_request,
 };
 use crate::error::Error;
 use crate::leaf::Usage;
 use crate::x509::{Certificate, KeyAlgorithm, PrivateKey};
-
-fn host() -> HostNames {
-    HostNames {
-        node_name: "n1".to_owned(),
-        addresses: vec!["192.0.2.7".parse().expect("literal")],
-        service_address: Some("10.96.0.1".parse().expect("literal")),
-    }
-}
 
 /// openssl in a directory of its own.
 struct Openssl {

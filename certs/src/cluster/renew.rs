@@ -47,7 +47,7 @@ pub fn renew(layout: &Layout, spec: &LeafSpec, options: &RenewalOptions) -> Resu
     let authority = ClusterAuthority::read(&layout.pki, spec.authority, &settings)?;
     let Some(authority) = authority else {
         let (path, _) = pair_paths(&layout.pki, spec.authority.path());
-        return Err(Error::Read { path, source: std::io::ErrorKind::NotFound.into() });
+        return Err(Error::not_found(&path));
     };
     if authority.is_external() {
         return Ok(Renewal::External);
@@ -57,10 +57,7 @@ pub fn renew(layout: &Layout, spec: &LeafSpec, options: &RenewalOptions) -> Resu
     let algorithm = algorithm.unwrap_or(settings.key_algorithm);
     let pair = authority.reissue(present.file.first(), algorithm)?;
     layout.put(spec, &authority, &pair)?;
-    let anew = Bundle::parse(&pair.certificate).map_err(|error| Error::Sign {
-        subject: spec.name.to_owned(),
-        reason: error.to_string(),
-    })?;
+    let anew = Bundle::parse(&pair.certificate).map_err(|error| Error::sign(spec.name, error))?;
     Ok(Renewal::Renewed(Validity::of(anew.first())))
 }
 

@@ -5,9 +5,10 @@ use std::path::Path;
 
 use time::{Duration, OffsetDateTime};
 
+use super::leaves_test::host;
 use super::{
-    ClusterPki, Condition, HostNames, LEAVES, Layout, LeafSpec, Place, Renewal, RenewalOptions,
-    Settings, expirations, renew,
+    ClusterPki, Condition, LEAVES, Layout, LeafSpec, Place, Renewal, RenewalOptions, Settings,
+    expirations, renew,
 };
 use crate::kubeconfig::Embedded;
 use crate::x509::Certificate;
@@ -21,8 +22,7 @@ impl TestPki {
     fn new(settings: &Settings) -> Self {
         let directory = tempfile::tempdir().expect("temporary directory");
         let layout = Layout::beside(&directory.path().join("pki"));
-        let host = HostNames { node_name: "n1".to_owned(), ..HostNames::default() };
-        let pki = ClusterPki::ensure_with(&layout.pki, &host, settings).expect("made");
+        let pki = ClusterPki::ensure_with(&layout.pki, &host(), settings).expect("made");
         let path = directory.path().join("admin.kubeconfig");
         pki.ensure_admin_kubeconfig(&path, "https://127.0.0.1:6443").expect("written");
         Self { directory, layout }
@@ -99,11 +99,10 @@ fn a_start_reissues_leaves_after_two_thirds_of_their_lifetime() {
     let settings = Settings { leaf_lifetime: lifetime, ..Settings::default() };
     let world = TestPki::new(&settings);
     let spec = LeafSpec::named("etcd-peer").expect("in the table");
-    let host = HostNames { node_name: "n1".to_owned(), ..HostNames::default() };
-    let pki = ClusterPki::ensure_with(&world.layout.pki, &host, &settings).expect("read");
+    let pki = ClusterPki::ensure_with(&world.layout.pki, &host(), &settings).expect("read");
     let condition = |after| {
         let now = OffsetDateTime::now_utc() + after;
-        super::examine(&world.layout.pki, spec, &pki.etcd_ca, &spec.leaf(&host), now)
+        super::examine(&world.layout.pki, spec, &pki.etcd_ca, &spec.leaf(&host()), now)
             .expect("examined")
             .0
     };
@@ -116,9 +115,8 @@ fn a_start_reissues_leaves_after_two_thirds_of_their_lifetime() {
 #[test]
 fn existing_kubeconfigs_are_kept() {
     let world = TestPki::new(&Settings::default());
-    let host = HostNames { node_name: "n1".to_owned(), ..HostNames::default() };
     let ensure = |now| {
-        ClusterPki::ensure_at(&world.layout.pki, &host, &Settings::default(), None, now)
+        ClusterPki::ensure_at(&world.layout.pki, &host(), &Settings::default(), None, now)
             .expect("made")
     };
     let (now, spec) = (OffsetDateTime::now_utc(), LeafSpec::named("scheduler.conf"));
@@ -154,12 +152,11 @@ fn existing_kubeconfigs_are_kept() {
 #[test]
 fn a_crash_leaves_whole_files_and_is_repaired() {
     let world = TestPki::new(&Settings::default());
-    let host = HostNames { node_name: "n1".to_owned(), ..HostNames::default() };
     let at = |name: &str| world.layout.pki.join(name);
     fs::write(at(".apiserver.crt.1"), "-----BEGIN CERT").expect("written");
     fs::copy(at("etcd/peer.key"), at("apiserver.key")).expect("copied");
     fs::write(at("front-proxy-client.crt"), "").expect("written");
-    ClusterPki::ensure(&world.layout.pki, &host).expect("mended");
+    ClusterPki::ensure(&world.layout.pki, &host()).expect("mended");
     let all = expirations(&world.layout, OffsetDateTime::now_utc());
     assert_eq!(all.faults().count(), 0, "{all:?}");
 }

@@ -109,5 +109,5 @@ fn request_for(
     let request = Request::new(key, subject, names, &extensions);
     request
         .map(|request| request.to_pem())
-        .map_err(|error| Error::Sign { subject: subject.to_string(), reason: error.to_string() })
+        .map_err(|error| Error::sign(&subject.to_string(), error))
 }

@@ -45,19 +45,12 @@ impl RevocationFile {
     }
 
     pub fn read(&self) -> Result<Revoked, Error> {
-        let malformed = |reason| Error::Malformed {
-            path: self.path.clone(),
-            expected: "revocation list",
-            reason,
-        };
+        let malformed = |reason: String| Error::malformed(&self.path, "revocation list", reason);
         match (self.kind, read_optional_bytes(&self.path)?) {
             (Kind::Cluster, None) => Ok(Revoked::default()),
             (Kind::Cluster, Some(bytes)) => Revoked::by_issuer(&bytes).map_err(malformed),
             (Kind::Etcd, Some(bytes)) => Revoked::any_issuer(&bytes).map_err(malformed),
-            (Kind::Etcd, None) => {
-                let source = std::io::ErrorKind::NotFound.into();
-                Err(Error::Read { path: self.path.clone(), source })
-            }
+            (Kind::Etcd, None) => Err(Error::not_found(&self.path)),
         }
     }
 }

@@ -25,10 +25,7 @@ pub(super) fn redate(
     let Some(issuer) = authority.issuer().filter(|_| !former.contains(now)) else { return Ok(()) };
     let validity = Validity::starting(now, settings.authority_lifetime);
     let fresh = self_sign(&template::of_authority(kind.common_name(), validity), issuer.key())
-        .map_err(|error| Error::Sign {
-            subject: kind.common_name().to_owned(),
-            reason: error.to_string(),
-        })?;
+        .map_err(|error| Error::sign(kind.common_name(), error))?;
     let old = issuer.certificate();
     let was_made_here = old.is_self_signed()
         && old.subject() == fresh.subject()

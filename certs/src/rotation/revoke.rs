@@ -64,11 +64,8 @@ pub fn revoke_serial(
     };
     let path = directory.join(REVOCATION_LISTS);
     let text = read_optional(&path)?.unwrap_or_default();
-    let mut lists = Lists::parse(&text, issuer).map_err(|reason| Error::Malformed {
-        path: path.clone(),
-        expected: "revocation lists",
-        reason,
-    })?;
+    let mut lists = Lists::parse(&text, issuer)
+        .map_err(|reason| Error::malformed(&path, "revocation lists", reason))?;
     if lists.own.revoked.iter().any(|revoked| revoked.serial == *serial) {
         return Ok(());
     }

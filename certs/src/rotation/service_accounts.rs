@@ -23,11 +23,7 @@ pub fn public_keys(directory: &Path) -> Result<Vec<Vec<u8>>, Error> {
 
 /// The public keys in a file's text. Other PEM blocks are passed over.
 pub fn parse_public_keys(path: &Path, text: &str) -> Result<Vec<Vec<u8>>, Error> {
-    let blocks = decode_pem(text).map_err(|error| Error::Malformed {
-        path: path.to_owned(),
-        expected: "public keys",
-        reason: error.to_string(),
-    })?;
+    let blocks = decode_pem(text).map_err(|error| Error::malformed(path, "public keys", error))?;
     let keys = blocks.into_iter().filter(|block| block.label == LABEL);
     Ok(keys.map(|block| block.contents).collect())
 }

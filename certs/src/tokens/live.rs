@@ -55,25 +55,17 @@ fn read(directory: &Path) -> Result<Arc<TokenKeys>, Error> {
     let path = directory.join("sa.key");
     let text = read_text(&path)?;
     let keys = TokenKeys::new(&parse_key(&path, &text)?, &public_keys(directory)?);
-    keys.map(Arc::new).map_err(|error| Error::Malformed {
-        path: directory.join("sa.pub"),
-        expected: "public keys",
-        reason: error.to_string(),
-    })
+    keys.map(Arc::new)
+        .map_err(|error| Error::malformed(&directory.join("sa.pub"), "public keys", error))
 }
 
 fn read_text(path: &Path) -> Result<String, Error> {
-    let missing =
-        || Error::Read { path: path.to_owned(), source: std::io::ErrorKind::NotFound.into() };
-    read_optional(path)?.ok_or_else(missing)
+    read_optional(path)?.ok_or_else(|| Error::not_found(path))
 }
 
 fn read_files(signing: &Path, others: &[PathBuf]) -> Result<Arc<TokenKeys>, Error> {
-    let malformed = |path: &Path, reason: String| Error::Malformed {
-        path: path.to_owned(),
-        expected: "public or private keys",
-        reason,
-    };
+    let malformed =
+        |path: &Path, reason: String| Error::malformed(path, "public or private keys", reason);
     let own = parse_key(signing, &read_text(signing)?)?;
     let mut public = Vec::new();
     for path in others {

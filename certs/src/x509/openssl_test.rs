@@ -7,13 +7,17 @@ use time::{Duration, OffsetDateTime};
 
 use super::*;
 
-/// The output of openssl in `directory`, or `None` if it is not installed.
-fn openssl(directory: &Path, arguments: &[&str]) -> Option<String> {
+/// The output of openssl in `directory`, or `None` if it is not installed. `line` is split at blanks.
+fn openssl(directory: &Path, line: &str) -> Option<String> {
     let mut command = Command::new(::tests::find_tool(&["openssl"])?);
-    let output = command.args(arguments).current_dir(directory).output().expect("openssl runs");
+    let output = command
+        .args(line.split_whitespace())
+        .current_dir(directory)
+        .output()
+        .expect("openssl runs");
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "openssl {arguments:?}: {errors}");
+    assert!(output.status.success(), "openssl {line}: {errors}");
     Some(text + &errors)
 }
 
@@ -52,29 +56,25 @@ fn leaf(request: &Request) -> Template {
 fn keys_of_openssl_are_read_in_all_their_formats() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
-    let rows: [(&[&str], &str, KeyAlgorithm); 7] = [
-        (&["genrsa", "-traditional"], "RSA PRIVATE KEY", KeyAlgorithm::Rsa(2048)),
-        (&["genrsa"], "PRIVATE KEY", KeyAlgorithm::Rsa(2048)),
-        (&["ecparam", "-name", "prime256v1", "-genkey"], "EC PRIVATE KEY", KeyAlgorithm::EcdsaP256),
+    let rows = [
+        ("genrsa -traditional", "RSA PRIVATE KEY", KeyAlgorithm::Rsa(2048)),
+        ("genrsa", "PRIVATE KEY", KeyAlgorithm::Rsa(2048)),
+        ("ecparam -name prime256v1 -genkey", "EC PRIVATE KEY", KeyAlgorithm::EcdsaP256),
+        ("ecparam -name secp384r1 -genkey -noout", "EC PRIVATE KEY", KeyAlgorithm::EcdsaP384),
         (
-            &["ecparam", "-name", "secp384r1", "-genkey", "-noout"],
-            "EC PRIVATE KEY",
-            KeyAlgorithm::EcdsaP384,
-        ),
-        (
-            &["genpkey", "-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-521"],
+            "genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-521",
             "PRIVATE KEY",
             KeyAlgorithm::EcdsaP521,
         ),
-        (&["genpkey", "-algorithm", "ed25519"], "PRIVATE KEY", KeyAlgorithm::Ed25519),
+        ("genpkey -algorithm ed25519", "PRIVATE KEY", KeyAlgorithm::Ed25519),
         (
-            &["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2560"],
+            "genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:2560",
             "PRIVATE KEY",
             KeyAlgorithm::Rsa(2560),
         ),
     ];
     for (arguments, label, algorithm) in rows {
-        let arguments = [arguments, &["-out", "key.pem"]].concat();
+        let arguments = format!("{arguments} -out key.pem");
         if openssl(directory, &arguments).is_none() {
             return;
         }
@@ -84,21 +84,19 @@ fn keys_of_openssl_are_read_in_all_their_formats() {
         assert_eq!(key.algorithm(), algorithm);
         for text in [key.to_pem(), key.to_pkcs8_pem()] {
             write(directory, "again.pem", &text.expect("written"));
-            let public =
-                openssl(directory, &["pkey", "-in", "again.pem", "-pubout"]).expect("present");
+            let public = openssl(directory, "pkey -in again.pem -pubout").expect("present");
             assert!(public.starts_with(&key.public_key_pem()), "{arguments:?}");
         }
     }
 }
 
-const PSS: [&str; 5] =
-    ["-sha256", "-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:-1"];
+const PSS: &str = "-sha256 -sigopt rsa_padding_mode:pss";
 
 #[test]
 fn a_request_with_an_unusual_salt_is_refused_for_that() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let mut arguments = vec!["req", "-new", "-nodes", "-newkey", "rsa:2048", "-keyout", "key.pem"];
-    arguments.extend(["-out", "x.csr", "-subj", "/CN=a"].iter().chain(&PSS[..3]));
+    let arguments =
+        format!("req -new -nodes -newkey rsa:2048 -keyout key.pem -out x.csr -subj /CN=a {PSS}");
     if openssl(directory.path(), &arguments).is_none() {
         return;
     }
@@ -110,23 +108,24 @@ fn a_request_with_an_unusual_salt_is_refused_for_that() {
 fn requests_of_openssl_are_verified_and_lose_nothing() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let directory = directory.path();
-    let rsa: &[&str] = &["-newkey", "rsa:2048"];
-    let p256: &[&str] = &["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"];
-    let rows: [(&[&str], &[&str], &str); 6] = [
-        (rsa, &["-sha256"], "SHA256WithRSA"),
-        (rsa, &["-sha384"], "SHA384WithRSA"),
-        (rsa, &PSS, "Unknown Signature"),
-        (p256, &["-sha384"], "ECDSAWithSHA384"),
-        (p256, &["-sha512"], "ECDSAWithSHA512"),
-        (&["-newkey", "ed25519"], &[], "Ed25519"),
+    let rsa = "-newkey rsa:2048";
+    let pss = format!("{PSS} -sigopt rsa_pss_saltlen:-1");
+    let p256 = "-newkey ec -pkeyopt ec_paramgen_curve:P-256";
+    let rows = [
+        (rsa, "-sha256", "SHA256WithRSA"),
+        (rsa, "-sha384", "SHA384WithRSA"),
+        (rsa, pss.as_str(), "Unknown Signature"),
+        (p256, "-sha384", "ECDSAWithSHA384"),
+        (p256, "-sha512", "ECDSAWithSHA512"),
+        ("-newkey ed25519", "", "Ed25519"),
     ];
     let issuer = authority(KeyAlgorithm::EcdsaP256);
     for (key, signed, name) in rows {
-        let mut arguments = vec!["req", "-new", "-nodes", "-keyout", "key.pem", "-out", "x.csr"];
-        arguments.extend(["-subj", "/O=system:masters/O=second/CN=a.example"]);
-        arguments.extend(["-addext", "subjectAltName=DNS:a.example,IP:10.0.0.1,email:a@b.c"]);
-        arguments.extend(["-addext", "1.2.3.4.5=ASN1:UTF8String:unknown"]);
-        arguments.extend(key.iter().chain(signed));
+        let arguments = format!(
+            "req -new -nodes -keyout key.pem -out x.csr -subj /O=system:masters/O=second/CN=a.example \
+             -addext subjectAltName=DNS:a.example,IP:10.0.0.1,email:a@b.c \
+             -addext 1.2.3.4.5=ASN1:UTF8String:unknown {key} {signed}"
+        );
         if openssl(directory, &arguments).is_none() {
             return;
         }
@@ -202,17 +201,14 @@ fn openssl_verifies_chains_of_every_algorithm() {
         write(directory, "x.csr", &request.to_pem());
         write(directory, "ca.pem", &issuer.certificate().to_pem());
         write(directory, "x.pem", &certificate.to_pem());
-        let Some(verified) = openssl(directory, &["req", "-in", "x.csr", "-verify", "-noout"])
-        else {
+        let Some(verified) = openssl(directory, "req -in x.csr -verify -noout") else {
             return;
         };
         assert!(verified.contains("OK"), "{verified}");
-        let verified = openssl(
-            directory,
-            &["verify", "-x509_strict", "-purpose", "sslserver", "-CAfile", "ca.pem", "x.pem"],
-        );
+        let verified =
+            openssl(directory, "verify -x509_strict -purpose sslserver -CAfile ca.pem x.pem");
         assert!(verified.expect("present").contains("x.pem: OK"));
-        let text = openssl(directory, &["x509", "-in", "x.pem", "-noout", "-text"]);
+        let text = openssl(directory, "x509 -in x.pem -noout -text");
         let text = text.expect("present");
         for expected in [
             "O = extra + O = system:nodes, CN = b.example",
