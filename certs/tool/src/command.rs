@@ -19,6 +19,11 @@ impl Group {
     pub const ALL: [Self; 6] =
         [Self::Make, Self::Sign, Self::Inspect, Self::Revoke, Self::Serve, Self::Cluster];
 
+    /// The commands for a cluster are kubeadm's, the others CFSSL's.
+    pub fn order(self) -> Order {
+        if self == Self::Cluster { Order::Anywhere } else { Order::FlagsFirst }
+    }
+
     pub fn title(self) -> &'static str {
         match self {
             Self::Make => "Make keys, requests and authorities",
@@ -42,8 +47,17 @@ pub(crate) struct Command {
     pub help: &'static str,
     /// Supported flags besides `-loglevel`.
     pub flags: &'static [Flag],
-    pub order: Order,
     pub run: fn(&Call<'_>) -> anyhow::Result<()>,
+}
+
+impl Command {
+    /// The words that run it in `program`.
+    pub fn called(&self, program: Program) -> String {
+        match program.only_command() {
+            Some(_) => program.name().to_owned(),
+            None => format!("{} {}", program.name(), self.name),
+        }
+    }
 }
 
 /// One invocation of a command.

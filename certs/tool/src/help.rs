@@ -41,10 +41,7 @@ pub(crate) fn of_program(program: Program) -> String {
 pub(crate) fn of_command(program: Program, command: &Command) -> String {
     let name = program.name();
     let mut text = format!("{}\n\nUsage:\n", command.summary);
-    let called = match program.only_command() {
-        Some(_) => name.to_owned(),
-        None => format!("{name} {}", command.name),
-    };
+    let called = command.called(program);
     for usage in command.usage {
         push(&mut text, format_args!("  {called} {usage}\n"));
     }

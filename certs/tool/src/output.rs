@@ -6,6 +6,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
+use certs::x509::{PrivateKey, Request};
 use serde_json::{Map, Value};
 
 /// Result of commands such as gencert, in PEM.
@@ -17,6 +18,12 @@ pub(crate) struct Material {
 }
 
 impl Material {
+    /// All three parts; `certificate` is PEM.
+    pub fn new(certificate: String, request: &Request, key: &PrivateKey) -> anyhow::Result<Self> {
+        let (request, key) = (Some(request.to_pem()), Some(key.to_pem()?));
+        Ok(Self { certificate: Some(certificate), request, key })
+    }
+
     /// CFSSL's object: `cert`, `csr`, `key`.
     pub fn to_json(&self) -> Value {
         let members = [("cert", &self.certificate), ("csr", &self.request), ("key", &self.key)];

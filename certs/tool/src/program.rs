@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
 
-use crate::command::{Call, Command};
+use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Line, catalog, read};
-use crate::{Host, Program, commands, help, log};
+use crate::{Host, Program, cluster, commands, help, log};
 
 pub(crate) fn run(program: Program, words: Vec<OsString>, host: &Host) -> ExitCode {
     match parsed(program, words, host) {
@@ -65,11 +65,8 @@ fn call(
 ) -> anyhow::Result<()> {
     let always = [catalog::LOGLEVEL];
     let known = [command.flags, &always, catalog::ALL];
-    let line = read(words, &known, command.order).map_err(|refusal| {
-        let called = match program.only_command() {
-            Some(_) => program.name().to_owned(),
-            None => format!("{} {}", program.name(), command.name),
-        };
+    let line = read(words, &known, command.group.order()).map_err(|refusal| {
+        let called = command.called(program);
         Usage::error(format!("{called}: {refusal}: `{called} --help` lists its flags"))
     })?;
     let (flags, arguments) = match line {
@@ -89,7 +86,11 @@ fn call(
             log::warning!("-{name} does nothing for {}", command.name);
         }
     }
-    (command.run)(&Call { program, command, flags, arguments, host })
+    let call = Call { program, command, flags, arguments, host };
+    if command.group == Group::Cluster {
+        cluster::refuse_unsupported_flags(&call)?;
+    }
+    (command.run)(&call)
 }
 
 /// The message for programs of CFSSL that are not included, with the alternative.

@@ -50,14 +50,19 @@ impl Default for Signer {
     }
 }
 
+/// The configuration of `-config`, or the built-in one.
+pub(crate) fn signing_config(flags: &Flags) -> anyhow::Result<SigningConfig> {
+    match flags.text(catalog::CONFIG) {
+        Some(file) => Ok(SigningConfig::read(&input::read_json(file)?)?),
+        None => Ok(SigningConfig::built_in()),
+    }
+}
+
 impl Signer {
     /// From `-ca`, `-ca-key`, `-config`, `-remote` and its TLS flags. Without `-config` the built-in
     /// profile applies.
     pub fn from_flags(flags: &Flags, database: Option<Arc<dyn Database>>) -> anyhow::Result<Self> {
-        let config = match flags.text(catalog::CONFIG) {
-            Some(file) => SigningConfig::read(&input::read_json(file)?)?,
-            None => SigningConfig::built_in(),
-        };
+        let config = signing_config(flags)?;
         let issuer = match (flags.text(catalog::CA), flags.text(catalog::CA_KEY)) {
             (Some(certificate), Some(key)) => Some(Arc::new(input::read_issuer(certificate, key)?)),
             (None, Some(_)) => return Err(Usage::error("-ca-key needs -ca beside it")),

@@ -1,8 +1,7 @@
 //! `certificate-key`: prints a random key for `kubeadm init --certificate-key`.
 
-use super::{refuse_arguments, refuse_unsupported_flags};
+use super::refuse_arguments;
 use crate::command::{Call, Command, Group};
-use crate::flag::Order;
 use crate::output::print_line;
 
 pub(super) const COMMAND: Command = Command {
@@ -14,12 +13,10 @@ pub(super) const COMMAND: Command = Command {
            encryption configuration.\n\n\
            Example:\n  {name} certificate-key",
     flags: &[],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     print_line(&certs::cluster::certificate_key()?)
 }

@@ -8,10 +8,10 @@ use time::OffsetDateTime;
 use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
 use super::table::aligned;
 use super::times::{date, residual, timestamp};
-use super::{print_best_effort, refuse_arguments, refuse_unsupported_flags};
+use super::{print_best_effort, refuse_arguments};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order};
+use crate::flag::Flag;
 use crate::log;
 
 const OUTPUT: Flag = Flag::text("output", "text, json or yaml").with_default("text");
@@ -28,12 +28,10 @@ pub(super) const COMMAND: Command = Command {
            lists these.\n\n\
            Example:\n  {name} check-expiration --cert-dir /etc/kubernetes/pki",
     flags: &[DATA_DIR, CERT_DIR, KUBECONFIG_DIR, OUTPUT, O],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     let format = call.flags.text(O).or(call.flags.text(OUTPUT)).unwrap_or_default();
     let print = match format {

@@ -1,15 +1,11 @@
 //! `generate-csr`: writes keys and requests for all certificates, to be signed elsewhere.
 
-use certs::cluster::{Settings, write_all_requests};
+use certs::cluster::write_all_requests;
 
 use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::names::{ADVERTISE_ADDRESS, NODE_NAME, SERVICE_CIDR, host_names, server_of};
-use super::{
-    FORCE, KEY_ALGORITHM, SERVER, key_algorithm, print_best_effort, refuse_arguments,
-    refuse_unsupported_flags,
-};
+use super::{FORCE, KEY_ALGORITHM, SERVER, print_best_effort, refuse_arguments, settings};
 use crate::command::{Call, Command, Group};
-use crate::flag::Order;
 
 pub(super) const COMMAND: Command = Command {
     name: "generate-csr",
@@ -34,20 +30,14 @@ pub(super) const COMMAND: Command = Command {
         SERVER,
         FORCE,
     ],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     let host = host_names(call)?;
     let server = call.flags.text(SERVER).map_or_else(|| server_of(&host), str::to_owned);
-    let defaults = Settings::default();
-    let settings = Settings {
-        key_algorithm: key_algorithm(call)?.unwrap_or(defaults.key_algorithm),
-        ..defaults
-    };
+    let settings = settings(call)?;
     let force = call.flags.is_on(FORCE);
     for path in write_all_requests(&layout(call)?, &host, &server, &settings, force)? {
         print_best_effort(&path.display().to_string());

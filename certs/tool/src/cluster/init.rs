@@ -3,24 +3,18 @@
 use std::path::Path;
 
 use anyhow::Context;
-use certs::cluster::{LEAVES, Place, Settings};
+use certs::cluster::{LEAVES, Place};
 use certs::rotation::round;
 use time::OffsetDateTime;
 
 use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::names::{ADVERTISE_ADDRESS, NODE_NAME, SERVICE_CIDR, host_names, server_of};
 use super::{
-    KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, key_algorithm, lifetime, print_best_effort,
-    refuse_arguments, refuse_unsupported_flags,
+    CA_VALIDITY_PERIOD, KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, print_best_effort,
+    refuse_arguments, settings,
 };
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Kind, Order};
-
-const CA_VALIDITY_PERIOD: Flag =
-    Flag::text("ca-validity-period", "how long new authorities are valid")
-        .of_kind(Kind::Duration)
-        .with_default("87600h");
 
 pub(super) const COMMAND: Command = Command {
     name: "init",
@@ -47,25 +41,16 @@ pub(super) const COMMAND: Command = Command {
         SERVICE_CIDR,
         SERVER,
     ],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     refuse_arguments(call)?;
     let kubeconfigs = call.flags.text(KUBECONFIG_DIR).map(Path::new);
     if kubeconfigs.is_none() && call.flags.is_given(SERVER) {
         return Err(Usage::error("--server is for kubeconfigs: it needs --kubeconfig-dir"));
     }
-    let (layout, host, defaults) = (layout(call)?, host_names(call)?, Settings::default());
-    let settings = Settings {
-        key_algorithm: key_algorithm(call)?.unwrap_or(defaults.key_algorithm),
-        leaf_lifetime: lifetime(call, VALIDITY_PERIOD)?.unwrap_or(defaults.leaf_lifetime),
-        authority_lifetime: lifetime(call, CA_VALIDITY_PERIOD)?
-            .unwrap_or(defaults.authority_lifetime),
-        ..defaults
-    };
+    let (layout, host, settings) = (layout(call)?, host_names(call)?, settings(call)?);
     // The round locks the directory, so a running cluster does not interfere.
     let round = round(&layout.pki, &host, &settings, OffsetDateTime::now_utc());
     let pki = round.context("the PKI is not complete")?.pki;

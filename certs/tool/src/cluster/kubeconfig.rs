@@ -1,16 +1,14 @@
 //! `kubeconfig user`: prints a kubeconfig for an additional user.
 
 use anyhow::{Context, bail};
-use certs::cluster::{AuthorityKind, ClusterAuthority, Layout, LeafSpec, Settings};
+use certs::cluster::{AuthorityKind, ClusterAuthority, Layout, LeafSpec};
 use certs::{Credentials, Embedded, Kubeconfig};
 
 use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
-use super::{
-    KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, key_algorithm, lifetime, refuse_unsupported_flags,
-};
+use super::{KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, settings};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Kind, Order};
+use crate::flag::{Flag, Kind};
 use crate::output::print_line;
 
 const CLIENT_NAME: Flag = Flag::text("client-name", "name of the user: the certificate's CN");
@@ -41,12 +39,10 @@ pub(super) const COMMAND: Command = Command {
         CERT_DIR,
         KUBECONFIG_DIR,
     ],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     match call.arguments.as_slice() {
         [word] if word == "user" => {}
         _ => return Err(Usage::error("the only subcommand is user: `kubeconfig user`")),
@@ -58,12 +54,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         return Err(Usage::error("--org is for certificates and cannot be used with --token"));
     }
     let layout = existing(call)?;
-    let defaults = Settings::default();
-    let settings = Settings {
-        key_algorithm: key_algorithm(call)?.unwrap_or(defaults.key_algorithm),
-        leaf_lifetime: lifetime(call, VALIDITY_PERIOD)?.unwrap_or(defaults.leaf_lifetime),
-        ..defaults
-    };
+    let settings = settings(call)?;
     let authority = ClusterAuthority::read(&layout.pki, AuthorityKind::Kubernetes, &settings)?
         .with_context(|| format!("there is no ca.crt in {}", layout.pki.display()))?;
     let server = match call.flags.text(SERVER) {

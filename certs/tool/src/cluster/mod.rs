@@ -17,6 +17,8 @@ mod times;
 
 use std::io::Write;
 
+use certs::cluster::Settings;
+
 use crate::command::{Call, Command};
 use crate::failure::Usage;
 use crate::flag::{Flag, Kind, catalog};
@@ -38,11 +40,15 @@ const SERVER: Flag = Flag::text("server", "URL of the Kubernetes API, for kubeco
 const VALIDITY_PERIOD: Flag = Flag::text("validity-period", "validity period of new certificates")
     .of_kind(Kind::Duration)
     .with_default("8760h");
+const CA_VALIDITY_PERIOD: Flag =
+    Flag::text("ca-validity-period", "how long new authorities are valid")
+        .of_kind(Kind::Duration)
+        .with_default("87600h");
 const FORCE: Flag = Flag::switch("force", "overwrite files that are there already");
 
 /// Fails for flags of CFSSL that these commands do not support. The parser accepts them for all
 /// commands.
-fn refuse_unsupported_flags(call: &Call<'_>) -> anyhow::Result<()> {
+pub(crate) fn refuse_unsupported_flags(call: &Call<'_>) -> anyhow::Result<()> {
     let honoured = |name: &str| {
         name == catalog::LOGLEVEL.name || call.command.flags.iter().any(|flag| flag.name == name)
     };
@@ -67,6 +73,18 @@ fn refuse_arguments(call: &Call<'_>) -> anyhow::Result<()> {
 /// Prints a line. A closed pipe (`| head`) is ignored, so that the command completes its work.
 fn print_best_effort(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
+}
+
+/// The settings of the flags; the defaults for those that the command does not have.
+fn settings(call: &Call<'_>) -> anyhow::Result<Settings> {
+    let defaults = Settings::default();
+    Ok(Settings {
+        key_algorithm: key_algorithm(call)?.unwrap_or(defaults.key_algorithm),
+        leaf_lifetime: lifetime(call, VALIDITY_PERIOD)?.unwrap_or(defaults.leaf_lifetime),
+        authority_lifetime: lifetime(call, CA_VALIDITY_PERIOD)?
+            .unwrap_or(defaults.authority_lifetime),
+        ..defaults
+    })
 }
 
 fn key_algorithm(call: &Call<'_>) -> anyhow::Result<Option<certs::x509::KeyAlgorithm>> {

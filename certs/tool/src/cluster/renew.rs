@@ -7,13 +7,10 @@ use certs::cluster::{LEAVES, Layout, LeafSpec, Renewal, RenewalOptions, write_re
 
 use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
 use super::times::date;
-use super::{
-    FORCE, KEY_ALGORITHM, VALIDITY_PERIOD, key_algorithm, lifetime, print_best_effort,
-    refuse_unsupported_flags,
-};
+use super::{FORCE, KEY_ALGORITHM, VALIDITY_PERIOD, key_algorithm, lifetime, print_best_effort};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order};
+use crate::flag::Flag;
 
 const CSR_ONLY: Flag = Flag::switch("csr-only", "write keys and requests, and renew nothing");
 const CSR_DIR: Flag = Flag::text("csr-dir", "where --csr-only writes NAME.key and NAME.csr");
@@ -41,12 +38,10 @@ pub(super) const COMMAND: Command = Command {
         CSR_DIR,
         FORCE,
     ],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     let selection = selected(&call.arguments)?;
     let directory = call.flags.text(CSR_DIR).map(Path::new);
     let csr_only = call.flags.is_on(CSR_ONLY);

@@ -10,10 +10,9 @@ use certs::x509::{Certificate, Reason, Serial};
 use time::OffsetDateTime;
 
 use super::directories::{CERT_DIR, DATA_DIR, existing};
-use super::refuse_unsupported_flags;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order};
+use crate::flag::Flag;
 use crate::output::print_line;
 
 const SERIAL: Flag = Flag::text("serial", "serial number in decimal, in place of a file");
@@ -36,12 +35,10 @@ pub(super) const COMMAND: Command = Command {
            revocation is permanent; replace a certificate of the cluster itself with `renew`.\n\n\
            Examples:\n  {name} revoke-certificate leaked.kubeconfig --reason keyCompromise\n  {name} revoke-certificate --serial 1234 --authority etcd-ca",
     flags: &[DATA_DIR, CERT_DIR, SERIAL, AUTHORITY, REASON],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     let reason = call.flags.text(REASON).unwrap_or_default();
     let reason =
         Reason::parse(reason).map_err(|error| Usage::error(format!("--reason: {error}")))?;

@@ -7,10 +7,10 @@ use time::OffsetDateTime;
 
 use super::directories::{CERT_DIR, DATA_DIR, existing};
 use super::times::timestamp;
-use super::{KEY_ALGORITHM, key_algorithm, lifetime, refuse_unsupported_flags};
+use super::{KEY_ALGORITHM, key_algorithm, lifetime};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Kind, Order};
+use crate::flag::{Flag, Kind};
 use crate::output::print_line;
 
 const STEP: Flag = Flag::text("step", "take only this step: announce, switch or retire");
@@ -44,12 +44,10 @@ pub(super) const COMMAND: Command = Command {
            on all.\n\n\
            Examples:\n  {name} rotate-ca all\n  {name} rotate-ca etcd-ca --step announce --cert-dir /etc/kubernetes/pki",
     flags: &[DATA_DIR, CERT_DIR, STEP, PACE, KEY_ALGORITHM, VALIDITY_PERIOD],
-    order: Order::Anywhere,
     run,
 };
 
 fn run(call: &Call<'_>) -> anyhow::Result<()> {
-    refuse_unsupported_flags(call)?;
     let kinds = selected(&call.arguments)?;
     let step = call.flags.text(STEP).map(step).transpose()?;
     let pace = pace(call, step)?;

@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 use crate::bundle::{Endpoint, Flavor, Pools, bundle, fetch_chain};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order, catalog};
+use crate::flag::{Flag, catalog};
 use crate::output::print_line;
 use crate::{input, log};
 
@@ -50,7 +50,6 @@ pub(crate) const COMMAND: Command = Command {
         catalog::DOMAIN,
         catalog::IP,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

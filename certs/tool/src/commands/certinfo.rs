@@ -7,7 +7,7 @@ use crate::command::{Call, Command, Group};
 use crate::database::Key;
 use crate::describe::{CertificateInfo, request_info};
 use crate::failure::Usage;
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::input;
 use crate::output::print_line;
 use crate::runtime::block_on;
@@ -33,7 +33,6 @@ pub(crate) const COMMAND: Command = Command {
         catalog::AKI,
         catalog::DB_CONFIG,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

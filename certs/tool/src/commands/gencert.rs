@@ -8,7 +8,7 @@ use super::spec;
 use crate::authority;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order, catalog};
+use crate::flag::{Flag, catalog};
 use crate::input;
 use crate::log;
 use crate::output::Material;
@@ -36,7 +36,6 @@ pub(crate) const COMMAND: Command = Command {
            -hostname a.example,10.0.0.1 csr.json | {json} -bare server\n  \
            {name} gencert -renewca -ca ca.pem -ca-key ca-key.pem | {json} -bare -force ca",
     flags: &ALL_FLAGS,
-    order: Order::FlagsFirst,
     run,
 };
 
@@ -110,10 +109,5 @@ fn certify(call: &Call<'_>, mut spec: RequestSpec) -> anyhow::Result<()> {
     };
     let certificate = issue(&signer, &sign_request)?;
     warn_of_missing_hosts(spec.hosts().is_empty());
-    Material {
-        certificate: Some(certificate),
-        request: Some(sign_request.csr.to_pem()),
-        key: Some(key.to_pem()?),
-    }
-    .print()
+    Material::new(certificate, &sign_request.csr, &key)?.print()
 }

@@ -6,7 +6,7 @@ use certs::x509::{Extension, Request};
 use super::spec;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order, catalog};
+use crate::flag::{Flag, catalog};
 use crate::input;
 use crate::log;
 use crate::output::Material;
@@ -24,7 +24,6 @@ pub(crate) const COMMAND: Command = Command {
            -key: a FILE, or env:VARIABLE. Prints JSON with csr and key.\n\n\
            Example:\n  {name} gencsr -key server-key.pem -cert server.pem | {json} -bare -force server",
     flags: &[catalog::KEY, catalog::CERT, catalog::HOSTNAME, HOST],
-    order: Order::FlagsFirst,
     run,
 };
 

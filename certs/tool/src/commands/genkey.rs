@@ -5,7 +5,7 @@ use time::OffsetDateTime;
 
 use super::spec;
 use crate::command::{Call, Command, Group};
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::log;
 use crate::output::Material;
 
@@ -18,7 +18,6 @@ pub(crate) const COMMAND: Command = Command {
            Prints JSON with csr and key; with -initca also cert, a self-signed authority.\n\n\
            Example:\n  {name} genkey csr.json | {json} -bare server",
     flags: &[catalog::INITCA],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -2,7 +2,7 @@
 
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::output::print_line;
 use crate::runtime::block_on;
 use crate::signer::Signer;
@@ -29,7 +29,6 @@ pub(crate) const COMMAND: Command = Command {
         catalog::MUTUAL_TLS_CLIENT_CERT,
         catalog::MUTUAL_TLS_CLIENT_KEY,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use crate::command::{Call, Command, Group};
 use crate::commands::version;
 use crate::failure::Usage;
-use crate::flag::{Flag, Order};
+use crate::flag::Flag;
 use crate::input;
 use crate::json::{Document, Error, Node};
 use crate::output::{Existing, NewFile, print_line, write_all};
@@ -34,7 +34,6 @@ pub(crate) const COMMAND: Command = Command {
            them, as CFSSL's does, and logs which. All files are written or none.\n\n\
            Example:\n  {name} gencert -initca csr.json | {json} -bare ca",
     flags: &[BARE, FILE, STDOUT, JSON, VERSION, FORCE],
-    order: Order::FlagsFirst,
     run,
 };
 
@@ -95,10 +94,8 @@ fn answer<'a>(root: &Node<'a>) -> anyhow::Result<Node<'a>> {
     };
     if !success.boolean()? {
         let mut told = Vec::new();
-        if let Some(errors) = root.field("errors")? {
-            for error in errors.list()? {
-                told.extend(error.text_of("message")?.map(str::to_owned));
-            }
+        for error in root.list_of("errors")? {
+            told.extend(error.text_of("message")?.map(str::to_owned));
         }
         bail!("the server refused: {}", told.join("; "));
     }

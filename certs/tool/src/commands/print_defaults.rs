@@ -2,7 +2,6 @@
 
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::Order;
 
 pub(crate) const COMMAND: Command = Command {
     name: "print-defaults",
@@ -12,7 +11,6 @@ pub(crate) const COMMAND: Command = Command {
     help: "config is a signing configuration, for -config; csr is a request, for gencert and genkey.\n\n\
            Example:\n  {name} print-defaults csr > csr.json",
     flags: &[],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -3,15 +3,15 @@
 use anyhow::Context;
 use time::OffsetDateTime;
 
-use super::signer::config;
 use super::spec;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::log;
 use crate::output::Material;
 use crate::self_signing;
 use crate::sign::split_hosts;
+use crate::signer::signing_config;
 
 pub(crate) const COMMAND: Command = Command {
     name: "selfsign",
@@ -23,7 +23,6 @@ pub(crate) const COMMAND: Command = Command {
            configuration has another expiry.\n\n\
            Example:\n  {name} selfsign test.example csr.json | {json} -bare test",
     flags: &[catalog::CONFIG, catalog::PROFILE, catalog::HOSTNAME],
-    order: Order::FlagsFirst,
     run,
 };
 
@@ -38,7 +37,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     if spec.hosts().is_empty() {
         spec.set_hosts(split_hosts(hosts)).context("HOSTNAME")?;
     }
-    let config = config(call)?;
+    let config = signing_config(&call.flags)?;
     let mut profile =
         config.profile(call.flags.text(catalog::PROFILE).unwrap_or_default())?.clone();
     if call.flags.text(catalog::CONFIG).is_none() {
@@ -48,10 +47,5 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     let (key, request) = spec.generate()?;
     let certificate = self_signing::certify(&spec, &key, &profile, OffsetDateTime::now_utc())?;
     log::warning!("self-signed certificates are for tests only: clients cannot verify them");
-    Material {
-        certificate: Some(certificate.to_pem()),
-        request: Some(request.to_pem()),
-        key: Some(key.to_pem()?),
-    }
-    .print()
+    Material::new(certificate.to_pem(), &request, &key)?.print()
 }

@@ -3,7 +3,7 @@
 use super::signer::{issue, open, with_signing};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order, catalog};
+use crate::flag::{Flag, catalog};
 use crate::input;
 use crate::output::Material;
 use crate::sign::{SignRequest, SubjectOverride, split_hosts};
@@ -26,7 +26,6 @@ pub(crate) const COMMAND: Command = Command {
            {name} sign -ca ca.pem -ca-key ca-key.pem -profile client -config config.json a.csr |\n      \
            {json} -bare a",
     flags: &ALL_FLAGS,
-    order: Order::FlagsFirst,
     run,
 };
 

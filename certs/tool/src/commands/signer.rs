@@ -4,13 +4,12 @@ use anyhow::Context;
 use time::OffsetDateTime;
 
 use crate::command::Call;
-use crate::config::SigningConfig;
 use crate::failure::Usage;
 use crate::flag::{Flag, catalog};
+use crate::log;
 use crate::runtime::block_on;
 use crate::sign::{SignRequest, check_issuer};
 use crate::signer::Signer;
-use crate::{input, log};
 
 /// Flags of all commands that sign.
 pub(super) const FLAGS: [Flag; 12] = [
@@ -39,14 +38,6 @@ pub(super) const fn with_signing<const OWN: usize, const ALL: usize>(
         position += 1;
     }
     all
-}
-
-/// The configuration of `-config`, or the built-in one.
-pub(super) fn config(call: &Call<'_>) -> anyhow::Result<SigningConfig> {
-    match call.flags.text(catalog::CONFIG) {
-        Some(file) => Ok(SigningConfig::read(&input::read_json(file)?)?),
-        None => Ok(SigningConfig::built_in()),
-    }
 }
 
 /// The signer for the call's profile: `-remote`, then the profile's remote, then `-ca` and `-ca-key`.

@@ -33,9 +33,5 @@ pub(super) fn read_from(file: &str) -> anyhow::Result<RequestSpec> {
 /// Generates an authority: certificate, request and key.
 pub(super) fn new_authority(spec: &RequestSpec, now: OffsetDateTime) -> anyhow::Result<Material> {
     let (key, request, certificate) = authority::create(spec, now)?;
-    Ok(Material {
-        certificate: Some(certificate.to_pem()),
-        request: Some(request.to_pem()),
-        key: Some(key.to_pem()?),
-    })
+    Material::new(certificate.to_pem(), &request, &key)
 }

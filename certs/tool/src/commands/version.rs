@@ -1,7 +1,6 @@
 //! `version`: prints the version.
 
 use crate::command::{Call, Command, Group};
-use crate::flag::Order;
 
 pub(crate) const COMMAND: Command = Command {
     name: "version",
@@ -10,7 +9,6 @@ pub(crate) const COMMAND: Command = Command {
     usage: &[""],
     help: "Example:\n  {name} version",
     flags: &[],
-    order: Order::FlagsFirst,
     run,
 };
 

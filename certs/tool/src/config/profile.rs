@@ -248,8 +248,7 @@ fn read_pattern(node: &Node<'_>) -> Result<Option<Regex>, Error> {
 }
 
 fn read_identifiers(node: &Node<'_>) -> Result<Vec<ObjectIdentifier>, Error> {
-    let Some(field) = node.field("allowed_extensions")? else { return Ok(Vec::new()) };
-    field.list()?.iter().map(read_identifier).collect()
+    node.list_of("allowed_extensions")?.iter().map(read_identifier).collect()
 }
 
 fn read_identifier(node: &Node<'_>) -> Result<ObjectIdentifier, Error> {
@@ -257,16 +256,13 @@ fn read_identifier(node: &Node<'_>) -> Result<ObjectIdentifier, Error> {
 }
 
 fn read_policies(node: &Node<'_>) -> Result<Vec<Policy>, Error> {
-    let Some(field) = node.field("policies")? else { return Ok(Vec::new()) };
     let mut policies = Vec::new();
-    for entry in field.list()? {
+    for entry in node.list_of("policies")? {
         entry.warn_unknown(&["ID", "Qualifiers"]);
         let id = entry.field("ID")?.ok_or_else(|| entry.error("ID is missing"))?;
         let mut qualifiers = Vec::new();
-        if let Some(list) = entry.field("Qualifiers")? {
-            for qualifier in list.list()? {
-                qualifiers.push(read_qualifier(&qualifier)?);
-            }
+        for qualifier in entry.list_of("Qualifiers")? {
+            qualifiers.push(read_qualifier(&qualifier)?);
         }
         policies.push(Policy { identifier: read_identifier(&id)?, qualifiers });
     }

@@ -38,10 +38,8 @@ impl SigningConfig {
             None => Profile::built_in(),
         };
         let mut profiles = BTreeMap::new();
-        if let Some(field) = signing.field("profiles")? {
-            for (name, node) in field.fields()? {
-                profiles.insert(name.to_owned(), Profile::read(name, &node, &keys)?);
-            }
+        for (name, node) in signing.fields_of("profiles")? {
+            profiles.insert(name.to_owned(), Profile::read(name, &node, &keys)?);
         }
         Ok(Self { default, profiles })
     }
@@ -72,20 +70,16 @@ pub(super) struct Keys {
 impl Keys {
     fn read(root: &Node<'_>) -> Result<Self, Error> {
         let mut keys = BTreeMap::new();
-        if let Some(field) = root.field("auth_keys")? {
-            for (name, node) in field.fields()? {
-                node.warn_unknown(&["type", "key"]);
-                let kind = node.text_of("type")?.unwrap_or_default();
-                let key = node.text_of("key")?.unwrap_or_default();
-                let key = AuthKey::new(kind, key).map_err(|error| node.error(error.to_string()))?;
-                keys.insert(name.to_owned(), key);
-            }
+        for (name, node) in root.fields_of("auth_keys")? {
+            node.warn_unknown(&["type", "key"]);
+            let kind = node.text_of("type")?.unwrap_or_default();
+            let key = node.text_of("key")?.unwrap_or_default();
+            let key = AuthKey::new(kind, key).map_err(|error| node.error(error.to_string()))?;
+            keys.insert(name.to_owned(), key);
         }
         let mut remotes = BTreeMap::new();
-        if let Some(field) = root.field("remotes")? {
-            for (name, node) in field.fields()? {
-                remotes.insert(name.to_owned(), node.text()?.to_owned());
-            }
+        for (name, node) in root.fields_of("remotes")? {
+            remotes.insert(name.to_owned(), node.text()?.to_owned());
         }
         Ok(Self { keys, remotes })
     }

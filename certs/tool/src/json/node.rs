@@ -113,12 +113,13 @@ impl<'a> Node<'a> {
             .map(|(key, value)| self.below(Step::Key(key.clone()), value)))
     }
 
-    /// All fields of an object.
-    pub fn fields(&self) -> Result<Vec<(&'a str, Self)>, Error> {
-        let Value::Object(object) = self.value else { return Err(self.expected("an object")) };
+    /// All fields of the object in the field `name`; none if it is absent.
+    pub fn fields_of(&self, name: &str) -> Result<Vec<(&'a str, Self)>, Error> {
+        let Some(field) = self.field(name)? else { return Ok(Vec::new()) };
+        let Value::Object(object) = field.value else { return Err(field.expected("an object")) };
         let fields = object.iter();
         Ok(fields
-            .map(|(key, value)| (key.as_str(), self.below(Step::Key(key.clone()), value)))
+            .map(|(key, value)| (key.as_str(), field.below(Step::Key(key.clone()), value)))
             .collect())
     }
 
@@ -166,10 +167,14 @@ impl<'a> Node<'a> {
         Ok(self.field(name)?.map(|field| field.boolean()).transpose()?.unwrap_or(false))
     }
 
+    /// The entries of a list field; none if it is absent.
+    pub fn list_of(&self, name: &str) -> Result<Vec<Self>, Error> {
+        self.field(name)?.map_or(Ok(Vec::new()), |field| field.list())
+    }
+
     /// A list of strings; empty if it is absent.
     pub fn texts_of(&self, name: &str) -> Result<Vec<String>, Error> {
-        let Some(field) = self.field(name)? else { return Ok(Vec::new()) };
-        field.list()?.iter().map(|entry| entry.text().map(str::to_owned)).collect()
+        self.list_of(name)?.iter().map(|entry| entry.text().map(str::to_owned)).collect()
     }
 }
 

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use time::OffsetDateTime;
 
 use crate::command::{Call, Command, Group};
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::runtime::block_on;
 
 pub(crate) const COMMAND: Command = Command {
@@ -16,7 +16,6 @@ pub(crate) const COMMAND: Command = Command {
     help: "One response per line, DER in base64.\n\n\
            Example:\n  {name} ocspdump -db-config db.json > responses",
     flags: &[catalog::DB_CONFIG],
-    order: Order::FlagsFirst,
     run,
 };
 

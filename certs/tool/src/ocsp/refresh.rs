@@ -9,7 +9,7 @@ use super::source::{hex, prepare};
 use crate::command::{Call, Command, Group};
 use crate::database::{Database, Filter};
 use crate::failure::Usage;
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::log;
 use crate::runtime::block_on;
 
@@ -30,7 +30,6 @@ pub(crate) const COMMAND: Command = Command {
         catalog::KEY,
         catalog::INTERVAL,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -10,7 +10,7 @@ use super::server::router;
 use super::source::{Live, Source};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order, catalog};
+use crate::flag::{Flag, catalog};
 use crate::runtime::block_on_all;
 use crate::serve::listener;
 
@@ -48,7 +48,6 @@ Example:
         catalog::KEY,
         INTERVAL,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -13,7 +13,7 @@ use http::{HeaderValue, Method, StatusCode, Uri, header};
 use time::OffsetDateTime;
 
 use super::source::Source;
-use crate::serve::body::{self, BodyError};
+use crate::serve::body;
 
 /// Maximum size of a request, enough for the limit of 32 certificates.
 const MAX_REQUEST: usize = 16 * 1024;
@@ -37,14 +37,7 @@ async fn answer(
         Method::GET => from_path(path),
         Method::POST => match body::read(body, MAX_REQUEST).await {
             Ok(body) => Some(body.to_vec()),
-            Err(error) => {
-                let status = match error {
-                    BodyError::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-                    BodyError::TooSlow => StatusCode::REQUEST_TIMEOUT,
-                    BodyError::Unreadable(_) => StatusCode::BAD_REQUEST,
-                };
-                return respond(status, Refusal::Malformed.to_der());
-            }
+            Err(error) => return respond(error.status(), Refusal::Malformed.to_der()),
         },
         _ => return respond(StatusCode::METHOD_NOT_ALLOWED, Vec::new()),
     };

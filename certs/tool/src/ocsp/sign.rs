@@ -11,7 +11,7 @@ use time::{Date, Duration, OffsetDateTime};
 use super::{ResponderFiles, hour};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::input;
 
 pub(crate) const COMMAND: Command = Command {
@@ -37,7 +37,6 @@ pub(crate) const COMMAND: Command = Command {
         catalog::REVOKED_AT,
         catalog::INTERVAL,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

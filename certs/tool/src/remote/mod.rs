@@ -5,5 +5,5 @@ mod auth;
 mod client;
 
 pub use address::{Address, AddressError};
-pub use auth::{AuthKey, AuthenticatedRequest};
+pub use auth::{AuthKey, AuthenticatedRequest, from_hex};
 pub use client::{Info, Remote, RemoteError, RemoteFiles};

@@ -24,11 +24,9 @@ impl NameEntry {
         node.warn_unknown(&Self::FIELDS);
         let text = |name: &str| Ok(node.text_of(name)?.unwrap_or_default().to_owned());
         let mut others = Vec::new();
-        if let Some(field) = node.field("OID")? {
-            for (key, value) in field.fields()? {
-                let identifier = key.parse().map_err(|error| value.error(format!("{error}")))?;
-                others.push((identifier, value.text()?.to_owned()));
-            }
+        for (key, value) in node.fields_of("OID")? {
+            let identifier = key.parse().map_err(|error| value.error(format!("{error}")))?;
+            others.push((identifier, value.text()?.to_owned()));
         }
         Ok(Self {
             country: text("C")?,

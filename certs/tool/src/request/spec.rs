@@ -136,9 +136,8 @@ fn read_key(node: &Node<'_>) -> Result<KeyAlgorithm, Error> {
 
 /// Extensions in Go's encoding: `{"Id": [1, 2, 3], "Critical": false, "Value": "base64"}`.
 fn read_extensions(node: &Node<'_>) -> Result<Vec<Extension>, Error> {
-    let Some(field) = node.field("extensions")? else { return Ok(Vec::new()) };
     let mut extensions = Vec::new();
-    for entry in field.list()? {
+    for entry in node.list_of("extensions")? {
         entry.warn_unknown(&["Id", "Critical", "Value"]);
         let id = entry.field("Id")?.ok_or_else(|| entry.error("Id is missing"))?;
         let arcs = id.list()?;

@@ -9,7 +9,7 @@ use time::{Duration, OffsetDateTime};
 use crate::command::{Call, Command, Group};
 use crate::database::{CertificateRecord, Database, DatabaseError, Filter};
 use crate::failure::Usage;
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::input;
 use crate::ocsp::hex;
 use crate::runtime::block_on;
@@ -23,7 +23,6 @@ pub(crate) const COMMAND: Command = Command {
            authority\nsigned.\n\n\
            Example:\n  {name} crl -db-config db.json -ca ca.pem -ca-key ca-key.pem | base64 -d > ca.crl",
     flags: &[catalog::DB_CONFIG, catalog::CA, catalog::CA_KEY, catalog::EXPIRY],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -9,7 +9,6 @@ use time::{Duration, OffsetDateTime};
 use super::crl::list;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::Order;
 use crate::input;
 
 pub(crate) const COMMAND: Command = Command {
@@ -22,7 +21,6 @@ pub(crate) const COMMAND: Command = Command {
            standard input.\nPrints the list as DER in base64.\n\n\
            Example:\n  {name} gencrl serials.txt ca.pem ca-key.pem 86400 | base64 -d > ca.crl",
     flags: &[],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use crate::command::{Call, Command, Group};
 use crate::database::Key;
 use crate::failure::Usage;
-use crate::flag::{Flags, Order, catalog};
+use crate::flag::{Flags, catalog};
 use crate::runtime::block_on;
 use crate::{input, log};
 
@@ -27,7 +27,6 @@ pub(crate) const COMMAND: Command = Command {
            or their numbers.\n\n\
            Example:\n  {name} revoke -db-config db.json -cert server.pem -reason keyCompromise",
     flags: &[catalog::DB_CONFIG, catalog::SERIAL, catalog::AKI, catalog::CERT, catalog::REASON],
-    order: Order::FlagsFirst,
     run,
 };
 

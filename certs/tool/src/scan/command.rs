@@ -8,7 +8,7 @@ use anyhow::Context;
 use super::{Scan, describe};
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
-use crate::flag::{Flag, Order, catalog};
+use crate::flag::{Flag, catalog};
 use crate::log;
 use crate::runtime::block_on;
 
@@ -35,7 +35,6 @@ pub(crate) const COMMAND: Command = Command {
         catalog::CA_BUNDLE,
         MAX_HOSTS,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

@@ -77,10 +77,19 @@ pub struct Failure {
 }
 
 impl Failure {
+    /// An error whose code is its status.
+    pub fn of_status(status: StatusCode, message: impl ToString) -> Self {
+        Self { status, code: status.as_u16().into(), message: message.to_string() }
+    }
+
     /// An invalid request.
     pub fn bad_request(message: impl ToString) -> Self {
-        let status = StatusCode::BAD_REQUEST;
-        Self { status, code: status.as_u16().into(), message: message.to_string() }
+        Self::of_status(StatusCode::BAD_REQUEST, message)
+    }
+
+    /// An invalid part of a request; `what` is the beginning of the message.
+    pub fn invalid(what: &str, error: impl std::fmt::Display) -> Self {
+        Self::bad_request(format_args!("{what}: {error}"))
     }
 
     /// One of CFSSL's numbered errors.
@@ -95,9 +104,8 @@ impl Failure {
     }
 
     pub fn method_not_allowed(method: &Method) -> Self {
-        let status = StatusCode::METHOD_NOT_ALLOWED;
         let message = format!("Method is not allowed:\"{method}\"");
-        Self { status, code: status.as_u16().into(), message }
+        Self::of_status(StatusCode::METHOD_NOT_ALLOWED, message)
     }
 }
 

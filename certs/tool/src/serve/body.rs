@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
+use http::StatusCode;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 
 /// Timeout for receiving a body.
@@ -17,6 +18,16 @@ pub(crate) enum BodyError {
     TooSlow,
     #[error("unreadable body: {0}")]
     Unreadable(Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl BodyError {
+    pub fn status(&self) -> StatusCode {
+        match self {
+            Self::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
+            Self::TooSlow => StatusCode::REQUEST_TIMEOUT,
+            Self::Unreadable(_) => StatusCode::BAD_REQUEST,
+        }
+    }
 }
 
 pub(crate) async fn read(body: Body, limit: usize) -> Result<Bytes, BodyError> {

@@ -10,7 +10,7 @@ use super::{dispatch, library_log, listener, tls};
 use crate::command::{Call, Command, Group};
 use crate::commands::bundle::pools;
 use crate::failure::Usage;
-use crate::flag::{Order, catalog};
+use crate::flag::catalog;
 use crate::log;
 use crate::ocsp::ResponderFiles;
 use crate::runtime::block_on_all;
@@ -49,7 +49,6 @@ pub(crate) const COMMAND: Command = Command {
         catalog::MIN_TLS_VERSION,
         catalog::DISABLE,
     ],
-    order: Order::FlagsFirst,
     run,
 };
 

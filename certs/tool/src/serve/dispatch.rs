@@ -40,14 +40,12 @@ impl Call {
 
     /// Deserializes the body; `what` is the beginning of the error message.
     pub fn json<T: DeserializeOwned>(&self, what: &str) -> Result<T, Failure> {
-        serde_json::from_str(&self.text(what)?)
-            .map_err(|error| Failure::bad_request(format_args!("{what}: {error}")))
+        serde_json::from_str(&self.text(what)?).map_err(|error| Failure::invalid(what, error))
     }
 
     /// The body as text. Clients post files, which may have a byte-order mark or be UTF-16.
     fn text(&self, what: &str) -> Result<Cow<'_, str>, Failure> {
-        base::textfile::decode(&self.body)
-            .map_err(|error| Failure::bad_request(format_args!("{what}: {error}")))
+        base::textfile::decode(&self.body).map_err(|error| Failure::invalid(what, error))
     }
 }
 

@@ -1,7 +1,5 @@
 //! Conversion of all error types to responses with CFSSL's error numbers.
 
-use http::StatusCode;
-
 use super::answer::{Failure, code};
 use super::body::BodyError;
 use crate::config::UnknownProfile;
@@ -13,12 +11,7 @@ use crate::signer::SignError;
 
 impl From<BodyError> for Failure {
     fn from(error: BodyError) -> Self {
-        let status = match &error {
-            BodyError::TooLarge { .. } => StatusCode::PAYLOAD_TOO_LARGE,
-            BodyError::TooSlow => StatusCode::REQUEST_TIMEOUT,
-            BodyError::Unreadable(_) => StatusCode::BAD_REQUEST,
-        };
-        Self { status, code: status.as_u16().into(), message: error.to_string() }
+        Self::of_status(error.status(), error)
     }
 }
 

@@ -6,6 +6,7 @@ use time::OffsetDateTime;
 
 use crate::config::parse_time;
 use crate::json::{Error, Node};
+use crate::remote::from_hex;
 use crate::request::{NameEntry, subject};
 
 #[derive(Clone, Debug)]
@@ -188,12 +189,11 @@ fn read_serial(node: &Node<'_>) -> Result<Serial, Error> {
 
 /// Extensions of a sign request, with hexadecimal values.
 fn read_extensions(node: &Node<'_>) -> Result<Vec<Extension>, Error> {
-    let Some(field) = node.field("extensions")? else { return Ok(Vec::new()) };
     let mut extensions = Vec::new();
-    for entry in field.list()? {
+    for entry in node.list_of("extensions")? {
         let id = entry.field("id")?.ok_or_else(|| entry.error("id is missing"))?;
         let value = entry.field("value")?.ok_or_else(|| entry.error("value is missing"))?;
-        let bytes = hexadecimal(value.text()?);
+        let bytes = from_hex(value.text()?);
         extensions.push(Extension {
             identifier: id.text()?.parse().map_err(|error| id.error(format!("{error}")))?,
             critical: entry.boolean_of("critical")?,
@@ -201,14 +201,6 @@ fn read_extensions(node: &Node<'_>) -> Result<Vec<Extension>, Error> {
         });
     }
     Ok(extensions)
-}
-
-fn hexadecimal(text: &str) -> Option<Vec<u8>> {
-    let digits: Option<Vec<u8>> =
-        text.chars().map(|digit| digit.to_digit(16).map(|digit| digit as u8)).collect();
-    let digits = digits?;
-    let pairs = digits.chunks(2).map(|pair| Some(pair.first()? << 4 | pair.get(1)?));
-    pairs.collect()
 }
 
 /// A time; Go encodes an unset one as the year 1.

@@ -1,7 +1,6 @@
 //! Contents of a certificate, from the profile and the parts of the request that it allows.
 
 use certs::x509::{AlternativeNames, Certificate, Extension, Subject, Template, oid};
-use regex::Regex;
 use time::{Duration, OffsetDateTime};
 
 use super::refusal::Refusal;
@@ -120,7 +119,7 @@ fn names(sign_request: &SignRequest, profile: &Profile) -> Result<AlternativeNam
     Ok(names)
 }
 
-/// As in CFSSL, all names except IP addresses must match.
+/// As in CFSSL, all names except IP addresses must match, and an empty match counts.
 fn check_whitelist(template: &Template, profile: &Profile) -> Result<(), Refusal> {
     let Some(pattern) = &profile.name_whitelist else { return Ok(()) };
     let names = &template.alternative_names;
@@ -128,17 +127,12 @@ fn check_whitelist(template: &Template, profile: &Profile) -> Result<(), Refusal
     let all = all.chain(names.hosts.iter().map(String::as_str));
     let all = all.chain(names.emails.iter().map(String::as_str));
     let mut all = all.chain(names.uris.iter().map(String::as_str));
-    match all.find(|name| !matches(pattern, name)) {
+    match all.find(|name| !pattern.is_match(name)) {
         Some(name) => {
             Err(Refusal::Whitelist { profile: profile.name.clone(), name: name.to_owned() })
         }
         None => Ok(()),
     }
-}
-
-/// An empty match counts, as in CFSSL.
-fn matches(pattern: &Regex, name: &str) -> bool {
-    pattern.is_match(name)
 }
 
 /// Rounds to the nearest minute, as CFSSL does.

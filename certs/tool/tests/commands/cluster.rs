@@ -7,7 +7,6 @@ use std::path::Path;
 use crate::common::{TestDir, our_cfssl, texts};
 use certs::Embedded;
 use certs::x509::{Certificate, KeyAlgorithm, Request};
-use serde_json::Value;
 
 const INIT: &str = "init --cert-dir pki --node-name n1 --apiserver-advertise-address 192.0.2.7";
 
@@ -50,8 +49,7 @@ fn a_pki_is_created_listed_and_renewed() {
         "{printed}"
     );
 
-    let printed = dir.ours("check-expiration --cert-dir=pki -o json");
-    let printed: Value = serde_json::from_str(&printed).expect("JSON");
+    let printed = dir.json(our_cfssl(), "check-expiration --cert-dir=pki -o json");
     assert_eq!(printed["kind"], "CertificateExpirationInfo");
     let names: Vec<&str> = printed["certificates"]
         .as_array()
@@ -104,22 +102,26 @@ fn missing_and_external_certificates_are_reported() {
     let apiserver = printed.lines().find(|line| line.starts_with("apiserver "));
     assert!(apiserver.is_some_and(|line| line.ends_with("yes")), "{printed}");
 
-    let refused = dir.refused("renew apiserver --cert-dir pki");
-    assert!(refused.contains("--csr-only --csr-dir"), "{refused}");
-    let refused = dir.refused("renew etcd-server --cert-dir pki");
-    assert!(refused.contains("etcd/server.crt"), "{refused}");
+    dir.assert_refused("renew apiserver --cert-dir pki", "--csr-only --csr-dir");
+    dir.assert_refused("renew etcd-server --cert-dir pki", "etcd/server.crt");
     dir.ours("renew apiserver --cert-dir pki --csr-only --csr-dir requests");
     let request = Request::from_pem(&dir.read("requests/apiserver.csr")).expect("a request");
     let present = certificate(&dir, "pki/apiserver.crt");
     assert_eq!(request.alternative_names(), present.alternative_names());
     keys_are_private(&dir.path("requests"));
-    let refused = dir.refused("renew apiserver --cert-dir pki --csr-only --csr-dir requests");
-    assert!(refused.contains("apiserver.key is there already"), "{refused}");
-    let refused = dir.refused("kubeconfig user --client-name jane --server x --cert-dir pki");
-    assert!(refused.contains("has no key here"), "{refused}");
+    dir.assert_refused(
+        "renew apiserver --cert-dir pki --csr-only --csr-dir requests",
+        "apiserver.key is there already",
+    );
+    dir.assert_refused(
+        "kubeconfig user --client-name jane --server x --cert-dir pki",
+        "has no key here",
+    );
     // A start without the key lists what it needs; nothing that is there is replaced.
-    let refused = dir.refused("init --cert-dir pki --node-name other");
-    assert!(refused.contains("apiserver lacks the alternative name other"), "{refused}");
+    dir.assert_refused(
+        "init --cert-dir pki --node-name other",
+        "apiserver lacks the alternative name other",
+    );
     assert_eq!(certificate(&dir, "pki/apiserver.crt"), present);
 }
 

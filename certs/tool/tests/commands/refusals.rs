@@ -122,8 +122,10 @@ fn authorities_that_cannot_sign_are_named() {
         assert!(refused.contains(expected), "{flags}: {refused}");
         assert!(!refused.contains("generating key"), "{flags}: a key was made in vain");
     }
-    let renewed = dir.refused("gencert -renewca -ca old.pem -ca-key ca-key.pem");
-    assert!(renewed.contains("-ca old.pem, -ca-key ca-key.pem: "), "{renewed}");
+    dir.assert_refused(
+        "gencert -renewca -ca old.pem -ca-key ca-key.pem",
+        "-ca old.pem, -ca-key ca-key.pem: ",
+    );
 }
 
 #[test]
@@ -142,34 +144,28 @@ fn profiles_refuse_by_name() {
         ("-profil server request.json", "there is no flag -profil"),
     ];
     for (words, expected) in rows {
-        let refused = dir.refused(&format!("{GENCERT} {words}"));
-        assert!(refused.contains(expected), "{words}: {refused}");
+        dir.assert_refused(&format!("{GENCERT} {words}"), expected);
     }
     // The request asks to be an authority, the profile makes none.
-    let made = dir.ours("genkey -initca request.json");
-    let made: serde_json::Value = serde_json::from_str(&made).expect("JSON");
+    let made = dir.json(our_cfssl(), "genkey -initca request.json");
     dir.write("key.pem", made["key"].as_str().expect("a key"));
     dir.write("ca.json", r#"{"CN": "example", "hosts": [], "ca": {"pathlen": 1}}"#);
-    let made = dir.ours("gencsr -key key.pem ca.json");
-    let made: serde_json::Value = serde_json::from_str(&made).expect("JSON");
+    let made = dir.json(our_cfssl(), "gencsr -key key.pem ca.json");
     dir.write("ca.csr", made["csr"].as_str().expect("a request"));
     let words = "sign -ca ca.pem -ca-key ca-key.pem -config config.json -profile server ca.csr";
-    let refused = dir.refused(words);
-    assert!(refused.contains("\"server\" forbids authorities"), "{refused}");
+    dir.assert_refused(words, "\"server\" forbids authorities");
 }
 
 #[test]
 fn a_request_whose_signature_is_wrong_is_not_signed() {
     let dir = dir();
-    let made = dir.ours("genkey request.json");
-    let made: serde_json::Value = serde_json::from_str(&made).expect("JSON");
+    let made = dir.json(our_cfssl(), "genkey request.json");
     let request = made["csr"].as_str().expect("a request");
     // Another letter in the middle of the base64 is another key.
     let middle = request.len() / 2;
     let other = if &request[middle..=middle] == "A" { "B" } else { "A" };
     dir.write("bad.csr", format!("{}{other}{}", &request[..middle], &request[middle + 1..]));
-    let refused = dir.refused("sign -ca ca.pem -ca-key ca-key.pem bad.csr");
-    assert!(refused.contains("bad.csr: "), "{refused}");
+    dir.assert_refused("sign -ca ca.pem -ca-key ca-key.pem bad.csr", "bad.csr: ");
 }
 
 #[test]
@@ -196,8 +192,7 @@ fn warnings_name_what_to_do() {
 fn unsupported_flags_of_cfssl_are_refused() {
     let dir = dir();
     for words in ["scan -csv hosts.csv", "scan -num-workers 4 127.0.0.1:1"] {
-        let refused = dir.refused(words);
-        assert!(refused.contains("is not here"), "{words}: {refused}");
+        dir.assert_refused(words, "is not here");
     }
 }
 
@@ -206,11 +201,8 @@ fn a_broken_pipe_leaves_no_file() {
     let dir = dir();
     dir.write("empty.json", "");
     dir.write("key.json", r#"{"key": "k"}"#);
-    let refused = dir.refused("json -bare -f empty.json server");
-    assert!(refused.contains("empty.json is empty"), "{refused}");
-    let refused = dir.refused("json -f key.json server");
-    assert!(refused.contains("-bare"), "{refused}");
-    let refused = dir.refused("json -bare -f key.json no/server");
-    assert!(refused.contains("cannot write no/server-key.pem"), "{refused}");
+    dir.assert_refused("json -bare -f empty.json server", "empty.json is empty");
+    dir.assert_refused("json -f key.json server", "-bare");
+    dir.assert_refused("json -bare -f key.json no/server", "cannot write no/server-key.pem");
     assert!(!dir.path("server-key.pem").exists() && !dir.path("cert-key.pem").exists());
 }

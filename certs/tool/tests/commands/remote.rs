@@ -6,7 +6,7 @@ use std::process::{Child, Command, Stdio};
 use certs::x509::{ExtendedKeyUsage, KeyAlgorithm};
 use serde_json::{Value, json};
 
-use crate::common::{TestDir, texts};
+use crate::common::{TestDir, our_cfssl, texts};
 
 const CONFIG: &str = r#"{
     "signing": {
@@ -62,8 +62,7 @@ fn the_stock_client_is_served() {
         dir.serve("serve -ca ca.pem -ca-key ca-key.pem -config config.json -db-config db.json");
     // With a scheme: Debian's cfssl cannot read an address without one.
     let remote = format!("http://{}", server.address);
-    let printed = dir.run(cfssl, &format!("info -remote {remote} -profile server"));
-    let printed: Value = serde_json::from_str(&printed).expect("JSON");
+    let printed = dir.json(cfssl, &format!("info -remote {remote} -profile server"));
     assert_eq!(printed["expiry"], json!("2h"));
 
     let signed = dir.run(cfssl, &format!("sign -remote {remote} -profile server b.csr"));
@@ -126,8 +125,7 @@ fn our_client_works_with_the_stock_server() {
     let dir = dir();
     let server = StockServer::start(&dir, cfssl, "config.json");
     let remote = &server.address;
-    let printed = dir.ours(&format!("info -remote {remote} -profile server"));
-    let printed: Value = serde_json::from_str(&printed).expect("JSON");
+    let printed = dir.json(our_cfssl(), &format!("info -remote {remote} -profile server"));
     assert_eq!(printed["expiry"], json!("2h"));
     assert_eq!(printed["usages"], json!(["digital signature", "server auth"]));
     dir.write("told.pem", printed["certificate"].as_str().expect("PEM"));
@@ -137,8 +135,7 @@ fn our_client_works_with_the_stock_server() {
     assert!(verify(&dir, &signed).contains("TLS Web Server Authentication"));
     let made = dir.ours(&format!("gencert -remote {remote} -profile server csr.json"));
     assert!(verify(&dir, &made).contains("DNS:a.example"));
-    let said = dir.refused(&format!("sign -remote {remote} -profile secret b.csr"));
-    assert!(said.contains("refused"), "{said}");
+    dir.assert_refused(&format!("sign -remote {remote} -profile secret b.csr"), "refused");
     dir.write("secret.json", client_config(remote));
     let made = dir.ours("gencert -config secret.json -profile secret csr.json");
     assert!(verify(&dir, &made).contains("TLS Web Client Authentication"));
@@ -180,15 +177,12 @@ fn clients_authenticate_by_certificate() {
     };
     assert!(dir.ours(&with("client-1")).contains("BEGIN CERTIFICATE"));
     for words in [info(""), with("stranger")] {
-        let said = dir.refused(&words);
-        assert!(said.contains("cannot reach"), "{words}: {said}");
+        dir.assert_refused(&words, "cannot reach");
     }
-    let said = dir.refused(&with("guest"));
-    assert!(said.contains("403"), "{said}");
+    dir.assert_refused(&with("guest"), "403");
     let said = dir.refused(&format!("info -remote {url}"));
     assert!(said.contains("cannot reach"), "the system does not know our authority: {said}");
-    let said = dir.refused(&info("-mutual-tls-client-cert client-1.pem"));
-    assert!(said.contains("-mutual-tls-client-key"), "{said}");
+    dir.assert_refused(&info("-mutual-tls-client-cert client-1.pem"), "-mutual-tls-client-key");
     assert!(server.log().contains("Rejected client cert CN \"guest\""), "{}", server.log());
     // A request in the clear is told so.
     let mut plain = std::net::TcpStream::connect(server.address).expect("it listens");
@@ -209,14 +203,11 @@ fn the_first_server_that_answers_counts() {
     drop(nobody);
     let both = format!("info -remote {closed},{} -profile server", server.address);
     assert!(dir.ours(&both).contains("2h"));
-    let said = dir.refused(&format!("info -remote {closed}"));
-    assert!(said.contains(&closed.to_string()), "{said}");
+    dir.assert_refused(&format!("info -remote {closed}"), &closed.to_string());
     let said = dir.refused(&format!("info -remote {} -profile nobody", server.address));
     assert!(said.contains("nobody") && said.contains("5400"), "{said}");
-    let said = dir.refused("info -remote ftp://ca");
-    assert!(said.contains("ftp://ca"), "{said}");
-    let said = dir.refused("info");
-    assert!(said.contains("-remote"), "{said}");
+    dir.assert_refused("info -remote ftp://ca", "ftp://ca");
+    dir.assert_refused("info", "-remote");
 }
 
 #[test]
@@ -250,8 +241,7 @@ fn a_server_logs_disabled_endpoints() {
         ("serve -address 192.0.2.1", "192.0.2.1"),
         ("serve -responder ca.pem -ca ca.pem", "-responder-key"),
     ] {
-        let said = dir.refused(words);
-        assert!(said.contains(named), "{words}: {said}");
+        dir.assert_refused(words, named);
     }
 }
 

@@ -6,7 +6,7 @@ use certs::x509::{Certificate, ExtendedKeyUsage, KeyAlgorithm};
 use serde_json::json;
 use time::format_description::well_known::Rfc3339;
 
-use crate::common::{Server, TestDir, texts};
+use crate::common::{Server, TestDir, our_cfssl, texts};
 
 fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
@@ -80,8 +80,7 @@ fn gencrl_names_what_is_wrong() {
         ("gencrl good ca.pem", "INPUTFILE"),
         ("gencrl - - ca-key.pem", "standard input"),
     ] {
-        let said = dir.refused(words);
-        assert!(said.contains(named), "{words}: {said}");
+        dir.assert_refused(words, named);
     }
 }
 
@@ -122,8 +121,7 @@ fn a_revocation_survives_a_restart_and_is_in_the_list() {
         assert!(text.contains("Key Compromise") && text.contains("Superseded"), "{text}");
     }
     assert!(server.stop(), "SIGTERM ends it in order");
-    let missing = dir.refused("revoke -db-config db.json -serial 5 -aki 00");
-    assert!(missing.contains("certificate not found"), "{missing}");
+    dir.assert_refused("revoke -db-config db.json -serial 5 -aki 00", "certificate not found");
 }
 
 #[test]
@@ -265,8 +263,7 @@ fn a_response_of_ocspsign_is_accepted() {
         ("-status revoked -reason superseded -revoked-at 2025-01-02", "revoked"),
         ("-status unknown", "unknown"),
     ] {
-        let printed = dir.ours(&format!("{sign} {more}"));
-        let printed: serde_json::Value = serde_json::from_str(&printed).expect("JSON");
+        let printed = dir.json(our_cfssl(), &format!("{sign} {more}"));
         let der = printed["ocspResponse"].as_str().expect("base64");
         dir.write("response.der", STANDARD.decode(der).expect("base64"));
         let check = "ocsp -respin response.der -issuer ca.pem -cert leaf.pem -CAfile ca.pem";
@@ -283,7 +280,6 @@ fn a_response_of_ocspsign_is_accepted() {
         (format!("{sign} -responder client.pem -responder-key client-key.pem"), "ocsp signing"),
         (format!("{sign} -responder leaf.pem"), "does not fit"),
     ] {
-        let said = dir.refused(&words);
-        assert!(said.contains(named), "{words}: {said}");
+        dir.assert_refused(&words, named);
     }
 }

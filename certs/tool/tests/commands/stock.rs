@@ -36,10 +36,9 @@ fn dir() -> TestDir {
     dir
 }
 
-/// The JSON that a program prints.
-fn json(dir: &TestDir, program: &str, words: &str) -> Value {
-    let printed = dir.run(program, words);
-    serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{words}: {error}: {printed}"))
+/// The JSON that our program prints, and that of the stock one.
+fn both(dir: &TestDir, words: &str) -> [Value; 2] {
+    [our_cfssl(), "cfssl"].map(|program| dir.json(program, words))
 }
 
 fn certificate(printed: &Value) -> Certificate {
@@ -89,7 +88,7 @@ fn both_sign_a_request_into_the_same_certificate() {
     }
     let dir = dir();
     for maker in [our_cfssl(), "cfssl"] {
-        let made = json(&dir, maker, "genkey request.json");
+        let made = dir.json(maker, "genkey request.json");
         dir.write("a.csr", made["csr"].as_str().expect("a request"));
         for profile in ["", "server", "client", "peer", "intermediate"] {
             for more in ["", "-hostname=b.example,10.0.0.2"] {
@@ -97,8 +96,7 @@ fn both_sign_a_request_into_the_same_certificate() {
                     "sign -ca ca.pem -ca-key ca-key.pem -config config.json -profile={profile} \
                      {more} a.csr"
                 );
-                let [ours, stock] =
-                    [our_cfssl(), "cfssl"].map(|program| json(&dir, program, &words));
+                let [ours, stock] = both(&dir, &words);
                 assert_eq!(ours["csr"], stock["csr"]);
                 let [ours, stock] = [ours, stock].map(|printed| certificate(&printed));
                 assert_eq!(comparable(&ours), comparable(&stock), "{maker}: {words}");
@@ -113,24 +111,21 @@ fn both_read_a_request_file_alike() {
         return;
     }
     let dir = dir();
-    let [ours, stock] =
-        [our_cfssl(), "cfssl"].map(|program| json(&dir, program, "genkey request.json"));
+    let [ours, stock] = both(&dir, "genkey request.json");
     let [ours, stock] = [ours, stock].map(|printed| {
         Request::from_pem(printed["csr"].as_str().expect("a request")).expect("readable")
     });
     assert_eq!(ours.subject(), stock.subject());
     assert_eq!(ours.extensions(), stock.extensions());
 
-    let made = json(&dir, our_cfssl(), "gencert -initca authority.json");
+    let made = dir.json(our_cfssl(), "gencert -initca authority.json");
     dir.write("key.pem", made["key"].as_str().expect("a key"));
     let words = "gencert -initca -ca-key key.pem authority.json";
-    let [ours, stock] =
-        [our_cfssl(), "cfssl"].map(|program| certificate(&json(&dir, program, words)));
+    let [ours, stock] = both(&dir, words).map(|printed| certificate(&printed));
     assert_eq!(comparable(&ours), comparable(&stock));
-    let [ours, stock] = [our_cfssl(), "cfssl"].map(|program| {
-        dir.write("old.pem", ours.to_pem());
-        certificate(&json(&dir, program, "gencert -renewca -ca old.pem -ca-key key.pem"))
-    });
+    dir.write("old.pem", ours.to_pem());
+    let words = "gencert -renewca -ca old.pem -ca-key key.pem";
+    let [ours, stock] = both(&dir, words).map(|printed| certificate(&printed));
     assert_eq!(comparable(&ours), comparable(&stock));
 }
 
@@ -143,12 +138,11 @@ fn both_describe_a_certificate_alike() {
     let words = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json -profile peer \
                  -hostname a.example,::1 request.json";
     for maker in [our_cfssl(), "cfssl"] {
-        let made = json(&dir, maker, words);
+        let made = dir.json(maker, words);
         dir.write("a.pem", made["cert"].as_str().expect("a certificate"));
         for file in ["a.pem", "ca.pem"] {
             let words = format!("certinfo -cert {file}");
-            let [ours, mut stock] =
-                [our_cfssl(), "cfssl"].map(|program| json(&dir, program, &words));
+            let [ours, mut stock] = both(&dir, &words);
             pad_key_ids(&mut stock);
             assert_eq!(ours, stock, "{maker}");
         }
@@ -263,12 +257,12 @@ fn both_bundle_the_same_chain() {
     let dir = dir();
     let intermediate = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json \
                         -profile intermediate request.json";
-    let made = json(&dir, our_cfssl(), intermediate);
+    let made = dir.json(our_cfssl(), intermediate);
     dir.write("int.pem", made["cert"].as_str().expect("a certificate"));
     dir.write("int-key.pem", made["key"].as_str().expect("a key"));
     let leaf = "gencert -ca int.pem -ca-key int-key.pem -config config.json -profile server \
                 request.json";
-    let made = json(&dir, our_cfssl(), leaf);
+    let made = dir.json(our_cfssl(), leaf);
     dir.write("leaf.pem", made["cert"].as_str().expect("a certificate"));
     dir.write("leaf-key.pem", made["key"].as_str().expect("a key"));
     for flavor in ["ubiquitous", "optimal", "force"] {
@@ -276,8 +270,7 @@ fn both_bundle_the_same_chain() {
             "bundle -cert leaf.pem -key leaf-key.pem -ca-bundle ca.pem -int-bundle int.pem \
              -flavor {flavor}"
         );
-        let [mut ours, mut stock] =
-            [our_cfssl(), "cfssl"].map(|program| json(&dir, program, &words));
+        let [mut ours, mut stock] = both(&dir, &words);
         for printed in [&mut ours, &mut stock] {
             // The stock one warns of systems of twenty years ago, lists names in any order, and in
             // old versions counts the root's end.
@@ -304,10 +297,7 @@ fn a_listener_is_described_like_its_file() {
          -mutual-tls-ca ca.pem",
     );
     let words = format!("certinfo -domain {}", server.address);
-    assert_eq!(
-        json(&dir, our_cfssl(), &words),
-        json(&dir, our_cfssl(), "certinfo -cert server.pem")
-    );
+    assert_eq!(dir.json(our_cfssl(), &words), dir.json(our_cfssl(), "certinfo -cert server.pem"));
     let words = format!("bundle -domain {} -ca-bundle ca.pem", server.address);
-    assert_eq!(json(&dir, our_cfssl(), &words)["hostnames"][0], "server");
+    assert_eq!(dir.json(our_cfssl(), &words)["hostnames"][0], "server");
 }

@@ -118,7 +118,7 @@ fn time(field: &str, text: Option<String>) -> Result<Option<OffsetDateTime>, Fai
         None | Some("" | NO_TIME) => Ok(None),
         Some(text) => match OffsetDateTime::parse(text, &Rfc3339) {
             Ok(time) => Ok(Some(time)),
-            Err(error) => Err(Failure::bad_request(format_args!("{field}: {error}"))),
+            Err(error) => Err(Failure::invalid(field, error)),
         },
     }
 }

@@ -37,8 +37,7 @@ async fn recorded(app: &App, serial: &str, aki: &str) -> Result<String, Failure>
     let database = app.database.as_ref().ok_or_else(|| {
         Failure::bad_request("cannot lookup certificate from serial without db access (-db-config)")
     })?;
-    let key = Key::parse(serial, aki)
-        .map_err(|error| Failure::bad_request(format_args!("serial: {error}")))?;
+    let key = Key::parse(serial, aki).map_err(|error| Failure::invalid("serial", error))?;
     let found = database.find(&key).await?;
     let missing = || Failure::numbered(code::DATABASE_NOT_FOUND, "no such certificate was issued");
     Ok(found.ok_or_else(missing)?.pem)

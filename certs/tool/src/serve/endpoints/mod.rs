@@ -23,97 +23,43 @@ use crate::database::Database;
 
 type EndpointFuture<'a> = Pin<Box<dyn Future<Output = Result<Success, Failure>> + Send + 'a>>;
 
+/// Fails with the missing prerequisite.
+type Needs = fn(&App) -> Result<(), String>;
+type Handle = for<'a> fn(&'a App, Call) -> EndpointFuture<'a>;
+
 pub(super) struct Endpoint {
     /// The path after the prefix.
     pub name: &'static str,
     pub method: Method,
-    /// Fails with the missing prerequisite.
-    pub needs: fn(&App) -> Result<(), String>,
-    pub handle: for<'a> fn(&'a App, Call) -> EndpointFuture<'a>,
+    pub needs: Needs,
+    pub handle: Handle,
+}
+
+const fn get(name: &'static str, needs: Needs, handle: Handle) -> Endpoint {
+    Endpoint { name, method: Method::GET, needs, handle }
+}
+
+const fn post(name: &'static str, needs: Needs, handle: Handle) -> Endpoint {
+    Endpoint { name, method: Method::POST, needs, handle }
 }
 
 pub(super) const ALL: &[Endpoint] = &[
-    Endpoint {
-        name: "info",
-        method: Method::POST,
-        needs: |app| app.signer.check(),
-        handle: signing::info,
-    },
-    Endpoint {
-        name: "sign",
-        method: Method::POST,
-        needs: signing::needs_open_profile,
-        handle: signing::sign,
-    },
-    Endpoint {
-        name: "authsign",
-        method: Method::POST,
-        needs: signing::needs_authenticated_profile,
-        handle: signing::authsign,
-    },
-    Endpoint {
-        name: "newcert",
-        method: Method::POST,
-        needs: signing::needs_open_profile,
-        handle: generation::newcert,
-    },
-    Endpoint {
-        name: "newkey",
-        method: Method::POST,
-        needs: |_| Ok(()),
-        handle: generation::newkey,
-    },
-    Endpoint {
-        name: "init_ca",
-        method: Method::POST,
-        needs: |_| Ok(()),
-        handle: generation::init_ca,
-    },
-    Endpoint {
-        name: "bundle",
-        method: Method::POST,
-        needs: bundle::needs_roots,
-        handle: bundle::bundle,
-    },
-    Endpoint {
-        name: "certinfo",
-        method: Method::POST,
-        needs: |_| Ok(()),
-        handle: inspection::certinfo,
-    },
-    Endpoint {
-        name: "revoke",
-        method: Method::POST,
-        needs: needs_database,
-        handle: revocation::revoke,
-    },
-    Endpoint {
-        name: "crl",
-        method: Method::GET,
-        needs: |app| needs_key(app).and_then(|()| needs_database(app)),
-        handle: revocation::crl,
-    },
-    Endpoint {
-        name: "gencrl",
-        method: Method::POST,
-        needs: |_| Ok(()),
-        handle: revocation::gencrl,
-    },
-    Endpoint {
-        name: "ocspsign",
-        method: Method::POST,
-        needs: needs_responder,
-        handle: revocation::ocspsign,
-    },
-    Endpoint {
-        name: "certadd",
-        method: Method::POST,
-        needs: needs_database,
-        handle: certadd::certadd,
-    },
-    Endpoint { name: "scan", method: Method::GET, needs: |_| Ok(()), handle: scan::scan },
-    Endpoint { name: "scaninfo", method: Method::GET, needs: |_| Ok(()), handle: scan::scaninfo },
-    Endpoint { name: "health", method: Method::GET, needs: |_| Ok(()), handle: health::health },
+    post("info", |app| app.signer.check(), signing::info),
+    post("sign", signing::needs_open_profile, signing::sign),
+    post("authsign", signing::needs_authenticated_profile, signing::authsign),
+    post("newcert", signing::needs_open_profile, generation::newcert),
+    post("newkey", |_| Ok(()), generation::newkey),
+    post("init_ca", |_| Ok(()), generation::init_ca),
+    post("bundle", bundle::needs_roots, bundle::bundle),
+    post("certinfo", |_| Ok(()), inspection::certinfo),
+    post("revoke", needs_database, revocation::revoke),
+    get("crl", |app| needs_key(app).and_then(|()| needs_database(app)), revocation::crl),
+    post("gencrl", |_| Ok(()), revocation::gencrl),
+    post("ocspsign", needs_responder, revocation::ocspsign),
+    post("certadd", needs_database, certadd::certadd),
+    get("scan", |_| Ok(()), scan::scan),
+    get("scaninfo", |_| Ok(()), scan::scaninfo),
+    get("health", |_| Ok(()), health::health),
 ];
 
 fn needs_database(app: &App) -> Result<(), String> {

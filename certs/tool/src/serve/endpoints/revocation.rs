@@ -18,14 +18,12 @@ use crate::serve::answer::{Failure, Success, code};
 use crate::serve::app::App;
 use crate::serve::dispatch::Call;
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct RevokeRequest {
-    #[serde(default)]
     serial: String,
-    #[serde(default)]
     authority_key_id: String,
     /// By name or number.
-    #[serde(default)]
     reason: String,
 }
 
@@ -36,9 +34,9 @@ pub(super) fn revoke(app: &App, call: Call) -> EndpointFuture<'_> {
             return Err(Failure::bad_request("serial number is required but not provided"));
         }
         let reason = Reason::parse(&request.reason)
-            .map_err(|error| Failure::bad_request(format_args!("Invalid reason code: {error}")))?;
+            .map_err(|error| Failure::invalid("Invalid reason code", error))?;
         let key = Key::parse(&request.serial, &request.authority_key_id)
-            .map_err(|error| Failure::bad_request(format_args!("serial: {error}")))?;
+            .map_err(|error| Failure::invalid("serial", error))?;
         let now = OffsetDateTime::now_utc();
         database(app)?.revoke(&key, reason, now).await?;
         Ok(Success::new(json!({})))
@@ -49,8 +47,9 @@ pub(super) fn crl(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let lifetime = match call.query.get("expiry").filter(|text| !text.is_empty()) {
             None => gencrl::WEEK,
-            Some(text) => parse_duration(text)
-                .map_err(|error| Failure::bad_request(format_args!("expiry: {error}")))?,
+            Some(text) => {
+                parse_duration(text).map_err(|error| Failure::invalid("expiry", error))?
+            }
         };
         let issuer = app.issuer().ok_or_else(|| Failure::internal("no CA key is here"))?;
         let now = OffsetDateTime::now_utc();
@@ -60,17 +59,13 @@ pub(super) fn crl(app: &App, call: Call) -> EndpointFuture<'_> {
     })
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 struct CrlRequest {
-    #[serde(default)]
     certificate: String,
-    #[serde(default)]
     serial_number: Option<Vec<String>>,
-    #[serde(default)]
     issuing_key: String,
     /// Seconds; a week if empty.
-    #[serde(default)]
     expire_time: String,
 }
 
@@ -81,20 +76,18 @@ pub(super) fn gencrl(_app: &App, call: Call) -> EndpointFuture<'_> {
             "" => "0",
             seconds => seconds,
         };
-        let lifetime = gencrl::lifetime(seconds)
-            .map_err(|error| Failure::bad_request(format_args!("expireTime: {error}")))?;
-        let certificate = Certificate::from_pem(&request.certificate).map_err(|error| {
-            Failure::bad_request(format_args!("malformed certificate: {error}"))
-        })?;
-        let key = PrivateKey::from_pem(&request.issuing_key).map_err(|error| {
-            Failure::bad_request(format_args!("malformed Private Key: {error}"))
-        })?;
+        let lifetime =
+            gencrl::lifetime(seconds).map_err(|error| Failure::invalid("expireTime", error))?;
+        let certificate = Certificate::from_pem(&request.certificate)
+            .map_err(|error| Failure::invalid("malformed certificate", error))?;
+        let key = PrivateKey::from_pem(&request.issuing_key)
+            .map_err(|error| Failure::invalid("malformed Private Key", error))?;
         let issuer = Issuer::new(certificate, key).map_err(Failure::bad_request)?;
         let now = OffsetDateTime::now_utc();
         let serials = request.serial_number.unwrap_or_default();
         let revoked = serials.iter().map(|serial| match serial.trim().parse() {
             Ok(serial) => Ok(RevokedCertificate { serial, at: now, reason: Reason::Unspecified }),
-            Err(error) => Err(Failure::bad_request(format_args!("serialNumber: {error}"))),
+            Err(error) => Err(Failure::invalid("serialNumber", error)),
         });
         let list = crl::list(revoked.collect::<Result<_, _>>()?, lifetime, now);
         let der = list.sign(&issuer).map_err(Failure::internal)?;
@@ -124,9 +117,8 @@ fn good() -> String {
 pub(super) fn ocspsign(app: &App, call: Call) -> EndpointFuture<'_> {
     Box::pin(async move {
         let request: OcspSignRequest = call.json("Unable to parse sign request")?;
-        let certificate = Certificate::from_pem(&request.certificate).map_err(|error| {
-            Failure::bad_request(format_args!("Malformed certificate: {error}"))
-        })?;
+        let certificate = Certificate::from_pem(&request.certificate)
+            .map_err(|error| Failure::invalid("Malformed certificate", error))?;
         let now = OffsetDateTime::now_utc();
         let status = status(&request, now)?;
         let hash = match request.issuer_hash.as_str() {

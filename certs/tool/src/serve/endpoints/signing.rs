@@ -39,7 +39,7 @@ pub(super) fn authsign(app: &App, call: Call) -> EndpointFuture<'_> {
         let wrapped: AuthenticatedRequest =
             call.json("Unable to parse authenticated sign request")?;
         let text = base::textfile::into_text(wrapped.request.clone())
-            .map_err(|error| Failure::bad_request(format_args!("request: {error}")))?;
+            .map_err(|error| Failure::invalid("request", error))?;
         let document = Document::parse("request", text)?;
         let profile = document.root().text_of("profile")?.unwrap_or_default();
         let profile = app.profile(profile)?;

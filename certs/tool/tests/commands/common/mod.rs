@@ -92,6 +92,19 @@ impl TestDir {
         texts(&output).1
     }
 
+    /// Asserts that our program fails with an error that contains `expected`.
+    #[track_caller]
+    pub fn assert_refused(&self, words: &str, expected: &str) {
+        let refused = self.refused(words);
+        assert!(refused.contains(expected), "{words}: {refused}");
+    }
+
+    /// The JSON that a program prints.
+    pub fn json(&self, program: &str, words: &str) -> Value {
+        let printed = self.run(program, words);
+        serde_json::from_str(&printed).unwrap_or_else(|error| panic!("{words}: {error}: {printed}"))
+    }
+
     pub fn serve(&self, words: &str) -> Server {
         Server::start(self, words)
     }
