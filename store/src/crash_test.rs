@@ -34,11 +34,7 @@ fn child_that_writes_until_killed() {
                 for count in 0u64.. {
                     let key = format!("writer{writer}/{}", count % 50);
                     let value = format!("{first}/{writer}/{count}/{}", "x".repeat(300));
-                    let put = PutRequest {
-                        key: key.clone().into(),
-                        value: value.clone().into(),
-                        ..PutRequest::default()
-                    };
+                    let put = testing::put(&key, &value);
                     let revision = store.put(put).await.expect("a put").header.revision;
                     println!("acknowledged {revision} {key} {value}");
                 }

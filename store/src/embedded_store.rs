@@ -1,12 +1,16 @@
 //! The [`Store`] trait for the embedded member.
 
+use std::sync::Arc;
+
 use async_trait::async_trait;
 
 use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
 use crate::lease::min_ttl;
-use crate::mvcc::{check_delete, check_put, check_txn, is_read_only, read_only_txn, read_range};
+use crate::mvcc::{
+    State, check_delete, check_put, check_txn, is_read_only, read_only_txn, read_range,
+};
 use crate::reply::Reply;
 use crate::types::*;
 use crate::{Store, Watcher};
@@ -29,6 +33,22 @@ impl Embedded {
         self.published.header(self.published.state.load().revision)
     }
 
+    /// The state for a read, with its header. Unless the read is `serializable`, the state holds
+    /// everything that was acknowledged before.
+    pub(crate) async fn state_to_read(
+        &self,
+        serializable: bool,
+    ) -> Result<(Arc<State>, Header), Error> {
+        if serializable {
+            self.check_running()?;
+        } else {
+            self.linearize().await?;
+        }
+        let state = self.published.state.load_full();
+        let header = self.published.header(state.revision);
+        Ok((state, header))
+    }
+
     /// A random lease id; positive, as etcd's are.
     fn choose_lease_id() -> i64 {
         (rand::random::<u64>() >> 1).max(1) as i64
@@ -38,25 +58,15 @@ impl Embedded {
 #[async_trait]
 impl Store for Embedded {
     async fn range(&self, request: RangeRequest) -> Result<RangeResponse, Error> {
-        if request.serializable {
-            self.check_running()?;
-        } else {
-            self.linearize().await?;
-        }
-        let state = self.published.state.load_full();
-        read_range(&state, self.published.header(state.revision), &request)
+        let (state, header) = self.state_to_read(request.serializable).await?;
+        read_range(&state, header, &request)
     }
 
     async fn txn(&self, txn: Txn) -> Result<TxnResponse, Error> {
         check_txn(&txn, self.config.max_txn_ops)?;
         if is_read_only(&txn) {
-            if txn.is_serializable() {
-                self.check_running()?;
-            } else {
-                self.linearize().await?;
-            }
-            let state = self.published.state.load_full();
-            return read_only_txn(&state, self.published.header(state.revision), &txn);
+            let (state, header) = self.state_to_read(txn.is_serializable()).await?;
+            return read_only_txn(&state, header, &txn);
         }
         reply!(self.propose(Command::Txn(txn)).await?, Reply::Txn)
     }
@@ -103,9 +113,7 @@ impl Store for Embedded {
     }
 
     async fn lease_time_to_live(&self, id: i64, with_keys: bool) -> Result<LeaseStatus, Error> {
-        self.linearize().await?;
-        let state = self.published.state.load_full();
-        let header = self.published.header(state.revision);
+        let (state, header) = self.state_to_read(false).await?;
         let Some(lease) = state.lease(id) else {
             return Ok(LeaseStatus { header, id, ttl: -1, ..LeaseStatus::default() });
         };

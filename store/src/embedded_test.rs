@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::conformance;
+use crate::testing::put;
 use crate::*;
 
 async fn in_memory() -> Arc<Embedded> {
@@ -53,8 +54,7 @@ async fn progress_follows_the_events_before_it() {
     let request = WatchRequest { range, start_revision: 0 };
     let mut watcher = store.watch(request).await.expect("a watch is accepted");
     for key in ["a", "b", "c"] {
-        let put = PutRequest { key: key.into(), ..PutRequest::default() };
-        store.put(put).await.expect("a put is accepted");
+        store.put(put(key, "")).await.expect("a put is accepted");
     }
     watcher.progress().expect("the embedded store gives progress").request();
     let first = watcher.items.recv().await;
@@ -70,8 +70,7 @@ async fn a_stopped_store_returns_its_error() {
     let mut watcher = store.watch(request.clone()).await.expect("a watch is accepted");
     store.shutdown().await;
     store.shutdown().await;
-    let put = PutRequest { key: "a".into(), ..PutRequest::default() };
-    assert_eq!(store.put(put).await, Err(Error::Stopped));
+    assert_eq!(store.put(put("a", "")).await, Err(Error::Stopped));
     assert_eq!(store.watch(request).await.err(), Some(Error::Stopped));
     assert_eq!(watcher.items.recv().await, None);
 }
@@ -113,9 +112,7 @@ async fn the_log_is_purged_as_it_grows() {
         let store = Arc::clone(&store);
         async move {
             for _ in 0..400 {
-                let key = format!("key{writer}").into();
-                let put = PutRequest { key, ..PutRequest::default() };
-                store.put(put).await.expect("a put is accepted");
+                store.put(put(&format!("key{writer}"), "")).await.expect("a put is accepted");
             }
         }
     });
@@ -138,7 +135,6 @@ async fn an_entry_that_cannot_be_applied_fails_the_member() {
     assert!(outcome.is_err(), "{outcome:?}");
     let reason = failed.wait_for(Option::is_some).await.expect("the member lives").clone();
     assert!(reason.is_some_and(|reason| reason.contains("format 255")), "the reason is told");
-    let put = PutRequest { key: "a".into(), ..PutRequest::default() };
-    assert!(matches!(store.put(put).await, Err(Error::Fatal { .. })));
+    assert!(matches!(store.put(put("a", "")).await, Err(Error::Fatal { .. })));
     store.shutdown().await;
 }

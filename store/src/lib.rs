@@ -72,3 +72,5 @@ mod prefixed_test;
 mod restart_test;
 #[cfg(test)]
 mod scratch;
+#[cfg(test)]
+mod testing;

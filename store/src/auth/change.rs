@@ -245,6 +245,7 @@ type Changed = Result<Option<Auth>, Refusal>;
 mod tests {
     use super::super::state::PermissionKind;
     use super::*;
+    use crate::testing::{grant, permit};
 
     fn user_add(name: &str) -> Change {
         Change::UserAdd { name: name.into(), password: "hash".into(), no_password: false }
@@ -254,17 +255,8 @@ mod tests {
         Change::RoleAdd { name: name.into() }
     }
 
-    fn grant(name: &str, role: &str) -> Change {
-        Change::UserGrantRole { name: name.into(), role: role.into() }
-    }
-
     fn revoke(name: &str, role: &str) -> Change {
         Change::UserRevokeRole { name: name.into(), role: role.into() }
-    }
-
-    fn permit(role: &str, kind: PermissionKind, key: &'static str, end: &'static str) -> Change {
-        let permission = Permission { kind, key: key.into(), end: end.into() };
-        Change::RoleGrantPermission { name: role.into(), permission }
     }
 
     fn forbid(role: &str, key: &'static str, end: &'static str) -> Change {

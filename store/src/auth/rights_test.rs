@@ -1,10 +1,9 @@
 //! Tables of permission checks for a few users.
 
-use bytes::Bytes;
-
 use super::*;
 use crate::command::{Command, Envelope};
 use crate::mvcc::{Identity, Machine, State};
+use crate::testing::{grant, permit, user};
 use crate::types::*;
 
 const LEASE: i64 = 7;
@@ -14,26 +13,15 @@ const UNKNOWN_LEASE: i64 = 8;
 /// are attached to a lease.
 fn world(changes: &[Change]) -> State {
     let mut machine = Machine::new(Identity::default(), State::default());
-    let user = |name: &str| Change::UserAdd {
-        name: name.into(),
-        password: Bytes::new(),
-        no_password: true,
-    };
-    let grant =
-        |name: &str, role: &str| Change::UserGrantRole { name: name.into(), role: role.into() };
-    let permit = |kind, key: &'static str, end: &'static str| Change::RoleGrantPermission {
-        name: "some".into(),
-        permission: Permission { kind, key: key.into(), end: end.into() },
-    };
     let users = [
-        user("root"),
+        user("root", None),
         grant("root", ROOT),
-        user("ann"),
-        user("bob"),
+        user("ann", None),
+        user("bob", None),
         Change::RoleAdd { name: "some".into() },
-        permit(PermissionKind::Read, "a", "c"),
-        permit(PermissionKind::ReadWrite, "c", "f"),
-        permit(PermissionKind::Write, "f", "h"),
+        permit("some", PermissionKind::Read, "a", "c"),
+        permit("some", PermissionKind::ReadWrite, "c", "f"),
+        permit("some", PermissionKind::Write, "f", "h"),
         grant("ann", "some"),
         Change::Enable,
     ];
@@ -88,6 +76,7 @@ fn results(state: &State, check: Check<'_>) -> Results {
 fn keys_are_read_and_written_as_roles_permit() {
     let state = world(&[]);
     let delete = |range: KeyRange, prev_kv: bool| DeleteRangeRequest { range, prev_kv };
+    let swap = |key| PutRequest { prev_kv: true, ..put(key) };
     let cases: [(&str, Check<'_>, Results); 11] = [
         ("get b", &|r| r.range(&range("b", "")), [YES, YES, NO, NO, WHO]),
         ("get a–f", &|r| r.range(&range("a", "f")), [YES, YES, NO, NO, WHO]),
@@ -95,16 +84,8 @@ fn keys_are_read_and_written_as_roles_permit() {
         ("get all", &|r| r.range(&range("\0", "\0")), [YES, NO, NO, NO, WHO]),
         ("put d", &|r| r.put(&put("d")), [YES, YES, NO, NO, WHO]),
         ("put b", &|r| r.put(&put("b")), [YES, NO, NO, NO, WHO]),
-        (
-            "put d, tell the value before",
-            &|r| r.put(&PutRequest { prev_kv: true, ..put("d") }),
-            [YES, YES, NO, NO, WHO],
-        ),
-        (
-            "put g, tell the value before",
-            &|r| r.put(&PutRequest { prev_kv: true, ..put("g") }),
-            [YES, NO, NO, NO, WHO],
-        ),
+        ("put d, tell the value before", &|r| r.put(&swap("d")), [YES, YES, NO, NO, WHO]),
+        ("put g, tell the value before", &|r| r.put(&swap("g")), [YES, NO, NO, NO, WHO]),
         ("delete c–h", &|r| r.delete(&delete(range("c", "h"), false)), [YES, YES, NO, NO, WHO]),
         (
             "delete c–h, expected",

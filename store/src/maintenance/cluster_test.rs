@@ -5,15 +5,12 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
 use super::LeaseCheckpoints;
+use super::maintenance_test::{put, raised};
 use crate::command::Command;
 use crate::mvcc::Machine;
 use crate::peer::memory::Memory;
-use crate::peer::testing::{TestCluster, Transport, eventually};
+use crate::peer::testing::{TestCluster, Transport, eventually, until};
 use crate::*;
-
-fn put(key: &str, size: usize) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: vec![b'v'; size].into(), ..Default::default() }
-}
 
 /// A cluster of three with changed configurations.
 async fn three(on_disk: bool, change: impl Fn(&mut Config)) -> TestCluster {
@@ -24,10 +21,6 @@ async fn three(on_disk: bool, change: impl Fn(&mut Config)) -> TestCluster {
     }
     cluster.open_all().await;
     cluster
-}
-
-fn raised(store: &Embedded) -> Vec<Alarm> {
-    store.published.state.load().side.alarms.iter().collect()
 }
 
 /// Changes one member's state, as damaged memory would.
@@ -50,13 +43,10 @@ async fn a_damaged_member_is_found_by_the_leader() {
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     cluster.store(leader).put(put("a", 10)).await.expect("a put is accepted");
     let revision = cluster.store(leader).current_revision();
-    eventually("the follower", || {
-        (cluster.store(follower).current_revision() == revision).then_some(())
-    })
-    .await;
+    until("the follower", || cluster.store(follower).current_revision() == revision).await;
     damage(cluster.store(follower));
     let alarm = Alarm { kind: AlarmKind::Corrupt, member_id: cluster.id(follower) };
-    eventually("the alarm", || (raised(cluster.store(leader)) == [alarm]).then_some(())).await;
+    until("the alarm", || raised(cluster.store(leader)) == [alarm]).await;
     let refused = cluster.store(leader).put(put("a", 10)).await;
     assert_eq!(refused, Err(Error::Corrupt));
     cluster.stop_all().await;
@@ -102,18 +92,14 @@ async fn one_full_member_raises_nospace_for_all() {
     let alarm = Alarm { kind: AlarmKind::NoSpace, member_id: cluster.id(follower) };
     assert_eq!(raised(cluster.store(follower)), [alarm]);
     for number in 0..3 {
-        eventually("the alarm", || raised(cluster.store(number)).contains(&alarm).then_some(()))
-            .await;
+        until("the alarm", || raised(cluster.store(number)).contains(&alarm)).await;
         assert_eq!(cluster.store(number).put(put("b", 1)).await, Err(Error::NoSpace));
     }
     let leader = cluster.leader().await;
     let revision = cluster.store(leader).current_revision();
     cluster.store(leader).compact(revision).await.expect("the store compacts");
     for number in 0..3 {
-        eventually("the end of the alarm", || {
-            raised(cluster.store(number)).is_empty().then_some(())
-        })
-        .await;
+        until("the end of the alarm", || raised(cluster.store(number)).is_empty()).await;
     }
     cluster.store(follower).put(put("b", 1024)).await.expect("there is space again");
     cluster.stop_all().await;
@@ -220,10 +206,7 @@ async fn a_leader_with_a_hanging_disk_is_replaced() {
     disks[hanging].set_hanging(false);
     drop(writing.await);
     let revision = cluster.store(others[0]).current_revision();
-    eventually("the member that hung", || {
-        (cluster.store(hanging).current_revision() >= revision).then_some(())
-    })
-    .await;
+    until("the member that hung", || cluster.store(hanging).current_revision() >= revision).await;
     assert!(cluster.store(hanging).published.space.stalls() > 0);
     cluster.stop_all().await;
 }

@@ -7,10 +7,8 @@ use std::time::Duration;
 use super::checks::Others;
 use super::consistency::{Answer, Fingerprint};
 use super::{AutoCompaction, LeaseCheckpoints, Settings};
+use crate::peer::testing::until;
 use crate::*;
-
-/// Polls of [`until`]: one minute, for a busy machine.
-const POLLS: usize = 6000;
 
 async fn open(maintenance: Settings, dir: Option<&Path>) -> Arc<Embedded> {
     let data_dir = dir.map(Path::to_owned);
@@ -18,17 +16,7 @@ async fn open(maintenance: Settings, dir: Option<&Path>) -> Arc<Embedded> {
     Embedded::open(config).await.expect("the store opens")
 }
 
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..POLLS {
-        if holds() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    panic!("{what} did not come about");
-}
-
-fn put(key: &str, size: usize) -> PutRequest {
+pub(super) fn put(key: &str, size: usize) -> PutRequest {
     PutRequest { key: key.to_owned().into(), value: vec![b'v'; size].into(), ..Default::default() }
 }
 
@@ -46,7 +34,7 @@ async fn fill(store: &Embedded) -> usize {
     panic!("the quota does not hold");
 }
 
-fn raised(store: &Embedded) -> Vec<Alarm> {
+pub(super) fn raised(store: &Embedded) -> Vec<Alarm> {
     store.published.state.load().side.alarms.iter().collect()
 }
 

@@ -10,7 +10,8 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::memory::Memory;
-use super::testing::{TestCluster, Transport, eventually};
+use super::testing::{TestCluster, Transport, until};
+use crate::testing::put;
 use crate::types::*;
 use crate::{Embedded, Store};
 
@@ -43,25 +44,28 @@ fn create(key: String) -> Txn {
         result: CompareResult::Equal,
         target: CompareTarget::CreateRevision(0),
     };
-    let put = PutRequest { key: key.into(), value: "v".into(), ..PutRequest::default() };
+    let put = put(&key, "v");
     Txn { compare: vec![compare], success: vec![RequestOp::Put(put)], ..Txn::default() }
 }
 
 /// The running members; `None` for those that are down.
 type Stores = Arc<std::sync::Mutex<Vec<Option<Arc<Embedded>>>>>;
 
-fn some_store(stores: &Stores, number: usize) -> Option<Arc<Embedded>> {
-    stores.lock().expect("nobody panics with it")[number].clone()
+/// A random member. If it is down: `None`, after a pause.
+async fn some_store(stores: &Stores, random: &mut StdRng) -> Option<Arc<Embedded>> {
+    let number = random.random_range(0..MEMBERS);
+    let store = stores.lock().expect("nobody panics with it")[number].clone();
+    if store.is_none() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    store
 }
 
 async fn write(mut writer: Writer, stores: Stores, stop: Arc<AtomicBool>, seed: u64) -> Writer {
     let mut random = StdRng::seed_from_u64(seed);
     let mut number = 0;
     while !stop.load(Ordering::Relaxed) {
-        let Some(store) = some_store(&stores, random.random_range(0..MEMBERS)) else {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-            continue;
-        };
+        let Some(store) = some_store(&stores, &mut random).await else { continue };
         number += 1;
         match store.txn(create(key(writer.name, number))).await {
             Ok(answer) => {
@@ -84,17 +88,9 @@ async fn count_and_read(stores: Stores, stop: Arc<AtomicBool>, seed: u64) {
             let mut random = StdRng::seed_from_u64(seed);
             let mut value = 0u64;
             while !stop.load(Ordering::Relaxed) {
-                let Some(store) = some_store(&stores, random.random_range(0..MEMBERS)) else {
-                    tokio::time::sleep(Duration::from_millis(5)).await;
-                    continue;
-                };
+                let Some(store) = some_store(&stores, &mut random).await else { continue };
                 value += 1;
-                let put = PutRequest {
-                    key: "counter".into(),
-                    value: value.to_string().into(),
-                    ..PutRequest::default()
-                };
-                if store.put(put).await.is_ok() {
+                if store.put(put("counter", &value.to_string())).await.is_ok() {
                     known.store(value, Ordering::SeqCst);
                 }
             }
@@ -102,10 +98,7 @@ async fn count_and_read(stores: Stores, stop: Arc<AtomicBool>, seed: u64) {
     };
     let mut random = StdRng::seed_from_u64(seed + 1);
     while !stop.load(Ordering::Relaxed) {
-        let Some(store) = some_store(&stores, random.random_range(0..MEMBERS)) else {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-            continue;
-        };
+        let Some(store) = some_store(&stores, &mut random).await else { continue };
         let before = known.load(Ordering::SeqCst);
         let range = KeyRange::single("counter");
         let Ok(read) = store.range(RangeRequest { range, ..RangeRequest::default() }).await else {
@@ -207,10 +200,7 @@ async fn run(seed: u64) {
     for number in 0..MEMBERS {
         let store = cluster.store(number).clone();
         let applied = cluster.store(cluster.leader().await).published.applied_index();
-        eventually("the member catches up", || {
-            (store.published.applied_index() >= applied).then_some(())
-        })
-        .await;
+        until("the member catches up", || store.published.applied_index() >= applied).await;
         hashes.push(store.hash_kv(0).await.expect("it is hashed").hash);
     }
     assert!(hashes.iter().all(|hash| *hash == hashes[0]), "members differ: {hashes:?}");

@@ -1,17 +1,10 @@
 //! Tests of whole clusters in one process.
 
 use super::memory::Memory;
-use super::testing::{TestCluster, Transport, eventually};
+use super::testing::{TestCluster, Transport, until};
+use crate::testing::put;
 use crate::types::*;
 use crate::{Embedded, Store};
-
-pub(super) fn put(key: &str, value: &str) -> PutRequest {
-    PutRequest {
-        key: key.to_owned().into(),
-        value: value.to_owned().into(),
-        ..PutRequest::default()
-    }
-}
 
 pub(super) async fn get(store: &Embedded, key: &str) -> Option<String> {
     let range = KeyRange::single(key.to_owned());
@@ -70,10 +63,7 @@ async fn a_cut_off_member_has_no_leader_and_comes_back() {
     let mut cluster = TestCluster::start(3, Transport::Memory(memory.clone()), false).await;
     let leader = cluster.leader().await;
     memory.cut(&cluster.members[leader].url);
-    eventually("the cut off leader gives up", || {
-        cluster.store(leader).leader().is_none().then_some(())
-    })
-    .await;
+    until("the cut off leader gives up", || cluster.store(leader).leader().is_none()).await;
     let other = (leader + 1) % 3;
     cluster.store(other).put(put("a", "1")).await.expect("the others go on");
     memory.heal(&cluster.members[leader].url);
@@ -134,7 +124,7 @@ async fn five_members_tolerate_two_failures_and_not_three() {
     let third = cluster.follower().await;
     cluster.kill(third).await;
     let store = cluster.store(survivor).clone();
-    eventually("the leader notices", || store.leader().is_none().then_some(())).await;
+    until("the leader notices", || store.leader().is_none()).await;
     let write = store.put(put("a", "2")).await;
     assert!(write.is_err(), "{write:?}");
     let range = KeyRange::single("a");
@@ -165,10 +155,8 @@ async fn leases_outlive_their_leader_and_end_on_all_members() {
     assert!((0..=4).contains(&left.ttl), "{left:?}");
     for number in (0..3).filter(|number| *number != leader) {
         let store = cluster.store(number).clone();
-        eventually("the key goes with its lease", || {
-            (store.published.state.load().key_count() == 0).then_some(())
-        })
-        .await;
+        until("the key goes with its lease", || store.published.state.load().key_count() == 0)
+            .await;
     }
     cluster.stop_all().await;
 }

@@ -1,8 +1,8 @@
 //! Tests of fast failover: leaders whose process has ended, and followers that wrongly think so.
 
-use super::cluster_test::put;
 use super::memory::Memory;
 use super::testing::{TestCluster, Transport, eventually};
+use crate::testing::put;
 use crate::{Embedded, Store};
 
 /// Turns off elections by timeout.

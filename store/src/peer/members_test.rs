@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use super::cluster_test::{get, put};
+use super::cluster_test::get;
 use super::memory::Memory;
-use super::testing::{TIMEOUT, TestCluster, Transport, eventually};
+use super::testing::{TIMEOUT, TestCluster, Transport, eventually, until};
 use crate::config::InitialMember;
 use crate::membership::Refusal;
+use crate::testing::put;
 use crate::{Embedded, Error, OpenError, Store};
 
 fn memory() -> Transport {
@@ -33,6 +34,11 @@ fn voters(store: &Embedded) -> usize {
     store.published.membership.load().voter_ids().count()
 }
 
+#[track_caller]
+fn assert_refused<T>(outcome: Result<T, Error>, refusal: Refusal) {
+    assert_eq!(outcome.map(drop), Err(Error::Membership(refusal)));
+}
+
 async fn failure(store: &Arc<Embedded>) -> String {
     let mut failed = store.failed();
     let failed = failed.wait_for(Option::is_some);
@@ -46,8 +52,7 @@ async fn one_member_grows_to_three_and_back() {
     cluster.store(0).put(put("a", "1")).await.expect("the put is taken");
     for count in 2..=3 {
         let number = join(&mut cluster, 0, false).await;
-        eventually("the new member votes", || (voters(cluster.store(0)) == count).then_some(()))
-            .await;
+        until("the new member votes", || voters(cluster.store(0)) == count).await;
         assert_eq!(get(cluster.store(number), "a").await.as_deref(), Some("1"));
         cluster.store(number).put(put("a", "1")).await.expect("the put is taken");
     }
@@ -66,11 +71,8 @@ async fn one_member_grows_to_three_and_back() {
     assert!(failure(&gone).await.contains("permanently removed"));
     cluster.stop(1).await;
     cluster.store(2).put(put("b", "2")).await.expect("the put is taken");
-    eventually("one member is alone", || {
-        let published = &cluster.store(2).published;
-        published.alone.load(std::sync::atomic::Ordering::SeqCst).then_some(())
-    })
-    .await;
+    let alone = &cluster.store(2).published.alone;
+    until("one member is alone", || alone.load(std::sync::atomic::Ordering::SeqCst)).await;
     assert_eq!(get(cluster.store(2), "b").await.as_deref(), Some("2"));
     cluster.stop_all().await;
 }
@@ -84,23 +86,14 @@ async fn a_learner_follows_serves_little_and_is_promoted() {
     let refusal = Err(Error::Membership(Refusal::NotSupportedForLearner));
     assert_eq!(cluster.store(learner).put(put("a", "2")).await.map(drop), refusal);
     assert_eq!(cluster.store(learner).linearize().await, refusal);
-    eventually("the learner has the key", || {
-        (cluster.store(learner).current_revision() == 2).then_some(())
-    })
-    .await;
+    until("the learner has the key", || cluster.store(learner).current_revision() == 2).await;
     assert!(cluster.store(learner).status().await.expect("status is told").is_learner);
     let second = ["http://nowhere:1".to_owned()];
-    assert_eq!(
-        cluster.store(0).member_add(&second, true).await.map(drop),
-        Err(Error::Membership(Refusal::TooManyLearners))
-    );
+    assert_refused(cluster.store(0).member_add(&second, true).await, Refusal::TooManyLearners);
     let members = cluster.store(0).member_promote(id).await.expect("the learner is promoted");
     assert!(members.iter().all(|member| !member.is_learner));
-    assert_eq!(
-        cluster.store(0).member_promote(id).await.map(drop),
-        Err(Error::Membership(Refusal::NotLearner))
-    );
-    eventually("the learner votes", || (voters(cluster.store(learner)) == 2).then_some(())).await;
+    assert_refused(cluster.store(0).member_promote(id).await, Refusal::NotLearner);
+    until("the learner votes", || voters(cluster.store(learner)) == 2).await;
     cluster.store(learner).put(put("a", "3")).await.expect("the put is taken");
     cluster.stop_all().await;
 }
@@ -114,15 +107,9 @@ async fn adding_a_member_that_never_starts_takes_no_quorum() {
     assert_eq!(members.len(), 2);
     assert!(members.iter().all(|member| !member.is_learner));
     cluster.store(0).put(put("a", "1")).await.expect("the put is taken");
-    assert_eq!(
-        cluster.store(0).member_add(&url, false).await.map(drop),
-        Err(Error::Membership(Refusal::NotEnoughStarted))
-    );
+    assert_refused(cluster.store(0).member_add(&url, false).await, Refusal::NotEnoughStarted);
     cluster.store(0).member_remove(added.id).await.expect("the member is removed");
-    assert_eq!(
-        cluster.store(0).member_remove(added.id).await.map(drop),
-        Err(Error::Membership(Refusal::NotFound))
-    );
+    assert_refused(cluster.store(0).member_remove(added.id).await, Refusal::NotFound);
     cluster.stop_all().await;
 }
 
@@ -140,14 +127,8 @@ async fn leadership_is_transferred_to_the_named_member() {
     let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;
     let id = cluster.id(follower);
-    assert_eq!(
-        cluster.store(follower).move_leader(id).await,
-        Err(Error::Membership(Refusal::NotLeader))
-    );
-    assert_eq!(
-        cluster.store(leader).move_leader(1).await,
-        Err(Error::Membership(Refusal::BadTransferee))
-    );
+    assert_refused(cluster.store(follower).move_leader(id).await, Refusal::NotLeader);
+    assert_refused(cluster.store(leader).move_leader(1).await, Refusal::BadTransferee);
     cluster.stop_all().await;
 }
 
@@ -310,13 +291,10 @@ async fn a_member_gets_other_addresses() {
     let url = "http://elsewhere:2380".to_owned();
     let Transport::Memory(memory) = cluster.wires.clone() else { unreachable!("in memory") };
     let taken = cluster.members[(moved + 1) % 3].url.clone();
-    assert_eq!(
-        cluster.store(moved).member_update(id, &[taken]).await.map(drop),
-        Err(Error::Membership(Refusal::PeerUrlExists))
-    );
-    assert_eq!(
-        cluster.store(moved).member_update(1, std::slice::from_ref(&url)).await.map(drop),
-        Err(Error::Membership(Refusal::NotFound))
+    assert_refused(cluster.store(moved).member_update(id, &[taken]).await, Refusal::PeerUrlExists);
+    assert_refused(
+        cluster.store(moved).member_update(1, std::slice::from_ref(&url)).await,
+        Refusal::NotFound,
     );
     memory.add(&url, cluster.store(moved));
     let members = cluster.store(moved).member_update(id, std::slice::from_ref(&url)).await;

@@ -344,3 +344,8 @@ pub(crate) async fn eventually<T>(what: &str, mut found: impl FnMut() -> Option<
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
+
+/// Polls until `holds` is true.
+pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+    eventually(what, || holds().then_some(())).await;
+}

@@ -7,9 +7,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::stream::BoxStream;
 use store_proto::etcdserverpb as pb;
 use tonic::metadata::MetadataMap;
-use tonic::{Extensions, Request, Status};
+use tonic::{Extensions, Request, Response, Status};
 
 use super::auth::{Freshness, Guard};
 use super::fair_queue::{ClientId, ConnectionId, Gate, Limits, Permit};
@@ -18,6 +19,12 @@ use crate::auth::Rights;
 use crate::meters::count;
 use crate::types::*;
 use crate::{Embedded, Store, Watcher};
+
+/// The result of a service's method.
+pub(super) type Answer<T> = Result<Response<T>, Status>;
+
+/// The messages of a streaming response.
+pub(super) type Messages<T> = BoxStream<'static, Result<T, Status>>;
 
 /// The caller of a request: its metadata and its connection's extensions.
 #[derive(Clone, Debug, Default)]
@@ -100,13 +107,7 @@ impl Access {
         count(&self.store.published.meters.ranges);
         let check = |rights: &Rights<'_>| rights.range(&request.range);
         let run = || async {
-            if request.serializable {
-                self.store.check_running()?;
-            } else {
-                self.store.linearize().await?;
-            }
-            let state = self.store.published.state.load_full();
-            let header = self.store.published.header(state.revision);
+            let (state, header) = self.store.state_to_read(request.serializable).await?;
             Chunks::of(state, header, request.clone())
         };
         Ok(self.guard.read(caller, freshness(&request), check, run).await?)
@@ -146,10 +147,8 @@ impl Access {
 
     pub(super) async fn compact(&self, caller: &Caller, revision: i64) -> Result<Header, Status> {
         let _turn = self.turn(caller, 0).await?;
-        Ok(self
-            .guard
-            .write(caller, |rights| rights.root(), || self.store.compact(revision))
-            .await?)
+        let run = || self.store.compact(revision);
+        Ok(self.guard.write(caller, |rights| rights.root(), run).await?)
     }
 
     pub(super) async fn lease_grant(
@@ -159,10 +158,8 @@ impl Access {
         ttl: i64,
     ) -> Result<LeaseGranted, Status> {
         let _turn = self.turn(caller, 0).await?;
-        Ok(self
-            .guard
-            .write(caller, |rights| rights.authenticated(), || self.store.lease_grant(id, ttl))
-            .await?)
+        let run = || self.store.lease_grant(id, ttl);
+        Ok(self.guard.write(caller, |rights| rights.authenticated(), run).await?)
     }
 
     pub(super) async fn lease_revoke(&self, caller: &Caller, id: i64) -> Result<Header, Status> {

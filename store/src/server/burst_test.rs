@@ -4,7 +4,7 @@
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::testing::Plain;
+use super::testing::Served;
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
@@ -29,7 +29,7 @@ fn call(stream: u32, path: &str) -> Vec<u8> {
 
 /// Sends `frames` and a ping. Returns the reason if the server closes the connection instead of replying.
 async fn refusal_of(frames: Vec<u8>) -> Option<String> {
-    let served = Plain::start().await;
+    let served = Served::plain().await;
     let mut socket = TcpStream::connect(served.address).await.expect("the server listens");
     let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec();
     let all = [preface, frame(SETTINGS, 0, 0, &[]), frames, frame(PING, 0, 0, &[0; 8])];

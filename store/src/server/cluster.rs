@@ -4,7 +4,7 @@ use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::cluster_server::Cluster;
 use tonic::{Request, Response, Status};
 
-use super::access::{Access, Caller};
+use super::access::{Access, Answer, Caller};
 use super::convert;
 use crate::{Member, Store as _};
 
@@ -27,7 +27,7 @@ impl Cluster for ClusterService {
     async fn member_list(
         &self,
         request: Request<pb::MemberListRequest>,
-    ) -> Result<Response<pb::MemberListResponse>, Status> {
+    ) -> Answer<pb::MemberListResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.authenticated(&caller).await?;
         let members = self.0.store.member_list(request.linearizable).await?;
@@ -38,7 +38,7 @@ impl Cluster for ClusterService {
     async fn member_add(
         &self,
         request: Request<pb::MemberAddRequest>,
-    ) -> Result<Response<pb::MemberAddResponse>, Status> {
+    ) -> Answer<pb::MemberAddResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         let pb::MemberAddRequest { peer_ur_ls, is_learner } = request;
@@ -51,7 +51,7 @@ impl Cluster for ClusterService {
     async fn member_remove(
         &self,
         request: Request<pb::MemberRemoveRequest>,
-    ) -> Result<Response<pb::MemberRemoveResponse>, Status> {
+    ) -> Answer<pb::MemberRemoveResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         let members = self.0.store.member_remove(request.id).await?;
@@ -62,7 +62,7 @@ impl Cluster for ClusterService {
     async fn member_update(
         &self,
         request: Request<pb::MemberUpdateRequest>,
-    ) -> Result<Response<pb::MemberUpdateResponse>, Status> {
+    ) -> Answer<pb::MemberUpdateResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         let pb::MemberUpdateRequest { id, peer_ur_ls } = request;
@@ -74,7 +74,7 @@ impl Cluster for ClusterService {
     async fn member_promote(
         &self,
         request: Request<pb::MemberPromoteRequest>,
-    ) -> Result<Response<pb::MemberPromoteResponse>, Status> {
+    ) -> Answer<pb::MemberPromoteResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         let members = self.0.store.member_promote(request.id).await?;

@@ -5,6 +5,7 @@ use store_proto::mvccpb;
 use tonic::Status;
 
 use crate::Error;
+use crate::mvcc::check_put;
 use crate::types::*;
 
 pub(super) fn key_range(key: bytes::Bytes, end: bytes::Bytes) -> Result<KeyRange, Status> {
@@ -54,26 +55,16 @@ pub(super) fn range_request(request: pb::RangeRequest) -> Result<RangeRequest, S
 }
 
 pub(super) fn put_request(request: pb::PutRequest) -> Result<PutRequest, Status> {
-    let refusal = if request.key.is_empty() {
-        Some(Error::EmptyKey)
-    } else if request.ignore_value && !request.value.is_empty() {
-        Some(Error::ValueProvided)
-    } else if request.ignore_lease && request.lease != 0 {
-        Some(Error::LeaseProvided)
-    } else {
-        None
-    };
-    if let Some(refusal) = refusal {
-        return Err(refusal.into());
-    }
-    Ok(PutRequest {
+    let put = PutRequest {
         key: request.key,
         value: request.value,
         lease: request.lease,
         prev_kv: request.prev_kv,
         ignore_value: request.ignore_value,
         ignore_lease: request.ignore_lease,
-    })
+    };
+    check_put(&put)?;
+    Ok(put)
 }
 
 pub(super) fn delete_request(

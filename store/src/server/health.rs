@@ -3,10 +3,9 @@
 //! As in etcd, there is one service, with an empty name, that stands for all. Unlike etcd's it
 //! stays `SERVING` during defragmentation, because requests are still served.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
-use futures::{Stream, StreamExt, stream};
+use futures::{StreamExt, stream};
 use store_proto::health as pb;
 use store_proto::health::health_check_response::ServingStatus;
 use store_proto::health::health_server::Health;
@@ -14,6 +13,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
+use super::access::{Answer, Messages};
 use crate::{Embedded, Store};
 
 pub(super) struct HealthService {
@@ -44,21 +44,18 @@ impl Health for HealthService {
     async fn check(
         &self,
         request: Request<pb::HealthCheckRequest>,
-    ) -> Result<Response<pb::HealthCheckResponse>, Status> {
+    ) -> Answer<pb::HealthCheckResponse> {
         if !request.get_ref().service.is_empty() {
             return Err(Status::not_found("unknown service"));
         }
         Ok(Response::new(response(self.serving().await)))
     }
 
-    type WatchStream = Pin<Box<dyn Stream<Item = Result<pb::HealthCheckResponse, Status>> + Send>>;
+    type WatchStream = Messages<pb::HealthCheckResponse>;
 
     /// Sends the current status, then `NOT_SERVING` when the member fails or stops. An unknown
     /// service gets `SERVICE_UNKNOWN` and nothing more.
-    async fn watch(
-        &self,
-        request: Request<pb::HealthCheckRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(&self, request: Request<pb::HealthCheckRequest>) -> Answer<Self::WatchStream> {
         if !request.get_ref().service.is_empty() {
             let unknown = stream::once(async { Ok(response(ServingStatus::ServiceUnknown)) });
             return Ok(Response::new(Box::pin(unknown.chain(stream::pending()))));

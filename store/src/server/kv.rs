@@ -1,36 +1,29 @@
 //! The `etcdserverpb.KV` service: range, put, delete, transactions, compaction.
 
-use std::pin::Pin;
-
-use futures::Stream;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::kv_server::Kv;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
-use super::access::{Access, Caller};
+use super::access::{Access, Answer, Caller, Messages};
 use super::{convert, range_stream};
 
 pub(super) struct KvService(pub Access);
 
 #[tonic::async_trait]
 impl Kv for KvService {
-    async fn range(
-        &self,
-        request: Request<pb::RangeRequest>,
-    ) -> Result<Response<pb::RangeResponse>, Status> {
+    async fn range(&self, request: Request<pb::RangeRequest>) -> Answer<pb::RangeResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::range_request(request)?;
         Ok(Response::new(convert::range_response(self.0.range(&caller, request).await?)))
     }
 
-    type RangeStreamStream =
-        Pin<Box<dyn Stream<Item = Result<pb::RangeStreamResponse, Status>> + Send>>;
+    type RangeStreamStream = Messages<pb::RangeStreamResponse>;
 
     /// One read of one revision, sent in several messages.
     async fn range_stream(
         &self,
         request: Request<pb::RangeRequest>,
-    ) -> Result<Response<Self::RangeStreamStream>, Status> {
+    ) -> Answer<Self::RangeStreamStream> {
         let (caller, request) = Caller::of(request);
         let request = convert::range_request(request)?;
         range_stream::check(&request)?;
@@ -38,10 +31,7 @@ impl Kv for KvService {
         Ok(Response::new(Box::pin(futures::stream::iter(chunks.map(Ok)))))
     }
 
-    async fn put(
-        &self,
-        request: Request<pb::PutRequest>,
-    ) -> Result<Response<pb::PutResponse>, Status> {
+    async fn put(&self, request: Request<pb::PutRequest>) -> Answer<pb::PutResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::put_request(request)?;
         Ok(Response::new(convert::put_response(self.0.put(&caller, request).await?)))
@@ -50,16 +40,13 @@ impl Kv for KvService {
     async fn delete_range(
         &self,
         request: Request<pb::DeleteRangeRequest>,
-    ) -> Result<Response<pb::DeleteRangeResponse>, Status> {
+    ) -> Answer<pb::DeleteRangeResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::delete_request(request)?;
         Ok(Response::new(convert::delete_response(self.0.delete_range(&caller, request).await?)))
     }
 
-    async fn txn(
-        &self,
-        request: Request<pb::TxnRequest>,
-    ) -> Result<Response<pb::TxnResponse>, Status> {
+    async fn txn(&self, request: Request<pb::TxnRequest>) -> Answer<pb::TxnResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::txn_request(request)?;
         Ok(Response::new(convert::txn_response(self.0.txn(&caller, request).await?)))
@@ -70,7 +57,7 @@ impl Kv for KvService {
     async fn compact(
         &self,
         request: Request<pb::CompactionRequest>,
-    ) -> Result<Response<pb::CompactionResponse>, Status> {
+    ) -> Answer<pb::CompactionResponse> {
         let (caller, request) = Caller::of(request);
         let header = self.0.compact(&caller, request.revision).await?;
         Ok(Response::new(pb::CompactionResponse { header: convert::header(header) }))

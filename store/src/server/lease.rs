@@ -1,14 +1,13 @@
 //! The `etcdserverpb.Lease` service.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
-use futures::{Stream, StreamExt};
+use futures::StreamExt;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::lease_server::Lease;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Streaming};
 
-use super::access::{Access, Caller};
+use super::access::{Access, Answer, Caller, Messages};
 use super::convert;
 
 /// Renewals of one stream in flight at once.
@@ -21,7 +20,7 @@ impl Lease for LeaseService {
     async fn lease_grant(
         &self,
         request: Request<pb::LeaseGrantRequest>,
-    ) -> Result<Response<pb::LeaseGrantResponse>, Status> {
+    ) -> Answer<pb::LeaseGrantResponse> {
         let (caller, request) = Caller::of(request);
         let granted = self.0.lease_grant(&caller, request.id, request.ttl).await?;
         Ok(Response::new(pb::LeaseGrantResponse {
@@ -35,20 +34,19 @@ impl Lease for LeaseService {
     async fn lease_revoke(
         &self,
         request: Request<pb::LeaseRevokeRequest>,
-    ) -> Result<Response<pb::LeaseRevokeResponse>, Status> {
+    ) -> Answer<pb::LeaseRevokeResponse> {
         let (caller, request) = Caller::of(request);
         let header = self.0.lease_revoke(&caller, request.id).await?;
         Ok(Response::new(pb::LeaseRevokeResponse { header: convert::header(header) }))
     }
 
-    type LeaseKeepAliveStream =
-        Pin<Box<dyn Stream<Item = Result<pb::LeaseKeepAliveResponse, Status>> + Send>>;
+    type LeaseKeepAliveStream = Messages<pb::LeaseKeepAliveResponse>;
 
     /// Responds to each request in order; an unknown lease gets TTL 0, not an error.
     async fn lease_keep_alive(
         &self,
         request: Request<Streaming<pb::LeaseKeepAliveRequest>>,
-    ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
+    ) -> Answer<Self::LeaseKeepAliveStream> {
         let (caller, requests) = Caller::of(request);
         let shared = Arc::new((self.0.clone(), caller));
         let answers = requests.map(move |request| {
@@ -71,7 +69,7 @@ impl Lease for LeaseService {
     async fn lease_time_to_live(
         &self,
         request: Request<pb::LeaseTimeToLiveRequest>,
-    ) -> Result<Response<pb::LeaseTimeToLiveResponse>, Status> {
+    ) -> Answer<pb::LeaseTimeToLiveResponse> {
         let (caller, request) = Caller::of(request);
         let lease = self.0.lease_time_to_live(&caller, request.id, request.keys).await?;
         Ok(Response::new(pb::LeaseTimeToLiveResponse {
@@ -86,7 +84,7 @@ impl Lease for LeaseService {
     async fn lease_leases(
         &self,
         request: Request<pb::LeaseLeasesRequest>,
-    ) -> Result<Response<pb::LeaseLeasesResponse>, Status> {
+    ) -> Answer<pb::LeaseLeasesResponse> {
         let (caller, _) = Caller::of(request);
         let leases = self.0.leases(&caller).await?;
         Ok(Response::new(pb::LeaseLeasesResponse {

@@ -1,15 +1,12 @@
 //! The `etcdserverpb.Maintenance` service: status, alarms, snapshots, hashes, leadership transfer,
 //! downgrades.
 
-use std::pin::Pin;
-
-use futures::Stream;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::maintenance_server::Maintenance;
 use tonic::{Request, Response, Status};
 
-use super::access::{Access, Caller};
-use super::http::cluster_version;
+use super::access::{Access, Answer, Caller, Messages};
+use super::http::{alarm_name, cluster_version};
 use super::{convert, downgrade};
 use crate::Error;
 use crate::command::Command;
@@ -28,10 +25,7 @@ fn alarm_member(alarm: Alarm) -> pb::AlarmMember {
 
 /// An alarm in the error list of a status, formatted as etcd prints its protobuf message.
 fn alarm_text(alarm: Alarm) -> String {
-    let kind = match alarm.kind {
-        AlarmKind::NoSpace => "NOSPACE",
-        AlarmKind::Corrupt => "CORRUPT",
-    };
+    let kind = alarm_name(alarm.kind);
     // Zero fields are left out, and each field is followed by a space.
     match alarm.member_id {
         0 => format!("alarm:{kind} "),
@@ -56,10 +50,7 @@ fn unknown_method() -> Status {
 
 #[tonic::async_trait]
 impl Maintenance for MaintenanceService {
-    async fn status(
-        &self,
-        request: Request<pb::StatusRequest>,
-    ) -> Result<Response<pb::StatusResponse>, Status> {
+    async fn status(&self, request: Request<pb::StatusRequest>) -> Answer<pb::StatusResponse> {
         let (caller, _) = Caller::of(request);
         self.0.guard.authenticated(&caller).await?;
         let store = &self.0.store;
@@ -95,27 +86,24 @@ impl Maintenance for MaintenanceService {
         }))
     }
 
-    type SnapshotStream = Pin<Box<dyn Stream<Item = Result<pb::SnapshotResponse, Status>> + Send>>;
+    type SnapshotStream = Messages<pb::SnapshotResponse>;
 
     /// Streams a consistent snapshot in chunks, followed by its sha256.
     async fn snapshot(
         &self,
         request: Request<pb::SnapshotRequest>,
-    ) -> Result<Response<Self::SnapshotStream>, Status> {
+    ) -> Answer<Self::SnapshotStream> {
         let format = super::snapshot::format_asked(request.metadata())?;
         let (caller, _) = Caller::of(request);
         self.0.guard.root(&caller).await?;
-        let header = convert::header(self.0.store.status().await?.header);
+        let header = self.0.header().await?;
         let snapshot = self.0.store.snapshot_as(format).await?;
         Ok(Response::new(Box::pin(super::snapshot::blobs(snapshot, header))))
     }
 
     /// As in etcd, raising or disarming an alarm of type `NONE` does nothing and is no error;
     /// otherwise the response lists the alarm concerned.
-    async fn alarm(
-        &self,
-        request: Request<pb::AlarmRequest>,
-    ) -> Result<Response<pb::AlarmResponse>, Status> {
+    async fn alarm(&self, request: Request<pb::AlarmRequest>) -> Answer<pb::AlarmResponse> {
         use pb::alarm_request::AlarmAction;
         let (caller, request) = Caller::of(request);
         let action = AlarmAction::try_from(request.action).map_err(|_| unknown_method())?;
@@ -141,7 +129,7 @@ impl Maintenance for MaintenanceService {
     async fn defragment(
         &self,
         request: Request<pb::DefragmentRequest>,
-    ) -> Result<Response<pb::DefragmentResponse>, Status> {
+    ) -> Answer<pb::DefragmentResponse> {
         let (caller, _) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         self.0.store.defragment().await?;
@@ -149,20 +137,14 @@ impl Maintenance for MaintenanceService {
         Ok(Response::new(pb::DefragmentResponse { header: None }))
     }
 
-    async fn hash(
-        &self,
-        request: Request<pb::HashRequest>,
-    ) -> Result<Response<pb::HashResponse>, Status> {
+    async fn hash(&self, request: Request<pb::HashRequest>) -> Answer<pb::HashResponse> {
         let (caller, _) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         let (header, hash) = self.0.store.hash().await?;
         Ok(Response::new(pb::HashResponse { header: convert::header(header), hash }))
     }
 
-    async fn hash_kv(
-        &self,
-        request: Request<pb::HashKvRequest>,
-    ) -> Result<Response<pb::HashKvResponse>, Status> {
+    async fn hash_kv(&self, request: Request<pb::HashKvRequest>) -> Answer<pb::HashKvResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         let hashed = self.0.store.hash_kv(request.revision).await?;
@@ -178,7 +160,7 @@ impl Maintenance for MaintenanceService {
     async fn move_leader(
         &self,
         request: Request<pb::MoveLeaderRequest>,
-    ) -> Result<Response<pb::MoveLeaderResponse>, Status> {
+    ) -> Answer<pb::MoveLeaderResponse> {
         let (caller, request) = Caller::of(request);
         self.0.guard.root(&caller).await?;
         self.0.store.move_leader(request.target_id).await?;
@@ -190,7 +172,7 @@ impl Maintenance for MaintenanceService {
     async fn downgrade(
         &self,
         request: Request<pb::DowngradeRequest>,
-    ) -> Result<Response<pb::DowngradeResponse>, Status> {
+    ) -> Answer<pb::DowngradeResponse> {
         use pb::downgrade_request::DowngradeAction;
         let (caller, request) = Caller::of(request);
         let action = DowngradeAction::try_from(request.action).map_err(|_| unknown_method())?;

@@ -1,6 +1,6 @@
 //! Test of a cluster whose members have different quotas.
 
-use crate::peer::testing::{TestCluster, Transport, eventually};
+use crate::peer::testing::{TestCluster, Transport, until};
 use crate::{Alarm, AlarmKind, Error, PutRequest, Store};
 
 const QUOTA: i64 = 64 << 10;
@@ -19,8 +19,8 @@ async fn a_member_with_a_smaller_quota_raises_the_alarm_for_all() {
     cluster.store(1).put(put(QUOTA as usize)).await.expect("this member has space");
     let alarm = Alarm { kind: AlarmKind::NoSpace, member_id: cluster.id(0) };
     for member in 0..3 {
-        eventually("the alarm is raised", || {
-            cluster.store(member).published.state.load().side.alarms.has(alarm).then_some(())
+        until("the alarm is raised", || {
+            cluster.store(member).published.state.load().side.alarms.has(alarm)
         })
         .await;
         let refused = cluster.store(member).put(put(1024)).await.expect_err("it takes space");

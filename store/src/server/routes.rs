@@ -53,8 +53,7 @@ impl ClientRoutes {
             KvServer::new(KvService(access.clone())).max_decoding_message_size(unlimited),
         )
         .add_service(
-            WatchServer::new(WatchService::new(access.clone()))
-                .max_decoding_message_size(unlimited),
+            WatchServer::new(WatchService(access.clone())).max_decoding_message_size(unlimited),
         )
         .add_service(
             LeaseServer::new(LeaseService(access.clone())).max_decoding_message_size(unlimited),

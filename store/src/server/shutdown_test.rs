@@ -17,26 +17,17 @@ use tonic::{Code, Status, Streaming};
 
 use super::etcdctl_test::Etcdctl;
 use super::testing::Served;
-use crate::peer::testing::{TIMEOUT, eventually};
-use crate::{Config, KeyRange, PutRequest, Store};
+use crate::peer::testing::{TIMEOUT, until};
+use crate::{Config, Store, testing};
 
 const STOPPED: (Code, &str) = (Code::Unavailable, "etcdserver: server stopped");
 
 async fn put(served: &Served, key: &'static str, value: &'static str) {
-    let request = PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() };
-    served.store.put(request).await.expect("a put is accepted");
-}
-
-async fn delete(served: &Served, key: &'static str) {
-    let request = crate::DeleteRangeRequest { range: KeyRange::single(key), prev_kv: false };
-    served.store.delete_range(request).await.expect("a delete is accepted");
+    served.store.put(testing::put(key, value)).await.expect("a put is accepted");
 }
 
 async fn watchers(served: &Served, count: usize) {
-    eventually("so many watchers", || {
-        (served.store.published.hub.watchers().0 == count).then_some(())
-    })
-    .await;
+    until("so many watchers", || served.store.published.hub.watchers().0 == count).await;
 }
 
 /// The status that ends a stream.
@@ -162,7 +153,7 @@ async fn etcdctls_watches_and_locks_survive_a_restart() {
         put(&served, "election/1", value).await;
         assert_eq!([elect.line().await, elect.line().await], ["election/1", value]);
     }
-    delete(&served, "lock/1").await;
+    served.store.delete_range(testing::delete("lock/1")).await.expect("a delete is accepted");
     assert!(lock.line().await.starts_with("lock/"), "the lock's key is printed");
     served.stop().await;
 }

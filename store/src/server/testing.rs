@@ -8,7 +8,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use tonic::Request;
 
+use super::Security;
 use crate::remote::{Options, Remote, Tls};
 use crate::{Config, Embedded};
 
@@ -75,10 +77,21 @@ impl Served {
         let alpn = &["h2", "http/1.1"];
         let tls = certs::server_config(&pki.server, &pki.authority, required, alpn)
             .expect("the certificates are usable");
+        Self::serve(store, listener, tls.into())
+    }
+
+    /// A store served without TLS, for [`ask`] and [`HttpStream`].
+    pub async fn plain() -> Self {
+        let store = Embedded::open(Config::default()).await.expect("a store opens");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        Self::serve(store, listener, Security::Plain)
+    }
+
+    fn serve(store: Arc<Embedded>, listener: TcpListener, security: Security) -> Self {
+        let address = listener.local_addr().expect("a bound listener has an address");
         let stop = CancellationToken::new();
-        let serving = super::serve_clients(store.clone(), listener, tls, stop.clone());
-        let server = tokio::spawn(serving);
-        Self { store, address, stop, server }
+        let serving = super::serve_clients(store.clone(), listener, security, stop.clone());
+        Self { store, address, stop, server: tokio::spawn(serving) }
     }
 
     pub fn options(&self) -> Options {
@@ -113,9 +126,8 @@ impl Served {
         // The server may close without a TLS `close_notify` after a whole response.
         let _ = stream.read_to_end(&mut answer).await;
         let answer = String::from_utf8(answer).expect("the answer is text");
-        let (head, body) = answer.split_once("\r\n\r\n").expect("the answer has a head");
-        let status = head.split(' ').nth(1).expect("the head has a status");
-        (status.parse().expect("a status is a number"), body.to_owned())
+        let answer = HttpAnswer::of(&answer).expect("the answer has a head");
+        (answer.status, answer.body)
     }
 
     /// Stops the server, then the store.
@@ -124,6 +136,14 @@ impl Served {
         self.server.await.expect("the server ends in order");
         self.store.shutdown().await;
     }
+}
+
+/// The request with a user's token, if there is one.
+pub(crate) fn with_token<T>(token: Option<&str>, mut request: Request<T>) -> Request<T> {
+    if let Some(token) = token {
+        request.metadata_mut().insert("token", token.parse().expect("a token is text"));
+    }
+    request
 }
 
 /// A response over plain HTTP/1.1.
@@ -138,26 +158,6 @@ pub(crate) struct HttpAnswer {
 pub(crate) struct HttpStream {
     socket: TcpStream,
     received: Vec<u8>,
-}
-
-async fn send(
-    address: SocketAddr,
-    method: &str,
-    path: &str,
-    headers: &[(&str, &str)],
-    body: &str,
-) -> TcpStream {
-    let mut socket = TcpStream::connect(address).await.expect("the server listens");
-    let mut request = format!(
-        "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {}\r\n",
-        body.len()
-    );
-    for (name, value) in headers {
-        request.push_str(&format!("{name}: {value}\r\n"));
-    }
-    request.push_str(&format!("\r\n{body}"));
-    socket.write_all(request.as_bytes()).await.expect("the request is sent");
-    socket
 }
 
 /// Decodes chunked transfer encoding, as far as it has arrived.
@@ -184,22 +184,24 @@ impl HttpAnswer {
 }
 
 /// Sends a request over plain HTTP/1.1 and waits for the whole response.
-pub(crate) async fn ask(
-    address: SocketAddr,
-    method: &str,
-    path: &str,
-    headers: &[(&str, &str)],
-    body: &str,
-) -> HttpAnswer {
-    let mut socket = send(address, method, path, headers, body).await;
-    let mut answer = Vec::new();
-    socket.read_to_end(&mut answer).await.expect("the answer comes");
-    HttpAnswer::of(&String::from_utf8_lossy(&answer)).expect("the answer has a head")
+pub(crate) async fn ask(address: SocketAddr, method: &str, path: &str, body: &str) -> HttpAnswer {
+    HttpStream::send(address, method, path, body).await.whole().await
 }
 
 impl HttpStream {
     pub async fn open(address: SocketAddr, path: &str, body: &str) -> Self {
-        Self { socket: send(address, "POST", path, &[], body).await, received: Vec::new() }
+        Self::send(address, "POST", path, body).await
+    }
+
+    async fn send(address: SocketAddr, method: &str, path: &str, body: &str) -> Self {
+        let mut socket = TcpStream::connect(address).await.expect("the server listens");
+        let request = format!(
+            "{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\
+             Content-Length: {}\r\n\r\n{body}",
+            body.len()
+        );
+        socket.write_all(request.as_bytes()).await.expect("the request is sent");
+        Self { socket, received: Vec::new() }
     }
 
     /// Waits for the whole response.
@@ -221,31 +223,5 @@ impl HttpStream {
             let read = self.socket.read_buf(&mut self.received).await.expect("the answer goes on");
             assert!(read > 0, "the answer ended early: {text}");
         }
-    }
-}
-
-/// A store served without TLS.
-pub(crate) struct Plain {
-    pub store: Arc<Embedded>,
-    pub address: SocketAddr,
-    stop: CancellationToken,
-    server: JoinHandle<()>,
-}
-
-impl Plain {
-    pub async fn start() -> Self {
-        let store = Embedded::open(Config::default()).await.expect("a store opens");
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-        let address = listener.local_addr().expect("a bound listener has an address");
-        let stop = CancellationToken::new();
-        let plain = super::Security::Plain;
-        let serving = super::serve_clients(store.clone(), listener, plain, stop.clone());
-        Self { store, address, stop, server: tokio::spawn(serving) }
-    }
-
-    pub async fn stop(self) {
-        self.stop.cancel();
-        self.server.await.expect("the server ends in order");
-        self.store.shutdown().await;
     }
 }

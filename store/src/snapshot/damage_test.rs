@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::any::load_any;
-use super::snapshot_test::{open, put, take_snapshot};
+use super::snapshot_test::{open, put, save_as, take_snapshot};
 use super::*;
 use crate::open_error::WAY_OUT;
 use crate::scratch::in_memory;
@@ -162,11 +162,8 @@ async fn damage_to_a_file_of_etcds_is_refused_at_restore() {
     for at in 0..5 {
         put(&store, &format!("key{at}"), "value").await;
     }
-    let mut reader = store.snapshot_as(SnapshotFormat::Etcd).await.expect("a snapshot is taken");
-    let mut whole = Vec::new();
-    while let Some(piece) = reader.next().await {
-        whole.extend_from_slice(&piece.expect("the snapshot is readable"));
-    }
+    save_as(&store, &file, SnapshotFormat::Etcd).await;
+    let whole = std::fs::read(&file).expect("the file is readable");
     store.shutdown().await;
     for at in (0..whole.len()).step_by(101).chain(whole.len() - 32..whole.len()) {
         let mut bytes = whole.clone();

@@ -9,10 +9,11 @@ use super::any::load_any;
 use super::encoding::Encoding;
 use super::*;
 use crate::alarm::{Alarm, AlarmKind};
-use crate::auth::{self, Permission, PermissionKind};
+use crate::auth::{self, PermissionKind};
 use crate::command::{Command, LeaseCheckpoint};
 use crate::mvcc::{Identity, Machine, State};
 use crate::raft::types::{MemberNode, Membership, StoredMembership};
+use crate::testing::{self, delete, grant, permit, user};
 use crate::types::*;
 
 pub(super) fn meta(state: &State) -> Meta {
@@ -89,13 +90,8 @@ fn applied(commands: Vec<Command>) -> State {
     machine.state().clone()
 }
 
-fn put(key: &str, value: &str, lease: i64) -> PutRequest {
-    let (key, value) = (Bytes::from(key.to_owned()), Bytes::from(value.to_owned()));
-    PutRequest { key, value, lease, ..PutRequest::default() }
-}
-
-fn delete(key: &str) -> DeleteRangeRequest {
-    DeleteRangeRequest { range: KeyRange::single(key.to_owned()), prev_kv: false }
+pub(super) fn put(key: &str, value: &str, lease: i64) -> PutRequest {
+    PutRequest { lease, ..testing::put(key, value) }
 }
 
 #[test]
@@ -109,31 +105,16 @@ fn an_empty_state_survives() {
 
 #[test]
 fn generations_leases_users_and_alarms_survive() {
-    let permission = |kind, key: &'static str, end: &'static str| Permission {
-        kind,
-        key: Bytes::from_static(key.as_bytes()),
-        end: Bytes::from_static(end.as_bytes()),
-    };
-    let user = |name: &str, no_password| auth::Change::UserAdd {
-        name: name.into(),
-        password: if no_password { Bytes::new() } else { Bytes::from_static(b"$2a$04$abc") },
-        no_password,
-    };
-    let grant = |permission| auth::Change::RoleGrantPermission { name: "r".into(), permission };
-    let role = |user: &str, role: &str| auth::Change::UserGrantRole {
-        name: user.into(),
-        role: role.into(),
-    };
     let users = [
-        user("root", false),
-        user("machine", true),
+        user("root", Some(Bytes::from_static(b"$2a$04$abc"))),
+        user("machine", None),
         auth::Change::RoleAdd { name: "root".into() },
         auth::Change::RoleAdd { name: "r".into() },
-        role("root", "root"),
-        role("machine", "r"),
-        grant(permission(PermissionKind::Read, "a", "b")),
-        grant(permission(PermissionKind::Write, "c", "")),
-        grant(permission(PermissionKind::ReadWrite, "x", "\0")),
+        grant("root", "root"),
+        grant("machine", "r"),
+        permit("r", PermissionKind::Read, "a", "b"),
+        permit("r", PermissionKind::Write, "c", ""),
+        permit("r", PermissionKind::ReadWrite, "x", "\0"),
         auth::Change::Enable,
     ];
     let mut commands = vec![

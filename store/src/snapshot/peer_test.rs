@@ -4,9 +4,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
+use super::etcd_test::put;
+use super::snapshot_test::save_as;
 use super::*;
 use crate::remote::testing::Etcd;
 use crate::remote::{Options, Remote};
+use crate::testing::delete;
 use crate::*;
 
 /// Attempts to reach an etcd that is starting, and the pause between them.
@@ -88,15 +91,6 @@ fn run(program: &Path, arguments: &[&str]) -> String {
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{program:?} {arguments:?}: {text}{error}");
     text
-}
-
-fn put(key: &str, value: &str, lease: i64) -> PutRequest {
-    let (key, value) = (key.to_owned().into(), value.to_owned().into());
-    PutRequest { key, value, lease, ..PutRequest::default() }
-}
-
-fn delete(key: &str) -> DeleteRangeRequest {
-    DeleteRangeRequest { range: KeyRange::single(key.to_owned()), prev_kv: false }
 }
 
 /// Generations, tombstones, transactions, leases, values over several pages, and a compaction whose
@@ -208,13 +202,8 @@ async fn data_moves_into_etcd_and_back() {
     // From there into an etcd again.
     store.put(put("more", "from here", 0)).await.expect("a put is taken");
     let before = world(&*store, COMPACTED).await;
-    let mut reader = store.snapshot_as(SnapshotFormat::Etcd).await.expect("a snapshot is taken");
-    let mut bytes = Vec::new();
-    while let Some(piece) = reader.next().await {
-        bytes.extend_from_slice(&piece.expect("the snapshot is readable"));
-    }
+    save_as(&store, &path("ours.db"), SnapshotFormat::Etcd).await;
     store.shutdown().await;
-    std::fs::write(path("ours.db"), bytes).expect("the file is written");
     restored_by_etcd(&tools, &path("ours.db"), &path("etcd"));
     let mut etcd = Restored::start(&tools.etcd, &path("etcd"));
     let remote = etcd.connect().await;

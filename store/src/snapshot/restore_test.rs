@@ -2,8 +2,8 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
+use super::snapshot_test::{put, save_as};
 use super::*;
 use crate::peer::memory::Memory;
 use crate::peer::testing::{TestCluster, Transport};
@@ -19,24 +19,13 @@ pub(super) async fn saved(dir: &Path, format: SnapshotFormat) -> PathBuf {
     let raise = crate::command::Command::Alarm { raise: true, alarm };
     store.propose(raise).await.expect("an alarm is raised");
     let file = dir.join("backup.db");
-    let mut reader = store.snapshot_as(format).await.expect("a snapshot is taken");
-    let mut bytes = Vec::new();
-    while let Some(piece) = reader.next().await {
-        bytes.extend_from_slice(&piece.expect("the snapshot is readable"));
-    }
-    std::fs::write(&file, bytes).expect("the file is written");
+    save_as(&store, &file, format).await;
     store.shutdown().await;
     file
 }
 
-async fn put(store: &Arc<Embedded>, key: &str, value: &str) {
-    let (key, value) = (key.to_owned().into(), value.to_owned().into());
-    let request = PutRequest { key, value, ..PutRequest::default() };
-    store.put(request).await.expect("a put is taken");
-}
-
 pub(super) async fn get(
-    store: &Arc<Embedded>,
+    store: &Embedded,
     key: &str,
     revision: i64,
 ) -> Result<Vec<KeyValue>, Error> {

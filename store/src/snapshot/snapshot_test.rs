@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::*;
+use crate::testing::{self, delete};
 use crate::*;
 
 pub(super) async fn open(data_dir: Option<PathBuf>) -> Arc<Embedded> {
@@ -12,12 +13,7 @@ pub(super) async fn open(data_dir: Option<PathBuf>) -> Arc<Embedded> {
 }
 
 pub(super) async fn put(store: &Embedded, key: &str, value: &str) {
-    let request = PutRequest {
-        key: bytes::Bytes::copy_from_slice(key.as_bytes()),
-        value: bytes::Bytes::copy_from_slice(value.as_bytes()),
-        ..PutRequest::default()
-    };
-    store.put(request).await.expect("a put is accepted");
+    store.put(testing::put(key, value)).await.expect("a put is accepted");
 }
 
 /// Generations, tombstones, a compaction, leases, and values of several frames.
@@ -26,8 +22,7 @@ async fn fill(store: &Embedded) {
     for at in 0..120 {
         put(store, &format!("key{:02}", at % 30), &"v".repeat(at * 20)).await;
         if at % 10 == 9 {
-            let range = KeyRange::single(format!("key{:02}", at % 7));
-            let delete = DeleteRangeRequest { range, prev_kv: false };
+            let delete = delete(&format!("key{:02}", at % 7));
             store.delete_range(delete).await.expect("a delete is accepted");
         }
     }
@@ -63,11 +58,7 @@ async fn world(store: &Embedded) -> World {
     World { revision, ranges, changes, leased }
 }
 
-async fn save(store: &Embedded, path: &Path) {
-    save_as(store, path, SnapshotFormat::Coracle).await;
-}
-
-async fn save_as(store: &Embedded, path: &Path, format: SnapshotFormat) {
+pub(super) async fn save_as(store: &Embedded, path: &Path, format: SnapshotFormat) {
     let mut reader = store.snapshot_as(format).await.expect("a snapshot is taken");
     let mut file = Vec::new();
     while let Some(piece) = reader.next().await {
@@ -126,7 +117,7 @@ async fn an_empty_store_can_be_saved_and_restored() {
     let dir = crate::scratch::in_memory();
     let file = dir.path().join("backup.db");
     let store = open(None).await;
-    save(&store, &file).await;
+    save_as(&store, &file, SnapshotFormat::Coracle).await;
     store.shutdown().await;
     let data_dir = dir.path().join("restored");
     restore(&file, &data_dir, RestoreOptions::default(), &|_| {})
@@ -144,7 +135,7 @@ async fn damage_anywhere_is_refused_and_nothing_is_restored() {
     for at in 0..5 {
         put(&store, &format!("key{at}"), "value").await;
     }
-    save(&store, &file).await;
+    save_as(&store, &file, SnapshotFormat::Coracle).await;
     store.shutdown().await;
     let whole = std::fs::read(&file).expect("the file is readable");
     let damaged = dir.path().join("damaged.db");
@@ -222,7 +213,8 @@ async fn a_snapshot_replaces_the_log_before_it() {
     let store = open(Some(data_dir.clone())).await;
     assert_eq!(world(&store).await, before);
     take_snapshot(&store).await;
-    take_snapshot_again(&store).await;
+    put(&store, "between", "x").await;
+    take_snapshot(&store).await;
     store.shutdown().await;
     let snapshots = std::fs::read_dir(data_dir.join("snap")).expect("the directory is readable");
     assert_eq!(snapshots.count(), 1);
@@ -231,9 +223,4 @@ async fn a_snapshot_replaces_the_log_before_it() {
     let config = Config { data_dir: Some(data_dir), ..Config::default() };
     let error = Embedded::open(config).await.expect_err("the log alone is not enough");
     assert!(matches!(error, OpenError::MissingSnapshot { .. }), "{error}");
-}
-
-async fn take_snapshot_again(store: &Embedded) {
-    put(store, "between", "x").await;
-    take_snapshot(store).await;
 }

@@ -7,6 +7,7 @@ use arc_swap::ArcSwap;
 use super::Hub;
 use crate::command::Command;
 use crate::mvcc::{Identity, Machine, State};
+use crate::testing::put;
 use crate::types::*;
 
 /// A watch registered between a revision's publication and the hub's notification.
@@ -15,8 +16,7 @@ async fn progress_follows_a_revision_the_hub_has_not_seen() {
     let published = Arc::new(ArcSwap::from_pointee(State::default()));
     let hub = Hub::new(Arc::clone(&published));
     let mut machine = Machine::new(Identity::default(), State::default());
-    let put = PutRequest { key: "b".into(), ..PutRequest::default() };
-    let applied = machine.apply(1, Command::Put(put));
+    let applied = machine.apply(1, Command::Put(put("b", "")));
     published.store(Arc::new(machine.state().clone()));
     let now = WatchRequest { range: KeyRange::prefix("a"), start_revision: 0 };
     let mut watcher = hub.watch(now);
@@ -25,8 +25,7 @@ async fn progress_follows_a_revision_the_hub_has_not_seen() {
     assert_eq!(watcher.items.recv().await, Some(WatchItem::Progress { revision: 2 }));
     // The late notification is not delivered to this watch; later ones are.
     hub.notify(2, &applied.changes.expect("a put changes something"));
-    let put = PutRequest { key: "a".into(), ..PutRequest::default() };
-    let applied = machine.apply(1, Command::Put(put));
+    let applied = machine.apply(1, Command::Put(put("a", "")));
     published.store(Arc::new(machine.state().clone()));
     hub.notify(3, &applied.changes.expect("a put changes something"));
     let item = watcher.items.recv().await;

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::auth_server::Auth as _;
 use store_proto::etcdserverpb::kv_server::Kv as _;
@@ -10,11 +9,13 @@ use tonic::{Code, Request, Response, Status};
 
 use super::AuthService;
 use crate::Embedded;
-use crate::auth::{Change, Permission, PermissionKind, ROOT};
+use crate::auth::{Change, PermissionKind, ROOT};
 use crate::command::Command;
 use crate::peer::testing::TestCluster;
 use crate::server::access::Access;
 use crate::server::kv::KvService;
+use crate::server::testing::with_token;
+use crate::testing::{grant, permit, user};
 
 /// The services of one member, called without a socket.
 struct Services {
@@ -36,21 +37,13 @@ impl Services {
 
     async fn put(&self, token: Option<&str>, key: &'static str) -> Result<(), Code> {
         let put = pb::PutRequest { key: key.into(), ..Default::default() };
-        code(self.kv.put(shown(token, put)).await)
+        code(self.kv.put(with_token(token, Request::new(put))).await)
     }
 
     async fn get(&self, token: Option<&str>, key: &'static str) -> Result<(), Code> {
         let get = pb::RangeRequest { key: key.into(), ..Default::default() };
-        code(self.kv.range(shown(token, get)).await)
+        code(self.kv.range(with_token(token, Request::new(get))).await)
     }
-}
-
-fn shown<T>(token: Option<&str>, message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    if let Some(token) = token {
-        request.metadata_mut().insert("token", token.parse().expect("a token is text"));
-    }
-    request
 }
 
 fn code<T>(answer: Result<Response<T>, Status>) -> Result<(), Code> {
@@ -59,21 +52,14 @@ fn code<T>(answer: Result<Response<T>, Status>) -> Result<(), Code> {
 
 /// Users: root, and ann with full permission on `a`.
 async fn set_up(store: &Embedded) {
-    let user = |name: &str| Change::UserAdd {
-        name: name.into(),
-        password: crate::auth::hash_password(name, 4).expect("a short password is hashed"),
-        no_password: false,
-    };
-    let grant =
-        |name: &str, role: &str| Change::UserGrantRole { name: name.into(), role: role.into() };
-    let permission =
-        Permission { kind: PermissionKind::ReadWrite, key: "a".into(), end: Bytes::new() };
+    let hash =
+        |name: &str| crate::auth::hash_password(name, 4).expect("a short password is hashed");
     let changes = [
-        user("root"),
+        user("root", Some(hash("root"))),
         grant("root", ROOT),
         Change::RoleAdd { name: "some".into() },
-        Change::RoleGrantPermission { name: "some".into(), permission },
-        user("ann"),
+        permit("some", PermissionKind::ReadWrite, "a", ""),
+        user("ann", Some(hash("ann"))),
         grant("ann", "some"),
         Change::Enable,
     ];

@@ -10,11 +10,11 @@ use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::auth_client::AuthClient;
 use store_proto::etcdserverpb::kv_client::KvClient;
 use tonic::transport::Channel;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Status};
 
 use crate::Config;
 use crate::remote::testing::Etcd;
-use crate::server::testing::Served;
+use crate::server::testing::{Served, with_token};
 
 /// Number of requests of one run.
 const STEPS: usize = 400;
@@ -115,17 +115,7 @@ struct Side {
     tokens: BTreeMap<&'static str, String>,
 }
 
-/// A response without ids and terms, which differ between stores.
-fn answer<T: std::fmt::Debug>(
-    answer: Result<Response<T>, Status>,
-    tell: impl Fn(T) -> String,
-) -> String {
-    match answer {
-        Ok(answer) => tell(answer.into_inner()),
-        Err(status) => format!("{:?} {}", status.code(), status.message()),
-    }
-}
-
+/// A header without ids and terms, which differ between stores.
 fn header(header: Option<pb::ResponseHeader>) -> String {
     let header = header.expect("an answer has a header");
     assert!(header.cluster_id != 0 && header.member_id != 0 && header.raft_term != 0);
@@ -137,154 +127,119 @@ impl Side {
         Self { channel, tokens: BTreeMap::new() }
     }
 
-    fn request_of<T>(&self, user: &str, message: T) -> Request<T> {
-        let mut request = Request::new(message);
-        if let Some(token) = self.tokens.get(user) {
-            request.metadata_mut().insert("token", token.parse().expect("a token is text"));
-        }
-        request
+    /// The response or the refusal, as text.
+    async fn take(&mut self, user: &str, step: Step) -> String {
+        let answer = self.send(user, step).await;
+        answer.unwrap_or_else(|status| format!("{:?} {}", status.code(), status.message()))
     }
 
     /// Sends a request as `user`, with its token if it has one.
-    async fn take(&mut self, user: &str, step: Step) -> String {
-        let mut auth = AuthClient::new(self.channel.clone());
-        let mut kv = KvClient::new(self.channel.clone());
-        match step {
+    async fn send(&mut self, user: &str, step: Step) -> Result<String, Status> {
+        let token = self.tokens.get(user).cloned();
+        let as_user = |request: Request<()>| Ok::<_, Status>(with_token(token.as_deref(), request));
+        let mut auth = AuthClient::with_interceptor(self.channel.clone(), as_user);
+        let mut kv = KvClient::with_interceptor(self.channel.clone(), as_user);
+        Ok(match step {
             Step::Enable => {
-                let actual =
-                    auth.auth_enable(self.request_of(user, pb::AuthEnableRequest {})).await;
-                answer(actual, |actual| header(actual.header))
+                header(auth.auth_enable(pb::AuthEnableRequest {}).await?.get_ref().header)
             }
             Step::Disable => {
-                let actual =
-                    auth.auth_disable(self.request_of(user, pb::AuthDisableRequest {})).await;
-                answer(actual, |actual| header(actual.header))
+                header(auth.auth_disable(pb::AuthDisableRequest {}).await?.get_ref().header)
             }
             Step::Status => {
-                let actual =
-                    auth.auth_status(self.request_of(user, pb::AuthStatusRequest {})).await;
-                answer(actual, |actual| format!("{} {}", actual.enabled, actual.auth_revision))
+                let status = auth.auth_status(pb::AuthStatusRequest {}).await?.into_inner();
+                format!("{} {}", status.enabled, status.auth_revision)
             }
             Step::UserAdd { name, no_password } => {
-                let request = self.request_of(
-                    user,
-                    pb::AuthUserAddRequest {
-                        name: name.into(),
-                        password: name.into(),
-                        options: Some(authpb::UserAddOptions { no_password }),
-                        ..Default::default()
-                    },
-                );
-                answer(auth.user_add(request).await, |actual| header(actual.header))
+                let request = pb::AuthUserAddRequest {
+                    name: name.into(),
+                    password: name.into(),
+                    options: Some(authpb::UserAddOptions { no_password }),
+                    ..Default::default()
+                };
+                header(auth.user_add(request).await?.get_ref().header)
             }
             Step::UserGet(name) => {
-                let request = self.request_of(user, pb::AuthUserGetRequest { name: name.into() });
-                answer(auth.user_get(request).await, |actual| format!("{:?}", actual.roles))
+                let request = pb::AuthUserGetRequest { name: name.into() };
+                format!("{:?}", auth.user_get(request).await?.get_ref().roles)
             }
             Step::UserList => {
-                let actual =
-                    auth.user_list(self.request_of(user, pb::AuthUserListRequest {})).await;
-                answer(actual, |actual| format!("{:?}", actual.users))
+                format!("{:?}", auth.user_list(pb::AuthUserListRequest {}).await?.get_ref().users)
             }
             Step::UserDelete(name) => {
-                let request =
-                    self.request_of(user, pb::AuthUserDeleteRequest { name: name.into() });
-                answer(auth.user_delete(request).await, |actual| header(actual.header))
+                let request = pb::AuthUserDeleteRequest { name: name.into() };
+                header(auth.user_delete(request).await?.get_ref().header)
             }
             Step::UserPassword(name) => {
-                let request = self.request_of(
-                    user,
-                    pb::AuthUserChangePasswordRequest {
-                        name: name.into(),
-                        password: name.into(),
-                        ..Default::default()
-                    },
-                );
-                answer(auth.user_change_password(request).await, |actual| header(actual.header))
+                let request = pb::AuthUserChangePasswordRequest {
+                    name: name.into(),
+                    password: name.into(),
+                    ..Default::default()
+                };
+                header(auth.user_change_password(request).await?.get_ref().header)
             }
-            Step::Grant { user: name, role } => {
-                let grant = pb::AuthUserGrantRoleRequest { user: name.into(), role: role.into() };
-                let actual = auth.user_grant_role(self.request_of(user, grant)).await;
-                answer(actual, |actual| header(actual.header))
+            Step::Grant { user, role } => {
+                let request = pb::AuthUserGrantRoleRequest { user: user.into(), role: role.into() };
+                header(auth.user_grant_role(request).await?.get_ref().header)
             }
-            Step::Revoke { user: name, role } => {
-                let revoke = pb::AuthUserRevokeRoleRequest { name: name.into(), role: role.into() };
-                let actual = auth.user_revoke_role(self.request_of(user, revoke)).await;
-                answer(actual, |actual| header(actual.header))
+            Step::Revoke { user, role } => {
+                let request =
+                    pb::AuthUserRevokeRoleRequest { name: user.into(), role: role.into() };
+                header(auth.user_revoke_role(request).await?.get_ref().header)
             }
             Step::RoleAdd(name) => {
-                let request = self.request_of(user, pb::AuthRoleAddRequest { name: name.into() });
-                answer(auth.role_add(request).await, |actual| header(actual.header))
+                let request = pb::AuthRoleAddRequest { name: name.into() };
+                header(auth.role_add(request).await?.get_ref().header)
             }
             Step::RoleGet(role) => {
-                let request = self.request_of(user, pb::AuthRoleGetRequest { role: role.into() });
-                answer(auth.role_get(request).await, |actual| format!("{:?}", actual.perm))
+                let request = pb::AuthRoleGetRequest { role: role.into() };
+                format!("{:?}", auth.role_get(request).await?.get_ref().perm)
             }
             Step::RoleList => {
-                let actual =
-                    auth.role_list(self.request_of(user, pb::AuthRoleListRequest {})).await;
-                answer(actual, |actual| format!("{:?}", actual.roles))
+                format!("{:?}", auth.role_list(pb::AuthRoleListRequest {}).await?.get_ref().roles)
             }
             Step::RoleDelete(role) => {
-                let request =
-                    self.request_of(user, pb::AuthRoleDeleteRequest { role: role.into() });
-                answer(auth.role_delete(request).await, |actual| header(actual.header))
+                let request = pb::AuthRoleDeleteRequest { role: role.into() };
+                header(auth.role_delete(request).await?.get_ref().header)
             }
             Step::Permit { role, kind, key, end } => {
                 let perm =
                     authpb::Permission { perm_type: kind, key: key.into(), range_end: end.into() };
-                let perm = Some(perm);
-                let grant = pb::AuthRoleGrantPermissionRequest { name: role.into(), perm };
-                let actual = auth.role_grant_permission(self.request_of(user, grant)).await;
-                answer(actual, |actual| header(actual.header))
+                let request =
+                    pb::AuthRoleGrantPermissionRequest { name: role.into(), perm: Some(perm) };
+                header(auth.role_grant_permission(request).await?.get_ref().header)
             }
             Step::Forbid { role, key, end } => {
-                let request = self.request_of(
-                    user,
-                    pb::AuthRoleRevokePermissionRequest {
-                        role: role.into(),
-                        key: key.into(),
-                        range_end: end.into(),
-                    },
-                );
-                answer(auth.role_revoke_permission(request).await, |actual| header(actual.header))
+                let (role, key, range_end) = (role.into(), key.into(), end.into());
+                let request = pb::AuthRoleRevokePermissionRequest { role, key, range_end };
+                header(auth.role_revoke_permission(request).await?.get_ref().header)
             }
             Step::LogIn { name, password } => {
                 let request =
                     pb::AuthenticateRequest { name: name.into(), password: password.into() };
-                let actual = auth.authenticate(request).await;
-                if let Ok(actual) = &actual {
-                    self.tokens.insert(name, actual.get_ref().token.clone());
-                }
-                answer(actual, |actual| header(actual.header))
+                let answer = AuthClient::new(self.channel.clone()).authenticate(request).await?;
+                self.tokens.insert(name, answer.get_ref().token.clone());
+                header(answer.get_ref().header)
             }
             Step::Get { key, end } => {
-                let request = self.request_of(
-                    user,
-                    pb::RangeRequest {
-                        key: key.into(),
-                        range_end: end.into(),
-                        ..Default::default()
-                    },
-                );
-                answer(kv.range(request).await, |actual| format!("{:?}", actual.kvs))
+                let request = pb::RangeRequest {
+                    key: key.into(),
+                    range_end: end.into(),
+                    ..Default::default()
+                };
+                format!("{:?}", kv.range(request).await?.get_ref().kvs)
             }
             Step::Put { key, prev_kv } => {
-                let request = self.request_of(
-                    user,
-                    pb::PutRequest { key: key.into(), prev_kv, ..Default::default() },
-                );
-                answer(kv.put(request).await, |actual| format!("{:?}", actual.prev_kv))
+                let request = pb::PutRequest { key: key.into(), prev_kv, ..Default::default() };
+                format!("{:?}", kv.put(request).await?.get_ref().prev_kv)
             }
             Step::Delete { key, end, prev_kv } => {
-                let request = self.request_of(
-                    user,
-                    pb::DeleteRangeRequest { key: key.into(), range_end: end.into(), prev_kv },
-                );
-                let actual = kv.delete_range(request).await;
-                answer(actual, |actual| format!("{} {:?}", actual.deleted, actual.prev_kvs))
+                let request =
+                    pb::DeleteRangeRequest { key: key.into(), range_end: end.into(), prev_kv };
+                let answer = kv.delete_range(request).await?.into_inner();
+                format!("{} {:?}", answer.deleted, answer.prev_kvs)
             }
-        }
+        })
     }
 }
 

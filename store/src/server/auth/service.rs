@@ -19,7 +19,7 @@ use crate::auth::{
 };
 use crate::command::Command;
 use crate::reply::Reply;
-use crate::server::access::{Access, Caller};
+use crate::server::access::{Access, Answer, Caller};
 use crate::server::convert;
 use crate::types::Header;
 
@@ -62,12 +62,9 @@ impl AuthService {
         check: impl Fn(&Rights<'_>) -> Result<(), Refusal>,
         read: impl Fn(&auth::Auth) -> Result<T, Refusal>,
     ) -> Result<(Option<pb::ResponseHeader>, T), Status> {
-        let published = &self.access.store.published;
         let run = || async {
-            self.access.store.linearize().await?;
-            let state = published.state.load_full();
-            let found = read(&state.side.auth)?;
-            Ok((convert::header(published.header(state.revision)), found))
+            let (state, header) = self.access.store.state_to_read(false).await?;
+            Ok((convert::header(header), read(&state.side.auth)?))
         };
         Ok(self.guard().read(caller, Freshness::Latest, check, run).await?)
     }
@@ -137,38 +134,31 @@ fn header_of(reply: Reply) -> Header {
     }
 }
 
-/// Proposes a change whose response is a header alone.
-macro_rules! header_alone {
-    ($self:ident, $request:ident, $answer:ident, $change:expr) => {{
-        let (caller, message) = Caller::of($request);
-        let change = $change;
-        let header = $self.change(&caller, change(message)).await?;
-        Ok(Response::new(pb::$answer { header }))
-    }};
-}
-
 #[tonic::async_trait]
 impl Auth for AuthService {
     async fn auth_enable(
         &self,
         request: Request<pb::AuthEnableRequest>,
-    ) -> Result<Response<pb::AuthEnableResponse>, Status> {
-        header_alone!(self, request, AuthEnableResponse, |_: pb::AuthEnableRequest| Change::Enable)
+    ) -> Answer<pb::AuthEnableResponse> {
+        let (caller, _) = Caller::of(request);
+        let header = self.change(&caller, Change::Enable).await?;
+        Ok(Response::new(pb::AuthEnableResponse { header }))
     }
 
     async fn auth_disable(
         &self,
         request: Request<pb::AuthDisableRequest>,
-    ) -> Result<Response<pb::AuthDisableResponse>, Status> {
-        let change = |_: pb::AuthDisableRequest| Change::Disable;
-        header_alone!(self, request, AuthDisableResponse, change)
+    ) -> Answer<pb::AuthDisableResponse> {
+        let (caller, _) = Caller::of(request);
+        let header = self.change(&caller, Change::Disable).await?;
+        Ok(Response::new(pb::AuthDisableResponse { header }))
     }
 
     /// No login is needed, but a token that is sent must be valid.
     async fn auth_status(
         &self,
         request: Request<pb::AuthStatusRequest>,
-    ) -> Result<Response<pb::AuthStatusResponse>, Status> {
+    ) -> Answer<pb::AuthStatusResponse> {
         let (caller, _) = Caller::of(request);
         let status = |auth: &auth::Auth| Ok((auth.enabled, auth.revision));
         let (header, (enabled, auth_revision)) = self.read(&caller, |_| Ok(()), status).await?;
@@ -179,7 +169,7 @@ impl Auth for AuthService {
     async fn authenticate(
         &self,
         request: Request<pb::AuthenticateRequest>,
-    ) -> Result<Response<pb::AuthenticateResponse>, Status> {
+    ) -> Answer<pb::AuthenticateResponse> {
         let pb::AuthenticateRequest { name, password } = request.into_inner();
         self.access.store.linearize().await?;
         for _ in 0..LOGIN_ATTEMPTS {
@@ -200,7 +190,7 @@ impl Auth for AuthService {
     async fn user_add(
         &self,
         request: Request<pb::AuthUserAddRequest>,
-    ) -> Result<Response<pb::AuthUserAddResponse>, Status> {
+    ) -> Answer<pb::AuthUserAddResponse> {
         let (caller, request) = Caller::of(request);
         self.guard().root(&caller).await?;
         let no_password = request.options.is_some_and(|options| options.no_password);
@@ -214,7 +204,7 @@ impl Auth for AuthService {
     async fn user_get(
         &self,
         request: Request<pb::AuthUserGetRequest>,
-    ) -> Result<Response<pb::AuthUserGetResponse>, Status> {
+    ) -> Answer<pb::AuthUserGetResponse> {
         let (caller, pb::AuthUserGetRequest { name }) = Caller::of(request);
         let roles = |auth: &auth::Auth| {
             let user = auth.users.get(&name).ok_or(Refusal::UserNotFound)?;
@@ -227,7 +217,7 @@ impl Auth for AuthService {
     async fn user_list(
         &self,
         request: Request<pb::AuthUserListRequest>,
-    ) -> Result<Response<pb::AuthUserListResponse>, Status> {
+    ) -> Answer<pb::AuthUserListResponse> {
         let (caller, _) = Caller::of(request);
         let names = |auth: &auth::Auth| Ok(auth.users.keys().cloned().collect());
         let (header, users) = self.read(&caller, |rights| rights.root(), names).await?;
@@ -237,16 +227,17 @@ impl Auth for AuthService {
     async fn user_delete(
         &self,
         request: Request<pb::AuthUserDeleteRequest>,
-    ) -> Result<Response<pb::AuthUserDeleteResponse>, Status> {
-        let change = |message: pb::AuthUserDeleteRequest| Change::UserDelete { name: message.name };
-        header_alone!(self, request, AuthUserDeleteResponse, change)
+    ) -> Answer<pb::AuthUserDeleteResponse> {
+        let (caller, request) = Caller::of(request);
+        let header = self.change(&caller, Change::UserDelete { name: request.name }).await?;
+        Ok(Response::new(pb::AuthUserDeleteResponse { header }))
     }
 
     /// As in etcd, `hashed_password` is used if `password` is empty.
     async fn user_change_password(
         &self,
         request: Request<pb::AuthUserChangePasswordRequest>,
-    ) -> Result<Response<pb::AuthUserChangePasswordResponse>, Status> {
+    ) -> Answer<pb::AuthUserChangePasswordResponse> {
         let (caller, request) = Caller::of(request);
         self.guard().root(&caller).await?;
         let password = if request.password.is_empty() {
@@ -263,31 +254,30 @@ impl Auth for AuthService {
     async fn user_grant_role(
         &self,
         request: Request<pb::AuthUserGrantRoleRequest>,
-    ) -> Result<Response<pb::AuthUserGrantRoleResponse>, Status> {
-        let change = |message: pb::AuthUserGrantRoleRequest| Change::UserGrantRole {
-            name: message.user,
-            role: message.role,
-        };
-        header_alone!(self, request, AuthUserGrantRoleResponse, change)
+    ) -> Answer<pb::AuthUserGrantRoleResponse> {
+        let (caller, request) = Caller::of(request);
+        let change = Change::UserGrantRole { name: request.user, role: request.role };
+        let header = self.change(&caller, change).await?;
+        Ok(Response::new(pb::AuthUserGrantRoleResponse { header }))
     }
 
     async fn user_revoke_role(
         &self,
         request: Request<pb::AuthUserRevokeRoleRequest>,
-    ) -> Result<Response<pb::AuthUserRevokeRoleResponse>, Status> {
-        let change = |message: pb::AuthUserRevokeRoleRequest| Change::UserRevokeRole {
-            name: message.name,
-            role: message.role,
-        };
-        header_alone!(self, request, AuthUserRevokeRoleResponse, change)
+    ) -> Answer<pb::AuthUserRevokeRoleResponse> {
+        let (caller, request) = Caller::of(request);
+        let change = Change::UserRevokeRole { name: request.name, role: request.role };
+        let header = self.change(&caller, change).await?;
+        Ok(Response::new(pb::AuthUserRevokeRoleResponse { header }))
     }
 
     async fn role_add(
         &self,
         request: Request<pb::AuthRoleAddRequest>,
-    ) -> Result<Response<pb::AuthRoleAddResponse>, Status> {
-        let change = |message: pb::AuthRoleAddRequest| Change::RoleAdd { name: message.name };
-        header_alone!(self, request, AuthRoleAddResponse, change)
+    ) -> Answer<pb::AuthRoleAddResponse> {
+        let (caller, request) = Caller::of(request);
+        let header = self.change(&caller, Change::RoleAdd { name: request.name }).await?;
+        Ok(Response::new(pb::AuthRoleAddResponse { header }))
     }
 
     /// Root may read every role, other users only their own roles. The root role is shown with
@@ -295,7 +285,7 @@ impl Auth for AuthService {
     async fn role_get(
         &self,
         request: Request<pb::AuthRoleGetRequest>,
-    ) -> Result<Response<pb::AuthRoleGetResponse>, Status> {
+    ) -> Answer<pb::AuthRoleGetResponse> {
         let (caller, pb::AuthRoleGetRequest { role }) = Caller::of(request);
         let permissions = |auth: &auth::Auth| {
             let found = auth.roles.get(&role).ok_or(Refusal::RoleNotFound)?;
@@ -312,7 +302,7 @@ impl Auth for AuthService {
     async fn role_list(
         &self,
         request: Request<pb::AuthRoleListRequest>,
-    ) -> Result<Response<pb::AuthRoleListResponse>, Status> {
+    ) -> Answer<pb::AuthRoleListResponse> {
         let (caller, _) = Caller::of(request);
         let names = |auth: &auth::Auth| Ok(auth.roles.keys().cloned().collect());
         let (header, roles) = self.read(&caller, |rights| rights.root(), names).await?;
@@ -322,15 +312,16 @@ impl Auth for AuthService {
     async fn role_delete(
         &self,
         request: Request<pb::AuthRoleDeleteRequest>,
-    ) -> Result<Response<pb::AuthRoleDeleteResponse>, Status> {
-        let change = |message: pb::AuthRoleDeleteRequest| Change::RoleDelete { name: message.role };
-        header_alone!(self, request, AuthRoleDeleteResponse, change)
+    ) -> Answer<pb::AuthRoleDeleteResponse> {
+        let (caller, request) = Caller::of(request);
+        let header = self.change(&caller, Change::RoleDelete { name: request.role }).await?;
+        Ok(Response::new(pb::AuthRoleDeleteResponse { header }))
     }
 
     async fn role_grant_permission(
         &self,
         request: Request<pb::AuthRoleGrantPermissionRequest>,
-    ) -> Result<Response<pb::AuthRoleGrantPermissionResponse>, Status> {
+    ) -> Answer<pb::AuthRoleGrantPermissionResponse> {
         let (caller, request) = Caller::of(request);
         self.guard().root(&caller).await?;
         let permission = request.perm.ok_or(Error::from(Refusal::PermissionNotGiven))?;
@@ -343,13 +334,12 @@ impl Auth for AuthService {
     async fn role_revoke_permission(
         &self,
         request: Request<pb::AuthRoleRevokePermissionRequest>,
-    ) -> Result<Response<pb::AuthRoleRevokePermissionResponse>, Status> {
-        let change = |message: pb::AuthRoleRevokePermissionRequest| Change::RoleRevokePermission {
-            name: message.role,
-            key: message.key,
-            end: message.range_end,
-        };
-        header_alone!(self, request, AuthRoleRevokePermissionResponse, change)
+    ) -> Answer<pb::AuthRoleRevokePermissionResponse> {
+        let (caller, request) = Caller::of(request);
+        let pb::AuthRoleRevokePermissionRequest { role, key, range_end } = request;
+        let change = Change::RoleRevokePermission { name: role, key, end: range_end };
+        let header = self.change(&caller, change).await?;
+        Ok(Response::new(pb::AuthRoleRevokePermissionResponse { header }))
     }
 }
 

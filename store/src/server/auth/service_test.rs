@@ -13,7 +13,7 @@ use tonic::{Code, Request, Status};
 
 use crate::Config;
 use crate::auth::TokenSpec;
-use crate::server::testing::Served;
+use crate::server::testing::{Served, with_token};
 
 /// The cheapest bcrypt cost.
 const CHEAP: u32 = 4;
@@ -65,11 +65,7 @@ impl Client {
     }
 
     fn request<T>(&self, message: T) -> Request<T> {
-        let mut request = Request::new(message);
-        if let Some(token) = &self.token {
-            request.metadata_mut().insert("token", token.parse().expect("a token is text"));
-        }
-        request
+        with_token(self.token.as_deref(), Request::new(message))
     }
 
     async fn log_in(&self, name: &str, password: &str) -> Outcome<Self> {

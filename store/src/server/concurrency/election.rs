@@ -1,9 +1,6 @@
 //! The `v3electionpb.Election` service: leader election among clients.
 
-use std::pin::Pin;
-
 use bytes::Bytes;
-use futures::Stream;
 use store_proto::v3electionpb as pb;
 use store_proto::v3electionpb::election_server::Election;
 use tokio::sync::mpsc;
@@ -11,9 +8,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
 use super::queue::{
-    Session, as_unknown, created_at, enqueue_txn, key_of, oldest, prefix_of, read_at,
+    Session, as_unknown, created_at, enqueue_txn, key_of, next_events, oldest, prefix_of, read_at,
 };
-use crate::server::access::{Access, Caller};
+use crate::server::access::{Access, Answer, Caller, Messages};
 use crate::server::convert;
 use crate::types::*;
 
@@ -32,7 +29,7 @@ impl Election for ElectionService {
     async fn campaign(
         &self,
         request: Request<pb::CampaignRequest>,
-    ) -> Result<Response<pb::CampaignResponse>, Status> {
+    ) -> Answer<pb::CampaignResponse> {
         let (caller, request) = Caller::of(request);
         campaign(&self.0, caller, request).await.map(Response::new).map_err(as_unknown)
     }
@@ -41,7 +38,7 @@ impl Election for ElectionService {
     async fn proclaim(
         &self,
         request: Request<pb::ProclaimRequest>,
-    ) -> Result<Response<pb::ProclaimResponse>, Status> {
+    ) -> Answer<pb::ProclaimResponse> {
         let (caller, request) = Caller::of(request);
         let Some(leader) = request.leader else { return Err(Status::unknown(NO_LEADER_KEY)) };
         let session = Session { access: &self.0, caller: &caller };
@@ -51,10 +48,7 @@ impl Election for ElectionService {
         Ok(Response::new(pb::ProclaimResponse { header: convert::header(header) }))
     }
 
-    async fn leader(
-        &self,
-        request: Request<pb::LeaderRequest>,
-    ) -> Result<Response<pb::LeaderResponse>, Status> {
+    async fn leader(&self, request: Request<pb::LeaderRequest>) -> Answer<pb::LeaderResponse> {
         let (caller, request) = Caller::of(request);
         let range = oldest(&prefix_of(&request.name));
         let answer = self.0.range(&caller, range).await.map_err(as_unknown)?;
@@ -64,15 +58,12 @@ impl Election for ElectionService {
         }
     }
 
-    type ObserveStream = Pin<Box<dyn Stream<Item = Result<pb::LeaderResponse, Status>> + Send>>;
+    type ObserveStream = Messages<pb::LeaderResponse>;
 
     /// Streams the leader's values across elections. As in etcd, a value that is replaced while
     /// leadership changes may be skipped, and the stream ends without an error when the store
     /// cannot go on.
-    async fn observe(
-        &self,
-        request: Request<pb::LeaderRequest>,
-    ) -> Result<Response<Self::ObserveStream>, Status> {
+    async fn observe(&self, request: Request<pb::LeaderRequest>) -> Answer<Self::ObserveStream> {
         let (caller, request) = Caller::of(request);
         let access = self.0.clone();
         let (answers, stream) = mpsc::channel(ANSWERS_IN_FLIGHT);
@@ -92,10 +83,7 @@ impl Election for ElectionService {
     }
 
     /// Gives up leadership. Not leading is no error.
-    async fn resign(
-        &self,
-        request: Request<pb::ResignRequest>,
-    ) -> Result<Response<pb::ResignResponse>, Status> {
+    async fn resign(&self, request: Request<pb::ResignRequest>) -> Answer<pb::ResignResponse> {
         let (caller, request) = Caller::of(request);
         let Some(leader) = request.leader else { return Err(Status::unknown(NO_LEADER_KEY)) };
         let session = Session { access: &self.0, caller: &caller };
@@ -151,7 +139,6 @@ async fn campaign(
     let txn = enqueue_txn(&key, request.value.clone(), lease);
     let answer = session.enqueue(&key, txn).await?;
     let mut claim = Claim { key: key.clone(), revision: answer.header.revision, lease };
-    let mut header = answer.header;
     let standing = read_at(&answer, 0);
     if let Some(standing) = standing {
         claim.revision = standing.create_revision;
@@ -166,9 +153,8 @@ async fn campaign(
     // cancelled resigns.
     candidate.claim = None;
     waited?;
-    header.revision = answer.header.revision;
     Ok(pb::CampaignResponse {
-        header: convert::header(header),
+        header: convert::header(answer.header),
         leader: Some(pb::LeaderKey { name: request.name, key, rev: claim.revision, lease }),
     })
 }
@@ -257,20 +243,5 @@ impl Observer {
         let answer = leader_response(header, leader);
         let sent = self.answers.send(Ok(answer)).await;
         sent.map_err(|_| Status::cancelled("the observer is gone"))
-    }
-}
-
-type Events = std::sync::Arc<[Event]>;
-
-async fn next_events(watcher: &mut crate::Watcher) -> Result<(i64, Events), Status> {
-    loop {
-        match watcher.items.recv().await {
-            Some(WatchItem::Events { revision, events }) => return Ok((revision, events)),
-            Some(WatchItem::Progress { .. }) => {}
-            Some(WatchItem::Compacted { compact_revision }) => {
-                return Err(crate::Error::Compacted { compact_revision }.into());
-            }
-            None => return Err(crate::Error::Stopped.into()),
-        }
     }
 }

@@ -6,7 +6,7 @@ use store_proto::v3lockpb::lock_server::Lock;
 use tonic::{Request, Response, Status};
 
 use super::queue::{Session, as_unknown, enqueue_txn, key_of, oldest, prefix_of, read_at};
-use crate::server::access::{Access, Caller};
+use crate::server::access::{Access, Answer, Caller};
 use crate::server::convert;
 use crate::types::*;
 
@@ -16,19 +16,13 @@ pub(in crate::server) struct LockService(pub Access);
 impl Lock for LockService {
     /// Returns the owner key once the lock is held. A lease that already holds the lock gets it
     /// again.
-    async fn lock(
-        &self,
-        request: Request<pb::LockRequest>,
-    ) -> Result<Response<pb::LockResponse>, Status> {
+    async fn lock(&self, request: Request<pb::LockRequest>) -> Answer<pb::LockResponse> {
         let (caller, request) = Caller::of(request);
         lock(&self.0, caller, request).await.map(Response::new).map_err(as_unknown)
     }
 
     /// Deletes the key without checking that it is a lock's; a missing key is no error.
-    async fn unlock(
-        &self,
-        request: Request<pb::UnlockRequest>,
-    ) -> Result<Response<pb::UnlockResponse>, Status> {
+    async fn unlock(&self, request: Request<pb::UnlockRequest>) -> Answer<pb::UnlockResponse> {
         let (caller, request) = Caller::of(request);
         let range = convert::key_range(request.key, Bytes::new()).map_err(as_unknown)?;
         let delete = DeleteRangeRequest { range, prev_kv: false };
@@ -113,7 +107,7 @@ mod tests {
     use std::task::{Context, Waker};
 
     use super::*;
-    use crate::peer::testing::eventually;
+    use crate::peer::testing::until;
     use crate::{Config, Embedded, Store};
 
     async fn places(store: &Embedded) -> usize {
@@ -141,12 +135,8 @@ mod tests {
                 }
             }
             let before = store.current_revision();
-            eventually("its place is given up", || {
-                let state = store.published.state.load();
-                let there = state.live(&KeyRange::prefix("name/")).count();
-                (there == 1).then_some(())
-            })
-            .await;
+            let queued = || store.published.state.load().live(&KeyRange::prefix("name/")).count();
+            until("its place is given up", || queued() == 1).await;
             assert!(store.current_revision() >= before);
         }
         assert_eq!(places(&store).await, 1);

@@ -1,12 +1,14 @@
 //! The queue of keys under a lock's or election's name.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tonic::Status;
 
-use crate::Error;
 use crate::server::access::{Access, Caller};
 use crate::types::*;
+use crate::{Error, Watcher};
 
 /// TTL in seconds of the lease that is granted to a caller without one.
 const SESSION_TTL: i64 = 60;
@@ -82,18 +84,24 @@ impl Session<'_> {
         let request = WatchRequest { range: KeyRange::single(key), start_revision };
         let mut watcher = self.access.watch(self.caller, request).await?;
         loop {
-            match watcher.items.recv().await {
-                Some(WatchItem::Events { events, .. }) => {
-                    if events.iter().any(|event| event.event_type == EventType::Delete) {
-                        return Ok(());
-                    }
-                }
-                Some(WatchItem::Progress { .. }) => {}
-                Some(WatchItem::Compacted { compact_revision }) => {
-                    return Err(Error::Compacted { compact_revision }.into());
-                }
-                None => return Err(Error::Stopped.into()),
+            let (_, events) = next_events(&mut watcher).await?;
+            if events.iter().any(|event| event.event_type == EventType::Delete) {
+                return Ok(());
             }
+        }
+    }
+}
+
+/// The next revision of a watch, with its events.
+pub(super) async fn next_events(watcher: &mut Watcher) -> Result<(i64, Arc<[Event]>), Status> {
+    loop {
+        match watcher.items.recv().await {
+            Some(WatchItem::Events { revision, events }) => return Ok((revision, events)),
+            Some(WatchItem::Progress { .. }) => {}
+            Some(WatchItem::Compacted { compact_revision }) => {
+                return Err(Error::Compacted { compact_revision }.into());
+            }
+            None => return Err(Error::Stopped.into()),
         }
     }
 }

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use crate::remote::testing::Etcd;
-use crate::server::testing::{HttpStream, Plain, ask};
+use crate::server::testing::{HttpStream, Served, ask};
 
 const PAUSE: Duration = Duration::from_millis(10);
 
@@ -18,7 +18,7 @@ fn encoded(text: &str) -> String {
 }
 
 async fn post(address: SocketAddr, path: &str, body: &str) -> (u16, Value) {
-    let answer = ask(address, "POST", path, &[], body).await;
+    let answer = ask(address, "POST", path, body).await;
     (answer.status, serde_json::from_str(&answer.body).expect("answers are JSON"))
 }
 
@@ -108,7 +108,7 @@ async fn wait_in_turn(address: SocketAddr) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiters_are_served_in_order() {
-    let plain = Plain::start().await;
+    let plain = Served::plain().await;
     wait_in_turn(plain.address).await;
     plain.stop().await;
 }

@@ -55,20 +55,12 @@ impl FastPath {
         Ok(match method {
             "Range" => Box::pin(answer(layer, at, request, move |request| range(kv, request))),
             "Put" => {
-                Box::pin(answer(
-                    layer,
-                    at,
-                    request,
-                    move |request| async move { kv.put(request).await },
-                ))
+                let run = move |request| async move { kv.put(request).await };
+                Box::pin(answer(layer, at, request, run))
             }
             "Txn" => {
-                Box::pin(answer(
-                    layer,
-                    at,
-                    request,
-                    move |request| async move { kv.txn(request).await },
-                ))
+                let run = move |request| async move { kv.txn(request).await };
+                Box::pin(answer(layer, at, request, run))
             }
             _ => Box::pin(answer(layer, at, request, move |request| async move {
                 kv.delete_range(request).await

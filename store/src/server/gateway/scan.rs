@@ -33,25 +33,21 @@ pub(super) fn scan(buffer: &[u8]) -> Scan {
 /// Error for a body that ends inside a value.
 pub(super) const UNFINISHED: &str = "unexpected EOF";
 
+/// Beginnings of serde_json's error texts, each with Go's words for that place.
+const PLACES: [(&str, &str); 7] = [
+    ("key must be a string", "looking for beginning of object key string"),
+    ("expected `:`", "after object key"),
+    ("expected `,` or `}`", "after object key:value pair"),
+    ("expected `,` or `]`", "after array element"),
+    ("invalid escape", "in string escape code"),
+    ("control character", "in string literal"),
+    ("invalid number", "in numeric literal"),
+];
+
 fn go_error_text(text: &[u8], error: &serde_json::Error) -> String {
     let expected = error.to_string();
-    let place = if expected.starts_with("key must be a string") {
-        "looking for beginning of object key string"
-    } else if expected.starts_with("expected `:`") {
-        "after object key"
-    } else if expected.starts_with("expected `,` or `}`") {
-        "after object key:value pair"
-    } else if expected.starts_with("expected `,` or `]`") {
-        "after array element"
-    } else if expected.starts_with("invalid escape") {
-        "in string escape code"
-    } else if expected.starts_with("control character") {
-        "in string literal"
-    } else if expected.starts_with("invalid number") {
-        "in numeric literal"
-    } else {
-        "looking for beginning of value"
-    };
+    let known = PLACES.iter().find(|(start, _)| expected.starts_with(*start));
+    let place = known.map_or("looking for beginning of value", |(_, place)| *place);
     let line = text.split(|byte| *byte == b'\n').nth(error.line().saturating_sub(1));
     let at = error.column().saturating_sub(1);
     let rest = String::from_utf8_lossy(line.and_then(|line| line.get(at..)).unwrap_or_default());

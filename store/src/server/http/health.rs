@@ -8,7 +8,7 @@ use http::StatusCode;
 use http::header::CONTENT_TYPE;
 
 use super::probes::{CHECKS, Check};
-use super::{Host, Parameters, not_get, refuse, values_of};
+use super::{Host, Parameters, not_get, plain_text, values_of};
 use crate::{AlarmKind, Embedded, Store};
 
 /// Counters of health checks.
@@ -28,7 +28,7 @@ impl Default for HealthCounts {
 }
 
 /// etcd's name of an alarm.
-pub(super) fn alarm_name(kind: AlarmKind) -> &'static str {
+pub(in crate::server) fn alarm_name(kind: AlarmKind) -> &'static str {
     match kind {
         AlarmKind::NoSpace => "NOSPACE",
         AlarmKind::Corrupt => "CORRUPT",
@@ -56,7 +56,7 @@ pub(super) async fn serve(
     let body = format!("{{\"health\":\"{}\",\"reason\":{reason}}}", failure.is_none());
     match failure {
         None => ([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response(),
-        Some(_) => refuse(StatusCode::SERVICE_UNAVAILABLE, &body),
+        Some(_) => plain_text(StatusCode::SERVICE_UNAVAILABLE, &body),
     }
 }
 

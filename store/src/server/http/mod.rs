@@ -17,7 +17,7 @@ use http::{HeaderValue, StatusCode};
 
 pub use cors::Origins;
 pub(super) use cors::allow_origins;
-pub(super) use health::HealthCounts;
+pub(super) use health::{HealthCounts, alarm_name};
 pub(super) use peers::router as peer_router;
 pub(super) use probes::CHECKS;
 pub(super) use version::cluster_version;
@@ -53,8 +53,8 @@ async fn metrics_page(State((host, meters)): State<(Host, Meters)>) -> Response 
     ([(CONTENT_TYPE, base::metrics::CONTENT_TYPE)], page).into_response()
 }
 
-/// An error response as Go's `http.Error` writes it: plain text and a newline.
-fn refuse(status: StatusCode, text: &str) -> Response {
+/// A response as Go's `http.Error` writes it: plain text and a newline.
+fn plain_text(status: StatusCode, text: &str) -> Response {
     let headers = [
         (CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8")),
         (http::header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
@@ -67,13 +67,13 @@ fn not_get(method: &http::Method) -> Option<Response> {
     if method == http::Method::GET {
         return None;
     }
-    let mut response = refuse(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
+    let mut response = plain_text(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
     response.headers_mut().insert(http::header::ALLOW, HeaderValue::from_static("GET"));
     Some(response)
 }
 
 pub(super) fn not_found() -> Response {
-    refuse(StatusCode::NOT_FOUND, "404 page not found")
+    plain_text(StatusCode::NOT_FOUND, "404 page not found")
 }
 
 /// Query parameters in order, including repeated ones.

@@ -3,12 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use axum::extract::{Path, State};
-use axum::response::{IntoResponse, Response};
-use http::header::CONTENT_TYPE;
-use http::{HeaderValue, StatusCode};
+use axum::response::Response;
+use http::StatusCode;
 
 use super::health::{HealthCounts, alarm_name};
-use super::{Host, Parameters, not_found, not_get, refuse, values_of};
+use super::{Host, Parameters, not_found, not_get, plain_text, values_of};
 use crate::types::RangeRequest;
 use crate::{AlarmKind, Embedded, KeyRange, Store};
 
@@ -130,16 +129,12 @@ async fn probe(
         }
     }
     if failed {
-        return refuse(StatusCode::SERVICE_UNAVAILABLE, &lines);
+        return plain_text(StatusCode::SERVICE_UNAVAILABLE, &lines);
     }
     if !parameters.iter().any(|(name, _)| name == "verbose") {
         lines.clear();
     }
-    let headers = [
-        (CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8")),
-        (http::header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
-    ];
-    (headers, format!("{lines}ok\n")).into_response()
+    plain_text(StatusCode::OK, &format!("{lines}ok"))
 }
 
 fn note(counts: &HealthCounts, at: usize, well: bool) {

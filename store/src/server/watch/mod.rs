@@ -5,48 +5,38 @@ mod stream;
 #[cfg(test)]
 mod stream_test;
 
-use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use futures::Stream;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::watch_server::Watch;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Streaming};
 
 use self::stream::WatchStream;
-use super::access::{Access, Caller};
+use super::access::{Access, Answer, Caller, Messages};
 use crate::Embedded;
 
 /// Responses queued for a slow client. Beyond that its stream stops, the store's channels fill, and
 /// the store feeds it from history: no write waits for a reader.
 const ANSWERS_IN_FLIGHT: usize = 64;
 
-pub(super) struct WatchService {
-    access: Access,
-}
-
-impl WatchService {
-    pub(super) fn new(access: Access) -> Self {
-        Self { access }
-    }
-}
+pub(super) struct WatchService(pub Access);
 
 #[tonic::async_trait]
 impl Watch for WatchService {
-    type WatchStream = Pin<Box<dyn Stream<Item = Result<pb::WatchResponse, Status>> + Send>>;
+    type WatchStream = Messages<pb::WatchResponse>;
 
     async fn watch(
         &self,
         request: Request<Streaming<pb::WatchRequest>>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
-        self.access.store.check_running()?;
+    ) -> Answer<Self::WatchStream> {
+        self.0.store.check_running()?;
         let (answers, stream) = mpsc::channel(ANSWERS_IN_FLIGHT);
         let (caller, requests) = Caller::of(request);
-        let actor = WatchStream::new(self.access.clone(), caller, answers);
-        let open = OpenStream::of(self.access.store.clone());
+        let actor = WatchStream::new(self.0.clone(), caller, answers);
+        let open = OpenStream::of(self.0.store.clone());
         tokio::spawn(async move {
             let _open = open;
             actor.run(requests).await;

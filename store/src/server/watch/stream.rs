@@ -74,11 +74,7 @@ impl WatchStream {
                         asks = false;
                         Ok(())
                     }
-                    Err(refusal) => {
-                        // The client may be gone already.
-                        let _ = self.answers.send(Err(refusal)).await;
-                        return;
-                    }
+                    Err(refusal) => self.end(refusal).await,
                 },
                 Some((id, item)) = self.items.next(), if !self.items.is_empty() => {
                     self.item(id, item).await
@@ -106,8 +102,10 @@ impl WatchStream {
         Err(Ended)
     }
 
-    fn header(&self, revision: i64) -> Option<pb::ResponseHeader> {
-        convert::header(self.access.store.published.header(revision))
+    /// A response that has only a watch id and a header.
+    fn response(&self, watch_id: i64, revision: i64) -> pb::WatchResponse {
+        let header = convert::header(self.access.store.published.header(revision));
+        pb::WatchResponse { header, watch_id, ..Default::default() }
     }
 
     async fn request(&mut self, request: pb::WatchRequest) -> Result<(), Ended> {
@@ -169,13 +167,7 @@ impl WatchStream {
             owes_periodic: false,
         };
         self.open.insert(id, watch);
-        self.send(pb::WatchResponse {
-            header: self.header(created_revision),
-            watch_id: id,
-            created: true,
-            ..Default::default()
-        })
-        .await
+        self.send(pb::WatchResponse { created: true, ..self.response(id, created_revision) }).await
     }
 
     /// As in etcd, 0 takes the next free id; any other id is used unless it is taken.
@@ -191,15 +183,10 @@ impl WatchStream {
     }
 
     async fn refuse(&mut self, reason: &str) -> Result<(), Ended> {
-        self.send(pb::WatchResponse {
-            header: self.header(self.access.store.current_revision()),
-            watch_id: NO_WATCH,
-            created: true,
-            canceled: true,
-            cancel_reason: reason.to_owned(),
-            ..Default::default()
-        })
-        .await
+        let response = self.response(NO_WATCH, self.access.store.current_revision());
+        let cancel_reason = reason.to_owned();
+        self.send(pb::WatchResponse { created: true, canceled: true, cancel_reason, ..response })
+            .await
     }
 
     /// An unknown id is ignored, as in etcd.
@@ -207,13 +194,8 @@ impl WatchStream {
         if !self.forget(id) {
             return Ok(());
         }
-        let response = pb::WatchResponse {
-            header: self.header(self.access.store.current_revision()),
-            watch_id: id,
-            canceled: true,
-            ..Default::default()
-        };
-        self.send(response).await?;
+        let response = self.response(id, self.access.store.current_revision());
+        self.send(pb::WatchResponse { canceled: true, ..response }).await?;
         self.passed(id, i64::MAX).await
     }
 
@@ -235,22 +217,15 @@ impl WatchStream {
             }
             Some(WatchItem::Progress { revision }) => {
                 if std::mem::take(&mut watch.owes_periodic) {
-                    let header = self.header(revision);
-                    let response = pb::WatchResponse { header, watch_id: id, ..Default::default() };
-                    self.send(response).await?;
+                    self.send(self.response(id, revision)).await?;
                 }
                 self.passed(id, revision).await
             }
             Some(WatchItem::Compacted { compact_revision }) => {
                 self.forget(id);
-                let response = pb::WatchResponse {
-                    header: self.header(0),
-                    watch_id: id,
-                    canceled: true,
-                    compact_revision,
-                    ..Default::default()
-                };
-                self.send(response).await?;
+                let response = self.response(id, 0);
+                self.send(pb::WatchResponse { canceled: true, compact_revision, ..response })
+                    .await?;
                 self.passed(id, i64::MAX).await
             }
             None => self.end(Error::Stopped.into()).await,
@@ -269,24 +244,17 @@ impl WatchStream {
         }
         let meters = &self.access.store.published.meters;
         meters.events.fetch_add(events.len() as u64, std::sync::atomic::Ordering::Relaxed);
-        let header = self.header(revision);
+        let response = self.response(watch_id, revision);
         let mut pieces = match fragment {
             true => cut_fragments(events, self.access.message_bytes()),
             false => vec![events],
         };
         let last = pieces.pop();
         for events in pieces {
-            let response = pb::WatchResponse {
-                header,
-                watch_id,
-                events,
-                fragment: true,
-                ..Default::default()
-            };
-            self.send(response).await?;
+            self.send(pb::WatchResponse { events, fragment: true, ..response.clone() }).await?;
         }
         let events = last.unwrap_or_default();
-        self.send(pb::WatchResponse { header, watch_id, events, ..Default::default() }).await
+        self.send(pb::WatchResponse { events, ..response }).await
     }
 
     fn tick(&mut self) {
@@ -347,8 +315,7 @@ impl WatchStream {
         if revision == i64::MAX {
             return Ok(()); // Every watch has ended.
         }
-        let header = self.header(revision);
-        self.send(pb::WatchResponse { header, watch_id: NO_WATCH, ..Default::default() }).await
+        self.send(self.response(NO_WATCH, revision)).await
     }
 }
 

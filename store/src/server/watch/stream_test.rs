@@ -2,6 +2,7 @@
 //! cases that also hold for etcd run against etcd too, where it is installed.
 
 use std::future::Future;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use store_proto::etcdserverpb as pb;
@@ -15,7 +16,7 @@ use tonic::Streaming;
 use crate::remote::Remote;
 use crate::remote::testing::Etcd;
 use crate::server::testing::Served;
-use crate::{DeleteRangeRequest, KeyRange, PutRequest, Store};
+use crate::{DeleteRangeRequest, KeyRange, PutRequest, Store, testing};
 
 /// Both ends of one raw stream.
 struct Stream {
@@ -32,14 +33,8 @@ impl Stream {
             .send(ask(RequestUnion::CreateRequest(warm_up)))
             .await
             .expect("the channel is open");
-        let (sender, incoming) = tokio::sync::oneshot::channel();
-        let mut client = remote.watches();
-        tokio::spawn(async move {
-            let answers = client.watch(ReceiverStream::new(outgoing)).await;
-            // A dropped receiver means that the test is over.
-            let _ = sender.send(answers.map(tonic::Response::into_inner));
-        });
-        let answers = incoming.await.expect("the call ends").expect("the stream opens");
+        let answers = remote.watches().watch(ReceiverStream::new(outgoing)).await;
+        let answers = answers.expect("the stream opens").into_inner();
         let mut stream = Self { requests, answers };
         while !stream.next().await.created {}
         stream.cancel(WARM_UP).await;
@@ -78,6 +73,14 @@ impl Stream {
     }
 }
 
+/// A server, a connection to it, and an open stream.
+async fn start() -> (Served, Arc<Remote>, Stream) {
+    let served = Served::start().await;
+    let remote = served.connect().await;
+    let stream = Stream::open(&remote).await;
+    (served, remote, stream)
+}
+
 /// A missing response fails the test instead of blocking it.
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
@@ -98,14 +101,7 @@ fn on_all() -> pb::WatchCreateRequest {
 }
 
 async fn put(store: &Remote, key: &str, value: &str) -> i64 {
-    let (key, value) = (key.to_owned().into(), value.to_owned().into());
-    let request = PutRequest { key, value, ..PutRequest::default() };
-    store.put(request).await.expect("a put is accepted").header.revision
-}
-
-async fn delete(store: &Remote, key: &'static str) {
-    let request = DeleteRangeRequest { range: KeyRange::single(key), prev_kv: false };
-    store.delete_range(request).await.expect("a delete is accepted");
+    store.put(testing::put(key, value)).await.expect("a put is accepted").header.revision
 }
 
 fn revision(answer: &pb::WatchResponse) -> i64 {
@@ -211,7 +207,7 @@ async fn filters_drop_a_kind_of_event(store: &Remote) {
     put(store, "a", "1").await; // 2
     let only_put = stream.next().await;
     assert_eq!((only_put.watch_id, only_put.events[0].r#type()), (1, EventType::Put));
-    delete(store, "a").await; // 3
+    store.delete_range(testing::delete("a")).await.expect("a delete is accepted"); // 3
     let only_delete = stream.next().await;
     assert_eq!((only_delete.watch_id, only_delete.events[0].r#type()), (0, EventType::Delete));
 }
@@ -246,7 +242,7 @@ async fn progress_on_a_quiet_stream(store: &Remote) {
 async fn shared_cases<F, S, Fut>(mut start: F)
 where
     F: FnMut() -> Fut,
-    Fut: Future<Output = (std::sync::Arc<Remote>, S)>,
+    Fut: Future<Output = (Arc<Remote>, S)>,
 {
     macro_rules! run {
         ($($case:ident),* $(,)?) => {$(
@@ -291,9 +287,7 @@ async fn etcd_passes_the_same_stream_cases() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_negative_start_is_refused() {
-    let served = Served::start().await;
-    let remote = served.connect().await;
-    let mut stream = Stream::open(&remote).await;
+    let (served, _remote, mut stream) = start().await;
     let request = pb::WatchCreateRequest { start_revision: -1, ..on("a") };
     let refused = stream.created(request).await;
     assert_eq!((refused.watch_id, refused.canceled), (-1, true));
@@ -306,9 +300,7 @@ async fn a_negative_start_is_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn progress_overtakes_no_event() {
     const WRITES: i64 = 500;
-    let served = Served::start().await;
-    let remote = served.connect().await;
-    let mut stream = Stream::open(&remote).await;
+    let (served, remote, mut stream) = start().await;
     stream.created(on("a")).await;
     stream.created(on_all()).await;
     let writer = tokio::spawn({
@@ -348,9 +340,7 @@ async fn progress_overtakes_no_event() {
 /// A client resumes at a member that lags: it must not be told of a revision before its start.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_watch_from_a_future_revision_is_told_no_older_progress() {
-    let served = Served::start().await;
-    let remote = served.connect().await;
-    let mut stream = Stream::open(&remote).await;
+    let (served, remote, mut stream) = start().await;
     stream.created(pb::WatchCreateRequest { start_revision: 5, ..on("a") }).await;
     stream.ask_progress().await;
     for _ in 0..4 {
@@ -396,9 +386,7 @@ async fn progress_right_after_creation_is_answered() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_large_revision_is_cut_into_fragments_when_asked() {
-    let served = Served::start().await;
-    let remote = served.connect().await;
-    let mut stream = Stream::open(&remote).await;
+    let (served, _remote, mut stream) = start().await;
     let key = |at: usize| Bytes::from(format!("{at:02}"));
     for at in 0..40 {
         let value = vec![0; 100 << 10].into();
@@ -432,9 +420,7 @@ async fn a_large_revision_is_cut_into_fragments_when_asked() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_watches_share_a_stream() {
     const WATCHES: usize = 500;
-    let served = Served::start().await;
-    let remote = served.connect().await;
-    let mut stream = Stream::open(&remote).await;
+    let (served, remote, mut stream) = start().await;
     let key = |at: i64| format!("key{at}");
     for at in 0..WATCHES as i64 {
         let request = pb::WatchCreateRequest { key: key(at).into(), ..Default::default() };
@@ -456,9 +442,7 @@ async fn many_watches_share_a_stream() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stalled_watcher_delays_no_other() {
     const WRITES: usize = 3000;
-    let served = Served::start().await;
-    let remote = served.connect().await;
-    let mut stream = Stream::open(&remote).await;
+    let (served, remote, mut stream) = start().await;
     stream.created(on("a")).await;
     let value = "x".repeat(4096);
     let writes = (0..WRITES).map(|_| put(&remote, "a", &value));
@@ -475,9 +459,7 @@ async fn a_stalled_watcher_delays_no_other() {
 
 #[tokio::test]
 async fn a_stopping_server_ends_its_streams() {
-    let served = Served::start().await;
-    let remote = served.connect().await;
-    let mut stream = Stream::open(&remote).await;
+    let (served, _remote, mut stream) = start().await;
     stream.created(on("a")).await;
     served.stop().await;
     let end = stream.answers.message().await;
