@@ -201,20 +201,15 @@ struct Stored<'a> {
     spec: &'a RawValue,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
 struct Spec<'a> {
-    #[serde(default)]
     group: String,
-    #[serde(default)]
     names: Names,
-    #[serde(default)]
     scope: String,
-    #[serde(default)]
     preserve_unknown_fields: bool,
-    #[serde(default)]
     conversion: Conversion,
-    #[serde(borrow, default)]
+    #[serde(borrow)]
     versions: Vec<StoredVersion<'a>>,
 }
 

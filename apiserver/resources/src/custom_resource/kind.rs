@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::definition::{Definition, Names, Version};
 use super::schema::{Schema, fit_metadata};
 use super::strategy::CustomStrategy;
-use crate::resource::{Resource, Subresource, Verb};
+use crate::resource::{Resource, Verb};
 use objects::fields::text;
 use objects::validation::names;
 
@@ -69,6 +69,13 @@ impl CustomKind {
         let version = &definition.versions[self.version];
         let (group, plural) = (definition.group.clone(), names.plural.clone());
         let owned = |texts: &[String]| texts.iter().map(|text| text.clone().into()).collect();
+        let mut base = Resource::row("", "", crate::resource::Plain);
+        if version.has_status {
+            base = base.status();
+        }
+        if version.scale.is_some() {
+            base = base.scale();
+        }
         Resource {
             version: version.name.clone().into(),
             kind: names.kind.clone().into(),
@@ -77,7 +84,6 @@ impl CustomKind {
             categories: owned(&names.categories),
             namespaced: definition.namespaced,
             verbs: VERBS.to_vec(),
-            subresources: subresources(version),
             columns: super::columns::columns(version),
             selectable_fields: definition
                 .selectable
@@ -95,7 +101,7 @@ impl CustomKind {
             group: group.into(),
             plural: plural.into(),
             custom: Some(self),
-            ..Resource::row("", "", crate::resource::Plain)
+            ..base
         }
     }
 
@@ -176,22 +182,6 @@ impl CustomKind {
             schema.drop_nulls(object);
         }
     }
-}
-
-fn subresources(version: &Version) -> Vec<Subresource> {
-    let subresource =
-        |name: &'static str, kind: Option<(&'static str, &'static str, &'static str)>| {
-            Subresource {
-                name: name.into(),
-                response_kind: kind
-                    .map(|(group, version, kind)| (group.into(), version.into(), kind.into())),
-                verbs: vec![Verb::Get, Verb::Patch, Verb::Update],
-            }
-        };
-    let status = version.has_status.then(|| subresource("status", None));
-    let scale = version.scale.as_ref();
-    let scale = scale.map(|_| subresource("scale", Some(("autoscaling", "v1", "Scale"))));
-    status.into_iter().chain(scale).collect()
 }
 
 /// Writes whole numbers without a fraction, as upstream: `1.0` and `1e2` are integers.

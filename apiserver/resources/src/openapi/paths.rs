@@ -44,7 +44,8 @@ pub(super) fn add_resource(paths: &mut Paths, resource: &Resource, components: &
     add(paths, collection.clone(), &within, row.collection_operations(components));
     within.insert(0, "name");
     let object = format!("{collection}/{{name}}");
-    add(paths, object.clone(), &within, row.object_operations(components));
+    let verbs = [Verb::Get, Verb::Update, Verb::Patch, Verb::Delete];
+    add(paths, object.clone(), &within, row.operations(&verbs, components));
     for subresource in &resource.subresources {
         let operations = row.subresource_operations(subresource, components);
         add(paths, format!("{object}/{}", subresource.name), &within, operations);
@@ -134,14 +135,7 @@ impl<'a> Row<'a> {
         if self.has(Verb::List) {
             operations.push(("get", self.list(&self.id("list"))));
         }
-        if self.has(Verb::Create) {
-            let create = self
-                .operation("post", self.id("create"))
-                .parameters(&parameter::WRITE)
-                .takes(self.object.clone())
-                .answers(&[200, 201, 202], &self.object);
-            operations.push(("post", create.build()));
-        }
+        operations.extend(self.operations(&[Verb::Create], components));
         if self.has(Verb::DeleteCollection) {
             let delete = self
                 .operation("deletecollection", self.qualified_id("delete", "Collection"))
@@ -153,42 +147,16 @@ impl<'a> Row<'a> {
         operations
     }
 
-    fn object_operations(&self, components: &mut Components) -> Vec<(&'static str, Value)> {
-        let mut operations = Vec::new();
-        if self.has(Verb::Get) {
-            let get = self.operation("get", self.id("read")).answers(&[200], &self.object);
-            operations.push(("get", get.build()));
-        }
-        if self.has(Verb::Update) {
-            let put = self
-                .operation("put", self.id("replace"))
-                .parameters(&parameter::WRITE)
-                .takes(self.object.clone())
-                .answers(&[200, 201], &self.object);
-            operations.push(("put", put.build()));
-        }
-        if self.has(Verb::Patch) {
-            let patch = self
-                .operation("patch", self.id("patch"))
-                .parameters(&parameter::PATCH)
-                .takes_patch(&components.patch())
-                .answers(&[200, 201], &self.object);
-            operations.push(("patch", patch.build()));
-        }
-        if self.has(Verb::Delete) {
-            let answer = if self.resource.returns_deleted {
-                self.object.clone()
-            } else {
-                components.meta("Status")
-            };
-            let delete = self
-                .operation("delete", self.id("delete"))
-                .parameters(&parameter::DELETE)
-                .takes(components.meta("DeleteOptions"))
-                .answers(&[200, 202], &answer);
-            operations.push(("delete", delete.build()));
-        }
-        operations
+    /// The operations for those of `verbs` that the resource has.
+    fn operations(
+        &self,
+        verbs: &[Verb],
+        components: &mut Components,
+    ) -> Vec<(&'static str, Value)> {
+        let new = |action: &str, verb: &str| self.operation(action, self.id(verb));
+        let deleted = self.resource.returns_deleted.then_some(&self.object);
+        let verbs = verbs.iter().filter(|verb| self.has(**verb));
+        verbs.filter_map(|verb| on_object(*verb, new, &self.object, deleted, components)).collect()
     }
 
     /// The path item of a connecting subresource.
@@ -225,48 +193,47 @@ impl<'a> Row<'a> {
             let id = format!("{}{}", self.id(verb), capitalised(&subresource.name));
             Operation::new(action, id, &self.tag, &kind).on(self.resource)
         };
-        let mut operations = Vec::new();
-        for verb in &subresource.verbs {
-            operations.push(match verb {
-                Verb::Get if subresource.name == "log" => {
-                    let get = operation("get", "read").parameters(&parameter::LOG).answers_text();
-                    ("get", get.build())
-                }
-                Verb::Get => ("get", operation("get", "read").answers(&[200], &schema).build()),
-                Verb::Create => {
-                    let post = operation("post", "create")
-                        .parameters(&parameter::WRITE)
-                        .takes(schema.clone())
-                        .answers(&[200, 201, 202], &schema);
-                    ("post", post.build())
-                }
-                Verb::Update => {
-                    let put = operation("put", "replace")
-                        .parameters(&parameter::WRITE)
-                        .takes(schema.clone())
-                        .answers(&[200, 201], &schema);
-                    ("put", put.build())
-                }
-                Verb::Patch => {
-                    let patch = operation("patch", "patch")
-                        .parameters(&parameter::PATCH)
-                        .takes_patch(&components.patch())
-                        .answers(&[200, 201], &schema);
-                    ("patch", patch.build())
-                }
-                Verb::Delete => {
-                    let delete = operation("delete", "delete")
-                        .parameters(&parameter::DELETE)
-                        .takes(components.meta("DeleteOptions"))
-                        .answers(&[200, 202], &components.meta("Status"));
-                    ("delete", delete.build())
-                }
-                // Subresources have no collections.
-                Verb::DeleteCollection | Verb::List | Verb::Watch => continue,
-            });
-        }
-        operations
+        let verbs = subresource.verbs.iter();
+        let operations = verbs.filter_map(|verb| match verb {
+            Verb::Get if subresource.name == "log" => {
+                let get = operation("get", "read").parameters(&parameter::LOG).answers_text();
+                Some(("get", get.build()))
+            }
+            _ => on_object(*verb, operation, &schema, None, components),
+        });
+        operations.collect()
     }
+}
+
+/// Method and operation of a verb on one object of `schema`. `new` begins an operation from its
+/// action and the verb of its id. `deleted` is the answer to a delete, if that is no Status.
+fn on_object(
+    verb: Verb,
+    new: impl Fn(&str, &str) -> Operation,
+    schema: &Value,
+    deleted: Option<&Value>,
+    components: &mut Components,
+) -> Option<(&'static str, Value)> {
+    let write = |action: &str, verb: &str| {
+        new(action, verb).parameters(&parameter::WRITE).takes(schema.clone())
+    };
+    let (method, operation) = match verb {
+        Verb::Get => ("get", new("get", "read").answers(&[200], schema)),
+        Verb::Create => ("post", write("post", "create").answers(&[200, 201, 202], schema)),
+        Verb::Update => ("put", write("put", "replace").answers(&[200, 201], schema)),
+        Verb::Patch => {
+            let patch = new("patch", "patch").parameters(&parameter::PATCH);
+            ("patch", patch.takes_patch(&components.patch()).answers(&[200, 201], schema))
+        }
+        Verb::Delete => {
+            let answer = deleted.cloned().unwrap_or_else(|| components.meta("Status"));
+            let delete = new("delete", "delete").parameters(&parameter::DELETE);
+            ("delete", delete.takes(components.meta("DeleteOptions")).answers(&[200, 202], &answer))
+        }
+        // Verbs of collections.
+        Verb::DeleteCollection | Verb::List | Verb::Watch => return None,
+    };
+    Some((method, operation.build()))
 }
 
 /// `/api/v1` or `/apis/apps/v1`.
