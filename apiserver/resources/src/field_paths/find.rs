@@ -6,9 +6,12 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-/// The functions of `objects::fields` that take a path, with the positions of the arguments that make it up.
-const ACCESSORS: [(&str, &[usize]); 4] = [
+/// The functions of `objects::fields`, `values` and `checks` that take a path, with the positions of the arguments
+/// that make it up.
+const ACCESSORS: [(&str, &[usize]); 6] = [
     ("at at_mut ensure entry flag has items items_mut map number text text_or", &[1]),
+    ("at_most each not_negative one_of optional_form required required_form", &[1]),
+    ("annotations form_if_set labels selector within", &[1]),
     ("set_default", &[1, 2]),
     ("restore", &[2]),
     ("same_at", &[2]),
@@ -49,8 +52,9 @@ pub fn in_calls(source: &str) -> Vec<String> {
     let paths = source.match_indices('(').filter_map(|(open, _)| {
         let before = source[..open].trim_end_matches(is_in_name);
         let name = &source[before.len()..open];
-        let is_ours = before.ends_with("fields::")
-            || !before.ends_with(['.', ':']) && imported.contains(&name);
+        let is_ours =
+            ["fields::", "values::", "checks::"].iter().any(|module| before.ends_with(module))
+                || !before.ends_with(['.', ':']) && imported.contains(&name);
         let (_, positions) = is_ours.then(|| {
             ACCESSORS.iter().find(|(names, _)| names.split(' ').any(|known| known == name))
         })??;

@@ -2,10 +2,9 @@
 
 use serde_json::Value;
 
-use super::age::age;
 use super::{Column, Resource, Strategy};
-use objects::fields::{at, flag, map, text};
-use objects::validation::{FieldError, names};
+use objects::fields::{at, flag, map};
+use objects::validation::{FieldError, names, values};
 
 /// Maximum size of the data of one ConfigMap or Secret, as upstream.
 pub(super) const MAX_DATA_BYTES: usize = 1024 * 1024;
@@ -14,9 +13,15 @@ pub(super) const IMMUTABLE: &str = "field is immutable when `immutable` is set";
 pub fn row() -> Resource {
     Resource::row("ConfigMap", "configmaps", ConfigMapStrategy).short_names(&["cm"]).columns(vec![
         Column::object_name(),
-        Column::new("Data", "string", "Number of keys."),
+        Column::new("Data", "string", "Number of keys.")
+            .by(|config_map, _| key_count(config_map).into()),
         Column::age(),
     ])
+}
+
+fn key_count(config_map: &Value) -> usize {
+    let keys = |field| map(config_map, field).map_or(0, serde_json::Map::len);
+    keys("data") + keys("binaryData")
 }
 
 struct ConfigMapStrategy;
@@ -42,15 +47,6 @@ impl Strategy for ConfigMapStrategy {
         errors.extend(validate_frozen(config_map, old, &["data", "binaryData"]));
         errors
     }
-
-    fn cells(&self, config_map: &Value, now: i64) -> Option<Vec<Value>> {
-        let keys = |field| map(config_map, field).map_or(0, serde_json::Map::len);
-        Some(vec![
-            text(config_map, "metadata.name").into(),
-            (keys("data") + keys("binaryData")).into(),
-            age(config_map, now).into(),
-        ])
-    }
 }
 
 /// A key in both maps is refused once, for `data`.
@@ -58,11 +54,7 @@ fn validate_keys(object: &Value, field: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for key in map(object, field).into_iter().flatten().map(|(key, _)| key) {
         let path = format!("{field}[{key}]");
-        errors.extend(
-            names::config_key(key)
-                .into_iter()
-                .map(|fault| FieldError::invalid(&path, key.as_str(), fault)),
-        );
+        errors.extend(values::form(&path, key, names::config_key));
         let binary = map(object, "binaryData");
         if field == "data" && binary.is_some_and(|binary| binary.contains_key(key)) {
             let detail = "duplicate of key present in binaryData";
@@ -112,7 +104,7 @@ mod tests {
     #[test]
     fn counts_keys() {
         let config_map = json!({"data": {"a": "", "b": ""}, "binaryData": {"c": ""}});
-        assert_eq!(ConfigMapStrategy.cells(&config_map, 0).expect("cells")[1], 3);
+        assert_eq!(row().cells(&config_map, 0)[1], 3);
     }
 
     #[test]

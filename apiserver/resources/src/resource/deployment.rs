@@ -2,11 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::age::age;
-use super::labels::{NONE, container_cells, format_selector};
+use super::labels::{NONE, format_selector};
 use super::{Column, Resource, Strategy, pod_spec, workload};
 use objects::fields::{at, at_mut, ensure, has, number, restore, same_at, set_default, text};
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 pub fn row() -> Resource {
     Resource::row("Deployment", "deployments", DeploymentStrategy)
@@ -19,14 +18,22 @@ pub fn row() -> Resource {
         .scale()
         .columns(vec![
             Column::object_name(),
-            Column::new("Ready", "string", "Ready pods of those there should be."),
-            Column::new("Up-to-date", "string", "Pods of the current template."),
-            Column::new("Available", "string", "Pods that have been ready for long enough."),
+            workload::ready_column(),
+            Column::new("Up-to-date", "string", "Pods of the current template.")
+                .by(|deployment, _| number(deployment, "status.updatedReplicas").into()),
+            Column::new("Available", "string", "Pods that have been ready for long enough.")
+                .by(|deployment, _| number(deployment, "status.availableReplicas").into()),
             Column::age(),
-            Column::wide("Containers", "string", "Names of the template's containers."),
-            Column::wide("Images", "string", "Images of the template's containers."),
-            Column::wide("Selector", "string", "Labels of the pods."),
+            workload::containers_column(),
+            workload::images_column(),
+            workload::selector_column().by(selector_cell),
         ])
+}
+
+/// Unlike for ReplicaSets, upstream prints an empty cell for an empty selector.
+fn selector_cell(deployment: &Value, _now: i64) -> Value {
+    let selector = format_selector(deployment, "spec.selector");
+    if selector == NONE { "".into() } else { selector.into() }
 }
 
 struct DeploymentStrategy;
@@ -71,8 +78,7 @@ impl Strategy for DeploymentStrategy {
     }
 
     fn validate(&self, deployment: &Value) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        errors.extend(workload::validate_not_negative(deployment, "spec.replicas"));
+        let mut errors = Vec::from_iter(values::not_negative(deployment, "spec.replicas", ""));
         let (selector, faults) = workload::validate_selector(deployment, "deployment");
         errors.extend(faults);
         // As upstream, the template is checked with the selector, not without.
@@ -81,15 +87,15 @@ impl Strategy for DeploymentStrategy {
             errors.extend(workload::validate_template(deployment, selector.as_ref(), kind));
         }
         errors.extend(validate_strategy(deployment));
-        errors.extend(workload::validate_not_negative(deployment, "spec.minReadySeconds"));
-        errors.extend(workload::validate_not_negative(deployment, "spec.revisionHistoryLimit"));
+        errors.extend(values::not_negative(deployment, "spec.minReadySeconds", ""));
+        errors.extend(values::not_negative(deployment, "spec.revisionHistoryLimit", ""));
         errors.extend(validate_deadline(deployment));
         errors
     }
 
     fn validate_update(&self, deployment: &Value, old: &Value) -> Vec<FieldError> {
         let mut errors = self.validate(deployment);
-        errors.extend(workload::validate_same_selector(deployment, old));
+        errors.extend(values::unchanged(deployment, old, "spec.selector"));
         errors
     }
 
@@ -103,27 +109,6 @@ impl Strategy for DeploymentStrategy {
 
     fn validate_status_update(&self, deployment: &Value, _old: &Value) -> Vec<FieldError> {
         validate_status(deployment)
-    }
-
-    fn cells(&self, deployment: &Value, now: i64) -> Option<Vec<Value>> {
-        let [containers, images] = container_cells(deployment, "spec.template.spec");
-        let (ready, desired) =
-            (number(deployment, "status.readyReplicas"), number(deployment, "spec.replicas"));
-        // Unlike for ReplicaSets, upstream prints an empty cell for an empty selector.
-        let selector = match format_selector(deployment, "spec.selector") {
-            selector if selector == NONE => String::new(),
-            selector => selector,
-        };
-        Some(vec![
-            text(deployment, "metadata.name").into(),
-            format!("{ready}/{desired}").into(),
-            number(deployment, "status.updatedReplicas").into(),
-            number(deployment, "status.availableReplicas").into(),
-            age(deployment, now).into(),
-            containers,
-            images,
-            selector.into(),
-        ])
     }
 }
 
@@ -214,7 +199,7 @@ fn validate_deadline(deployment: &Value) -> Vec<FieldError> {
     if !has(deployment, PATH) {
         return errors;
     }
-    errors.extend(workload::validate_not_negative(deployment, PATH));
+    errors.extend(values::not_negative(deployment, PATH, ""));
     let deadline = number(deployment, PATH);
     if deadline <= number(deployment, "spec.minReadySeconds") {
         errors.push(FieldError::invalid(PATH, deadline, "must be greater than minReadySeconds"));
@@ -223,9 +208,7 @@ fn validate_deadline(deployment: &Value) -> Vec<FieldError> {
 }
 
 fn validate_status(deployment: &Value) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let count = |field: &str| number(deployment, &format!("status.{field}"));
-    for field in [
+    let counts = [
         "observedGeneration",
         "replicas",
         "updatedReplicas",
@@ -234,18 +217,10 @@ fn validate_status(deployment: &Value) -> Vec<FieldError> {
         "unavailableReplicas",
         "terminatingReplicas",
         "collisionCount",
-    ] {
-        errors.extend(workload::validate_not_negative(deployment, &format!("status.{field}")));
-    }
-    let mut at_most = |field: &str, bound: &str, detail: &str| {
-        if count(field) > count(bound) {
-            errors.push(FieldError::invalid(format!("status.{field}"), count(field), detail));
-        }
-    };
-    at_most("updatedReplicas", "replicas", "cannot be greater than status.replicas");
-    at_most("readyReplicas", "replicas", "cannot be greater than status.replicas");
-    at_most("availableReplicas", "replicas", "cannot be greater than status.replicas");
-    at_most("availableReplicas", "readyReplicas", "cannot be greater than readyReplicas");
+    ];
+    let mut errors = workload::validate_counts(deployment, &counts);
+    let parts = ["updatedReplicas", "readyReplicas", "availableReplicas"];
+    errors.extend(workload::validate_bounds(deployment, &parts, "readyReplicas"));
     errors
 }
 
@@ -289,7 +264,7 @@ mod tests {
         deployment["status"] =
             json!({"readyReplicas": 1, "updatedReplicas": 2, "availableReplicas": 1});
         assert_eq!(
-            Value::from(DeploymentStrategy.cells(&deployment, 0)),
+            Value::from(row().cells(&deployment, 0)),
             json!(["web", "1/3", 2, 1, "<unknown>", "a", "i:1", "app=web"])
         );
     }

@@ -2,10 +2,9 @@
 
 use serde_json::Value;
 
-use super::age::age;
 use super::labels::NONE;
-use super::{Column, Resource, Strategy};
-use objects::fields::{at, items, items_mut, number, set_default, text};
+use super::{Column, Resource, Strategy, checks};
+use objects::fields::{items, items_mut, number, set_default, text};
 use objects::validation::{FieldError, ip, names, values};
 
 /// Number of addresses shown in the table.
@@ -19,7 +18,8 @@ pub fn row() -> Resource {
         .stored_at("/registry/services/endpoints")
         .columns(vec![
             Column::object_name(),
-            Column::new("Endpoints", "string", "Addresses and ports that serve."),
+            Column::new("Endpoints", "string", "Addresses and ports that serve.")
+                .by(|endpoints, _| format_subsets(items(endpoints, "subsets")).into()),
             Column::age(),
         ])
 }
@@ -36,19 +36,9 @@ impl Strategy for EndpointsStrategy {
     }
 
     fn validate(&self, endpoints: &Value) -> Vec<FieldError> {
-        items(endpoints, "subsets")
-            .iter()
-            .enumerate()
-            .flat_map(|(index, subset)| validate_subset(subset, &format!("subsets[{index}]")))
+        values::each(endpoints, "subsets", "")
+            .flat_map(|(subset, path)| validate_subset(subset, &path))
             .collect()
-    }
-
-    fn cells(&self, endpoints: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(vec![
-            text(endpoints, "metadata.name").into(),
-            format_subsets(items(endpoints, "subsets")).into(),
-            age(endpoints, now).into(),
-        ])
     }
 }
 
@@ -82,17 +72,8 @@ fn validate_address(address: &Value, path: &str) -> Vec<FieldError> {
         Err(_) => {}
     }
     let mut errors = FieldError::each(&format!("{path}.ip"), text_ip, faults);
-    let hostname = text(address, "hostname");
-    if !hostname.is_empty() {
-        errors.extend(
-            names::dns1123_label(hostname)
-                .into_iter()
-                .map(|fault| FieldError::invalid(format!("{path}.hostname"), hostname, fault)),
-        );
-    }
-    if let Some(node) = at(address, "nodeName").and_then(Value::as_str) {
-        errors.extend(values::form(format!("{path}.nodeName"), node, names::dns1123_subdomain));
-    }
+    errors.extend(checks::form_if_set(address, "hostname", path, names::dns1123_label));
+    errors.extend(values::optional_form(address, "nodeName", path, names::dns1123_subdomain));
     errors
 }
 
@@ -117,34 +98,13 @@ pub(super) fn unusable(ip: std::net::IpAddr) -> Option<&'static str> {
 
 fn validate_port(port: &Value, name_required: bool, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let name = text(port, "name");
-    if name.is_empty() {
-        if name_required {
-            errors.push(FieldError::required(format!("{path}.name"), ""));
-        }
-    } else {
-        errors.extend(
-            names::dns1123_label(name)
-                .into_iter()
-                .map(|fault| FieldError::invalid(format!("{path}.name"), name, fault)),
-        );
+    if name_required {
+        errors.extend(values::required(port, "name", path));
     }
-    let value = number(port, "port");
-    errors.extend(
-        names::port_number(value)
-            .into_iter()
-            .map(|fault| FieldError::invalid(format!("{path}.port"), value, fault)),
-    );
+    errors.extend(checks::form_if_set(port, "name", path, names::dns1123_label));
+    errors.extend(checks::port(&format!("{path}.port"), number(port, "port")));
     errors.extend(values::optional_form(port, "appProtocol", path, names::qualified_name));
-    match text(port, "protocol") {
-        "TCP" | "UDP" | "SCTP" => {}
-        "" => errors.push(FieldError::required(format!("{path}.protocol"), "")),
-        other => errors.push(FieldError::not_supported(
-            format!("{path}.protocol"),
-            other,
-            &["SCTP", "TCP", "UDP"],
-        )),
-    }
+    errors.extend(checks::protocol(port, path));
     errors
 }
 
@@ -188,9 +148,7 @@ mod tests {
     #[test]
     fn cell() {
         let shown = |subsets: Value| {
-            EndpointsStrategy.cells(&json!({"subsets": subsets}), 0).expect("cells")[1]
-                .as_str()
-                .map(str::to_owned)
+            row().cells(&json!({"subsets": subsets}), 0)[1].as_str().map(str::to_owned)
         };
         let addresses = |count: usize| -> Value {
             (1..=count).map(|n| json!({"ip": format!("10.0.0.{n}")})).collect()

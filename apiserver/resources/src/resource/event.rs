@@ -118,16 +118,11 @@ fn validate_namespace(event: &Value, is_timed: bool) -> Option<FieldError> {
 fn validate_reporter(event: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let component = text(event, "reportingComponent");
-    if component.is_empty() {
-        errors.push(FieldError::required("reportingComponent", ""));
-    }
+    errors.extend(values::required(event, "reportingComponent", ""));
     errors.extend(values::form("reportingComponent", component, names::qualified_name));
     for field in ["reportingInstance", "action", "reason"] {
-        let value = text(event, field);
-        if value.is_empty() {
-            errors.push(FieldError::required(field, ""));
-        }
-        errors.extend(too_long(field, value, MAX_LENGTH));
+        errors.extend(values::required(event, field, ""));
+        errors.extend(too_long(field, text(event, field), MAX_LENGTH));
     }
     errors.extend(too_long("message", text(event, "message"), MAX_MESSAGE_LENGTH));
     errors

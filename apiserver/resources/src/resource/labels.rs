@@ -28,15 +28,9 @@ pub(super) fn format_selector(object: &Value, path: &str) -> String {
     }
 }
 
-/// Names and images of the containers of the pod spec at `path`, each joined by commas.
-pub(super) fn container_cells(object: &Value, path: &str) -> [Value; 2] {
-    let join = |field: &str| {
-        let parts: Vec<&str> = at(object, path)
-            .map_or(&[][..], |spec| items(spec, "containers"))
-            .iter()
-            .map(|container| text(container, field))
-            .collect();
-        Value::from(parts.join(","))
-    };
-    [join("name"), join("image")]
+/// The `field` of each container of the pod spec at `path`, joined by commas.
+pub(super) fn container_cell(object: &Value, path: &str, field: &str) -> Value {
+    let containers = at(object, path).map_or(&[][..], |spec| items(spec, "containers"));
+    let parts: Vec<&str> = containers.iter().map(|container| text(container, field)).collect();
+    parts.join(",").into()
 }

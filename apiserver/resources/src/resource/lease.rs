@@ -2,10 +2,8 @@
 
 use serde_json::Value;
 
-use super::age::age;
-use super::{Column, Resource, Strategy};
-use objects::fields::{at, text};
-use objects::validation::FieldError;
+use super::{Column, Resource, Strategy, checks};
+use objects::validation::{FieldError, values};
 
 pub fn row() -> Resource {
     Resource::row("Lease", "leases", LeaseStrategy)
@@ -14,7 +12,7 @@ pub fn row() -> Resource {
         .in_group("coordination.k8s.io")
         .columns(vec![
             Column::object_name(),
-            Column::new("Holder", "string", "Who holds the lease."),
+            Column::new("Holder", "string", "Who holds the lease.").at("spec.holderIdentity"),
             Column::age(),
         ])
 }
@@ -39,31 +37,10 @@ impl Strategy for LeaseStrategy {
     }
 
     fn validate(&self, lease: &Value) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        let number = |field| at(lease, field).and_then(Value::as_i64);
-        if let Some(seconds) = number("spec.leaseDurationSeconds").filter(|seconds| *seconds <= 0) {
-            errors.push(FieldError::invalid(
-                "spec.leaseDurationSeconds",
-                seconds,
-                "must be greater than 0",
-            ));
-        }
-        if let Some(count) = number("spec.leaseTransitions").filter(|count| *count < 0) {
-            errors.push(FieldError::invalid(
-                "spec.leaseTransitions",
-                count,
-                "must be greater than or equal to 0",
-            ));
-        }
-        errors
-    }
-
-    fn cells(&self, lease: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(vec![
-            text(lease, "metadata.name").into(),
-            text(lease, "spec.holderIdentity").into(),
-            age(lease, now).into(),
-        ])
+        let detail = "must be greater than 0";
+        let duration = checks::within(lease, "spec.leaseDurationSeconds", "", 1.., detail);
+        let transitions = values::not_negative(lease, "spec.leaseTransitions", "");
+        duration.into_iter().chain(transitions).collect()
     }
 }
 
@@ -77,7 +54,7 @@ mod tests {
     #[test]
     fn cells_and_faults() {
         let lease = json!({"metadata": {"name": "n"}, "spec": {"holderIdentity": "me"}});
-        assert_eq!(Value::from(LeaseStrategy.cells(&lease, 0)), json!(["n", "me", "<unknown>"]));
+        assert_eq!(Value::from(row().cells(&lease, 0)), json!(["n", "me", "<unknown>"]));
         assert_eq!(LeaseStrategy.validate(&lease), []);
         let mut elected = json!({"spec": {"holderIdentity": "a", "strategy": "OldestEmulationVersion",
             "preferredHolder": "b"}});

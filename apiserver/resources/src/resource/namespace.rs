@@ -6,7 +6,6 @@
 
 use serde_json::{Value, json};
 
-use super::age::age;
 use super::{Column, Resource, Strategy, Verb};
 use objects::fields::{ensure, entry, items, restore, text};
 use objects::validation::{FieldError, names, values};
@@ -25,7 +24,7 @@ pub fn row() -> Resource {
         .selectable(&["status.phase"])
         .columns(vec![
             Column::object_name(),
-            Column::new("Status", "string", "Phase of the namespace."),
+            Column::new("Status", "string", "Phase of the namespace.").at("status.phase"),
             Column::age(),
         ])
 }
@@ -92,14 +91,6 @@ impl Strategy for NamespaceStrategy {
             (_, false) => "may only be 'Active' if `deletionTimestamp` is empty",
         };
         vec![FieldError::invalid("status.Phase", phase, detail)]
-    }
-
-    fn cells(&self, namespace: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(vec![
-            text(namespace, "metadata.name").into(),
-            text(namespace, "status.phase").into(),
-            age(namespace, now).into(),
-        ])
     }
 }
 

@@ -8,8 +8,9 @@ use super::age::age;
 use super::labels::NONE;
 use super::{Column, Resource, Strategy};
 use objects::amounts::{quantity, validate_quantity};
+use objects::condition;
 use objects::fields::{at, at_mut, flag, items, map, restore, text, text_or};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const ROLE_PREFIX: &str = "node-role.kubernetes.io/";
 const ROLE_LABEL: &str = "kubernetes.io/role";
@@ -184,23 +185,13 @@ fn validate_taints(node: &Value) -> Vec<FieldError> {
         let path = format!("metadata.taints[{index}]");
         let (key, value, effect) =
             (text(taint, "key"), text(taint, "value"), text(taint, "effect"));
-        let faults = names::qualified_name(key);
-        errors.extend(
-            faults.into_iter().map(|fault| FieldError::invalid(format!("{path}.key"), key, fault)),
-        );
+        errors.extend(values::form(format!("{path}.key"), key, names::qualified_name));
         let faults = names::label_value(value);
         if !faults.is_empty() {
             errors.push(FieldError::invalid(format!("{path}.value"), value, faults.join(";")));
         }
-        match effect {
-            "NoSchedule" | "PreferNoSchedule" | "NoExecute" => {}
-            "" => errors.push(FieldError::required(format!("{path}.effect"), "")),
-            other => errors.push(FieldError::not_supported(
-                format!("{path}.effect"),
-                other,
-                &["NoSchedule", "PreferNoSchedule", "NoExecute"],
-            )),
-        }
+        let effects = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
+        errors.extend(FieldError::one_of(&format!("{path}.effect"), effect, &effects));
         if !seen.insert((key, effect)) {
             let mut error = FieldError::duplicate(&path, taint.clone());
             error.detail = "taints must be unique by key and effect pair".to_owned();
@@ -238,14 +229,10 @@ fn validate_immutable(node: &Value, old: &Value) -> Vec<FieldError> {
 }
 
 fn status(node: &Value) -> String {
-    let ready = items(node, "status.conditions")
-        .iter()
-        .find(|condition| text(condition, "type") == "Ready")
-        .map(|condition| text(condition, "status"));
-    let mut status = match ready {
-        Some("True") => "Ready",
-        Some(_) => "NotReady",
-        None => "Unknown",
+    let mut status = match condition::find(node, "Ready") {
+        Value::Null => "Unknown",
+        ready if ready["status"] == "True" => "Ready",
+        _ => "NotReady",
     }
     .to_owned();
     if flag(node, "spec.unschedulable") {

@@ -2,11 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::age::age;
-use super::labels::{container_cells, format_selector};
 use super::{Column, Resource, Strategy, pod_spec, workload};
-use objects::fields::{ensure, number, set_default, text};
-use objects::validation::FieldError;
+use objects::fields::{ensure, number, set_default};
+use objects::validation::{FieldError, values};
 
 pub fn row() -> Resource {
     Resource::row("ReplicaSet", "replicasets", ReplicaSetStrategy)
@@ -17,59 +15,30 @@ pub fn row() -> Resource {
         .status()
         .scale()
         .selectable(&["status.replicas"])
-        .columns(columns())
+        .columns(columns(workload::selector_column()))
 }
 
 /// Also used by ReplicationControllers.
-pub(super) fn columns() -> Vec<Column> {
+pub(super) fn columns(selector: Column) -> Vec<Column> {
     vec![
         Column::object_name(),
-        Column::new("Desired", "integer", "Pods there should be."),
-        Column::new("Current", "integer", "Pods there are."),
-        Column::new("Ready", "integer", "Pods that are ready."),
+        Column::new("Desired", "integer", "Pods there should be.").at("spec.replicas"),
+        Column::new("Current", "integer", "Pods there are.").at("status.replicas"),
+        Column::new("Ready", "integer", "Pods that are ready.").at("status.readyReplicas"),
         Column::age(),
-        Column::wide("Containers", "string", "Names of the template's containers."),
-        Column::wide("Images", "string", "Images of the template's containers."),
-        Column::wide("Selector", "string", "Labels of the pods."),
-    ]
-}
-
-pub(super) fn cells(object: &Value, selector: String, now: i64) -> Vec<Value> {
-    let [containers, images] = container_cells(object, "spec.template.spec");
-    vec![
-        text(object, "metadata.name").into(),
-        number(object, "spec.replicas").into(),
-        number(object, "status.replicas").into(),
-        number(object, "status.readyReplicas").into(),
-        age(object, now).into(),
-        containers,
-        images,
-        selector.into(),
+        workload::containers_column(),
+        workload::images_column(),
+        selector,
     ]
 }
 
 /// Refuses a status with contradicting replica counts.
 pub(super) fn validate_status(object: &Value) -> Vec<FieldError> {
-    let mut errors = Vec::new();
     let counts = ["replicas", "fullyLabeledReplicas", "readyReplicas", "availableReplicas"];
-    for field in counts.iter().chain(&["observedGeneration", "terminatingReplicas"]) {
-        errors.extend(workload::validate_not_negative(object, &format!("status.{field}")));
-    }
-    let total = number(object, "status.replicas");
-    for field in &counts[1..] {
-        let path = format!("status.{field}");
-        let value = number(object, &path);
-        if value > total {
-            errors.push(FieldError::invalid(path, value, "cannot be greater than status.replicas"));
-        }
-    }
-    if number(object, "status.availableReplicas") > number(object, "status.readyReplicas") {
-        errors.push(FieldError::invalid(
-            "status.availableReplicas",
-            number(object, "status.availableReplicas"),
-            "cannot be greater than readyReplicas",
-        ));
-    }
+    let mut errors = workload::validate_counts(object, &counts);
+    let others = ["observedGeneration", "terminatingReplicas"];
+    errors.extend(workload::validate_counts(object, &others));
+    errors.extend(workload::validate_bounds(object, &counts[1..], "readyReplicas"));
     errors
 }
 
@@ -87,9 +56,8 @@ impl Strategy for ReplicaSetStrategy {
     }
 
     fn validate(&self, set: &Value) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        errors.extend(workload::validate_not_negative(set, "spec.replicas"));
-        errors.extend(workload::validate_not_negative(set, "spec.minReadySeconds"));
+        let mut errors = Vec::from_iter(values::not_negative(set, "spec.replicas", ""));
+        errors.extend(values::not_negative(set, "spec.minReadySeconds", ""));
         let (selector, faults) = workload::validate_selector(set, "deployment");
         errors.extend(faults);
         if selector.is_some() {
@@ -100,7 +68,7 @@ impl Strategy for ReplicaSetStrategy {
 
     fn validate_update(&self, set: &Value, old: &Value) -> Vec<FieldError> {
         let mut errors = self.validate(set);
-        errors.extend(workload::validate_same_selector(set, old));
+        errors.extend(values::unchanged(set, old, "spec.selector"));
         errors
     }
 
@@ -118,10 +86,6 @@ impl Strategy for ReplicaSetStrategy {
 
     fn selectable_values(&self, set: &Value) -> Option<Vec<String>> {
         Some(vec![number(set, "status.replicas").to_string()])
-    }
-
-    fn cells(&self, set: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(cells(set, format_selector(set, "spec.selector"), now))
     }
 }
 
@@ -145,7 +109,7 @@ mod tests {
     fn cells() {
         let set = set(json!({"app": "web"}));
         assert_eq!(
-            Value::from(ReplicaSetStrategy.cells(&set, 0)),
+            Value::from(row().cells(&set, 0)),
             json!(["web", 3, 2, 1, "<unknown>", "a,b", "i:1,j:2", "app=web"])
         );
     }

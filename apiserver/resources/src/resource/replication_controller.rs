@@ -6,9 +6,11 @@ use super::labels::format_labels;
 use super::{Resource, Strategy, pod_spec, replica_set, workload};
 use objects::fields::{at, ensure, map, number, set_default};
 use objects::selector::LabelSelector;
-use objects::validation::{FieldError, metadata, names};
+use objects::validation::{FieldError, metadata, names, values};
 
 pub fn row() -> Resource {
+    let selector = workload::selector_column()
+        .by(|controller, _| format_labels(controller, "spec.selector").into());
     Resource::row("ReplicationController", "replicationcontrollers", ControllerStrategy)
         .named_by(name)
         .with_generation()
@@ -19,7 +21,7 @@ pub fn row() -> Resource {
         .scale()
         .stored_at("/registry/controllers")
         .selectable(&["status.replicas"])
-        .columns(replica_set::columns())
+        .columns(replica_set::columns(selector))
 }
 
 /// Upstream words the limit of these names in its own way.
@@ -56,13 +58,13 @@ impl Strategy for ControllerStrategy {
 
     fn validate(&self, controller: &Value) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        errors.extend(workload::validate_not_negative(controller, "spec.minReadySeconds"));
+        errors.extend(values::not_negative(controller, "spec.minReadySeconds", ""));
         let selector = map(controller, "spec.selector").filter(|selector| !selector.is_empty());
         match selector {
             None => errors.push(FieldError::required("spec.selector", "")),
             Some(labels) => errors.extend(metadata::validate_labels(labels, "spec.selector")),
         }
-        errors.extend(workload::validate_not_negative(controller, "spec.replicas"));
+        errors.extend(values::not_negative(controller, "spec.replicas", ""));
         let selector = LabelSelector::from_map(at(controller, "spec.selector")).ok();
         errors.extend(workload::validate_template(
             controller,
@@ -87,10 +89,6 @@ impl Strategy for ControllerStrategy {
     fn selectable_values(&self, controller: &Value) -> Option<Vec<String>> {
         Some(vec![number(controller, "status.replicas").to_string()])
     }
-
-    fn cells(&self, controller: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(replica_set::cells(controller, format_labels(controller, "spec.selector"), now))
-    }
 }
 
 #[cfg(test)]
@@ -107,7 +105,7 @@ mod tests {
         assert_eq!(controller["metadata"]["labels"], json!({"app": "a"}));
         assert_eq!(controller["spec"]["replicas"], 1);
         assert_eq!(ControllerStrategy.validate(&controller), []);
-        assert_eq!(ControllerStrategy.cells(&controller, 0).expect("cells")[7], "app=a");
+        assert_eq!(row().cells(&controller, 0)[7], "app=a");
     }
 
     #[test]

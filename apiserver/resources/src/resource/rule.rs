@@ -35,11 +35,6 @@ pub enum Check {
     ImmutableNull,
 }
 
-/// Refuses a change of the field at `path`.
-pub fn immutable(object: &Value, old: &Value, path: &'static str) -> Option<FieldError> {
-    Rule { path: path.into(), check: Check::Immutable }.changed(object, old)
-}
-
 impl Rule {
     /// Faults of an object; `old` is the stored one, for an update.
     pub fn faults(&self, object: &Value, old: Option<&Value>) -> Vec<FieldError> {

@@ -1,32 +1,15 @@
 //! Scale, the kind of the `scale` subresource. It is computed, never stored, and not in the
 //! resource table; its row defines the table columns.
 
-use serde_json::Value;
-
-use super::age::age;
-use super::{Column, Resource, Strategy};
-use objects::fields::{number, text};
+use super::{Column, Plain, Resource};
 
 pub fn scale() -> Resource {
-    Resource::row("Scale", "scales", ScaleStrategy).in_group("autoscaling").columns(vec![
+    Resource::row("Scale", "scales", Plain).in_group("autoscaling").columns(vec![
         Column::object_name(),
-        Column::new("Desired", "integer", "Replicas asked for."),
-        Column::new("Available", "integer", "Replicas there are."),
+        Column::new("Desired", "integer", "Replicas asked for.").at("spec.replicas"),
+        Column::new("Available", "integer", "Replicas there are.").at("status.replicas"),
         Column::age(),
     ])
-}
-
-struct ScaleStrategy;
-
-impl Strategy for ScaleStrategy {
-    fn cells(&self, scale: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(vec![
-            text(scale, "metadata.name").into(),
-            number(scale, "spec.replicas").into(),
-            number(scale, "status.replicas").into(),
-            age(scale, now).into(),
-        ])
-    }
 }
 
 #[cfg(test)]

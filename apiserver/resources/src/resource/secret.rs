@@ -4,20 +4,19 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-use super::age::age;
 use super::config_map::{MAX_DATA_BYTES, base64_bytes, validate_frozen};
 use super::{Column, Resource, Strategy};
 use objects::fields::{ensure, entry, map, set_default, text};
 use objects::golang::json_fault;
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const SERVICE_ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
 
 pub fn row() -> Resource {
     Resource::row("Secret", "secrets", SecretStrategy).selectable(&["type"]).columns(vec![
         Column::object_name(),
-        Column::new("Type", "string", "What the secret is for."),
-        Column::new("Data", "string", "Number of keys."),
+        Column::new("Type", "string", "What the secret is for.").at("type"),
+        Column::new("Data", "string", "Number of keys.").count("data"),
         Column::age(),
     ])
 }
@@ -47,11 +46,7 @@ impl Strategy for SecretStrategy {
         let mut errors = Vec::new();
         for (key, value) in map(secret, "data").into_iter().flatten() {
             let path = format!("data[{key}]");
-            errors.extend(
-                names::config_key(key)
-                    .into_iter()
-                    .map(|fault| FieldError::invalid(&path, key.as_str(), fault)),
-            );
+            errors.extend(values::form(&path, key, names::config_key));
             if STANDARD.decode(value.as_str().unwrap_or_default()).is_err() {
                 // The value is omitted, as it may be secret.
                 errors.push(FieldError::invalid(
@@ -76,15 +71,6 @@ impl Strategy for SecretStrategy {
         }
         errors.extend(validate_frozen(secret, old, &["data"]));
         errors
-    }
-
-    fn cells(&self, secret: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(vec![
-            text(secret, "metadata.name").into(),
-            text(secret, "type").into(),
-            map(secret, "data").map_or(0, serde_json::Map::len).into(),
-            age(secret, now).into(),
-        ])
     }
 }
 
@@ -143,10 +129,7 @@ mod tests {
         let mut secret = json!({"data": {"a": "MQ==", "b": "MQ=="}, "stringData": {"a": "hello"}});
         SecretStrategy.default(&mut secret);
         assert_eq!(secret, json!({"type": "Opaque", "data": {"a": "aGVsbG8=", "b": "MQ=="}}));
-        assert_eq!(
-            SecretStrategy.cells(&secret, 0).expect("cells")[1..3],
-            [json!("Opaque"), json!(2)]
-        );
+        assert_eq!(row().cells(&secret, 0)[1..3], [json!("Opaque"), json!(2)]);
     }
 
     #[test]

@@ -2,10 +2,9 @@
 
 use serde_json::Value;
 
-use super::age::age;
 use super::authentication::GROUP as AUTHENTICATION;
 use super::{Column, Resource, Strategy, Verb};
-use objects::fields::{items, items_mut, text};
+use objects::fields::items_mut;
 
 pub fn row() -> Resource {
     Resource::row("ServiceAccount", "serviceaccounts", ServiceAccountStrategy)
@@ -14,7 +13,8 @@ pub fn row() -> Resource {
         .sub("token", Some((AUTHENTICATION, "v1", "TokenRequest")), &[Verb::Create])
         .columns(vec![
             Column::object_name(),
-            Column::new("Secrets", "string", "Number of secrets the account may use."),
+            Column::new("Secrets", "string", "Number of secrets the account may use.")
+                .count("secrets"),
             Column::age(),
         ])
 }
@@ -31,13 +31,5 @@ impl Strategy for ServiceAccountStrategy {
 
     fn prepare_for_update(&self, account: &mut Value, _old: &Value) {
         self.prepare_for_create(account);
-    }
-
-    fn cells(&self, account: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(vec![
-            text(account, "metadata.name").into(),
-            items(account, "secrets").len().into(),
-            age(account, now).into(),
-        ])
     }
 }

@@ -1,16 +1,52 @@
-//! Shared validation and warnings of kinds with a pod template.
+//! Shared validation, warnings and columns of kinds with a pod template.
 
 use serde_json::Value;
 
-use super::pod_spec;
+use super::labels::{container_cell, format_selector};
+use super::{Column, pod_spec};
 use objects::fields::{at, items, map, number, same_at, text};
 use objects::selector::LabelSelector;
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
-/// Refuses a negative number at `path`.
-pub(super) fn validate_not_negative(object: &Value, path: &str) -> Option<FieldError> {
-    let value = number(object, path);
-    (value < 0).then(|| FieldError::invalid(path, value, "must be greater than or equal to 0"))
+/// Refuses negative numbers in these fields of the status.
+pub(super) fn validate_counts(object: &Value, fields: &[&str]) -> Vec<FieldError> {
+    let check = |field: &&str| values::not_negative(&object["status"], field, "status");
+    fields.iter().filter_map(check).collect()
+}
+
+/// Refuses a status in which one of `parts` exceeds the replicas, or more are available than ready.
+/// `ready` as upstream names that field in the message.
+pub(super) fn validate_bounds(object: &Value, parts: &[&str], ready: &str) -> Vec<FieldError> {
+    let at_most = |field: &str, bound: &str, shown: &str| {
+        let most = number(&object["status"], bound);
+        let detail = format!("cannot be greater than {shown}");
+        let count = number(&object["status"], field);
+        (count > most).then(|| FieldError::invalid(format!("status.{field}"), count, detail))
+    };
+    let parts = parts.iter().filter_map(|field| at_most(field, "replicas", "status.replicas"));
+    parts.chain(at_most("availableReplicas", "readyReplicas", ready)).collect()
+}
+
+pub(super) fn ready_column() -> Column {
+    Column::new("Ready", "string", "Ready pods of those there should be.").by(|object, _| {
+        let ready = number(object, "status.readyReplicas");
+        format!("{ready}/{}", number(object, "spec.replicas")).into()
+    })
+}
+
+pub(super) fn containers_column() -> Column {
+    Column::wide("Containers", "string", "Names of the template's containers.")
+        .by(|object, _| container_cell(object, "spec.template.spec", "name"))
+}
+
+pub(super) fn images_column() -> Column {
+    Column::wide("Images", "string", "Images of the template's containers.")
+        .by(|object, _| container_cell(object, "spec.template.spec", "image"))
+}
+
+pub(super) fn selector_column() -> Column {
+    Column::wide("Selector", "string", "Labels of the pods.")
+        .by(|object, _| format_selector(object, "spec.selector").into())
 }
 
 /// Validates `spec.template` of a controller whose pods always restart; `kind` as upstream names it
@@ -81,15 +117,6 @@ pub(super) fn validate_selector(
         errors.push(FieldError::invalid("spec.selector", selector.clone(), detail));
     }
     (parsed, errors)
-}
-
-/// `spec.selector` is immutable.
-pub(super) fn validate_same_selector(object: &Value, old: &Value) -> Option<FieldError> {
-    if same_at(object, old, "spec.selector") {
-        return None;
-    }
-    let shown = at(object, "spec.selector").cloned().unwrap_or(Value::Null);
-    Some(FieldError::invalid("spec.selector", shown, "field is immutable"))
 }
 
 /// Warnings about a new object: its name, which becomes the prefix of its pods' names, and its

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use objects::fields::{items, same, text};
 use objects::signing_request::{APPROVED, DENIED, FAILED};
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 const FIELD: &str = "status.conditions";
 
@@ -23,20 +23,13 @@ pub fn validate(csr: &Value) -> Vec<FieldError> {
     for (index, condition) in all(csr).iter().enumerate() {
         let path = format!("{FIELD}[{index}]");
         let kind = text(condition, "type");
-        if kind.is_empty() {
-            errors.push(FieldError::required(format!("{path}.type"), ""));
-        }
+        errors.extend(values::required(condition, "type", &path));
         let allowed: &[&str] = match kind {
             APPROVED | DENIED | FAILED => &["True"],
             _ => &["False", "True", "Unknown"],
         };
-        match text(condition, "status") {
-            "" => errors.push(FieldError::required(format!("{path}.status"), "")),
-            status if allowed.contains(&status) => {}
-            status => {
-                errors.push(FieldError::not_supported(format!("{path}.status"), status, allowed));
-            }
-        }
+        let status = text(condition, "status");
+        errors.extend(FieldError::one_of(&format!("{path}.status"), status, allowed));
         let before = &all(csr)[..index];
         let is_before = |kind: &str| before.iter().any(|other| text(other, "type") == kind);
         let contradicts = match kind {

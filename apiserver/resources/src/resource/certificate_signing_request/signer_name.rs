@@ -1,6 +1,7 @@
 //! Validation of `spec.signerName`: a domain, a slash, and a path in that domain.
 
 use super::LEGACY_UNKNOWN;
+use crate::resource::checks;
 use objects::validation::{FieldError, names};
 
 const LABEL_MAX: usize = 63;
@@ -21,10 +22,7 @@ pub fn validate(field: &str, name: &str) -> Vec<FieldError> {
             "must be a fully qualified domain and path of the form 'example.com/signer-name'";
         return vec![FieldError::invalid(field, name, detail)];
     };
-    let mut errors = Vec::new();
-    if domain.len() > names::SUBDOMAIN_MAX {
-        errors.push(FieldError::too_long(field, names::SUBDOMAIN_MAX));
-    }
+    let mut errors = Vec::from_iter(checks::max_bytes(field, domain, names::SUBDOMAIN_MAX));
     errors.extend(label_faults(field, domain, names::dns1123_label));
     if !domain.contains('.') {
         errors.push(FieldError::invalid(
@@ -34,12 +32,8 @@ pub fn validate(field: &str, name: &str) -> Vec<FieldError> {
         ));
     }
     errors.extend(label_faults(field, path, names::dns1123_subdomain));
-    if path.len() > PATH_MAX {
-        errors.push(FieldError::too_long(field, PATH_MAX));
-    }
-    if name.len() > NAME_MAX {
-        errors.push(FieldError::too_long(field, NAME_MAX));
-    }
+    errors.extend(checks::max_bytes(field, path, PATH_MAX));
+    errors.extend(checks::max_bytes(field, name, NAME_MAX));
     errors
 }
 

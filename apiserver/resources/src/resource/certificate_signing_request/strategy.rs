@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{GROUP, cells, conditions, signer_name};
-use crate::resource::{Resource, Strategy, Verb};
+use crate::resource::{Resource, Strategy, Verb, checks};
 use objects::fields::{at, ensure, items, restore, text};
 use objects::validation::FieldError;
 
@@ -84,14 +84,9 @@ impl Strategy for RequestStrategy {
     fn validate(&self, csr: &Value) -> Vec<FieldError> {
         let mut errors = validate_usages(csr);
         errors.extend(signer_name::validate("spec.signerName", text(csr, "spec.signerName")));
-        let seconds = at(csr, "spec.expirationSeconds").and_then(Value::as_i64);
-        if let Some(seconds) = seconds.filter(|seconds| *seconds < SHORTEST_SECONDS) {
-            errors.push(FieldError::invalid(
-                "spec.expirationSeconds",
-                seconds,
-                "may not specify a duration less than 600 seconds (10 minutes)",
-            ));
-        }
+        const SECONDS: &str = "spec.expirationSeconds";
+        let detail = "may not specify a duration less than 600 seconds (10 minutes)";
+        errors.extend(checks::within(csr, SECONDS, "", SHORTEST_SECONDS.., detail));
         errors.extend(conditions::validate(csr));
         errors
     }
@@ -130,12 +125,8 @@ fn validate_usages(csr: &Value) -> Vec<FieldError> {
     let mut seen = BTreeSet::new();
     for (index, usage) in usages.iter().enumerate() {
         let (path, usage) = (format!("spec.usages[{index}]"), usage.as_str().unwrap_or_default());
-        if !USAGES.contains(&usage) {
-            errors.push(FieldError::not_supported(&path, usage, &USAGES));
-        }
-        if !seen.insert(usage) {
-            errors.push(FieldError::duplicate(path, usage));
-        }
+        errors.extend(checks::supported(&path, usage, &USAGES));
+        errors.extend(checks::unique(&mut seen, path, usage));
     }
     errors
 }

@@ -4,7 +4,6 @@ mod validate;
 
 use serde_json::Value;
 
-use super::age::age;
 use super::endpoints::shorten;
 use super::{Column, Resource, Strategy};
 use objects::fields::{at, ensure, items, items_mut, number, same_at, set_default, text};
@@ -16,9 +15,11 @@ pub fn row() -> Resource {
         .in_group("discovery.k8s.io")
         .columns(vec![
             Column::object_name(),
-            Column::new("AddressType", "string", "Kind of the addresses."),
-            Column::new("Ports", "string", "Ports of every endpoint."),
-            Column::new("Endpoints", "string", "Addresses of the endpoints."),
+            Column::new("AddressType", "string", "Kind of the addresses.").at("addressType"),
+            Column::new("Ports", "string", "Ports of every endpoint.")
+                .by(|slice, _| or_unset(format_ports(items(slice, "ports"))).into()),
+            Column::new("Endpoints", "string", "Addresses of the endpoints.")
+                .by(|slice, _| or_unset(format_addresses(items(slice, "endpoints"))).into()),
             Column::age(),
         ])
 }
@@ -75,16 +76,6 @@ impl Strategy for EndpointSliceStrategy {
             })
             .collect()
     }
-
-    fn cells(&self, slice: &Value, now: i64) -> Option<Vec<Value>> {
-        Some(vec![
-            text(slice, "metadata.name").into(),
-            text(slice, "addressType").into(),
-            or_unset(format_ports(items(slice, "ports"))).into(),
-            or_unset(format_addresses(items(slice, "endpoints"))).into(),
-            age(slice, now).into(),
-        ])
-    }
 }
 
 fn or_unset(list: String) -> String {
@@ -126,7 +117,7 @@ mod tests {
             "endpoints": [{"addresses": ["10.0.0.1"]}, {"addresses": ["10.0.0.2", "10.0.0.3"]},
                           {"addresses": ["10.0.0.4"]}]});
         assert_eq!(
-            Value::from(EndpointSliceStrategy.cells(&slice, 0)),
+            Value::from(row().cells(&slice, 0)),
             json!([
                 "web-x",
                 "IPv4",
@@ -135,7 +126,7 @@ mod tests {
                 "<unknown>"
             ])
         );
-        assert_eq!(EndpointSliceStrategy.cells(&json!({}), 0).expect("cells")[2], "<unset>");
+        assert_eq!(row().cells(&json!({}), 0)[2], "<unset>");
     }
 
     #[test]

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use crate::resource::endpoints::unusable;
-use objects::fields::{at, items, same_at, text};
+use objects::fields::{items, same_at, text};
 use objects::validation::names::{self, NameCheck};
 use objects::validation::{FieldError, ip, values};
 
@@ -44,13 +45,8 @@ fn validate_endpoints(endpoints: &[Value], family: &str) -> Vec<FieldError> {
 
 fn validate_endpoint(endpoint: &Value, family: &str, path: &str) -> Vec<FieldError> {
     let mut errors = validate_addresses(items(endpoint, "addresses"), family, path);
-    let given = |field| at(endpoint, field).and_then(Value::as_str);
-    if let Some(node) = given("nodeName") {
-        errors.extend(values::form(format!("{path}.nodeName"), node, names::dns1123_subdomain));
-    }
-    if let Some(hostname) = given("hostname") {
-        errors.extend(values::form(format!("{path}.hostname"), hostname, names::dns1123_label));
-    }
+    errors.extend(values::optional_form(endpoint, "nodeName", path, names::dns1123_subdomain));
+    errors.extend(values::optional_form(endpoint, "hostname", path, names::dns1123_label));
     let hints: [(&str, NameCheck); 2] =
         [("forZones", names::label_value), ("forNodes", names::dns1123_subdomain)];
     for (field, check) in hints {
@@ -115,9 +111,7 @@ fn validate_hints(hints: &[Value], check: NameCheck, path: &str) -> Vec<FieldErr
     let mut seen = BTreeSet::new();
     for (index, hint) in hints.iter().enumerate() {
         let (name, path) = (text(hint, "name"), format!("{path}[{index}].name"));
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(&path, name));
-        }
+        errors.extend(checks::unique(&mut seen, &path, name));
         errors.extend(values::form(path, name, check));
     }
     errors
@@ -131,22 +125,10 @@ fn validate_ports(ports: &[Value]) -> Vec<FieldError> {
     let mut seen = BTreeSet::new();
     for (index, port) in ports.iter().enumerate() {
         let path = format!("ports[{index}]");
-        let name = text(port, "name");
-        if !name.is_empty() {
-            errors.extend(values::form(format!("{path}.name"), name, names::dns1123_label));
-        }
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(format!("{path}.name"), name));
-        }
-        errors.extend(FieldError::one_of(
-            &format!("{path}.protocol"),
-            text(port, "protocol"),
-            &["SCTP", "TCP", "UDP"],
-        ));
-        if let Some(protocol) = at(port, "appProtocol").and_then(Value::as_str) {
-            let path = format!("{path}.appProtocol");
-            errors.extend(values::form(path, protocol, names::qualified_name));
-        }
+        errors.extend(checks::form_if_set(port, "name", &path, names::dns1123_label));
+        errors.extend(checks::unique(&mut seen, format!("{path}.name"), text(port, "name")));
+        errors.extend(checks::protocol(port, &path));
+        errors.extend(values::optional_form(port, "appProtocol", &path, names::qualified_name));
     }
     errors
 }

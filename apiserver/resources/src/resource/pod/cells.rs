@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::super::Column;
 use super::super::age::{age, since, unix_seconds};
 use super::super::labels::NONE;
+use objects::condition;
 use objects::fields::{at, flag, has, items, number, text, text_or};
 
 pub(super) fn columns() -> Vec<Column> {
@@ -122,7 +123,7 @@ fn summarize(pod: &Value) -> Summary<'_> {
         initializing = true;
         break;
     }
-    if !initializing || condition(pod, "Initialized") == Some("True") {
+    if !initializing || is_true(pod, "Initialized") {
         summary.restarts = sidecar_restarts;
         count_containers(pod, &mut summary);
     }
@@ -189,7 +190,7 @@ fn count_containers<'a>(pod: &'a Value, summary: &mut Summary<'a>) {
         }
     }
     if summary.reason == "Completed" {
-        if has_running && condition(pod, "Ready") == Some("True") {
+        if has_running && is_true(pod, "Ready") {
             summary.reason = "Running".to_owned();
         } else if !error_reason.is_empty() {
             summary.reason = error_reason;
@@ -199,11 +200,8 @@ fn count_containers<'a>(pod: &'a Value, summary: &mut Summary<'a>) {
     }
 }
 
-fn condition<'a>(pod: &'a Value, kind: &str) -> Option<&'a str> {
-    items(pod, "status.conditions")
-        .iter()
-        .find(|condition| text(condition, "type") == kind)
-        .map(|condition| text(condition, "status"))
+fn is_true(pod: &Value, kind: &str) -> bool {
+    condition::find(pod, kind)["status"] == "True"
 }
 
 fn readiness_gates(pod: &Value) -> String {
@@ -211,10 +209,7 @@ fn readiness_gates(pod: &Value) -> String {
     if gates.is_empty() {
         return NONE.to_owned();
     }
-    let hold = gates
-        .iter()
-        .filter(|gate| condition(pod, text(gate, "conditionType")) == Some("True"))
-        .count();
+    let hold = gates.iter().filter(|gate| is_true(pod, text(gate, "conditionType"))).count();
     format!("{hold}/{}", gates.len())
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, has, items, items_mut, number, restore, text};
 use objects::validation::{FieldError, ip, names, values};
 
@@ -41,8 +42,7 @@ pub(super) fn prepare(pod: &mut Value, old: &Value) {
 /// Validates the new status.
 pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for (index, condition) in items(pod, "status.conditions").iter().enumerate() {
-        let path = format!("status.conditions[{index}]");
+    for (condition, path) in values::each(pod, "status.conditions", "") {
         errors.extend(validate_generation(condition, &path));
         let kind = text(condition, "type");
         if !CONDITIONS.contains(&kind) {
@@ -80,10 +80,7 @@ pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
 }
 
 fn validate_generation(holder: &Value, path: &str) -> Option<FieldError> {
-    let generation = number(holder, "observedGeneration");
-    let detail = "must be a non-negative integer";
-    (generation < 0)
-        .then(|| FieldError::invalid(format!("{path}.observedGeneration"), generation, detail))
+    checks::within(holder, "observedGeneration", path, 0.., "must be a non-negative integer")
 }
 
 /// The scheduler nominates a node for a pod that waits for others to leave it.

@@ -73,8 +73,7 @@ pub fn validate_profiles(holder: &Value, path: &str) -> Vec<FieldError> {
         compare_profile(annotation, profile, &kind.to_lowercase(), &format!("{path}.{field}"))
     };
     let spec = at(holder, "spec").unwrap_or(&Value::Null);
-    let mut errors: Vec<FieldError> =
-        compare(SECCOMP_POD, spec, path, "seccomp").into_iter().collect();
+    let mut errors = Vec::from_iter(compare(SECCOMP_POD, spec, path, "seccomp"));
     for (start, kind) in [(SECCOMP, "seccomp"), (APP_ARMOR, "appArmor")] {
         for (path, container) in every_container(spec, path) {
             let key = format!("{start}{}", text(container, "name"));

@@ -5,8 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::context::Context;
-use super::paths::indexed;
-use objects::fields::{has, items, text};
+use objects::fields::{has, text};
 use objects::validation::{FieldError, names, values};
 
 const SOURCES: [&str; 2] = ["resourceClaimName", "resourceClaimTemplateName"];
@@ -15,8 +14,7 @@ const SOURCES: [&str; 2] = ["resourceClaimName", "resourceClaimTemplateName"];
 pub(super) fn validate(spec: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
-    for (index, claim) in items(spec, "resourceClaims").iter().enumerate() {
-        let here = indexed(path, "resourceClaims", index);
+    for (claim, here) in values::each(spec, "resourceClaims", path) {
         let name_path = format!("{here}.name");
         match text(claim, "name") {
             "" => errors.push(FieldError::required(name_path, "")),
@@ -32,9 +30,8 @@ pub(super) fn validate(spec: &Value, path: &str) -> Vec<FieldError> {
             ),
         };
         errors.extend(detail.map(|detail| FieldError::invalid(&here, claim.clone(), detail)));
-        for source in SOURCES.into_iter().filter(|source| has(claim, source)) {
-            let path = format!("{here}.{source}");
-            errors.extend(values::form(path, text(claim, source), names::dns1123_subdomain));
+        for source in SOURCES {
+            errors.extend(values::optional_form(claim, source, &here, names::dns1123_subdomain));
         }
     }
     errors
@@ -49,8 +46,7 @@ pub(super) fn validate_references(
 ) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut seen: BTreeSet<(&str, &str)> = BTreeSet::new();
-    for (index, claim) in items(resources, "claims").iter().enumerate() {
-        let here = indexed(path, "claims", index);
+    for (claim, here) in values::each(resources, "claims", path) {
         let (name, request) = (text(claim, "name"), text(claim, "request"));
         if name.is_empty() {
             errors.push(FieldError::required(here, ""));

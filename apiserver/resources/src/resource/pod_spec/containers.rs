@@ -8,6 +8,7 @@ use super::context::Context;
 use super::handlers::PROBES;
 use super::paths::indexed;
 use super::{claims, env, handlers, mounts, ports, requirements, restart, security};
+use crate::resource::checks;
 use objects::fields::{at, has, items, same, text};
 use objects::validation::{FieldError, names, values};
 
@@ -46,9 +47,7 @@ fn validate_regular(context: &Context<'_>, path: &str) -> Vec<FieldError> {
         let here = format!("{list}[{index}]");
         errors.extend(validate_common(container, context, &here));
         let name = text(container, "name");
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(format!("{here}.name"), name));
-        }
+        errors.extend(checks::unique(&mut seen, format!("{here}.name"), name));
         errors.extend(handlers::validate(container, context, &here));
         errors.extend(restart::validate(container, &here));
     }
@@ -93,14 +92,11 @@ fn validate_ephemeral(context: &Context<'_>, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let others = names_of(context, &["containers", "initContainers"]);
     let mut seen = others.clone();
-    for (index, container) in items(context.spec, "ephemeralContainers").iter().enumerate() {
-        let here = indexed(path, "ephemeralContainers", index);
+    for (container, here) in values::each(context.spec, "ephemeralContainers", path) {
         errors.extend(validate_common(container, context, &here));
         errors.extend(validate_image(container, &here));
         let (name, target) = (text(container, "name"), text(container, "targetContainerName"));
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(format!("{here}.name"), name));
-        }
+        errors.extend(checks::unique(&mut seen, format!("{here}.name"), name));
         if !target.is_empty() && !others.contains(target) {
             errors.push(FieldError::not_found(format!("{here}.targetContainerName"), target));
         }
@@ -109,8 +105,7 @@ fn validate_ephemeral(context: &Context<'_>, path: &str) -> Vec<FieldError> {
         for field in NOT_FOR_DEBUGGING.into_iter().filter(is_set) {
             errors.push(FieldError::forbidden(format!("{here}.{field}"), NOT_HERE));
         }
-        for (index, mount) in items(container, "volumeMounts").iter().enumerate() {
-            let here = indexed(&here, "volumeMounts", index);
+        for (mount, here) in values::each(container, "volumeMounts", &here) {
             for field in ["subPath", "subPathExpr"].into_iter().filter(|field| has(mount, field)) {
                 errors.push(FieldError::forbidden(format!("{here}.{field}"), NOT_HERE));
             }
@@ -130,11 +125,7 @@ fn names_of<'a>(context: &Context<'a>, lists: &[&str]) -> BTreeSet<&'a str> {
 
 /// Validates what all containers share.
 fn validate_common(container: &Value, context: &Context<'_>, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    match text(container, "name") {
-        "" => errors.push(FieldError::required(format!("{path}.name"), "")),
-        name => errors.extend(values::form(format!("{path}.name"), name, names::dns1123_label)),
-    }
+    let mut errors = values::required_form(container, "name", path, names::dns1123_label);
     errors.extend(values::required(container, "image", path));
     let policies = ["File", "FallbackToLogsOnError"];
     errors.extend(values::one_of(container, "terminationMessagePolicy", path, &policies));

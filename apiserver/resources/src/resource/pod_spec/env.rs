@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::paths::{every_container, indexed};
 use super::references;
 use super::volumes::validate_no_steps_up;
+use crate::resource::checks;
 use objects::fields::{at, has, items, text};
 use objects::validation::{FieldError, names, values};
 
@@ -26,14 +27,8 @@ const FIELDS: [&str; 9] = [
 /// Validates `env` and `envFrom` of the container at `path`.
 pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for (index, variable) in items(container, "env").iter().enumerate() {
-        let here = indexed(path, "env", index);
-        match text(variable, "name") {
-            "" => errors.push(FieldError::required(format!("{here}.name"), "")),
-            name => {
-                errors.extend(values::form(format!("{here}.name"), name, names::env_var_name));
-            }
-        }
+    for (variable, here) in values::each(container, "env", path) {
+        errors.extend(values::required_form(variable, "name", &here, names::env_var_name));
         errors.extend(validate_source(variable, &format!("{here}.valueFrom")));
     }
     for (index, source) in items(container, "envFrom").iter().enumerate() {
@@ -75,29 +70,16 @@ fn validate_source(variable: &Value, path: &str) -> Vec<FieldError> {
 fn validate_key(reference: &Value, path: &str) -> Vec<FieldError> {
     let name = text(reference, "name");
     let mut errors = values::form(format!("{path}.name"), name, names::dns1123_subdomain);
-    match text(reference, "key") {
-        "" => errors.push(FieldError::required(format!("{path}.key"), "")),
-        key => errors.extend(values::form(format!("{path}.key"), key, names::config_key)),
-    }
+    errors.extend(values::required_form(reference, "key", path, names::config_key));
     errors
 }
 
 /// Validates a key of a file with variables.
 fn validate_file_key(reference: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let checks: [(&str, names::NameCheck); 2] =
-        [("key", names::env_var_name), ("volumeName", names::dns1123_label)];
-    for (field, check) in checks {
-        let path = format!("{path}.{field}");
-        match text(reference, field) {
-            "" => errors.push(FieldError::required(path, "")),
-            value => errors.extend(values::form(path, value, check)),
-        }
-    }
-    match text(reference, "path") {
-        "" => errors.push(FieldError::required(format!("{path}.path"), "")),
-        file => errors.extend(validate_no_steps_up(file, &format!("{path}.path"))),
-    }
+    let mut errors = values::required_form(reference, "key", path, names::env_var_name);
+    errors.extend(values::required_form(reference, "volumeName", path, names::dns1123_label));
+    errors.extend(values::required(reference, "path", path));
+    errors.extend(validate_no_steps_up(text(reference, "path"), &format!("{path}.path")));
     errors
 }
 
@@ -127,20 +109,13 @@ pub(super) fn validate_file_volumes(spec: &Value, path: &str) -> Vec<FieldError>
 /// Validates an element of `envFrom` of the container at `path`.
 fn validate_bulk_source(source: &Value, path: &str, index: usize) -> Vec<FieldError> {
     let here = indexed(path, "envFrom", index);
-    let mut errors = Vec::new();
-    let prefix = text(source, "prefix");
-    if !prefix.is_empty() {
-        errors.extend(values::form(format!("{here}.prefix"), prefix, names::env_var_name));
-    }
+    let mut errors = checks::form_if_set(source, "prefix", &here, names::env_var_name);
     let mut count = 0;
     for kind in ["configMapRef", "secretRef"] {
         let Some(reference) = at(source, kind) else { continue };
         count += 1;
-        let path = format!("{here}.{kind}.name");
-        match text(reference, "name") {
-            "" => errors.push(FieldError::required(path, "")),
-            name => errors.extend(values::form(path, name, names::dns1123_subdomain)),
-        }
+        let path = format!("{here}.{kind}");
+        errors.extend(values::required_form(reference, "name", &path, names::dns1123_subdomain));
     }
     let detail = match count {
         0 => "must specify one of: `configMapRef` or `secretRef`",

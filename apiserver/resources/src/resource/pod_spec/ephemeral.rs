@@ -3,8 +3,9 @@
 use serde_json::Value;
 
 use super::super::groups::core::validate_claim_spec;
-use objects::fields::{at, has, map};
-use objects::validation::{FieldError, metadata, names};
+use crate::resource::checks;
+use objects::fields::{at, has};
+use objects::validation::{FieldError, names};
 
 /// Fields of a claim's metadata that a template cannot set.
 const NOT_IN_TEMPLATES: [&str; 7] = [
@@ -25,14 +26,8 @@ pub(super) fn validate(source: &Value, volume: &str, pod: &str, path: &str) -> V
         None => errors.push(FieldError::required(here, "")),
         Some(claim) => {
             let here_metadata = format!("{here}.metadata");
-            if let Some(annotations) = map(claim, "metadata.annotations") {
-                let path = format!("{here_metadata}.annotations");
-                errors.extend(metadata::validate_annotations(annotations, &path));
-            }
-            if let Some(labels) = map(claim, "metadata.labels") {
-                let path = format!("{here_metadata}.labels");
-                errors.extend(metadata::validate_labels(labels, &path));
-            }
+            errors.extend(checks::annotations(claim, "metadata.annotations", &here));
+            errors.extend(checks::labels(claim, "metadata.labels", &here));
             let set = |field: &&str| has(claim, &format!("metadata.{field}"));
             errors.extend(NOT_IN_TEMPLATES.into_iter().filter(set).map(|field| {
                 FieldError::forbidden(format!("{here_metadata}.{field}"), "cannot be set")

@@ -3,10 +3,10 @@
 
 use serde_json::Value;
 
-use super::paths::indexed;
 use super::references;
 use super::volumes::{validate_descending, validate_user};
-use objects::fields::{at, items, text};
+use crate::resource::checks;
+use objects::fields::{at, text};
 use objects::validation::{FieldError, values};
 
 /// Fields without a key that a file can hold.
@@ -21,8 +21,7 @@ const FIELDS: [&str; 5] = [
 /// Validates `items` of the source at `path`.
 pub(super) fn validate_keys(source: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for (index, item) in items(source, "items").iter().enumerate() {
-        let here = indexed(path, "items", index);
+    for (item, here) in values::each(source, "items", path) {
         errors.extend(values::required(item, "key", &here));
         errors.extend(values::required(item, "path", &here));
         errors.extend(validate_place(text(item, "path"), &format!("{here}.path")));
@@ -39,18 +38,14 @@ pub(super) fn validate_defaults(source: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_mode(holder: &Value, field: &str, path: &str) -> Option<FieldError> {
-    let mode = at(holder, field)?.as_i64()?;
     let detail = "must be a number between 0 and 0777 (octal), both inclusive";
-    let path = format!("{path}.{field}");
-    (!(0..=0o777).contains(&mode)).then(|| FieldError::invalid(path, mode, detail))
+    checks::within(holder, field, path, 0..=0o777, detail)
 }
 
 /// Validates the mode of an empty directory, which can also have the sticky bit.
 pub(super) fn validate_directory_mode(source: &Value, path: &str) -> Option<FieldError> {
-    let mode = at(source, "mode")?.as_i64()?;
     let detail = "must be a number between 0 and 01777 (octal), both inclusive";
-    let path = format!("{path}.mode");
-    (!(0..=0o1777).contains(&mode)).then(|| FieldError::invalid(path, mode, detail))
+    checks::within(source, "mode", path, 0..=0o1777, detail)
 }
 
 /// Validates where a file is in its volume. Names with two dots first are those of the kubelet.
@@ -64,8 +59,7 @@ pub(super) fn validate_place(value: &str, path: &str) -> Vec<FieldError> {
 
 /// Validates one file with a field or a resource of the pod. Upstream's paths name no index.
 pub(super) fn validate_fact(item: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    errors.extend(values::required(item, "path", path));
+    let mut errors = Vec::from_iter(values::required(item, "path", path));
     errors.extend(validate_place(text(item, "path"), &format!("{path}.path")));
     match (at(item, "fieldRef"), at(item, "resourceFieldRef")) {
         (Some(field), resource) => {

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::context::Context;
 use super::signals;
+use crate::resource::checks;
 use objects::fields::{at, has, items, number, text};
 use objects::validation::{FieldError, names, values};
 
@@ -122,12 +123,7 @@ fn validate_http(request: &Value, path: &str) -> Vec<FieldError> {
 /// Validates a number, or the name of a container port.
 fn validate_port(handler: &Value, path: &str) -> Vec<FieldError> {
     let port = at(handler, "port").cloned().unwrap_or_else(|| 0.into());
-    let faults = match port.as_str() {
-        Some(name) => names::port_name(name),
-        None => names::port_number(port.as_i64().unwrap_or_default()),
-    };
-    let path = format!("{path}.port");
-    faults.into_iter().map(|fault| FieldError::invalid(&path, port.clone(), fault)).collect()
+    checks::port(&format!("{path}.port"), port)
 }
 
 /// A hook must end before the container is killed.

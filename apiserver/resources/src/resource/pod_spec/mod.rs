@@ -41,4 +41,5 @@ pub(super) use pod_resources::default_pod_requests;
 pub(super) use requirements::container_name as validate_resource_name;
 pub(super) use scheduling::{validate_node_terms, validate_tolerations};
 pub(super) use validate::{validate, validate_template};
+pub(super) use volumes::{HOST_PATH_TYPES, validate_no_steps_up};
 pub(super) use warnings::{pod_warnings, template_warnings};

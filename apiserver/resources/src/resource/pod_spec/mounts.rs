@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::context::Context;
 use super::paths::indexed;
 use super::volumes::{validate_descending, validate_no_steps_up};
+use crate::resource::checks;
 use objects::fields::{at, flag, has, items, text};
 use objects::validation::{FieldError, values};
 
@@ -20,8 +21,7 @@ pub(super) fn validate(container: &Value, context: &Context<'_>, path: &str) -> 
     let devices = items(container, "volumeDevices");
     // Upstream names the list, without an index, in errors about these fields.
     let list = format!("{path}.volumeMounts");
-    for (index, mount) in items(container, "volumeMounts").iter().enumerate() {
-        let here = indexed(path, "volumeMounts", index);
+    for (mount, here) in values::each(container, "volumeMounts", path) {
         let invalid = |field: &str, detail: &str| {
             FieldError::invalid(format!("{here}.{field}"), text(mount, field), detail)
         };
@@ -89,9 +89,7 @@ fn validate_options(mount: &Value, context: &Context<'_>, path: &str) -> Vec<Fie
     for (index, option) in options.iter().enumerate() {
         let here = indexed(path, "bindMountOptions", index);
         let name = option.as_str().unwrap_or_default();
-        if !BIND_OPTIONS.contains(&name) {
-            errors.push(FieldError::not_supported(&here, name, &BIND_OPTIONS));
-        }
+        errors.extend(checks::supported(&here, name, &BIND_OPTIONS));
         if options[..index].contains(option) {
             errors.push(FieldError::duplicate(here, name));
         }
@@ -114,8 +112,7 @@ pub(super) fn validate_devices(
     let mut errors = Vec::new();
     let (mut names, mut places) = (BTreeSet::new(), BTreeSet::new());
     let mounts = items(container, "volumeMounts");
-    for (index, device) in items(container, "volumeDevices").iter().enumerate() {
-        let here = indexed(path, "volumeDevices", index);
+    for (device, here) in values::each(container, "volumeDevices", path) {
         let invalid = |field: &str, detail: &str| {
             FieldError::invalid(format!("{here}.{field}"), text(device, field), detail)
         };

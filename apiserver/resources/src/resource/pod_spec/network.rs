@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::paths::indexed;
+use crate::resource::checks;
 use objects::fields::{at, flag, has, items, text};
 use objects::validation::{FieldError, ip, names, values};
 
@@ -15,8 +16,7 @@ const MAX_HOSTNAME_BYTES: usize = 64;
 /// Validates `hostAliases` of the spec at `path`.
 pub(super) fn validate_aliases(spec: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for (index, alias) in items(spec, "hostAliases").iter().enumerate() {
-        let here = indexed(path, "hostAliases", index);
+    for (alias, here) in values::each(spec, "hostAliases", path) {
         errors.extend(values::form(format!("{here}.ip"), text(alias, "ip"), ip::address));
         for (index, name) in items(alias, "hostnames").iter().enumerate() {
             let name = name.as_str().unwrap_or_default();
@@ -40,9 +40,7 @@ pub(super) fn validate_hostname(spec: &Value, path: &str) -> Vec<FieldError> {
         let detail = format!("may not be specified when {field} is true");
         errors.push(FieldError::forbidden(&path, detail));
     }
-    if name.len() > MAX_HOSTNAME_BYTES {
-        errors.push(FieldError::too_long(&path, MAX_HOSTNAME_BYTES));
-    }
+    errors.extend(checks::max_bytes(&path, name, MAX_HOSTNAME_BYTES));
     errors.extend(values::form(path, name, names::dns1123_subdomain));
     errors
 }

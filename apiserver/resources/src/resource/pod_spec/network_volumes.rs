@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, flag, has, items, map, number, text};
 use objects::validation::{FieldError, names, values};
 
@@ -54,10 +55,7 @@ pub fn validate(kind: &str, source: &Value, path: &str) -> Vec<FieldError> {
         "azureDisk" => errors.extend(validate_azure_disk(source, path)),
         "storageos" => {
             for field in ["volumeName", "volumeNamespace"] {
-                let name = text(source, field);
-                let check = names::dns1123_label;
-                let faults = if name.is_empty() { Vec::new() } else { check(name) };
-                errors.extend(FieldError::each(&format!("{path}.{field}"), name, faults));
+                errors.extend(checks::form_if_set(source, field, path, names::dns1123_label));
             }
         }
         _ => {}

@@ -5,20 +5,18 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::paths::indexed;
+use crate::resource::checks;
 use objects::fields::{flag, items, number, text};
-use objects::validation::{FieldError, names};
-
-const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
+use objects::validation::{FieldError, names, values};
 
 /// Validates the ports of the container at `path`.
 pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
-    for (index, port) in items(container, "ports").iter().enumerate() {
-        let here = indexed(path, "ports", index);
+    for (port, here) in values::each(container, "ports", path) {
         let name = text(port, "name");
         if !name.is_empty() {
-            let faults = FieldError::each(&format!("{here}.name"), name, names::port_name(name));
+            let faults = values::form(format!("{here}.name"), name, names::port_name);
             if faults.is_empty() && !seen.insert(name) {
                 errors.push(FieldError::duplicate(format!("{here}.name"), name));
             }
@@ -33,8 +31,7 @@ pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
             let path = format!("{here}.{field}");
             errors.extend(faults.into_iter().map(|fault| FieldError::invalid(&path, value, fault)));
         }
-        let protocol = text(port, "protocol");
-        errors.extend(FieldError::one_of(&format!("{here}.protocol"), protocol, &PROTOCOLS));
+        errors.extend(checks::protocol(port, &here));
     }
     errors
 }

@@ -6,11 +6,10 @@ use serde_json::Value;
 
 use super::super::certificate_signing_request::validate_signer_name;
 use super::files::{validate_defaults, validate_fact, validate_keys, validate_place};
-use super::paths::indexed;
 use super::volumes::validate_user;
-use objects::fields::{at, has, items, map, number, text};
-use objects::selector::validate_label_selector;
-use objects::validation::{FieldError, metadata, names, values};
+use crate::resource::checks;
+use objects::fields::{at, has, items, number, text};
+use objects::validation::{FieldError, names, values};
 
 const SOURCES: [&str; 6] = [
     "secret",
@@ -24,8 +23,6 @@ const KEY_TYPES: [&str; 6] =
     ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
 const FILES_OF_CERTIFICATE: [&str; 3] = ["credentialBundlePath", "keyPath", "certificateChainPath"];
 
-const SHORTEST_TOKEN_SECONDS: i64 = 600;
-const LONGEST_TOKEN_SECONDS: i64 = 1 << 32;
 const SHORTEST_CERTIFICATE_SECONDS: i64 = 3600;
 /// 91 days; a day for the signers of Kubernetes.
 const LONGEST_CERTIFICATE_SECONDS: i64 = 91 * DAY_SECONDS;
@@ -35,8 +32,7 @@ const DAY_SECONDS: i64 = 86_400;
 pub(super) fn validate(volume: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = validate_defaults(volume, path);
     let mut taken = BTreeSet::new();
-    for (index, source) in items(volume, "sources").iter().enumerate() {
-        let here = indexed(path, "sources", index);
+    for (source, here) in values::each(volume, "sources", path) {
         let mut count = 0;
         for kind in SOURCES {
             let Some(found) = at(source, kind) else { continue };
@@ -93,18 +89,8 @@ fn validate_source(source: &Value, kind: &str, path: &str, volume: &str) -> Vec<
 }
 
 fn validate_token(token: &Value, path: &str, volume: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
     let seconds = number(token, "expirationSeconds");
-    let detail = match seconds {
-        ..SHORTEST_TOKEN_SECONDS => Some("may not specify a duration less than 10 minutes"),
-        SHORTEST_TOKEN_SECONDS..=LONGEST_TOKEN_SECONDS => None,
-        _ => Some("may not specify a duration larger than 2^32 seconds"),
-    };
-    errors.extend(
-        detail.map(|detail| {
-            FieldError::invalid(format!("{path}.expirationSeconds"), seconds, detail)
-        }),
-    );
+    let mut errors = Vec::from_iter(checks::token_lifetime(path, seconds));
     // Upstream's path is that of the volume.
     let place = format!("{volume}.path");
     match text(token, "path") {
@@ -148,9 +134,7 @@ fn validate_bundle(bundle: &Value, path: &str) -> Vec<FieldError> {
                 errors.push(FieldError::required(&here, "must be a valid signer name"));
             }
             errors.extend(validate_signer_name(&here, signer));
-            if let Some(selector) = selector {
-                errors.extend(validate_label_selector(selector, &format!("{path}.labelSelector")));
-            }
+            errors.extend(checks::selector(bundle, "labelSelector", path));
         }
         (false, false) => {
             errors.push(FieldError::required(path, "either name or signerName must be specified"));
@@ -166,14 +150,9 @@ fn validate_certificate(certificate: &Value, path: &str) -> Vec<FieldError> {
     const SECONDS: &str = "maxExpirationSeconds";
     let signer = text(certificate, "signerName");
     let mut errors = validate_signer_name(&format!("{path}.signerName"), signer);
-    if let Some(annotations) = map(certificate, "userAnnotations") {
-        let path = format!("{path}.userAnnotations");
-        errors.extend(metadata::validate_annotations(annotations, &path));
-    }
+    errors.extend(checks::annotations(certificate, "userAnnotations", path));
     let kind = text(certificate, "keyType");
-    if !KEY_TYPES.contains(&kind) {
-        errors.push(FieldError::not_supported(format!("{path}.keyType"), kind, &KEY_TYPES));
-    }
+    errors.extend(checks::supported(format!("{path}.keyType"), kind, &KEY_TYPES));
     if has(certificate, SECONDS) {
         let seconds = number(certificate, SECONDS);
         let is_internal = signer.starts_with("kubernetes.io/");

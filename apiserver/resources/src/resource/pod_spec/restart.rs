@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::paths::indexed;
+use crate::resource::checks;
 use objects::fields::{at, has, items, text};
 use objects::validation::{FieldError, values};
 
@@ -21,10 +22,7 @@ pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
         let detail = "must specify restartPolicy when restart rules are used";
         errors.push(FieldError::required(format!("{path}.restartPolicy"), detail));
     }
-    if rules.len() > MAX_RULES {
-        let path = format!("{path}.restartPolicyRules");
-        errors.push(FieldError::too_many(path, rules.len(), MAX_RULES));
-    }
+    errors.extend(values::at_most(container, "restartPolicyRules", path, MAX_RULES));
     for (index, rule) in rules.iter().enumerate() {
         errors.extend(validate_rule(rule, &indexed(path, "restartPolicyRules", index)));
     }
@@ -33,23 +31,16 @@ pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
 
 fn validate_rule(rule: &Value, path: &str) -> Vec<FieldError> {
     const ACTIONS: [&str; 2] = ["Restart", "RestartAllContainers"];
-    let mut errors = Vec::new();
-    let mut one_of = |path: String, value: &str, known: &[&str]| {
-        if !known.contains(&value) {
-            errors.push(FieldError::not_supported(path, value, known));
-        }
-    };
-    one_of(format!("{path}.action"), text(rule, "action"), &ACTIONS);
+    let action = checks::supported(format!("{path}.action"), text(rule, "action"), &ACTIONS);
+    let mut errors = Vec::from_iter(action);
     let path = format!("{path}.exitCodes");
     let Some(codes) = at(rule, "exitCodes") else {
         errors.push(FieldError::required(path, "must be specified"));
         return errors;
     };
-    one_of(format!("{path}.operator"), text(codes, "operator"), &["In", "NotIn"]);
-    let count = items(codes, "values").len();
-    if count > MAX_EXIT_CODES {
-        errors.push(FieldError::too_many(format!("{path}.values"), count, MAX_EXIT_CODES));
-    }
+    let operator = text(codes, "operator");
+    errors.extend(checks::supported(format!("{path}.operator"), operator, &["In", "NotIn"]));
+    errors.extend(values::at_most(codes, "values", &path, MAX_EXIT_CODES));
     errors
 }
 
@@ -61,9 +52,7 @@ pub(super) fn validate_resize(container: &Value, policy: &str, path: &str) -> Ve
     let mut seen = BTreeSet::new();
     for (index, entry) in items(container, "resizePolicy").iter().enumerate() {
         let (resource, restart) = (text(entry, "resourceName"), text(entry, "restartPolicy"));
-        if !seen.insert(resource) {
-            errors.push(FieldError::duplicate(format!("{path}[{index}]"), resource));
-        }
+        errors.extend(checks::unique(&mut seen, format!("{path}[{index}]"), resource));
         errors.extend(FieldError::one_of(&path, resource, &["cpu", "memory"]));
         errors.extend(FieldError::one_of(&path, restart, &["NotRequired", "RestartContainer"]));
         if policy == "Never" && restart != "NotRequired" {

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::paths::indexed;
+use crate::resource::checks;
 use objects::fields::{at, has, items, number, text};
 use objects::validation::{FieldError, names, values};
 
@@ -22,13 +23,7 @@ fn validate_toleration(toleration: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let (key, operator, effect) =
         (text(toleration, "key"), text(toleration, "operator"), text(toleration, "effect"));
-    if !key.is_empty() {
-        errors.extend(
-            names::qualified_name(key)
-                .into_iter()
-                .map(|fault| FieldError::invalid(format!("{path}.key"), key, fault)),
-        );
-    }
+    errors.extend(checks::form_if_set(toleration, "key", path, names::qualified_name));
     if key.is_empty() && operator != "Exists" {
         errors.push(FieldError::invalid(
             format!("{path}.operator"),
@@ -90,8 +85,7 @@ pub(super) fn validate_node_affinity(spec: &Value, path: &str) -> Vec<FieldError
     if let Some(required) = at(affinity, REQUIRED) {
         errors.extend(validate_node_terms(required, &format!("{path}.{REQUIRED}")));
     }
-    for (index, entry) in items(affinity, PREFERRED).iter().enumerate() {
-        let here = indexed(&path, PREFERRED, index);
+    for (entry, here) in values::each(affinity, PREFERRED, &path) {
         errors.extend(validate_weight(entry, &here));
         let term = at(entry, "preference").unwrap_or(&Value::Null);
         // Upstream only warns about impossible values in preferences.
@@ -115,15 +109,13 @@ pub fn validate_node_terms(selector: &Value, path: &str) -> Vec<FieldError> {
         let detail = "must have at least one node selector term";
         return vec![FieldError::required(format!("{path}.nodeSelectorTerms"), detail)];
     }
-    let terms = terms.iter().enumerate();
-    let path = |index| indexed(path, "nodeSelectorTerms", index);
-    terms.flat_map(|(index, term)| validate_term(term, true, &path(index))).collect()
+    let terms = values::each(selector, "nodeSelectorTerms", path);
+    terms.flat_map(|(term, path)| validate_term(term, true, &path)).collect()
 }
 
 fn validate_term(term: &Value, checks_values: bool, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for (index, expression) in items(term, "matchExpressions").iter().enumerate() {
-        let here = indexed(path, "matchExpressions", index);
+    for (expression, here) in values::each(term, "matchExpressions", path) {
         errors.extend(validate_expression(expression, &here));
         if checks_values {
             errors.extend(validate_values(expression, names::label_value, &here));
@@ -181,9 +173,8 @@ fn validate_field(requirement: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_values(holder: &Value, check: names::NameCheck, path: &str) -> Vec<FieldError> {
-    let texts = items(holder, "values").iter().map(|value| value.as_str().unwrap_or_default());
-    let path = |index| indexed(path, "values", index);
-    texts.enumerate().flat_map(|(index, text)| values::form(path(index), text, check)).collect()
+    let texts = values::each(holder, "values", path);
+    texts.flat_map(|(value, path)| values::form(path, text(value, ""), check)).collect()
 }
 
 fn unknown_operator(operator: &str, path: &str) -> FieldError {

@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::context::Context;
 use super::volumes::validate_descending;
 use super::{sysctls, windows};
+use crate::resource::checks;
 use objects::fields::{at, flag, has, items, text};
 use objects::validation::{FieldError, values};
 
@@ -144,9 +145,7 @@ fn validate_app_armor(context: &Value, path: &str) -> Vec<FieldError> {
         let detail = "must be set when AppArmor type is Localhost";
         errors.push(FieldError::required(&path, detail));
     }
-    if name.len() > PROFILE_MAX_BYTES {
-        errors.push(FieldError::too_long(path, PROFILE_MAX_BYTES));
-    }
+    errors.extend(checks::max_bytes(path, name, PROFILE_MAX_BYTES));
     errors
 }
 

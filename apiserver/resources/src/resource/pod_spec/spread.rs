@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::paths::indexed;
 use super::scheduling::validate_weight;
+use crate::resource::checks;
 use objects::fields::{at, has, items, map, number, text};
-use objects::selector::validate_label_selector;
 use objects::validation::{FieldError, names, values};
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -20,8 +20,7 @@ pub(super) fn validate_affinity(spec: &Value, path: &str) -> Vec<FieldError> {
         for (index, term) in items(affinity, REQUIRED).iter().enumerate() {
             errors.extend(validate_term(term, &indexed(&path, REQUIRED, index)));
         }
-        for (index, entry) in items(affinity, PREFERRED).iter().enumerate() {
-            let here = indexed(&path, PREFERRED, index);
+        for (entry, here) in values::each(affinity, PREFERRED, &path) {
             errors.extend(validate_weight(entry, &here));
             let term = at(entry, "podAffinityTerm").unwrap_or(&Value::Null);
             errors.extend(validate_term(term, &format!("{here}.podAffinityTerm")));
@@ -33,9 +32,7 @@ pub(super) fn validate_affinity(spec: &Value, path: &str) -> Vec<FieldError> {
 fn validate_term(term: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for field in ["labelSelector", "namespaceSelector"] {
-        if let Some(selector) = at(term, field) {
-            errors.extend(validate_label_selector(selector, &format!("{path}.{field}")));
-        }
+        errors.extend(checks::selector(term, field, path));
     }
     for namespace in items(term, "namespaces").iter().filter_map(Value::as_str) {
         let path = format!("{path}.namespace");
@@ -114,10 +111,7 @@ fn validate_constraint(constraint: &Value, others: &[Value], path: &str) -> Vec<
     if key.is_empty() {
         errors.push(FieldError::required(format!("{path}.topologyKey"), "can not be empty"));
     }
-    if !ACTIONS.contains(&otherwise) {
-        let path = format!("{path}.whenUnsatisfiable");
-        errors.push(FieldError::not_supported(path, otherwise, &ACTIONS));
-    }
+    errors.extend(checks::supported(format!("{path}.whenUnsatisfiable"), otherwise, &ACTIONS));
     let is_same = |other: &Value| {
         text(other, "topologyKey") == key && text(other, "whenUnsatisfiable") == otherwise
     };
@@ -139,9 +133,7 @@ fn validate_constraint(constraint: &Value, others: &[Value], path: &str) -> Vec<
         errors.extend(values::one_of(constraint, field, path, &["Honor", "Ignore"]));
     }
     errors.extend(validate_label_keys(constraint, path));
-    if let Some(selector) = at(constraint, "labelSelector") {
-        errors.extend(validate_label_selector(selector, &format!("{path}.labelSelector")));
-    }
+    errors.extend(checks::selector(constraint, "labelSelector", path));
     errors
 }
 

@@ -8,6 +8,7 @@ use super::{
     annotations, claims, containers, env, mounts, network, pod_resources, ports, requirements,
     scheduling, security, spread, volumes, windows,
 };
+use crate::resource::checks;
 use objects::fields::{at, flag, has, items, map, text};
 use objects::validation::{FieldError, metadata, names, values};
 
@@ -20,9 +21,7 @@ pub fn validate_template(template: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let spec = at(template, "spec").unwrap_or(&Value::Null);
     // Upstream's paths leave out `metadata`.
-    if let Some(labels) = map(template, "metadata.labels") {
-        errors.extend(metadata::validate_labels(labels, &format!("{path}.labels")));
-    }
+    errors.extend(checks::labels(&template["metadata"], "labels", path));
     if let Some(own) = map(template, "metadata.annotations") {
         let path = format!("{path}.annotations");
         errors.extend(metadata::validate_annotations(own, &path));
@@ -51,9 +50,7 @@ pub fn validate(spec: &Value, path: &str, pod: Option<&str>) -> Vec<FieldError> 
     };
     errors.extend(policy("restartPolicy", &RESTART_POLICIES));
     errors.extend(policy("dnsPolicy", &DNS_POLICIES));
-    if let Some(selector) = map(spec, "nodeSelector") {
-        errors.extend(metadata::validate_labels(selector, &format!("{path}.nodeSelector")));
-    }
+    errors.extend(checks::labels(spec, "nodeSelector", path));
     errors.extend(security::validate_pod(spec, path));
     if flag(spec, "shareProcessNamespace") && flag(spec, "hostPID") {
         let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
@@ -74,9 +71,7 @@ pub fn validate(spec: &Value, path: &str, pod: Option<&str>) -> Vec<FieldError> 
     errors.extend(scheduling::validate_tolerations(tolerations, &format!("{path}.tolerations")));
     errors.extend(network::validate_aliases(spec, path));
     errors.extend(validate_names(spec, &["priorityClassName"], SUBDOMAIN, path));
-    if let Some(class) = at(spec, "runtimeClassName").and_then(Value::as_str) {
-        errors.extend(values::form(format!("{path}.runtimeClassName"), class, SUBDOMAIN));
-    }
+    errors.extend(values::optional_form(spec, "runtimeClassName", path, SUBDOMAIN));
     if has(spec, "preemptionPolicy") {
         errors.extend(policy("preemptionPolicy", &PREEMPTION_POLICIES));
     }
@@ -99,16 +94,12 @@ fn validate_names(
     check: names::NameCheck,
     path: &str,
 ) -> Vec<FieldError> {
-    let set = fields.iter().filter(|field| !text(spec, field).is_empty());
-    set.flat_map(|field| values::form(format!("{path}.{field}"), text(spec, field), check))
-        .collect()
+    fields.iter().flat_map(|field| checks::form_if_set(spec, field, path, check)).collect()
 }
 
 fn validate_deadline(spec: &Value, path: &str) -> Option<FieldError> {
-    let seconds = at(spec, "activeDeadlineSeconds")?.as_i64()?;
     let detail = "must be between 1 and 2147483647, inclusive";
-    (!(1..=i64::from(i32::MAX)).contains(&seconds))
-        .then(|| FieldError::invalid(format!("{path}.activeDeadlineSeconds"), seconds, detail))
+    checks::within(spec, "activeDeadlineSeconds", path, 1..=i64::from(i32::MAX), detail)
 }
 
 /// Validates the conditions under which the pod is ready, and is scheduled.

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::paths::indexed;
 use super::security::validate_id;
 use super::{containers, ephemeral, files, network_volumes, projected};
+use crate::resource::checks;
 use objects::amounts::quantity;
 use objects::fields::{at, has, items, text};
 use objects::validation::{FieldError, names, values};
@@ -45,6 +46,16 @@ const SOURCES: [(&str, &str); 30] = [
     ("ephemeral", "ephemeral"),
     ("image", "image"),
 ];
+pub const HOST_PATH_TYPES: [&str; 8] = [
+    "",
+    "BlockDevice",
+    "CharDevice",
+    "Directory",
+    "DirectoryOrCreate",
+    "File",
+    "FileOrCreate",
+    "Socket",
+];
 
 /// The valid volumes by name, and the errors of the others. `pod` is the pod's name, empty in a
 /// template.
@@ -58,14 +69,10 @@ pub(super) fn validate<'a>(
     for (index, volume) in list.iter().enumerate() {
         let here = indexed(path, "volumes", index);
         let name = text(volume, "name");
-        let name_path = format!("{here}.name");
         let mut faults = validate_source(volume, pod, &here);
-        match name {
-            "" => faults.push(FieldError::required(&name_path, "")),
-            name => faults.extend(values::form(&name_path, name, names::dns1123_label)),
-        }
+        faults.extend(values::required_form(volume, "name", &here, names::dns1123_label));
         if volumes.contains_key(name) {
-            faults.push(FieldError::duplicate(name_path, name));
+            faults.push(FieldError::duplicate(format!("{here}.name"), name));
         }
         if faults.is_empty() {
             volumes.insert(name, volume);
@@ -148,37 +155,15 @@ fn validate_one(kind: &str, source: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_host_path(source: &Value, path: &str) -> Vec<FieldError> {
-    const TYPES: [&str; 8] = [
-        "",
-        "BlockDevice",
-        "CharDevice",
-        "Directory",
-        "DirectoryOrCreate",
-        "File",
-        "FileOrCreate",
-        "Socket",
-    ];
     if let Some(error) = values::required(source, "path", path) {
         return vec![error];
     }
     let steps_up = validate_no_steps_up(text(source, "path"), &format!("{path}.path"));
-    steps_up.into_iter().chain(values::one_of(source, "type", path, &TYPES)).collect()
+    steps_up.into_iter().chain(values::one_of(source, "type", path, &HOST_PATH_TYPES)).collect()
 }
 
 fn validate_csi(source: &Value, path: &str) -> Vec<FieldError> {
-    const MAX_BYTES: usize = 63;
-    let name = text(source, "driver");
-    let driver = format!("{path}.driver");
-    let mut errors = Vec::new();
-    if name.is_empty() {
-        errors.push(FieldError::required(driver, ""));
-    } else {
-        if name.len() > MAX_BYTES {
-            errors.push(FieldError::too_long(&driver, MAX_BYTES));
-        }
-        let faults = names::dns1123_subdomain(&name.to_lowercase());
-        errors.extend(FieldError::each(&driver, name, faults));
-    }
+    let mut errors = checks::csi_driver(&format!("{path}.driver"), text(source, "driver"));
     if let Some(secret) = at(source, "nodePublishSecretRef") {
         match text(secret, "name") {
             "" => {
@@ -195,7 +180,7 @@ fn validate_csi(source: &Value, path: &str) -> Vec<FieldError> {
 }
 
 /// Refuses `..` in a path.
-pub(super) fn validate_no_steps_up(value: &str, path: &str) -> Option<FieldError> {
+pub fn validate_no_steps_up(value: &str, path: &str) -> Option<FieldError> {
     let steps_up = value.split('/').any(|part| part == "..");
     steps_up.then(|| FieldError::invalid(path, value, "must not contain '..'"))
 }

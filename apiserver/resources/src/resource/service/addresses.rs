@@ -6,8 +6,9 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 
 use super::traits::{is_headless, uses_cluster_ip};
-use objects::fields::{at, ensure, has, items, text};
-use objects::validation::{FieldError, ip};
+use crate::resource::checks;
+use objects::fields::{at, ensure, items, text};
+use objects::validation::{FieldError, ip, values};
 
 pub(super) const FAMILIES: [&str; 2] = ["IPv4", "IPv6"];
 const POLICIES: [&str; 3] = ["PreferDualStack", "RequireDualStack", "SingleStack"];
@@ -70,20 +71,12 @@ pub(super) fn validate_forms(service: &Value) -> Vec<FieldError> {
         _ => {}
     }
     let mut seen = BTreeSet::new();
-    for (index, family) in items(service, "spec.ipFamilies").iter().enumerate() {
-        let path = format!("spec.ipFamilies[{index}]");
+    for (family, path) in values::each(service, "spec.ipFamilies", "") {
         let family = family.as_str().unwrap_or_default();
-        if !FAMILIES.contains(&family) {
-            errors.push(FieldError::not_supported(&path, family, &FAMILIES));
-        }
-        if !seen.insert(family) {
-            errors.push(FieldError::duplicate(path, family));
-        }
+        errors.extend(checks::supported(&path, family, &FAMILIES));
+        errors.extend(checks::unique(&mut seen, path, family));
     }
-    let policy = text(service, POLICY);
-    if has(service, POLICY) && !POLICIES.contains(&policy) {
-        errors.push(FieldError::not_supported(POLICY, policy, &POLICIES));
-    }
+    errors.extend(values::one_of(service, POLICY, "", &POLICIES));
     errors.extend(validate_addresses(service, plural));
     errors
 }

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::traits::may_use_node_ports;
+use crate::resource::checks;
 use objects::fields::{at, items, number, text};
-use objects::validation::{FieldError, names};
-
-const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
+use objects::validation::{FieldError, names, values};
 
 /// Port of the kubelet, which a load balancer would open to the world.
 const KUBELET_PORT: i64 = 10_250;
@@ -63,33 +62,17 @@ fn validate_name<'a>(
     if name.is_empty() {
         return is_required.then(|| FieldError::required(path, "")).into_iter().collect();
     }
-    let mut errors = FieldError::each(&path, name, names::dns1123_label(name));
-    if !seen.insert(name) {
-        errors.push(FieldError::duplicate(path, name));
-    }
+    let mut errors = values::form(&path, name, names::dns1123_label);
+    errors.extend(checks::unique(seen, path, name));
     errors
 }
 
 fn validate_port(port: &Value, path: &str) -> Vec<FieldError> {
-    let refused = |field: &str, value: &Value, faults: Vec<String>| -> Vec<FieldError> {
-        let path = format!("{path}.{field}");
-        let error = |fault| FieldError::invalid(path.as_str(), value.clone(), fault);
-        faults.into_iter().map(error).collect()
-    };
-    let value = number(port, "port");
-    let mut errors = refused("port", &value.into(), names::port_number(value));
-    let protocol = text(port, "protocol");
-    errors.extend(FieldError::one_of(&format!("{path}.protocol"), protocol, &PROTOCOLS));
+    let mut errors = checks::port(&format!("{path}.port"), number(port, "port"));
+    errors.extend(checks::protocol(port, path));
     let target = at(port, "targetPort").cloned().unwrap_or_default();
-    let faults = match target.as_str() {
-        Some(name) => names::port_name(name),
-        None => names::port_number(target.as_i64().unwrap_or_default()),
-    };
-    errors.extend(refused("targetPort", &target, faults));
-    if let Some(application) = at(port, "appProtocol") {
-        let faults = names::qualified_name(application.as_str().unwrap_or_default());
-        errors.extend(refused("appProtocol", application, faults));
-    }
+    errors.extend(checks::port(&format!("{path}.targetPort"), target));
+    errors.extend(values::optional_form(port, "appProtocol", path, names::qualified_name));
     errors
 }
 

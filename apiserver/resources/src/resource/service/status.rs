@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use objects::fields::{has, items, text};
-use objects::validation::{FieldError, ip, names};
+use objects::validation::{FieldError, ip, names, values};
 
 const INGRESS: &str = "status.loadBalancer.ingress";
 
@@ -13,10 +13,8 @@ pub(super) fn validate(service: &Value) -> Vec<FieldError> {
         let detail = "may only be used when `spec.type` is 'LoadBalancer'";
         return vec![FieldError::forbidden(INGRESS, detail)];
     }
-    let points = points.iter().enumerate();
-    points
-        .flat_map(|(index, point)| validate_point(point, &format!("{INGRESS}[{index}]")))
-        .collect()
+    let points = values::each(service, INGRESS, "");
+    points.flat_map(|(point, path)| validate_point(point, &path)).collect()
 }
 
 fn validate_point(point: &Value, path: &str) -> Vec<FieldError> {
@@ -41,7 +39,7 @@ fn validate_point(point: &Value, path: &str) -> Vec<FieldError> {
     }
     if !host.is_empty() {
         let path = format!("{path}.hostname");
-        errors.extend(FieldError::each(&path, host, names::dns1123_subdomain(host)));
+        errors.extend(values::form(&path, host, names::dns1123_subdomain));
         if ip::looks_like_address(host) {
             errors.push(FieldError::invalid(path, host, "must be a DNS name, not an IP address"));
         }

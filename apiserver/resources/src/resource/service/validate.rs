@@ -5,8 +5,9 @@ use serde_json::Value;
 use super::super::endpoints::unusable;
 use super::ports;
 use super::traits::{is_external, is_headless, needs_health_port};
-use objects::fields::{at, entry, has, items, map, number, text};
-use objects::validation::{FieldError, ip, metadata, names, values};
+use crate::resource::checks;
+use objects::fields::{at, entry, has, items, number, text};
+use objects::validation::{FieldError, ip, names, values};
 
 const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
 const POLICIES: [&str; 2] = ["Cluster", "Local"];
@@ -24,9 +25,7 @@ pub(super) fn validate(service: &Value) -> Vec<FieldError> {
     }
     errors.extend(validate_type(service, kind, all_ports));
     errors.extend(ports::validate(all_ports));
-    if let Some(selector) = map(service, "spec.selector") {
-        errors.extend(metadata::validate_labels(selector, "spec.selector"));
-    }
+    errors.extend(checks::labels(service, "spec.selector", ""));
     errors.extend(validate_affinity(service));
     errors.extend(validate_external_ips(service));
     errors.extend(FieldError::one_of("spec.type", kind, &TYPES));

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{match_resources, row, rule};
-use crate::resource::{Column, Resource, Strategy};
+use super::{match_resources, row};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, has, text};
 use objects::selector::validate_label_selector;
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const ACTIONS: [&str; 3] = ["Audit", "Deny", "Warn"];
 
@@ -48,10 +48,7 @@ struct BindingStrategy {
 impl Strategy for BindingStrategy {
     fn validate(&self, binding: &Value) -> Vec<FieldError> {
         const POLICY: &str = "spec.policyName";
-        let mut errors = match text(binding, POLICY) {
-            "" => vec![FieldError::required(POLICY, "")],
-            name => FieldError::each(POLICY, name, names::dns1123_subdomain(name)),
-        };
+        let mut errors = values::required_form(binding, POLICY, "", names::dns1123_subdomain);
         errors.extend(validate_parameters(binding));
         if let Some(resources) = at(binding, "spec.matchResources") {
             errors.extend(match_resources::validate(resources, "spec.matchResources"));
@@ -71,7 +68,7 @@ fn validate_parameters(binding: &Value) -> Vec<FieldError> {
     let (name, selects) = (text(reference, "name"), has(reference, "selector"));
     let mut errors = Vec::new();
     if !name.is_empty() {
-        errors.extend(FieldError::each(&field("name"), name, names::path_segment(name)));
+        errors.extend(values::form(field("name"), name, names::path_segment));
         if selects {
             errors.push(FieldError::forbidden(field("name"), exclusive));
         }
@@ -95,7 +92,7 @@ fn validate_parameters(binding: &Value) -> Vec<FieldError> {
 
 fn validate_actions(binding: &Value) -> Vec<FieldError> {
     const PATH: &str = "spec.validationActions";
-    let actions = at(binding, "spec").map(|spec| rule::texts(spec, "validationActions"));
+    let actions = at(binding, "spec").map(|spec| checks::texts(spec, "validationActions"));
     let actions = actions.unwrap_or_default();
     if actions.is_empty() {
         return vec![FieldError::required(PATH, "")];
@@ -104,12 +101,8 @@ fn validate_actions(binding: &Value) -> Vec<FieldError> {
     let mut seen = BTreeSet::new();
     for (index, action) in actions.iter().enumerate() {
         let here = format!("{PATH}[{index}]");
-        if !ACTIONS.contains(action) {
-            errors.push(FieldError::not_supported(&here, *action, &ACTIONS));
-        }
-        if !seen.insert(*action) {
-            errors.push(FieldError::duplicate(here, *action));
-        }
+        errors.extend(checks::supported(&here, action, &ACTIONS));
+        errors.extend(checks::unique(&mut seen, here, action));
     }
     if seen.contains("Deny") && seen.contains("Warn") {
         let detail = "must not contain both Deny and Warn (repeating the same validation failure \

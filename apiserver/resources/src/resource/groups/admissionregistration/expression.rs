@@ -6,8 +6,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{items, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const MAX_CONDITIONS: usize = 64;
 
@@ -47,9 +48,7 @@ pub(super) fn validate_conditions(object: &Value, path: &str) -> Vec<FieldError>
     let path = format!("{path}.matchConditions");
     let conditions = items(object, "matchConditions");
     let mut errors = Vec::new();
-    if conditions.len() > MAX_CONDITIONS {
-        errors.push(FieldError::too_many(&path, conditions.len(), MAX_CONDITIONS));
-    }
+    errors.extend(checks::max_items(&path, conditions.len(), MAX_CONDITIONS));
     let mut seen = BTreeSet::new();
     for (index, condition) in conditions.iter().enumerate() {
         let here = format!("{path}[{index}]");
@@ -58,10 +57,8 @@ pub(super) fn validate_conditions(object: &Value, path: &str) -> Vec<FieldError>
         match text(condition, "name") {
             "" => errors.push(FieldError::required(at, "")),
             name => {
-                errors.extend(FieldError::each(&at, name, names::qualified_name(name)));
-                if !seen.insert(name) {
-                    errors.push(FieldError::duplicate(at, name));
-                }
+                errors.extend(values::form(&at, name, names::qualified_name));
+                errors.extend(checks::unique(&mut seen, at, name));
             }
         }
     }
@@ -71,8 +68,7 @@ pub(super) fn validate_conditions(object: &Value, path: &str) -> Vec<FieldError>
 /// Validates the variables of a policy's spec.
 pub(super) fn validate_variables(spec: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for (index, variable) in items(spec, "variables").iter().enumerate() {
-        let path = format!("spec.variables[{index}]");
+    for (variable, path) in values::each(spec, "variables", "spec") {
         let name = text(variable, "name");
         if name.trim().is_empty() {
             let detail = "name is not specified";

@@ -10,8 +10,8 @@ use objects::validation::{FieldError, names, values};
 pub(super) const MATCH_POLICIES: [&str; 2] = ["Equivalent", "Exact"];
 
 pub(super) fn validate(resources: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors: Vec<FieldError> =
-        values::one_of(resources, "matchPolicy", path, &MATCH_POLICIES).into_iter().collect();
+    let mut errors =
+        Vec::from_iter(values::one_of(resources, "matchPolicy", path, &MATCH_POLICIES));
     // Upstream names the second one by the field's former name.
     for (field, shown) in
         [("namespaceSelector", "namespaceSelector"), ("objectSelector", "labelSelector")]
@@ -63,12 +63,12 @@ pub(super) fn validate_param_kind(spec: &Value) -> Vec<FieldError> {
         errors.push(FieldError::invalid(VERSION, api_version, detail));
     } else {
         if !group.is_empty() {
-            errors.extend(FieldError::each(VERSION, group, names::dns1123_subdomain(group)));
+            errors.extend(values::form(VERSION, group, names::dns1123_subdomain));
         }
         if version.is_empty() {
             errors.push(FieldError::invalid(VERSION, api_version, "version must be specified"));
         } else {
-            errors.extend(FieldError::each(VERSION, version, names::dns1035_label(version)));
+            errors.extend(values::form(VERSION, version, names::dns1035_label));
         }
     }
     match text(spec, "paramKind.kind") {

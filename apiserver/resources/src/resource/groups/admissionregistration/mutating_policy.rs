@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
+use super::expression;
 use super::validating_policy::{param_kind, validate_shared};
-use super::{expression, rule};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, has, items, text};
 use objects::validation::FieldError;
 
@@ -50,7 +50,7 @@ impl Strategy for PolicyStrategy {
 fn validate_operations(rule: &Value) -> Vec<FieldError> {
     // As upstream, without the rule's index.
     const PATH: &str = "spec.matchConstraints.resourceRules.operations";
-    let operations = rule::texts(rule, "operations").into_iter();
+    let operations = checks::texts(rule, "operations").into_iter();
     operations
         .filter(|operation| !OPERATIONS.contains(operation))
         .map(|operation| FieldError::not_supported(PATH, operation, &OPERATIONS))

@@ -4,27 +4,26 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use objects::fields::{items, text};
+use crate::resource::checks;
 use objects::validation::{FieldError, names, values};
 
 const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 
 pub(super) fn validate(rule: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = validate_texts(rule, "operations", "operations", path);
-    for (index, operation) in texts(rule, "operations").into_iter().enumerate() {
-        if !OPERATIONS.contains(&operation) {
-            let path = format!("{path}.operations[{index}]");
-            errors.push(FieldError::not_supported(path, operation, &OPERATIONS));
-        }
+    for (index, operation) in checks::texts(rule, "operations").into_iter().enumerate() {
+        let path = format!("{path}.operations[{index}]");
+        errors.extend(checks::supported(path, operation, &OPERATIONS));
     }
     errors.extend(validate_texts(rule, "apiGroups", "API groups", path));
     errors.extend(validate_texts(rule, "apiVersions", "API versions", path));
-    for (index, version) in texts(rule, "apiVersions").into_iter().enumerate() {
+    for (index, version) in checks::texts(rule, "apiVersions").into_iter().enumerate() {
         if version.is_empty() {
             errors.push(FieldError::required(format!("{path}.apiVersions[{index}]"), ""));
         }
     }
-    errors.extend(validate_resources(&texts(rule, "resources"), &format!("{path}.resources")));
+    let resources = checks::texts(rule, "resources");
+    errors.extend(validate_resources(&resources, &format!("{path}.resources")));
     errors.extend(values::one_of(rule, "scope", path, &["*", "Cluster", "Namespaced"]));
     errors
 }
@@ -33,24 +32,18 @@ pub(super) fn validate(rule: &Value, path: &str) -> Vec<FieldError> {
 pub(super) fn validate_named(rule: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
-    for (index, name) in texts(rule, "resourceNames").into_iter().enumerate() {
+    for (index, name) in checks::texts(rule, "resourceNames").into_iter().enumerate() {
         let path = format!("{path}.resourceNames[{index}]");
-        errors.extend(FieldError::each(&path, name, names::path_segment(name)));
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(path, name));
-        }
+        errors.extend(values::form(&path, name, names::path_segment));
+        errors.extend(checks::unique(&mut seen, path, name));
     }
     errors.extend(validate(rule, path));
     errors
 }
 
-pub(super) fn texts<'a>(object: &'a Value, field: &str) -> Vec<&'a str> {
-    items(object, field).iter().map(|item| text(item, "")).collect()
-}
-
 /// A list is not empty, and has `*` alone or other values; `what` they are in messages.
 fn validate_texts(rule: &Value, field: &str, what: &str, path: &str) -> Vec<FieldError> {
-    let (values, path) = (texts(rule, field), format!("{path}.{field}"));
+    let (values, path) = (checks::texts(rule, field), format!("{path}.{field}"));
     if values.is_empty() {
         return vec![FieldError::required(path, "")];
     }

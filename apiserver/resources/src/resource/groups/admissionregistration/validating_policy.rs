@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{expression, match_resources};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, items, text};
 use objects::validation::{FieldError, names, validate_conditions, values};
 
@@ -96,9 +96,7 @@ fn validate_one(validation: &Value, path: &str) -> Vec<FieldError> {
 fn validate_annotations(policy: &Value, annotations: &[Value]) -> Vec<FieldError> {
     const PATH: &str = "spec.auditAnnotations";
     let mut errors = Vec::new();
-    if annotations.len() > MAX_ANNOTATIONS {
-        errors.push(FieldError::too_many(PATH, annotations.len(), MAX_ANNOTATIONS));
-    }
+    errors.extend(checks::max_items(PATH, annotations.len(), MAX_ANNOTATIONS));
     let mut seen = BTreeSet::new();
     for (index, annotation) in annotations.iter().enumerate() {
         let path = format!("{PATH}[{index}]");
@@ -112,9 +110,7 @@ fn validate_annotations(policy: &Value, annotations: &[Value]) -> Vec<FieldError
             let detail = format!("must not exceed {MAX_ANNOTATION_BYTES} bytes in length");
             errors.push(FieldError::required(format!("{path}.valueExpression"), detail));
         }
-        if !seen.insert(key) {
-            errors.push(FieldError::duplicate(format!("{path}.key"), key));
-        }
+        errors.extend(checks::unique(&mut seen, format!("{path}.key"), key));
     }
     errors
 }

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use super::match_resources::MATCH_POLICIES;
 use super::{expression, rule, webhook_client};
+use crate::resource::checks;
 use objects::fields::{at, items, text};
-use objects::selector::validate_label_selector;
 use objects::validation::{FieldError, names, values};
 
 /// Versions of AdmissionReview that an API server can send.
@@ -27,16 +27,10 @@ pub(super) fn validate(webhook: &Value, path: &str) -> Vec<FieldError> {
         errors.push(FieldError::required(format!("{path}.sideEffects"), detail));
     }
     errors.extend(values::one_of(webhook, "sideEffects", path, &SIDE_EFFECTS));
-    if let Some(seconds) = at(webhook, "timeoutSeconds").and_then(Value::as_i64)
-        && !TIMEOUT_SECONDS.contains(&seconds)
-    {
-        let detail = "the timeout value must be between 1 and 30 seconds";
-        errors.push(FieldError::invalid(format!("{path}.timeoutSeconds"), seconds, detail));
-    }
+    let detail = "the timeout value must be between 1 and 30 seconds";
+    errors.extend(checks::within(webhook, "timeoutSeconds", path, TIMEOUT_SECONDS, detail));
     for field in ["namespaceSelector", "objectSelector"] {
-        if let Some(selector) = at(webhook, field) {
-            errors.extend(validate_label_selector(selector, &format!("{path}.{field}")));
-        }
+        errors.extend(checks::selector(webhook, field, path));
     }
     let policies = ["IfNeeded", "Never"];
     errors.extend(values::one_of(webhook, "reinvocationPolicy", path, &policies));
@@ -61,7 +55,7 @@ fn validate_name(name: &str, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_versions(webhook: &Value, path: &str) -> Vec<FieldError> {
-    let versions = rule::texts(webhook, "admissionReviewVersions");
+    let versions = checks::texts(webhook, "admissionReviewVersions");
     let known = REVIEW_VERSIONS.join(", ");
     if versions.is_empty() {
         return vec![FieldError::required(path, format!("must specify one of {known}"))];
@@ -71,7 +65,7 @@ fn validate_versions(webhook: &Value, path: &str) -> Vec<FieldError> {
     for (index, version) in versions.iter().enumerate() {
         let here = format!("{path}[{index}]");
         if seen.insert(*version) {
-            errors.extend(FieldError::each(&here, version, names::dns1035_label(version)));
+            errors.extend(values::form(here, version, names::dns1035_label));
         } else {
             errors.push(FieldError::invalid(here, *version, "duplicate version"));
         }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, has, number, text};
 use objects::validation::{FieldError, names};
 
@@ -64,10 +65,7 @@ fn validate_service(service: &Value, path: &str) -> Vec<FieldError> {
             errors.push(FieldError::required(format!("{path}.{field}"), detail));
         }
     }
-    let port = number(service, "port");
-    errors.extend(names::port_number(port).into_iter().map(|fault| {
-        FieldError::invalid(format!("{path}.port"), port, format!("port is not valid: {fault}"))
-    }));
+    errors.extend(checks::service_port(&format!("{path}.port"), number(service, "port")));
     if has(service, "path") {
         errors.extend(validate_path(text(service, "path"), &format!("{path}.path")));
     }

@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::{row, webhook};
 use crate::resource::{Column, Resource, Strategy};
-use objects::fields::{items, text};
-use objects::validation::FieldError;
+use objects::fields::text;
+use objects::validation::{FieldError, values};
 
 pub fn validating_row() -> Resource {
     let (kind, plural) = ("ValidatingWebhookConfiguration", "validatingwebhookconfigurations");
@@ -30,8 +30,7 @@ impl Strategy for WebhookStrategy {
     fn validate(&self, configuration: &Value) -> Vec<FieldError> {
         let mut errors = Vec::new();
         let mut seen = BTreeSet::new();
-        for (index, webhook) in items(configuration, "webhooks").iter().enumerate() {
-            let path = format!("webhooks[{index}]");
+        for (webhook, path) in values::each(configuration, "webhooks", "") {
             errors.extend(webhook::validate(webhook, &path));
             let name = text(webhook, "name");
             if !name.is_empty() && !seen.insert(name) {

@@ -6,9 +6,9 @@
 use serde_json::{Value, json};
 
 use super::GROUP;
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, entry, flag, has, items, number, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 pub const PLURAL: &str = "apiservices";
 
@@ -121,9 +121,9 @@ impl Strategy for ApiServiceStrategy {
             let detail = "only v1 may have an empty group and it better be legacy kube";
             errors.push(FieldError::required("spec.group", detail));
         } else if !group.is_empty() {
-            errors.extend(FieldError::each("spec.group", group, names::dns1123_subdomain(group)));
+            errors.extend(values::form("spec.group", group, names::dns1123_subdomain));
         }
-        errors.extend(FieldError::each("spec.version", version, names::dns1035_label(version)));
+        errors.extend(values::form("spec.version", version, names::dns1035_label));
         for (field, most) in [
             ("spec.groupPriorityMinimum", MAX_GROUP_PRIORITY),
             ("spec.versionPriority", MAX_VERSION_PRIORITY),
@@ -165,14 +165,9 @@ fn validate_server(api: &Value) -> Vec<FieldError> {
         return errors;
     };
     for field in ["namespace", "name"] {
-        if text(service, field).is_empty() {
-            errors.push(FieldError::required(format!("spec.service.{field}"), ""));
-        }
+        errors.extend(values::required(service, field, "spec.service"));
     }
-    let port = number(service, "port");
-    errors.extend(names::port_number(port).into_iter().map(|fault| {
-        FieldError::invalid("spec.service.port", port, format!("port is not valid: {fault}"))
-    }));
+    errors.extend(checks::service_port("spec.service.port", number(service, "port")));
     if insecure && !bundle.is_empty() {
         let detail = "may not be true if caBundle is present";
         errors.push(FieldError::invalid(INSECURE, true, detail));

@@ -48,8 +48,7 @@ impl Strategy for RevisionStrategy {
     }
 
     fn validate_update(&self, revision: &Value, old: &Value) -> Vec<FieldError> {
-        let mut errors: Vec<FieldError> =
-            values::not_negative(revision, "revision", "").into_iter().collect();
+        let mut errors = Vec::from_iter(values::not_negative(revision, "revision", ""));
         if at(revision, "data") != at(old, "data") {
             let shown = at(revision, "data").cloned().unwrap_or_default();
             errors.push(FieldError::invalid("data", shown, "field is immutable"));

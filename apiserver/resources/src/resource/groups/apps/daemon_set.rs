@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::resource::deployment::{Share, share, validate_share};
-use crate::resource::labels::{container_cells, format_labels, format_selector};
+use crate::resource::labels::format_labels;
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
 use objects::fields::{at, ensure, entry, has, items, map, same_at, set_default, text};
 use objects::selector::{LabelSelector, validate_label_selector};
@@ -15,7 +15,6 @@ const ROLLING: &str = "spec.updateStrategy.rollingUpdate";
 
 pub fn row() -> Resource {
     let count = |name, path, description| Column::new(name, "integer", description).at(path);
-    let wide = |name, description| Column::wide(name, "string", description);
     Resource::row("DaemonSet", "daemonsets", DaemonSetStrategy)
         .in_group("apps")
         .with_generation()
@@ -32,12 +31,9 @@ pub fn row() -> Resource {
             Column::new("Node Selector", "string", "Labels of the nodes.")
                 .by(|set, _| format_labels(set, "spec.template.spec.nodeSelector").into()),
             Column::age(),
-            wide("Containers", "Names of the template's containers.")
-                .by(|set, _| container_cells(set, "spec.template.spec")[0].clone()),
-            wide("Images", "Images of the template's containers.")
-                .by(|set, _| container_cells(set, "spec.template.spec")[1].clone()),
-            wide("Selector", "Labels of the pods.")
-                .by(|set, _| format_selector(set, "spec.selector").into()),
+            workload::containers_column(),
+            workload::images_column(),
+            workload::selector_column(),
         ])
 }
 
@@ -90,8 +86,7 @@ impl Strategy for DaemonSetStrategy {
     }
 
     fn validate_update(&self, set: &Value, old: &Value) -> Vec<FieldError> {
-        let mut errors: Vec<FieldError> =
-            values::unchanged(set, old, "spec.selector").into_iter().collect();
+        let mut errors = Vec::from_iter(values::unchanged(set, old, "spec.selector"));
         errors.extend(self.validate(set));
         errors
     }
@@ -105,7 +100,7 @@ impl Strategy for DaemonSetStrategy {
     }
 
     fn validate_status_update(&self, set: &Value, _old: &Value) -> Vec<FieldError> {
-        [
+        let counts = [
             "currentNumberScheduled",
             "numberMisscheduled",
             "desiredNumberScheduled",
@@ -115,10 +110,8 @@ impl Strategy for DaemonSetStrategy {
             "numberAvailable",
             "numberUnavailable",
             "collisionCount",
-        ]
-        .iter()
-        .filter_map(|field| values::not_negative(set, &format!("status.{field}"), ""))
-        .collect()
+        ];
+        workload::validate_counts(set, &counts)
     }
 }
 

@@ -3,7 +3,6 @@
 mod controller_revision;
 mod daemon_set;
 mod stateful_set;
-mod stateful_set_cells;
 
 use crate::resource::Resource;
 

@@ -2,10 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::stateful_set_cells::columns;
 use crate::resource::deployment::{Share, share, validate_share};
 use crate::resource::groups::core::validate_claim_spec;
-use crate::resource::{Resource, Strategy, pod_spec, workload};
+use crate::resource::{Column, Resource, Strategy, checks, pod_spec, workload};
 use objects::fields::{at, ensure, has, items, items_mut, number, set_default, text};
 use objects::validation::{FieldError, names, values};
 
@@ -21,7 +20,13 @@ pub fn row() -> Resource {
         .in_all()
         .status()
         .scale()
-        .columns(columns())
+        .columns(vec![
+            Column::object_name(),
+            workload::ready_column(),
+            Column::age(),
+            workload::containers_column(),
+            workload::images_column(),
+        ])
 }
 
 struct StatefulSetStrategy;
@@ -84,24 +89,11 @@ impl Strategy for StatefulSetStrategy {
     }
 
     fn validate_status_update(&self, set: &Value, _old: &Value) -> Vec<FieldError> {
-        let counts = ["readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"];
-        let all =
-            ["replicas"].iter().chain(&counts).chain(&["observedGeneration", "collisionCount"]);
-        let mut errors: Vec<FieldError> = all
-            .filter_map(|field| values::not_negative(set, &format!("status.{field}"), ""))
-            .collect();
-        let mut at_most = |field: &str, bound: &str, detail: &str| {
-            let path = format!("status.{field}");
-            let count = number(set, &path);
-            if count > number(set, &format!("status.{bound}")) {
-                errors.push(FieldError::invalid(path, count, detail));
-            }
-        };
-        for field in counts {
-            at_most(field, "replicas", "cannot be greater than status.replicas");
-        }
-        let detail = "cannot be greater than status.readyReplicas";
-        at_most("availableReplicas", "readyReplicas", detail);
+        let parts = ["readyReplicas", "currentReplicas", "updatedReplicas", "availableReplicas"];
+        let counts =
+            [&["replicas"][..], &parts, &["observedGeneration", "collisionCount"]].concat();
+        let mut errors = workload::validate_counts(set, &counts);
+        errors.extend(workload::validate_bounds(set, &parts, "status.readyReplicas"));
         errors
     }
 }
@@ -121,10 +113,7 @@ fn validate_spec(set: &Value) -> Vec<FieldError> {
     for field in ["replicas", "minReadySeconds", "ordinals.start"] {
         errors.extend(values::not_negative(set, &format!("spec.{field}"), ""));
     }
-    let service = text(set, "spec.serviceName");
-    if !service.is_empty() {
-        errors.extend(values::form("spec.serviceName", service, names::dns1123_label));
-    }
+    errors.extend(checks::form_if_set(set, "spec.serviceName", "", names::dns1123_label));
     let (selector, faults) = workload::validate_selector(set, "statefulset");
     errors.extend(faults);
     if selector.is_some() {

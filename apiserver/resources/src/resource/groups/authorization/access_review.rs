@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use objects::fields::{at, has, items, text};
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 const RESOURCE: &str = "spec.resourceAttributes";
 const PATH: &str = "spec.nonResourceAttributes";
@@ -50,13 +50,8 @@ fn validate_selector(review: &Value, path: &str) -> Vec<FieldError> {
         let detail = format!("when {path} is specified, requirements or rawSelector is required");
         return vec![FieldError::required(format!("{path}.requirements"), detail)];
     }
-    requirements
-        .iter()
-        .enumerate()
-        .flat_map(|(index, requirement)| {
-            validate_requirement(requirement, &format!("{path}.requirements[{index}]"))
-        })
-        .collect()
+    let requirements = values::each(selector, "requirements", path);
+    requirements.flat_map(|(requirement, path)| validate_requirement(requirement, &path)).collect()
 }
 
 fn validate_requirement(requirement: &Value, path: &str) -> Vec<FieldError> {

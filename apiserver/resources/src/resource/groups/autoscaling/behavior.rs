@@ -68,8 +68,7 @@ fn validate_rules(rules: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_policy(policy: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors: Vec<FieldError> =
-        values::one_of(policy, "type", path, &["Percent", "Pods"]).into_iter().collect();
+    let mut errors = Vec::from_iter(values::one_of(policy, "type", path, &["Percent", "Pods"]));
     for field in ["value", "periodSeconds"] {
         let value = number(policy, field);
         if value <= 0 {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::{behavior, conversion, metrics, targets};
 use crate::resource::conversion::{no_more_rules, same_error};
-use crate::resource::{Column, Conversion, Resource, Strategy};
+use crate::resource::{Column, Conversion, Resource, Strategy, workload};
 use objects::fields::{at, items, number, set_default, text};
 use objects::validation::{FieldError, names, values};
 
@@ -62,8 +62,7 @@ impl Strategy for AutoscalerStrategy {
     fn validate(&self, autoscaler: &Value) -> Vec<FieldError> {
         let least = at(autoscaler, "spec.minReplicas").and_then(Value::as_i64);
         let most = number(autoscaler, "spec.maxReplicas");
-        let mut errors: Vec<FieldError> =
-            values::not_negative(autoscaler, "spec.minReplicas", "").into_iter().collect();
+        let mut errors = Vec::from_iter(values::not_negative(autoscaler, "spec.minReplicas", ""));
         if most < least.unwrap_or(1) {
             let detail = "must be greater than or equal to `minReplicas`";
             errors.push(FieldError::invalid("spec.maxReplicas", most, detail));
@@ -86,10 +85,7 @@ impl Strategy for AutoscalerStrategy {
     }
 
     fn validate_status_update(&self, autoscaler: &Value, _old: &Value) -> Vec<FieldError> {
-        ["status.currentReplicas", "status.desiredReplicas"]
-            .into_iter()
-            .filter_map(|field| values::not_negative(autoscaler, field, ""))
-            .collect()
+        workload::validate_counts(autoscaler, &["currentReplicas", "desiredReplicas"])
     }
 
     fn cells(&self, autoscaler: &Value, now: i64) -> Option<Vec<Value>> {

@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use super::horizontal_pod_autoscaler::validate_reference;
+use crate::resource::checks;
 use crate::resource::pod_spec::validate_resource_name;
 use objects::amounts::quantity;
-use objects::fields::{at, has, items, number, text};
-use objects::selector::validate_label_selector;
+use objects::fields::{at, has, items, text};
 use objects::validation::{FieldError, names, values};
 
 /// Types of metrics and the fields that describe them, in upstream's order.
@@ -22,10 +22,8 @@ const TYPE_NAMES: [&str; 5] = ["ContainerResource", "External", "Object", "Pods"
 /// `to_zero` if there may be no pods, which then have no metrics themselves.
 pub fn validate(autoscaler: &Value, to_zero: bool) -> Vec<FieldError> {
     let metrics = items(autoscaler, "spec.metrics");
-    let mut errors: Vec<FieldError> = metrics
-        .iter()
-        .enumerate()
-        .flat_map(|(index, metric)| validate_metric(metric, &format!("spec.metrics[{index}]")))
+    let mut errors: Vec<FieldError> = values::each(autoscaler, "spec.metrics", "")
+        .flat_map(|(metric, path)| validate_metric(metric, &path))
         .collect();
     let is_outside = |metric: &Value| matches!(text(metric, "type"), "Object" | "External");
     if to_zero && !metrics.iter().any(is_outside) {
@@ -102,9 +100,7 @@ fn validate_name(source: &Value, path: &str) -> Vec<FieldError> {
         errors.push(FieldError::required(format!("{path}.name"), detail));
     }
     errors.extend(values::form(format!("{path}.name"), name, names::path_segment));
-    if let Some(selector) = at(source, "metric.selector") {
-        errors.extend(validate_label_selector(selector, &format!("{path}.selector")));
-    }
+    errors.extend(checks::selector(&source["metric"], "selector", path));
     errors
 }
 
@@ -127,13 +123,8 @@ fn validate_target(target: &Value, path: &str) -> Vec<FieldError> {
             errors.push(FieldError::invalid(path, amount.to_string(), "must be positive"));
         }
     }
-    if has(target, "averageUtilization") && number(target, "averageUtilization") < 1 {
-        errors.push(FieldError::invalid(
-            format!("{path}.averageUtilization"),
-            number(target, "averageUtilization"),
-            "must be greater than 0",
-        ));
-    }
+    let detail = "must be greater than 0";
+    errors.extend(checks::within(target, "averageUtilization", path, 1.., detail));
     errors
 }
 

@@ -3,11 +3,11 @@
 use serde_json::{Value, json};
 
 use super::job_spec;
-use crate::resource::labels::{container_cells, format_selector};
+use crate::resource::labels::{container_cell, format_selector};
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
 use objects::fields::{at, flag, has, same_at, text};
 use objects::schedule;
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 /// The name of a job is that of its CronJob, a dash and the minute: ten more characters.
 const NAME_MAX: usize = 52;
@@ -33,11 +33,9 @@ pub fn row() -> Resource {
             Column::new("Last Schedule", "string", "Time since the last job was created.")
                 .by(last_schedule),
             Column::age(),
-            Column::wide("Containers", "string", "Names of the template's containers.")
-                .by(|object, _| container_cells(object, PODS)[0].clone()),
-            Column::wide("Images", "string", "Images of the template's containers.")
-                .by(|object, _| container_cells(object, PODS)[1].clone()),
-            Column::wide("Selector", "string", "Labels of the pods.")
+            workload::containers_column().by(|object, _| container_cell(object, PODS, "name")),
+            workload::images_column().by(|object, _| container_cell(object, PODS, "image")),
+            workload::selector_column()
                 .by(|object, _| format_selector(object, "spec.jobTemplate.spec.selector").into()),
         ])
 }
@@ -109,7 +107,7 @@ fn pod_warnings(cron_job: &Value) -> Vec<String> {
 /// `old` is null for a new object.
 fn validate(cron_job: &Value, old: &Value) -> Vec<FieldError> {
     let mut errors = validate_schedule(cron_job, old);
-    let not_negative = |path| workload::validate_not_negative(cron_job, path);
+    let not_negative = |path| values::not_negative(cron_job, path, "");
     errors.extend(not_negative("spec.startingDeadlineSeconds"));
     if has(cron_job, "spec.timeZone") && at(cron_job, "spec.timeZone") != at(old, "spec.timeZone") {
         errors.extend(validate_zone(text(cron_job, "spec.timeZone")));
@@ -129,9 +127,7 @@ fn validate(cron_job: &Value, old: &Value) -> Vec<FieldError> {
     }
     errors.extend(not_negative("spec.successfulJobsHistoryLimit"));
     errors.extend(not_negative("spec.failedJobsHistoryLimit"));
-    if text(cron_job, "spec.schedule").is_empty() {
-        errors.push(FieldError::required("spec.schedule", ""));
-    }
+    errors.extend(values::required(cron_job, "spec.schedule", ""));
     errors
 }
 

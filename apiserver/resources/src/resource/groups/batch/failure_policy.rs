@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, has, items, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const MAX_RULES: usize = 20;
 const MAX_EXIT_CODES: usize = 255;
@@ -19,9 +20,7 @@ pub(super) fn validate(spec: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let rules = items(spec, "podFailurePolicy.rules");
     let path = format!("{path}.podFailurePolicy.rules");
-    if rules.len() > MAX_RULES {
-        errors.push(FieldError::too_many(&path, rules.len(), MAX_RULES));
-    }
+    errors.extend(checks::max_items(&path, rules.len(), MAX_RULES));
     let lists = ["template.spec.containers", "template.spec.initContainers"].into_iter();
     let containers: BTreeSet<&str> =
         lists.flat_map(|list| items(spec, list)).map(|container| text(container, "name")).collect();
@@ -110,14 +109,11 @@ fn validate_codes(codes: &Value, containers: &BTreeSet<&str>, path: &str) -> Vec
 }
 
 fn validate_conditions(conditions: &[Value], path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    if conditions.len() > MAX_CONDITIONS {
-        errors.push(FieldError::too_many(path, conditions.len(), MAX_CONDITIONS));
-    }
+    let mut errors = Vec::from_iter(checks::max_items(path, conditions.len(), MAX_CONDITIONS));
     for (index, condition) in conditions.iter().enumerate() {
         let at = |field: &str| format!("{path}[{index}].{field}");
         let kind = text(condition, "type");
-        errors.extend(FieldError::each(&at("type"), kind, names::qualified_name(kind)));
+        errors.extend(values::form(at("type"), kind, names::qualified_name));
         match text(condition, "status") {
             "" => errors.push(FieldError::required(at("status"), valid_values(&STATUSES))),
             status if !STATUSES.contains(&status) => {

@@ -3,8 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{job_spec, job_status, job_update};
-use crate::resource::age::{age, human_duration, unix_seconds};
-use crate::resource::labels::{container_cells, format_selector};
+use crate::resource::age::{human_duration, unix_seconds};
 use crate::resource::{Column, Resource, Strategy, pod_spec, workload};
 use objects::fields::{at, ensure, entry, flag, has, map, number, set_default, text};
 use objects::selector::{LabelSelector, validate_label_selector};
@@ -24,13 +23,15 @@ pub fn row() -> Resource {
         .selectable(&["status.successful"])
         .columns(vec![
             Column::object_name(),
-            Column::new("Status", "string", "State of the job."),
-            Column::new("Completions", "string", "Succeeded pods of those there should be."),
-            Column::new("Duration", "string", "Time from the start to the completion."),
+            Column::new("Status", "string", "State of the job.").by(|job, _| state(job).into()),
+            Column::new("Completions", "string", "Succeeded pods of those there should be.")
+                .by(|job, _| completions(job).into()),
+            Column::new("Duration", "string", "Time from the start to the completion.")
+                .by(|job, now| duration(job, now).into()),
             Column::age(),
-            Column::wide("Containers", "string", "Names of the template's containers."),
-            Column::wide("Images", "string", "Images of the template's containers."),
-            Column::wide("Selector", "string", "Labels of the pods."),
+            workload::containers_column(),
+            workload::images_column(),
+            workload::selector_column(),
         ])
 }
 
@@ -111,20 +112,6 @@ impl Strategy for JobStrategy {
 
     fn selectable_values(&self, job: &Value) -> Option<Vec<String>> {
         Some(vec![number(job, "status.succeeded").to_string()])
-    }
-
-    fn cells(&self, job: &Value, now: i64) -> Option<Vec<Value>> {
-        let [containers, images] = container_cells(job, "spec.template.spec");
-        Some(vec![
-            text(job, "metadata.name").into(),
-            state(job).into(),
-            completions(job).into(),
-            duration(job, now).into(),
-            age(job, now).into(),
-            containers,
-            images,
-            format_selector(job, "spec.selector").into(),
-        ])
     }
 }
 

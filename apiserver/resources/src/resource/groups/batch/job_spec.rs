@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{failure_policy, success_policy};
-use crate::resource::{pod_spec, workload};
+use crate::resource::{checks, pod_spec};
 use objects::fields::{at, has, number, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 /// Limits of indexed Jobs.
 const MAX_INDEXED_PARALLELISM: i64 = 100_000;
@@ -29,7 +29,7 @@ pub(super) fn validate(object: &Value, path: &str) -> Vec<FieldError> {
         "backoffLimitPerIndex",
         "maxFailedIndexes",
     ] {
-        errors.extend(workload::validate_not_negative(object, &format!("{path}.{field}")));
+        errors.extend(values::not_negative(spec, field, path));
     }
     errors.extend(validate_manager(spec, format!("{path}.managedBy")));
     errors.extend(validate_mode(spec, path));
@@ -39,7 +39,7 @@ pub(super) fn validate(object: &Value, path: &str) -> Vec<FieldError> {
     if has(spec, "successPolicy") {
         errors.extend(success_policy::validate(spec, path));
     }
-    errors.extend(validate_replacement(spec, format!("{path}.podReplacementPolicy")));
+    errors.extend(validate_replacement(spec, path));
     errors.extend(validate_template(spec, &format!("{path}.template")));
     errors
 }
@@ -52,10 +52,8 @@ fn validate_manager(spec: &Value, path: String) -> Vec<FieldError> {
     if manager.is_empty() {
         return vec![FieldError::required(path, "")];
     }
-    let mut errors = FieldError::each(&path, manager, names::domain_prefixed_path(manager));
-    if manager.len() > MANAGER_MAX_BYTES {
-        errors.push(FieldError::too_long(path, MANAGER_MAX_BYTES));
-    }
+    let mut errors = values::form(&path, manager, names::domain_prefixed_path);
+    errors.extend(checks::max_bytes(path, manager, MANAGER_MAX_BYTES));
     errors
 }
 
@@ -130,14 +128,12 @@ fn validate_indexed(spec: &Value, path: &str) -> Vec<FieldError> {
 }
 
 /// With a failure policy, a pod must have failed before its replacement is made.
-fn validate_replacement(spec: &Value, path: String) -> Option<FieldError> {
+fn validate_replacement(spec: &Value, path: &str) -> Option<FieldError> {
     let policies: &[&str] = match has(spec, "podFailurePolicy") {
         true => &["Failed"],
         false => &["Failed", "TerminatingOrFailed"],
     };
-    let policy = text(spec, "podReplacementPolicy");
-    let is_bad = has(spec, "podReplacementPolicy") && !policies.contains(&policy);
-    is_bad.then(|| FieldError::not_supported(path, policy, policies))
+    values::one_of(spec, "podReplacementPolicy", path, policies)
 }
 
 fn validate_template(spec: &Value, path: &str) -> Vec<FieldError> {

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::indexes;
 use crate::resource::age::unix_seconds;
-use crate::resource::workload::validate_not_negative;
+use crate::resource::workload::validate_counts;
 use objects::fields::{at, flag, has as has_field, items, number, same_at, text};
 use objects::validation::FieldError;
 
@@ -27,10 +27,8 @@ fn is(job: &Value, kind: &str, status: &str) -> bool {
 }
 
 pub(super) fn validate(job: &Value, old: &Value) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    for field in ["active", "succeeded", "failed", "ready", "terminating"] {
-        errors.extend(validate_not_negative(job, &format!("status.{field}")));
-    }
+    let counts = ["active", "succeeded", "failed", "ready", "terminating"];
+    let mut errors = validate_counts(job, &counts);
     errors.extend(validate_uncounted(job));
     let change = Change { job, old };
     errors.extend(change.validate_outcome());

@@ -3,15 +3,14 @@
 use serde_json::Value;
 
 use super::job_status;
-use crate::resource::immutable;
 use objects::fields::{at, flag, has, number, same, same_at, text};
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 const IMMUTABLE: &str = "field is immutable";
 
 pub(super) fn validate(job: &Value, old: &Value) -> Vec<FieldError> {
     let mut errors: Vec<FieldError> = validate_completions(job, old).into_iter().collect();
-    errors.extend(immutable(job, old, "spec.selector"));
+    errors.extend(values::unchanged(job, old, "spec.selector"));
     errors.extend(validate_template(job, old));
     for path in [
         "spec.completionMode",
@@ -20,7 +19,7 @@ pub(super) fn validate(job: &Value, old: &Value) -> Vec<FieldError> {
         "spec.managedBy",
         "spec.successPolicy",
     ] {
-        errors.extend(immutable(job, old, path));
+        errors.extend(values::unchanged(job, old, path));
     }
     errors
 }
@@ -29,7 +28,7 @@ pub(super) fn validate(job: &Value, old: &Value) -> Vec<FieldError> {
 fn validate_completions(job: &Value, old: &Value) -> Option<FieldError> {
     const PATH: &str = "spec.completions";
     if text(job, "spec.completionMode") != "Indexed" {
-        return immutable(job, old, PATH);
+        return values::unchanged(job, old, PATH);
     }
     let completions = number(job, PATH);
     let is_scaled = completions == number(job, "spec.parallelism");

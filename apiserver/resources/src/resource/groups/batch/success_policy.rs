@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::indexes;
+use crate::resource::checks;
 use objects::fields::{at, has, items, number, text};
 use objects::validation::FieldError;
 
@@ -23,9 +24,7 @@ pub(super) fn validate(spec: &Value, path: &str) -> Vec<FieldError> {
         let detail = "at least one rules must be specified when the successPolicy is specified";
         errors.push(FieldError::required(&path, detail));
     }
-    if rules.len() > MAX_RULES {
-        errors.push(FieldError::too_many(&path, rules.len(), MAX_RULES));
-    }
+    errors.extend(checks::max_items(&path, rules.len(), MAX_RULES));
     let completions = number(spec, "completions");
     for (index, rule) in rules.iter().enumerate() {
         errors.extend(validate_rule(rule, completions, &format!("{path}[{index}]")));
@@ -43,9 +42,7 @@ fn validate_rule(rule: &Value, completions: i64, path: &str) -> Vec<FieldError> 
     let mut total = 0;
     if has_indexes {
         let (path, given) = (format!("{path}.succeededIndexes"), text(rule, "succeededIndexes"));
-        if given.len() > INDEXES_MAX_BYTES {
-            errors.push(FieldError::too_long(&path, INDEXES_MAX_BYTES));
-        }
+        errors.extend(checks::max_bytes(&path, given, INDEXES_MAX_BYTES));
         match indexes::parse(given, completions) {
             Ok(intervals) => total = indexes::count(&intervals),
             Err(fault) => {

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
+use crate::resource::checks;
 use objects::amounts::amount;
 use objects::fields::{at, items, same_at, text};
 use objects::quantity::Quantity;
-use objects::selector::validate_label_selector;
 use objects::validation::{FieldError, names, values};
 
 pub const ACCESS_MODES: [&str; 4] =
@@ -21,9 +21,7 @@ pub fn validate(spec: &Value, path: &str) -> Vec<FieldError> {
         let detail = "at least 1 access mode is required";
         errors.push(FieldError::required(&modes_path, detail));
     }
-    if let Some(selector) = at(spec, "selector") {
-        errors.extend(validate_label_selector(selector, &format!("{path}.selector")));
-    }
+    errors.extend(checks::selector(spec, "selector", path));
     errors.extend(validate_modes(&modes, &modes_path));
     if modes.contains(&"ReadWriteOncePod") && modes.iter().any(|mode| *mode != "ReadWriteOncePod") {
         let detail = "may not use ReadWriteOncePod with other access modes";
@@ -31,11 +29,7 @@ pub fn validate(spec: &Value, path: &str) -> Vec<FieldError> {
     }
     errors.extend(validate_size(spec, path));
     for field in ["storageClassName", "volumeAttributesClassName"] {
-        let name = text(spec, field);
-        if !name.is_empty() {
-            let check = names::dns1123_subdomain;
-            errors.extend(values::form(format!("{path}.{field}"), name, check));
-        }
+        errors.extend(checks::form_if_set(spec, field, path, names::dns1123_subdomain));
     }
     errors.extend(values::one_of(spec, "volumeMode", path, &VOLUME_MODES));
     errors.extend(validate_sources(spec, path));
@@ -73,10 +67,7 @@ fn validate_sources(spec: &Value, path: &str) -> Vec<FieldError> {
             let detail = "must be 'PersistentVolumeClaim' when referencing the default apiGroup";
             errors.push(FieldError::invalid(&here, kind, detail));
         }
-        if !group.is_empty() {
-            let check = names::dns1123_subdomain;
-            errors.extend(values::form(format!("{here}.apiGroup"), group, check));
-        }
+        errors.extend(checks::form_if_set(source, "apiGroup", &here, names::dns1123_subdomain));
     }
     if at(spec, "dataSource").is_some() && at(spec, "dataSourceRef").is_some() {
         let same = |field: &str| {

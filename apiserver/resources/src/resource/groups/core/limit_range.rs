@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value};
 
 use super::resource_names;
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::amounts::amount;
-use objects::fields::{ensure, has, items, items_mut, map, text};
+use objects::fields::{ensure, has, items_mut, map, text};
 use objects::quantity::Quantity;
 use objects::validation::{FieldError, names, values};
 
@@ -34,13 +34,10 @@ impl Strategy for RangeStrategy {
     fn validate(&self, range: &Value) -> Vec<FieldError> {
         let mut errors = Vec::new();
         let mut types = BTreeSet::new();
-        for (index, limit) in items(range, "spec.limits").iter().enumerate() {
-            let path = format!("spec.limits[{index}]");
+        for (limit, path) in values::each(range, "spec.limits", "") {
             let kind = text(limit, "type");
             errors.extend(validate_type(kind, &format!("{path}.type")));
-            if !types.insert(kind) {
-                errors.push(FieldError::duplicate(format!("{path}.type"), kind));
-            }
+            errors.extend(checks::unique(&mut types, format!("{path}.type"), kind));
             errors.extend(validate_limit(limit, kind, &path));
         }
         errors

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::volume_cells::{access_modes, class, phase, size, text_or_unset};
 use super::{claim_spec, volume_source};
 use crate::resource::pod_spec::validate_node_terms;
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::amounts::quantity;
 use objects::fields::{at, has, items, map, same_at, set_default, text};
 use objects::quantity::Quantity;
@@ -80,10 +80,8 @@ impl Strategy for VolumeStrategy {
                 "may not be 'recycle' for a hostPath mount of '/'",
             ));
         }
-        let class = text(spec, "storageClassName");
-        if !class.is_empty() {
-            errors.extend(values::form("spec.storageClassName", class, names::dns1123_subdomain));
-        }
+        let check = names::dns1123_subdomain;
+        errors.extend(checks::form_if_set(spec, "storageClassName", "spec", check));
         errors.extend(validate_attributes_class(spec));
         let modes = &claim_spec::VOLUME_MODES;
         errors.extend(values::one_of(volume, "spec.volumeMode", "", modes));

@@ -62,9 +62,7 @@ impl Strategy for ClaimStrategy {
 
     fn validate_status_update(&self, claim: &Value, _old: &Value) -> Vec<FieldError> {
         let mut errors = objects::amounts::validate_quantities(claim, "status.capacity");
-        if text(claim, "status.phase").is_empty() {
-            errors.push(FieldError::required("status.phase", ""));
-        }
+        errors.extend(values::required(claim, "status.phase", ""));
         errors
     }
 }

@@ -2,26 +2,21 @@
 
 use serde_json::Value;
 
-use crate::resource::labels::{container_cells, format_labels};
+use crate::resource::labels::{container_cell, format_labels};
 use crate::resource::{Column, Resource, Strategy, pod_spec};
 use objects::fields::{at, ensure};
 use objects::validation::FieldError;
 
 pub fn row() -> Resource {
-    let column = |index: usize, name, description| {
-        let cell: fn(&Value, i64) -> Value = match index {
-            0 => |template, _| container_cells(template, "template.spec")[0].clone(),
-            _ => |template, _| container_cells(template, "template.spec")[1].clone(),
-        };
-        Column::new(name, "string", description).by(cell)
-    };
     Resource::row("PodTemplate", "podtemplates", TemplateStrategy)
         .with_generation()
         .returning_deleted()
         .columns(vec![
             Column::object_name(),
-            column(0, "Containers", "Names of the containers."),
-            column(1, "Images", "Images of the containers."),
+            Column::new("Containers", "string", "Names of the containers.")
+                .by(|template, _| container_cell(template, "template.spec", "name")),
+            Column::new("Images", "string", "Images of the containers.")
+                .by(|template, _| container_cell(template, "template.spec", "image")),
             Column::new("Pod Labels", "string", "Labels of the pods.")
                 .by(|template, _| format_labels(template, "template.metadata.labels").into()),
         ])

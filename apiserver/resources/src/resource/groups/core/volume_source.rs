@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::resource::pod_spec::validate_network_volume;
+use crate::resource::pod_spec::{HOST_PATH_TYPES, validate_network_volume, validate_no_steps_up};
 use objects::fields::{at, has, text};
 use objects::validation::{FieldError, names, values};
 
@@ -57,14 +57,7 @@ fn validate_one(source: &Value, kind: &str, path: &str) -> Vec<FieldError> {
         "csi" => validate_csi(source, path),
         "hostPath" | "local" => {
             let mut errors = Vec::from_iter(values::required(source, "path", path));
-            let place = text(source, "path");
-            if place.split('/').any(|part| part == "..") {
-                errors.push(FieldError::invalid(
-                    format!("{path}.path"),
-                    place,
-                    "must not contain '..'",
-                ));
-            }
+            errors.extend(validate_no_steps_up(text(source, "path"), &format!("{path}.path")));
             errors.extend(values::one_of(source, "type", path, &HOST_PATH_TYPES));
             errors
         }
@@ -83,17 +76,6 @@ fn validate_csi(source: &Value, path: &str) -> Vec<FieldError> {
     }
     errors
 }
-
-const HOST_PATH_TYPES: [&str; 8] = [
-    "",
-    "BlockDevice",
-    "CharDevice",
-    "Directory",
-    "DirectoryOrCreate",
-    "File",
-    "FileOrCreate",
-    "Socket",
-];
 
 /// The fields of a spec that are its source.
 pub fn fields() -> impl Iterator<Item = &'static str> {

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, has, number, text};
 use objects::validation::{FieldError, names, values};
 
@@ -26,10 +27,8 @@ pub fn validate(event: &Value, old: Option<&Value>) -> Vec<FieldError> {
     match old {
         None => {
             // Events of the core group may have other names.
-            let name = text(event, "metadata.name");
-            if !name.is_empty() {
-                errors.extend(values::form("metadata.name", name, names::dns1123_subdomain));
-            }
+            let check = names::dns1123_subdomain;
+            errors.extend(checks::form_if_set(event, "metadata.name", "", check));
             if !has(event, "eventTime") {
                 errors.push(FieldError::required("eventTime", ""));
             }
@@ -72,9 +71,7 @@ fn validate_series(event: &Value) -> Vec<FieldError> {
     if number(series, "count") < 2 {
         errors.push(FieldError::invalid("series.count", "", "should be at least 2"));
     }
-    if text(series, "lastObservedTime").is_empty() {
-        errors.push(FieldError::required("series.lastObservedTime", ""));
-    }
+    errors.extend(values::required(series, "lastObservedTime", "series"));
     errors
 }
 

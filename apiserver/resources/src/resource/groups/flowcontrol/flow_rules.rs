@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, flag, has, items, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const VERBS: [&str; 9] =
     ["create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch"];
@@ -64,7 +65,7 @@ fn validate_described(subject: &Value, kind: &str, path: &str) -> Vec<FieldError
     match text(subject, "name") {
         "" => errors.push(FieldError::required(at("name"), "")),
         name if kind == "ServiceAccount" && name != "*" => {
-            errors.extend(FieldError::each(&at("name"), name, names::dns1123_subdomain(name)));
+            errors.extend(values::form(at("name"), name, names::dns1123_subdomain));
         }
         _ => {}
     }
@@ -73,16 +74,11 @@ fn validate_described(subject: &Value, kind: &str, path: &str) -> Vec<FieldError
         match text(subject, "namespace") {
             "" => errors.push(FieldError::required(at("namespace"), detail)),
             name => {
-                let faults = names::dns1123_label(name);
-                errors.extend(FieldError::each(&at("namespace"), name, faults));
+                errors.extend(values::form(at("namespace"), name, names::dns1123_label));
             }
         }
     }
     errors
-}
-
-fn texts<'a>(rule: &'a Value, field: &str) -> Vec<&'a str> {
-    items(rule, field).iter().map(|text| text.as_str().unwrap_or_default()).collect()
 }
 
 /// A list has `*` alone or other values; `what` they are in messages.
@@ -95,7 +91,7 @@ fn validate_star(values: &[&str], what: &str, path: String) -> Option<FieldError
 
 fn validate_verbs(rule: &Value, path: &str) -> Option<FieldError> {
     let path = format!("{path}.verbs");
-    let verbs = texts(rule, "verbs");
+    let verbs = checks::texts(rule, "verbs");
     if verbs.is_empty() {
         return Some(FieldError::required(path, "verbs must contain at least one value"));
     }
@@ -111,7 +107,7 @@ fn validate_resources(rule: &Value, path: &str) -> Vec<FieldError> {
     for (field, one, more) in
         [("apiGroups", "api group", "api groups"), ("resources", "resource", "resources")]
     {
-        let (values, path) = (texts(rule, field), format!("{path}.{field}"));
+        let (values, path) = (checks::texts(rule, field), format!("{path}.{field}"));
         if values.is_empty() {
             let detail = format!("resource rules must supply at least one {one}");
             errors.push(FieldError::required(path, detail));
@@ -124,7 +120,7 @@ fn validate_resources(rule: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_namespaces(rule: &Value, path: String) -> Vec<FieldError> {
-    let namespaces = texts(rule, "namespaces");
+    let namespaces = checks::texts(rule, "namespaces");
     if namespaces.is_empty() && !flag(rule, "clusterScope") {
         let detail =
             "resource rules that are not cluster scoped must supply at least one namespace";
@@ -147,7 +143,7 @@ fn validate_namespaces(rule: &Value, path: String) -> Vec<FieldError> {
 fn validate_urls(rule: &Value, path: &str) -> Vec<FieldError> {
     let mut errors: Vec<FieldError> = validate_verbs(rule, path).into_iter().collect();
     let path = format!("{path}.nonResourceURLs");
-    let urls = texts(rule, "nonResourceURLs");
+    let urls = checks::texts(rule, "nonResourceURLs");
     if urls.is_empty() {
         errors.push(FieldError::required(path, "nonResourceURLs must contain at least one value"));
     } else if urls.contains(&"*") {

@@ -6,7 +6,7 @@ use super::{GROUP, condition, flow_rules, mandatory};
 use crate::resource::age::age;
 use crate::resource::{Column, Resource, Strategy};
 use objects::fields::{at, items, number, same, text, text_or};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const HIGHEST_PRECEDENCE: i64 = 10_000;
 
@@ -47,7 +47,7 @@ impl Strategy for FlowSchemaStrategy {
         const LEVEL: &str = "spec.priorityLevelConfiguration.name";
         match text(schema, LEVEL) {
             "" => errors.push(FieldError::required(LEVEL, "must reference a priority level")),
-            level => errors.extend(FieldError::each(LEVEL, level, names::dns1123_subdomain(level))),
+            level => errors.extend(values::form(LEVEL, level, names::dns1123_subdomain)),
         }
         for (index, rule) in items(schema, "spec.rules").iter().enumerate() {
             errors.extend(flow_rules::validate(rule, &format!("spec.rules[{index}]")));

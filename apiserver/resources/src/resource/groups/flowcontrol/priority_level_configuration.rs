@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{GROUP, condition, mandatory};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, has, number, same, text};
 use objects::validation::FieldError;
 
@@ -104,18 +104,12 @@ fn validate_spec(level: &Value) -> Vec<FieldError> {
 
 /// Validates what limited and exempt levels share.
 fn validate_shares(level: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let shares = format!("{path}.nominalConcurrencyShares");
-    if number(level, &shares) < 0 {
-        let value = number(level, &shares);
-        errors.push(FieldError::invalid(shares, value, "must be a non-negative integer"));
-    }
-    let percent = format!("{path}.lendablePercent");
-    let value = number(level, &percent);
-    if !(0..=100).contains(&value) {
-        errors.push(FieldError::invalid(percent, value, "must be between 0 and 100, inclusive"));
-    }
-    errors
+    let spec = at(level, path).unwrap_or(&Value::Null);
+    let detail = "must be a non-negative integer";
+    let shares = checks::within(spec, "nominalConcurrencyShares", path, 0.., detail);
+    let detail = "must be between 0 and 100, inclusive";
+    let lendable = checks::within(spec, "lendablePercent", path, 0..=100, detail);
+    shares.into_iter().chain(lendable).collect()
 }
 
 fn validate_limited(level: &Value) -> Vec<FieldError> {
@@ -123,10 +117,8 @@ fn validate_limited(level: &Value) -> Vec<FieldError> {
     const QUEUING: &str = "spec.limited.limitResponse.queuing";
     const BORROWING: &str = "spec.limited.borrowingLimitPercent";
     let mut errors = validate_shares(level, "spec.limited");
-    if number(level, BORROWING) < 0 {
-        let detail = "if specified, must be a non-negative integer";
-        errors.push(FieldError::invalid(BORROWING, number(level, BORROWING), detail));
-    }
+    let detail = "if specified, must be a non-negative integer";
+    errors.extend(checks::within(level, BORROWING, "", 0.., detail));
     let response = text(level, RESPONSE);
     let known = ["Queue", "Reject"];
     if !response.is_empty() && !known.contains(&response) {

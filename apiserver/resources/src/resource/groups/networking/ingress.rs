@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{GROUP, ingress_rules};
 use crate::resource::{Column, Resource, Strategy};
 use objects::fields::{entry, has, items, text};
-use objects::validation::{FieldError, ip, names};
+use objects::validation::{FieldError, ip, names, values};
 
 /// Set before there was `spec.ingressClassName`.
 const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
@@ -95,11 +95,7 @@ fn validate_status(ingress: &Value, old: &Value) -> Vec<FieldError> {
             errors.extend(FieldError::each(&path("ip"), address, ip::address(address)));
         }
         if !host.is_empty() {
-            errors.extend(FieldError::each(
-                &path("hostname"),
-                host,
-                names::dns1123_subdomain(host),
-            ));
+            errors.extend(values::form(path("hostname"), host, names::dns1123_subdomain));
             errors.extend(ingress_rules::refuse_address(host, &path("hostname")));
         }
     }

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{GROUP, ingress_rules};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, entry, has, text, text_or};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const CONTROLLER_MAX_BYTES: usize = 250;
 const DEFAULT_ANNOTATION: &str = "ingressclass.kubernetes.io/is-default-class";
@@ -49,15 +49,8 @@ impl Strategy for IngressClassStrategy {
         const CONTROLLER: &str = "spec.controller";
         let mut errors = Vec::new();
         let controller = text(class, CONTROLLER);
-        if controller.len() > CONTROLLER_MAX_BYTES {
-            errors.push(FieldError::too_long(CONTROLLER, CONTROLLER_MAX_BYTES));
-        }
-        if controller.is_empty() {
-            errors.push(FieldError::required(CONTROLLER, ""));
-        } else {
-            let faults = names::domain_prefixed_path(controller);
-            errors.extend(FieldError::each(CONTROLLER, controller, faults));
-        }
+        errors.extend(checks::max_bytes(CONTROLLER, controller, CONTROLLER_MAX_BYTES));
+        errors.extend(values::required_form(class, CONTROLLER, "", names::domain_prefixed_path));
         if let Some(parameters) = at(class, "spec.parameters") {
             errors.extend(ingress_rules::validate_reference(parameters, "spec.parameters"));
             errors.extend(validate_scope(parameters));
@@ -90,9 +83,7 @@ fn validate_scope(parameters: &Value) -> Vec<FieldError> {
             let detail = "`parameters.scope` is set to 'Namespace'";
             vec![FieldError::required(NAMESPACE, detail)]
         }
-        ("Namespace", true) => {
-            FieldError::each(NAMESPACE, namespace, names::dns1123_label(namespace))
-        }
+        ("Namespace", true) => values::form(NAMESPACE, namespace, names::dns1123_label),
         (other, _) => {
             let scopes = ["Cluster", "Namespace"];
             vec![FieldError::not_supported("spec.parameters.scope", other, &scopes)]

@@ -2,8 +2,9 @@
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, has, items, number, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 pub(super) fn validate(ingress: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
@@ -23,11 +24,8 @@ pub(super) fn validate(ingress: &Value) -> Vec<FieldError> {
     for (index, tls) in items(ingress, "spec.tls").iter().enumerate() {
         errors.extend(validate_tls(tls, &format!("spec.tls[{index}]")));
     }
-    if has(ingress, "spec.ingressClassName") {
-        let class = text(ingress, "spec.ingressClassName");
-        let faults = names::dns1123_subdomain(class);
-        errors.extend(FieldError::each("spec.ingressClassName", class, faults));
-    }
+    let check = names::dns1123_subdomain;
+    errors.extend(values::optional_form(ingress, "spec.ingressClassName", "", check));
     errors
 }
 
@@ -73,11 +71,7 @@ fn validate_tls(tls: &Value, path: &str) -> Vec<FieldError> {
         let host = host.as_str().unwrap_or_default();
         errors.extend(FieldError::each(&format!("{path}.hosts[{index}]"), host, host_faults(host)));
     }
-    let secret = text(tls, "secretName");
-    if !secret.is_empty() {
-        let faults = names::dns1123_subdomain(secret);
-        errors.extend(FieldError::each(&format!("{path}.secretName"), secret, faults));
-    }
+    errors.extend(checks::form_if_set(tls, "secretName", path, names::dns1123_subdomain));
     errors
 }
 
@@ -139,19 +133,14 @@ fn validate_backend(backend: &Value, path: &str) -> Vec<FieldError> {
 
 fn validate_service(service: &Value, path: &str) -> Vec<FieldError> {
     let at = |field: &str| format!("{path}.service.{field}");
-    let mut errors = match text(service, "name") {
-        "" => vec![FieldError::required(at("name"), "")],
-        name => FieldError::each(&at("name"), name, names::dns1123_label(name)),
-    };
+    let mut errors =
+        values::required_form(service, "name", &format!("{path}.service"), names::dns1123_label);
     match (text(service, "port.name"), number(service, "port.number")) {
         ("", 0) => errors.push(FieldError::required(path, "port name or number is required")),
         (name, 0) => {
-            errors.extend(FieldError::each(&at("port.name"), name, names::port_name(name)));
+            errors.extend(values::form(at("port.name"), name, names::port_name));
         }
-        ("", port) => {
-            let faults = names::port_number(port).into_iter();
-            errors.extend(faults.map(|fault| FieldError::invalid(at("port.number"), port, fault)));
-        }
+        ("", port) => errors.extend(checks::port(&at("port.number"), port)),
         _ => errors.push(FieldError::invalid(path, "", "cannot set both port name & port number")),
     }
     errors
@@ -159,18 +148,9 @@ fn validate_service(service: &Value, path: &str) -> Vec<FieldError> {
 
 /// Validates a reference to an object of any kind.
 pub(super) fn validate_reference(reference: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    if has(reference, "apiGroup") {
-        let group = text(reference, "apiGroup");
-        let faults = names::dns1123_subdomain(group);
-        errors.extend(FieldError::each(&format!("{path}.apiGroup"), group, faults));
-    }
+    let mut errors = values::optional_form(reference, "apiGroup", path, names::dns1123_subdomain);
     for field in ["kind", "name"] {
-        let path = format!("{path}.{field}");
-        match text(reference, field) {
-            "" => errors.push(FieldError::required(path, "")),
-            name => errors.extend(FieldError::each(&path, name, names::path_segment(name))),
-        }
+        errors.extend(values::required_form(reference, field, path, names::path_segment));
     }
     errors
 }

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::GROUP;
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, same_at, text};
-use objects::validation::{FieldError, ip, names};
+use objects::validation::{FieldError, ip, names, values};
 
 pub fn row() -> Resource {
     Resource::row("IPAddress", "ipaddresses", IpAddressStrategy)
@@ -38,17 +38,12 @@ impl Strategy for IpAddressStrategy {
         let Some(parent) = at(address, PARENT) else {
             return vec![FieldError::required(PARENT, "")];
         };
-        let mut errors = Vec::new();
-        let group = text(parent, "group");
-        if !group.is_empty() {
-            let faults = names::dns1123_subdomain(group);
-            errors.extend(FieldError::each(&format!("{PARENT}.group"), group, faults));
-        }
+        let mut errors = checks::form_if_set(parent, "group", PARENT, names::dns1123_subdomain);
         for (field, is_required) in [("resource", true), ("name", true), ("namespace", false)] {
             let path = format!("{PARENT}.{field}");
             match text(parent, field) {
                 "" if is_required => errors.push(FieldError::required(path, "")),
-                name => errors.extend(FieldError::each(&path, name, names::path_segment(name))),
+                name => errors.extend(values::form(path, name, names::path_segment)),
             }
         }
         errors

@@ -4,10 +4,9 @@ use serde_json::{Value, json};
 
 use super::GROUP;
 use crate::resource::labels::format_selector;
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, ensure, has, items, text};
-use objects::selector::validate_label_selector;
-use objects::validation::{FieldError, ip, names};
+use objects::validation::{FieldError, ip, names, values};
 
 /// Lists of rules, with the name of the list of peers in each.
 const DIRECTIONS: [(&str, &str); 2] = [("ingress", "from"), ("egress", "to")];
@@ -80,10 +79,7 @@ fn blocks(policy: &Value) -> Vec<(String, &str)> {
 }
 
 fn validate(policy: &Value, stored: &[&str]) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    if let Some(selector) = at(policy, "spec.podSelector") {
-        errors.extend(validate_label_selector(selector, "spec.podSelector"));
-    }
+    let mut errors = checks::selector(policy, "spec.podSelector", "");
     for (direction, peers) in DIRECTIONS {
         let list = format!("spec.{direction}");
         for (index, rule) in items(policy, &list).iter().enumerate() {
@@ -116,20 +112,13 @@ fn validate_types(policy: &Value) -> Vec<FieldError> {
 }
 
 fn validate_port(port: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    if has(port, "protocol") {
-        let protocol = text(port, "protocol");
-        let known = ["TCP", "UDP", "SCTP"];
-        if !known.contains(&protocol) {
-            let path = format!("{path}.protocol");
-            errors.push(FieldError::not_supported(path, protocol, &known));
-        }
-    }
+    let mut errors =
+        Vec::from_iter(values::one_of(port, "protocol", path, &["TCP", "UDP", "SCTP"]));
     let end = at(port, "endPort").and_then(Value::as_i64);
     let mut refuse_end = |end: i64, detail: String| {
         errors.push(FieldError::invalid(format!("{path}.endPort"), end, detail));
     };
-    let (value, faults) = match at(port, "port") {
+    let value = match at(port, "port") {
         None => {
             if let Some(end) = end {
                 refuse_end(end, "may not be specified when `port` is not specified".to_owned());
@@ -140,7 +129,7 @@ fn validate_port(port: &Value, path: &str) -> Vec<FieldError> {
             if let Some(end) = end {
                 refuse_end(end, "may not be specified when `port` is non-numeric".to_owned());
             }
-            (Value::from(name.as_str()), names::port_name(name))
+            Value::from(name.as_str())
         }
         Some(value) => {
             let first = value.as_i64().unwrap_or_default();
@@ -150,25 +139,19 @@ fn validate_port(port: &Value, path: &str) -> Vec<FieldError> {
                 }
                 names::port_number(end).into_iter().for_each(|fault| refuse_end(end, fault));
             }
-            (first.into(), names::port_number(first))
+            first.into()
         }
     };
-    let faults = faults.into_iter();
-    errors.extend(
-        faults.map(|fault| FieldError::invalid(format!("{path}.port"), value.clone(), fault)),
-    );
+    errors.extend(checks::port(&format!("{path}.port"), value));
     errors
 }
 
 fn validate_peer(peer: &Value, stored: &[&str], path: &str) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let selectors = ["podSelector", "namespaceSelector"];
-    let mut has_selector = false;
+    let has_selector = selectors.iter().any(|field| has(peer, field));
     for field in selectors {
-        if let Some(selector) = at(peer, field) {
-            has_selector = true;
-            errors.extend(validate_label_selector(selector, &format!("{path}.{field}")));
-        }
+        errors.extend(checks::selector(peer, field, path));
     }
     match at(peer, "ipBlock") {
         Some(block) => {
@@ -199,8 +182,7 @@ fn validate_block(block: &Value, stored: &[&str], path: &str) -> Vec<FieldError>
         },
     };
     let mut errors = Vec::new();
-    for (index, except) in items(block, "except").iter().enumerate() {
-        let path = format!("{path}.except[{index}]");
+    for (except, path) in values::each(block, "except", path) {
         let cidr = except.as_str().unwrap_or_default();
         match (parse(cidr, &path), whole) {
             (Err(error), _) => errors.push(error),

@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 use crate::resource::pod_spec::{validate_resource_name, validate_tolerations};
-use crate::resource::{Check, Column, Resource, Strategy};
+use crate::resource::{Check, Column, Resource, Strategy, checks};
 use objects::amounts::validate_quantity;
 use objects::fields::{items, map};
-use objects::validation::{FieldError, metadata, names};
+use objects::validation::{FieldError, names};
 
 pub fn row() -> Resource {
     Resource::row("RuntimeClass", "runtimeclasses", RuntimeClassStrategy)
@@ -38,9 +38,7 @@ impl Strategy for RuntimeClassStrategy {
                     .chain(validate_quantity(amount, &path))
             })
             .collect();
-        if let Some(selector) = map(class, "scheduling.nodeSelector") {
-            errors.extend(metadata::validate_labels(selector, "scheduling.nodeSelector"));
-        }
+        errors.extend(checks::labels(class, "scheduling.nodeSelector", ""));
         let tolerations = items(class, "scheduling.tolerations");
         errors.extend(validate_tolerations(tolerations, "scheduling.tolerations"));
         errors

@@ -2,11 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::workload::validate_not_negative;
-use crate::resource::{Column, Resource, Strategy};
-use objects::fields::{at, has, items, text};
-use objects::selector::validate_label_selector;
-use objects::validation::{FieldError, names, validate_conditions};
+use crate::resource::workload::validate_counts;
+use crate::resource::{Column, Resource, Strategy, checks};
+use objects::fields::{at, has, items};
+use objects::validation::{FieldError, names, validate_conditions, values};
 
 pub fn row() -> Resource {
     Resource::row("PodDisruptionBudget", "poddisruptionbudgets", BudgetStrategy)
@@ -50,23 +49,17 @@ impl Strategy for BudgetStrategy {
                 errors.extend(fault.map(|fault| FieldError::invalid(path, share.clone(), fault)));
             }
         }
-        if let Some(selector) = at(budget, "spec.selector") {
-            errors.extend(validate_label_selector(selector, "spec.selector"));
-        }
-        const POLICY: &str = "spec.unhealthyPodEvictionPolicy";
-        let (policy, known) = (text(budget, POLICY), ["AlwaysAllow", "IfHealthyBudget"]);
-        if has(budget, POLICY) && !known.contains(&policy) {
-            errors.push(FieldError::not_supported(POLICY, policy, &known));
-        }
+        errors.extend(checks::selector(budget, "spec.selector", ""));
+        let known = ["AlwaysAllow", "IfHealthyBudget"];
+        errors.extend(values::one_of(budget, "spec.unhealthyPodEvictionPolicy", "", &known));
         errors
     }
 
     fn validate_status_update(&self, budget: &Value, _old: &Value) -> Vec<FieldError> {
         let conditions = items(budget, "status.conditions");
         let mut errors = validate_conditions(conditions, "status.conditions");
-        for field in ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"] {
-            errors.extend(validate_not_negative(budget, &format!("status.{field}")));
-        }
+        let counts = ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"];
+        errors.extend(validate_counts(budget, &counts));
         errors
     }
 }

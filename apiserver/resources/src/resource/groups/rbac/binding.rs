@@ -1,14 +1,52 @@
-//! Validation and table cells that RoleBindings and ClusterRoleBindings share.
+//! RoleBinding and ClusterRoleBinding.
 
 use serde_json::{Value, json};
 
 use super::GROUP;
-use crate::resource::Column;
 use crate::resource::age::age;
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{items, same_at, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
-pub(super) fn columns() -> Vec<Column> {
+pub fn row() -> Resource {
+    let strategy = BindingStrategy { roles: &["Role", "ClusterRole"], needs_namespace: false };
+    common("RoleBinding", "rolebindings", strategy)
+}
+
+pub fn cluster_row() -> Resource {
+    let strategy = BindingStrategy { roles: &["ClusterRole"], needs_namespace: true };
+    common("ClusterRoleBinding", "clusterrolebindings", strategy).cluster_scoped()
+}
+
+fn common(kind: &'static str, plural: &'static str, strategy: BindingStrategy) -> Resource {
+    Resource::row(kind, plural, strategy)
+        .in_group(GROUP)
+        .named_by(names::path_segment)
+        .columns(columns())
+}
+
+struct BindingStrategy {
+    roles: &'static [&'static str],
+    needs_namespace: bool,
+}
+
+impl Strategy for BindingStrategy {
+    fn validate(&self, binding: &Value) -> Vec<FieldError> {
+        validate(binding, self.roles, self.needs_namespace)
+    }
+
+    fn validate_update(&self, binding: &Value, old: &Value) -> Vec<FieldError> {
+        let mut errors = self.validate(binding);
+        errors.extend(validate_same_role(binding, old));
+        errors
+    }
+
+    fn cells(&self, binding: &Value, now: i64) -> Option<Vec<Value>> {
+        Some(cells(binding, now))
+    }
+}
+
+fn columns() -> Vec<Column> {
     vec![
         Column::object_name(),
         Column::new("Role", "string", "Kind and name of the role."),
@@ -19,7 +57,7 @@ pub(super) fn columns() -> Vec<Column> {
     ]
 }
 
-pub(super) fn cells(binding: &Value, now: i64) -> Vec<Value> {
+fn cells(binding: &Value, now: i64) -> Vec<Value> {
     let named = |kind: &str| {
         let subjects = items(binding, "subjects").iter();
         let names =
@@ -43,10 +81,9 @@ pub(super) fn cells(binding: &Value, now: i64) -> Vec<Value> {
 
 /// `roles` are the kinds of roles that the binding may refer to. Service accounts need a namespace
 /// unless the binding has one.
-pub(super) fn validate(binding: &Value, roles: &[&str], needs_namespace: bool) -> Vec<FieldError> {
+fn validate(binding: &Value, roles: &[&str], needs_namespace: bool) -> Vec<FieldError> {
     let mut errors = validate_role(binding, roles);
-    for (index, subject) in items(binding, "subjects").iter().enumerate() {
-        let path = format!("subjects[{index}]");
+    for (subject, path) in values::each(binding, "subjects", "") {
         errors.extend(validate_subject(subject, needs_namespace, &path));
     }
     errors
@@ -59,14 +96,8 @@ fn validate_role(binding: &Value, roles: &[&str]) -> Vec<FieldError> {
     if !matches!(group, "" | GROUP) {
         errors.push(FieldError::not_supported("roleRef.apiGroup", group, &[GROUP]));
     }
-    let kind = text(binding, "roleRef.kind");
-    if !roles.contains(&kind) {
-        errors.push(FieldError::not_supported("roleRef.kind", kind, roles));
-    }
-    match text(binding, "roleRef.name") {
-        "" => errors.push(FieldError::required("roleRef.name", "")),
-        name => errors.extend(FieldError::each("roleRef.name", name, names::path_segment(name))),
-    }
+    errors.extend(checks::supported("roleRef.kind", text(binding, "roleRef.kind"), roles));
+    errors.extend(values::required_form(binding, "roleRef.name", "", names::path_segment));
     errors
 }
 
@@ -84,8 +115,7 @@ fn validate_subject(subject: &Value, needs_namespace: bool, path: &str) -> Vec<F
         }
     };
     if kind == "ServiceAccount" && !name.is_empty() {
-        let faults = names::dns1123_subdomain(name);
-        errors.extend(FieldError::each(&format!("{path}.name"), name, faults));
+        errors.extend(values::form(format!("{path}.name"), name, names::dns1123_subdomain));
     }
     if group != expected_group {
         let path = format!("{path}.apiGroup");
@@ -102,7 +132,7 @@ fn validate_subject(subject: &Value, needs_namespace: bool, path: &str) -> Vec<F
 
 /// A binding refers to the same role all its life: whoever may change subjects only must not get
 /// other permissions by it.
-pub(super) fn validate_same_role(binding: &Value, old: &Value) -> Option<FieldError> {
+fn validate_same_role(binding: &Value, old: &Value) -> Option<FieldError> {
     // Shown with all its fields, as upstream.
     let shown = json!({
         "APIGroup": text(binding, "roleRef.apiGroup"),

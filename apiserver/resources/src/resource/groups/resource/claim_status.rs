@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::device_claim::{UNKNOWN_REQUEST, request_names};
+use crate::resource::checks;
 use crate::resource::pod_spec::validate_node_terms;
 use objects::fields::{at, has, items, text};
 use objects::validation::{FieldError, values};
@@ -27,8 +28,7 @@ pub fn state(claim: &Value) -> String {
 pub fn validate(claim: &Value, old: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let known = at(claim, "spec.devices").map(request_names).unwrap_or_default();
-    for (index, result) in items(claim, "status.allocation.devices.results").iter().enumerate() {
-        let path = format!("status.allocation.devices.results[{index}]");
+    for (result, path) in values::each(claim, "status.allocation.devices.results", "") {
         let request = text(result, "request");
         if !known.contains(request) {
             errors.push(FieldError::invalid(format!("{path}.request"), request, UNKNOWN_REQUEST));
@@ -68,10 +68,7 @@ fn validate_reports(claim: &Value, old: &Value) -> Vec<FieldError> {
 fn validate_consumers(claim: &Value) -> Vec<FieldError> {
     const PATH: &str = "status.reservedFor";
     let consumers = items(claim, PATH);
-    let mut errors = Vec::new();
-    if consumers.len() > MAX_CONSUMERS {
-        errors.push(FieldError::too_many(PATH, consumers.len(), MAX_CONSUMERS));
-    }
+    let mut errors = Vec::from_iter(checks::max_items(PATH, consumers.len(), MAX_CONSUMERS));
     if !consumers.is_empty() && !has(claim, "status.allocation") {
         let detail = "may not be specified when `allocated` is not set";
         errors.push(FieldError::forbidden(PATH, detail));

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{device_request, driver_config};
 use objects::fields::{has, items, text};
-use objects::validation::{FieldError, names};
+use objects::validation::{FieldError, names, values};
 
 const MAX_REQUESTS: usize = 32;
 const MAX_CONSTRAINTS: usize = 32;
@@ -15,24 +15,17 @@ pub const UNKNOWN_REQUEST: &str = "must be the name of a request in the claim or
 
 /// Validates `devices` of a spec at `path`.
 pub fn validate(devices: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    for (list, limit) in [("requests", MAX_REQUESTS), ("constraints", MAX_CONSTRAINTS)] {
-        let count = items(devices, list).len();
-        if count > limit {
-            errors.push(FieldError::too_many(format!("{path}.{list}"), count, limit));
-        }
-    }
+    let mut errors = Vec::from_iter(values::at_most(devices, "requests", path, MAX_REQUESTS));
+    errors.extend(values::at_most(devices, "constraints", path, MAX_CONSTRAINTS));
     let mut seen = BTreeSet::new();
-    for (index, request) in items(devices, "requests").iter().enumerate() {
-        let path = format!("{path}.requests[{index}]");
+    for (request, path) in values::each(devices, "requests", path) {
         errors.extend(device_request::validate(request, &path));
         if !seen.insert(text(request, "name")) {
             errors.push(FieldError::duplicate(path, request.clone()));
         }
     }
     let known = request_names(devices);
-    for (index, constraint) in items(devices, "constraints").iter().enumerate() {
-        let path = format!("{path}.constraints[{index}]");
+    for (constraint, path) in values::each(devices, "constraints", path) {
         errors.extend(validate_references(constraint, &known, &path));
         errors.extend(validate_attribute(constraint, &path));
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::devices::validate_tolerations;
+use crate::resource::checks;
 use objects::fields::{at, has, items, number, text};
 use objects::validation::{FieldError, names, values};
 
@@ -37,9 +38,7 @@ pub fn validate(request: &Value, path: &str) -> Vec<FieldError> {
 fn validate_alternatives(alternatives: &[Value], path: &str) -> Vec<FieldError> {
     let path = format!("{path}.firstAvailable");
     let mut errors = Vec::new();
-    if alternatives.len() > MAX_ALTERNATIVES {
-        errors.push(FieldError::too_many(&path, alternatives.len(), MAX_ALTERNATIVES));
-    }
+    errors.extend(checks::max_items(&path, alternatives.len(), MAX_ALTERNATIVES));
     let mut seen = BTreeSet::new();
     for (index, alternative) in alternatives.iter().enumerate() {
         let path = format!("{path}[{index}]");
@@ -54,13 +53,8 @@ fn validate_alternatives(alternatives: &[Value], path: &str) -> Vec<FieldError> 
 }
 
 fn validate_devices(devices: &Value, path: &str) -> Vec<FieldError> {
-    let class = text(devices, "deviceClassName");
-    let class_path = format!("{path}.deviceClassName");
-    let mut errors = if class.is_empty() {
-        vec![FieldError::required(class_path, "")]
-    } else {
-        values::form(class_path, class, names::dns1123_subdomain)
-    };
+    let mut errors =
+        values::required_form(devices, "deviceClassName", path, names::dns1123_subdomain);
     errors.extend(validate_selectors(devices, &format!("{path}.selectors")));
     let count = number(devices, "count");
     let count_error = |detail: &str| FieldError::invalid(format!("{path}.count"), count, detail);
@@ -82,10 +76,7 @@ fn validate_devices(devices: &Value, path: &str) -> Vec<FieldError> {
 /// Validates selectors, except for the syntax of their expressions.
 pub fn validate_selectors(holder: &Value, path: &str) -> Vec<FieldError> {
     let selectors = items(holder, "selectors");
-    let mut errors = Vec::new();
-    if selectors.len() > MAX_SELECTORS {
-        errors.push(FieldError::too_many(path, selectors.len(), MAX_SELECTORS));
-    }
+    let mut errors = Vec::from_iter(checks::max_items(path, selectors.len(), MAX_SELECTORS));
     for (index, selector) in selectors.iter().enumerate() {
         let path = format!("{path}[{index}].cel");
         if !has(selector, "cel") {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, has, items, map, text};
 use objects::validation::{FieldError, names, values};
 
@@ -18,10 +19,7 @@ const VALUES: [&str; 8] =
     ["int", "bool", "string", "version", "ints", "bools", "strings", "versions"];
 
 pub fn validate(devices: &[Value], path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    if devices.len() > MAX_DEVICES {
-        errors.push(FieldError::too_many(path, devices.len(), MAX_DEVICES));
-    }
+    let mut errors = Vec::from_iter(checks::max_items(path, devices.len(), MAX_DEVICES));
     let mut seen = BTreeSet::new();
     for (index, device) in devices.iter().enumerate() {
         let path = format!("{path}[{index}]");
@@ -33,9 +31,7 @@ pub fn validate(devices: &[Value], path: &str) -> Vec<FieldError> {
         for (index, taint) in items(device, "taints").iter().enumerate() {
             errors.extend(validate_taint(taint, &format!("{path}.taints[{index}]")));
         }
-        if !seen.insert(name) {
-            errors.push(FieldError::duplicate(path, name));
-        }
+        errors.extend(checks::unique(&mut seen, path, name));
     }
     errors
 }
@@ -45,10 +41,7 @@ pub fn validate_taint(taint: &Value, path: &str) -> Vec<FieldError> {
     let mut errors = values::form(format!("{path}.key"), key, names::qualified_name);
     let value = text(taint, "value");
     errors.extend(values::form(format!("{path}.value"), value, names::label_value));
-    errors.extend(values::required(taint, "effect", path));
-    if !text(taint, "effect").is_empty() {
-        errors.extend(values::one_of(taint, "effect", path, &EFFECTS));
-    }
+    errors.extend(FieldError::one_of(&format!("{path}.effect"), text(taint, "effect"), &EFFECTS));
     errors
 }
 

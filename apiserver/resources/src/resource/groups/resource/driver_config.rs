@@ -2,20 +2,17 @@
 
 use serde_json::Value;
 
-use objects::fields::{at, items, text};
+use crate::resource::checks;
+use objects::fields::{at, text};
 use objects::validation::{FieldError, names, values};
 
 pub const MAX_CONFIGS: usize = 32;
 
 /// Validates `config` of a claim or class at `path`.
 pub fn validate(holder: &Value, path: &str) -> Vec<FieldError> {
-    let configs = items(holder, "config");
-    let mut errors = Vec::new();
-    if configs.len() > MAX_CONFIGS {
-        errors.push(FieldError::too_many(format!("{path}.config"), configs.len(), MAX_CONFIGS));
-    }
-    for (index, config) in configs.iter().enumerate() {
-        let path = format!("{path}.config[{index}].opaque");
+    let mut errors = Vec::from_iter(values::at_most(holder, "config", path, MAX_CONFIGS));
+    for (config, path) in values::each(holder, "config", path) {
+        let path = format!("{path}.opaque");
         let Some(opaque) = at(config, "opaque") else {
             errors.push(FieldError::required(path, ""));
             continue;
@@ -42,10 +39,7 @@ pub fn validate_driver(name: &str, path: &str, caseless: bool) -> Vec<FieldError
     if name.is_empty() {
         return vec![FieldError::required(path, "")];
     }
-    let mut errors = Vec::new();
-    if name.len() > MAX_BYTES {
-        errors.push(FieldError::too_long(path, MAX_BYTES));
-    }
+    let mut errors = Vec::from_iter(checks::max_bytes(path, name, MAX_BYTES));
     let check = if caseless { names::caseless_subdomain } else { names::dns1123_subdomain };
     errors.extend(values::form(path, name, check));
     errors

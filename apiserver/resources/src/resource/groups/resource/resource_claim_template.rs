@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{GROUP, device_claim};
-use crate::resource::{Column, Resource, Strategy};
-use objects::fields::{at, map};
-use objects::validation::{FieldError, metadata, values};
+use crate::resource::{Column, Resource, Strategy, checks};
+use objects::fields::at;
+use objects::validation::{FieldError, values};
 
 pub fn row() -> Resource {
     Resource::row("ResourceClaimTemplate", "resourceclaimtemplates", TemplateStrategy)
@@ -18,14 +18,8 @@ struct TemplateStrategy;
 
 impl Strategy for TemplateStrategy {
     fn validate(&self, template: &Value) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        if let Some(labels) = map(template, "spec.metadata.labels") {
-            errors.extend(metadata::validate_labels(labels, "spec.metadata.labels"));
-        }
-        if let Some(annotations) = map(template, "spec.metadata.annotations") {
-            let path = "spec.metadata.annotations";
-            errors.extend(metadata::validate_annotations(annotations, path));
-        }
+        let mut errors = checks::labels(template, "spec.metadata.labels", "");
+        errors.extend(checks::annotations(template, "spec.metadata.annotations", ""));
         let devices = at(template, "spec.spec.devices").unwrap_or(&Value::Null);
         errors.extend(device_claim::validate(devices, "spec.spec.devices"));
         errors

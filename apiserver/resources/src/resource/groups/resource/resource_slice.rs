@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::{GROUP, device_place, device_sharing, devices, driver_config};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{items, number, text};
 use objects::validation::{FieldError, names, values};
 
@@ -64,11 +64,8 @@ fn validate_pool(slice: &Value) -> Vec<FieldError> {
         let path = "spec.pool.resourceSliceCount";
         errors.push(FieldError::invalid(path, count, "must be greater than zero"));
     }
-    let generation = number(slice, "spec.pool.generation");
-    if generation < 0 {
-        let detail = "must be greater than or equal to zero";
-        errors.push(FieldError::invalid("spec.pool.generation", generation, detail));
-    }
+    let detail = "must be greater than or equal to zero";
+    errors.extend(checks::within(slice, "spec.pool.generation", "", 0.., detail));
     errors
 }
 

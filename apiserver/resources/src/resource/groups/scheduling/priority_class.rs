@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::{Column, Resource, Strategy, immutable};
+use crate::resource::{Column, Resource, Strategy};
 use objects::fields::{ensure, flag, number, text};
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 pub const GROUP: &str = "scheduling.k8s.io";
 pub const PLURAL: &str = "priorityclasses";
@@ -94,7 +94,7 @@ impl Strategy for PriorityClassStrategy {
         if number(class, "value") != number(old, "value") {
             errors.push(FieldError::forbidden("value", "may not be changed in an update."));
         }
-        errors.extend(immutable(class, old, "preemptionPolicy"));
+        errors.extend(values::unchanged(class, old, "preemptionPolicy"));
         errors
     }
 }

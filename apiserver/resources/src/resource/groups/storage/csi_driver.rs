@@ -4,15 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, ensure, has, items, number, same_at, text};
 use objects::validation::{FieldError, values};
 
 const MODES: [&str; 2] = ["Persistent", "Ephemeral"];
 const GROUP_POLICIES: [&str; 3] = ["File", "None", "ReadWriteOnceWithFSType"];
-/// Validity of a token for a driver: ten minutes to 2^32 seconds.
-const SHORTEST_TOKEN_SECONDS: i64 = 600;
-const LONGEST_TOKEN_SECONDS: i64 = 1 << 32;
 const SHORTEST_UPDATE_SECONDS: i64 = 10;
 
 pub fn row() -> Resource {
@@ -66,18 +63,11 @@ impl Strategy for DriverStrategy {
 
     fn validate(&self, driver: &Value) -> Vec<FieldError> {
         let mut errors = validate_tokens(driver);
-        let seconds = at(driver, "spec.nodeAllocatableUpdatePeriodSeconds").and_then(Value::as_i64);
-        if let Some(seconds) = seconds.filter(|seconds| *seconds < SHORTEST_UPDATE_SECONDS) {
-            errors.push(FieldError::invalid(
-                "spec.nodeAllocatableUpdatePeriodSeconds",
-                seconds,
-                "must be greater than or equal to 10 seconds",
-            ));
-        }
+        const PERIOD: &str = "spec.nodeAllocatableUpdatePeriodSeconds";
+        let detail = "must be greater than or equal to 10 seconds";
+        errors.extend(checks::within(driver, PERIOD, "", SHORTEST_UPDATE_SECONDS.., detail));
         for mode in items(driver, "spec.volumeLifecycleModes").iter().filter_map(Value::as_str) {
-            if !MODES.contains(&mode) {
-                errors.push(FieldError::not_supported("spec.volumeLifecycleModes", mode, &MODES));
-            }
+            errors.extend(checks::supported("spec.volumeLifecycleModes", mode, &MODES));
         }
         errors.extend(values::one_of(driver, "spec.fsGroupPolicy", "", &GROUP_POLICIES));
         if let Some(in_secrets) = at(driver, "spec.serviceAccountTokenInSecrets")
@@ -120,21 +110,11 @@ impl Strategy for DriverStrategy {
 fn validate_tokens(driver: &Value) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut seen = BTreeSet::new();
-    for (index, request) in items(driver, "spec.tokenRequests").iter().enumerate() {
-        let path = format!("spec.tokenRequests[{index}]");
+    for (request, path) in values::each(driver, "spec.tokenRequests", "") {
         let audience = text(request, "audience");
-        if !seen.insert(audience) {
-            errors.push(FieldError::duplicate(format!("{path}.audience"), audience));
-        }
-        let Some(seconds) = at(request, "expirationSeconds").and_then(Value::as_i64) else {
-            continue;
-        };
-        let detail = match seconds {
-            ..SHORTEST_TOKEN_SECONDS => "may not specify a duration less than 10 minutes",
-            SHORTEST_TOKEN_SECONDS..=LONGEST_TOKEN_SECONDS => continue,
-            _ => "may not specify a duration larger than 2^32 seconds",
-        };
-        errors.push(FieldError::invalid(format!("{path}.expirationSeconds"), seconds, detail));
+        errors.extend(checks::unique(&mut seen, format!("{path}.audience"), audience));
+        let seconds = at(request, "expirationSeconds").and_then(Value::as_i64);
+        errors.extend(seconds.and_then(|seconds| checks::token_lifetime(&path, seconds)));
     }
     errors
 }

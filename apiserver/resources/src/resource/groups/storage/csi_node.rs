@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::storage_class::validate_driver_name;
-use crate::resource::{Column, Resource, Strategy};
-use objects::fields::{at, items, number, same_at, text};
-use objects::validation::{FieldError, names};
+use crate::resource::{Column, Resource, Strategy, checks};
+use objects::fields::{items, same_at, text};
+use objects::validation::{FieldError, names, values};
 
 const MAX_NODE_ID_BYTES: usize = 256;
 
@@ -36,8 +35,7 @@ impl Strategy for NodeStrategy {
     fn validate(&self, node: &Value) -> Vec<FieldError> {
         let mut errors = Vec::new();
         let mut seen = BTreeSet::new();
-        for (index, driver) in items(node, "spec.drivers").iter().enumerate() {
-            let path = format!("spec.drivers[{index}]");
+        for (driver, path) in values::each(node, "spec.drivers", "") {
             errors.extend(validate_driver(driver, &path));
             let name = text(driver, "name");
             if !name.is_empty() && !seen.insert(name) {
@@ -69,7 +67,7 @@ impl Strategy for NodeStrategy {
 }
 
 fn validate_driver(driver: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = validate_driver_name(text(driver, "name"), &format!("{path}.name"));
+    let mut errors = checks::csi_driver(&format!("{path}.name"), text(driver, "name"));
     let id = text(driver, "nodeID");
     if id.is_empty() {
         errors.push(FieldError::required(format!("{path}.nodeID"), ""));
@@ -77,23 +75,14 @@ fn validate_driver(driver: &Value, path: &str) -> Vec<FieldError> {
         let detail = format!("must be {MAX_NODE_ID_BYTES} characters or less");
         errors.push(FieldError::invalid(format!("{path}.nodeID"), id, detail));
     }
-    if at(driver, "allocatable.count").is_some() && number(driver, "allocatable.count") < 0 {
-        errors.push(FieldError::invalid(
-            format!("{path}.allocatable.count"),
-            number(driver, "allocatable.count"),
-            "must be greater than or equal to 0",
-        ));
-    }
+    errors.extend(values::not_negative(driver, "allocatable.count", path));
     let mut seen = BTreeSet::new();
     for key in items(driver, "topologyKeys").iter().filter_map(Value::as_str) {
         if key.is_empty() {
             errors.push(FieldError::required(path, ""));
         }
-        if !seen.insert(key) {
-            errors.push(FieldError::duplicate(path, key));
-        }
-        let faults = names::qualified_name(key).into_iter();
-        errors.extend(faults.map(|fault| FieldError::invalid(path, key, fault)));
+        errors.extend(checks::unique(&mut seen, path, key));
+        errors.extend(values::form(path, key, names::qualified_name));
     }
     errors
 }

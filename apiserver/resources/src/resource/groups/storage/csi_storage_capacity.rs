@@ -2,10 +2,9 @@
 
 use serde_json::Value;
 
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::amounts::validate_quantity;
 use objects::fields::{at, text};
-use objects::selector::validate_label_selector;
 use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
@@ -22,9 +21,7 @@ impl Strategy for CapacityStrategy {
     fn validate(&self, capacity: &Value) -> Vec<FieldError> {
         let class = text(capacity, "storageClassName");
         let mut errors = values::form("storageClassName", class, names::dns1123_subdomain);
-        if let Some(topology) = at(capacity, "nodeTopology") {
-            errors.extend(validate_label_selector(topology, "nodeTopology"));
-        }
+        errors.extend(checks::selector(capacity, "nodeTopology", ""));
         if let Some(amount) = at(capacity, "capacity") {
             errors.extend(validate_quantity(amount, "capacity"));
         }

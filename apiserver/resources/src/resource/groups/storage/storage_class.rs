@@ -77,21 +77,6 @@ pub(super) fn validate_parameters(class: &Value) -> Vec<FieldError> {
     errors
 }
 
-/// Name of a CSI driver: a subdomain of at most 63 bytes, upper case allowed.
-pub(super) fn validate_driver_name(name: &str, path: &str) -> Vec<FieldError> {
-    const MAX_BYTES: usize = 63;
-    if name.is_empty() {
-        return vec![FieldError::required(path, "")];
-    }
-    let mut errors = Vec::new();
-    if name.len() > MAX_BYTES {
-        errors.push(FieldError::too_long(path, MAX_BYTES));
-    }
-    let faults = names::dns1123_subdomain(&name.to_lowercase()).into_iter();
-    errors.extend(faults.map(|fault| FieldError::invalid(path, name, fault)));
-    errors
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -116,13 +101,5 @@ mod tests {
             ]
         );
         assert!(row().validate(&json!({"provisioner": "Example.com/p"})).is_empty());
-    }
-
-    #[test]
-    fn driver_names_are_short_domains() {
-        assert_eq!(validate_driver_name("CSI.example.com", "name"), []);
-        assert_eq!(validate_driver_name("", "name").len(), 1);
-        assert_eq!(validate_driver_name(&"a".repeat(64), "name").len(), 1);
-        assert_eq!(validate_driver_name("a b", "name").len(), 1);
     }
 }

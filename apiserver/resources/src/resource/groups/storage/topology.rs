@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{items, text};
 use objects::validation::{FieldError, names, values};
 
@@ -35,15 +36,11 @@ fn validate_term(expressions: &[Value], path: &str) -> Vec<FieldError> {
         let mut seen = BTreeSet::new();
         for (index, value) in wanted.iter().enumerate() {
             let value = value.as_str().unwrap_or_default();
-            if !seen.insert(value) {
-                errors.push(FieldError::duplicate(format!("{path}.values[{index}]"), value));
-            }
+            errors.extend(checks::unique(&mut seen, format!("{path}.values[{index}]"), value));
         }
         let key = text(expression, "key");
         errors.extend(values::form(format!("{path}.key"), key, names::qualified_name));
-        if !keys.insert(key) {
-            errors.push(FieldError::duplicate(format!("{path}.key"), key));
-        }
+        errors.extend(checks::unique(&mut keys, format!("{path}.key"), key));
     }
     errors
 }

@@ -2,9 +2,10 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::{Column, Resource, Strategy};
+use crate::custom_resource::status::is_true;
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, items, same_at, text};
-use objects::validation::{FieldError, names, validate_conditions};
+use objects::validation::{FieldError, names, validate_conditions, values};
 
 pub fn row() -> Resource {
     Resource::row("StorageVersionMigration", "storageversionmigrations", MigrationStrategy)
@@ -53,12 +54,9 @@ impl Strategy for MigrationStrategy {
         const GROUP: &str = "spec.resource.group";
         let mut errors = match text(migration, RESOURCE) {
             "" => vec![FieldError::required(RESOURCE, "resource is required to be set")],
-            resource => FieldError::each(RESOURCE, resource, names::dns1035_label(resource)),
+            resource => values::form(RESOURCE, resource, names::dns1035_label),
         };
-        let group = text(migration, GROUP);
-        if !group.is_empty() {
-            errors.extend(FieldError::each(GROUP, group, names::dns1123_subdomain(group)));
-        }
+        errors.extend(checks::form_if_set(migration, GROUP, "", names::dns1123_subdomain));
         errors
     }
 
@@ -91,15 +89,10 @@ impl Strategy for MigrationStrategy {
 
 /// A migration ends once, in one way.
 fn validate_outcome(migration: &Value, old: &Value) -> Vec<FieldError> {
-    let has = |migration: &Value, kind: &str| {
-        items(migration, CONDITIONS)
-            .iter()
-            .any(|condition| text(condition, "type") == kind && text(condition, "status") == "True")
-    };
-    let ends_anew = |kind: &str| has(old, kind) && !has(migration, kind);
+    let ends_anew = |kind: &str| is_true(old, kind) && !is_true(migration, kind);
     let faults = [
         (
-            has(migration, "Succeeded") && has(migration, "Failed"),
+            is_true(migration, "Succeeded") && is_true(migration, "Failed"),
             "Both success and failed conditions cannot be true at the same time",
         ),
         (ends_anew("Succeeded"), "Success condition cannot be set to false once it is true"),

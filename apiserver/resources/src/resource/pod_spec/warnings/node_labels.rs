@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::super::paths::indexed;
 use super::NO_SELECTOR;
 use objects::fields::{has, items, map, text};
-use objects::validation::names;
+use objects::validation::{names, values};
 
 const OLD_LABELS: [(&str, &str); 8] = [
     ("beta.kubernetes.io/arch", "deprecated since v1.14; use \"kubernetes.io/arch\" instead"),
@@ -52,8 +52,7 @@ pub(super) fn warnings(spec: &Value, path: &str) -> Vec<String> {
         let path = indexed(path, PREFERENCES, index) + ".preference";
         warnings.extend(term_warnings(&entry["preference"], true, &path));
     }
-    for (index, constraint) in items(spec, "topologySpreadConstraints").iter().enumerate() {
-        let path = indexed(path, "topologySpreadConstraints", index);
+    for (constraint, path) in values::each(spec, "topologySpreadConstraints", path) {
         let key = text(constraint, "topologyKey");
         warnings.extend(fault(key).map(|text| format!("{path}.topologyKey: {key} is {text}")));
         if !has(constraint, "labelSelector") {
@@ -66,8 +65,7 @@ pub(super) fn warnings(spec: &Value, path: &str) -> Vec<String> {
 /// Warnings about a term; values that no label can have are refused in required ones.
 fn term_warnings(term: &Value, with_values: bool, path: &str) -> Vec<String> {
     let mut warnings = Vec::new();
-    for (index, expression) in items(term, "matchExpressions").iter().enumerate() {
-        let path = indexed(path, "matchExpressions", index);
+    for (expression, path) in values::each(term, "matchExpressions", path) {
         let key = text(expression, "key");
         warnings.extend(fault(key).map(|text| format!("{path}.key: {key} is {text}")));
         for (index, value) in items(expression, "values").iter().enumerate().filter(|_| with_values)

@@ -2,9 +2,10 @@
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use objects::fields::{at, has, items, text};
 use objects::validation::FieldError;
-use objects::validation::names::{dns1035_label, port_number};
+use objects::validation::names::dns1035_label;
 
 /// Versions of the review that a webhook gets.
 const REVIEWS: [&str; 2] = ["v1", "v1beta1"];
@@ -17,10 +18,8 @@ const VERSIONS: &str = "spec.conversion.conversionReviewVersions";
 pub(super) fn validate(definition: &Value, old: Option<&Value>) -> Vec<FieldError> {
     let Some(conversion) = at(definition, "spec.conversion") else { return Vec::new() };
     let strategy = text(conversion, "strategy");
-    let mut errors: Vec<FieldError> =
-        FieldError::one_of("spec.conversion.strategy", strategy, &["None", "Webhook"])
-            .into_iter()
-            .collect();
+    let unknown = FieldError::one_of("spec.conversion.strategy", strategy, &["None", "Webhook"]);
+    let mut errors = Vec::from_iter(unknown);
     let client = at(conversion, "webhook.clientConfig");
     let reviews = items(conversion, "webhook.conversionReviewVersions");
     if strategy != "Webhook" {
@@ -110,11 +109,7 @@ fn check_service(service: &Value) -> Vec<FieldError> {
     }
     if has(service, "port") {
         let port = objects::fields::number(service, "port");
-        let faults = port_number(port).into_iter();
-        errors.extend(faults.map(|fault| {
-            let path = format!("{CLIENT}.service.port");
-            FieldError::invalid(path, port, format!("port is not valid: {fault}"))
-        }));
+        errors.extend(checks::service_port(&format!("{CLIENT}.service.port"), port));
     }
     let path = text(service, "path");
     if !path.is_empty() && !path.starts_with('/') {

@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use crate::custom_resource::Schema;
 use crate::custom_resource::schema::{Additional, Type};
+use crate::resource::checks;
 use objects::fields::{at, items, text};
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 const COLUMN_TYPES: [&str; 5] = ["boolean", "date", "integer", "number", "string"];
 const COLUMN_FORMATS: [&str; 8] =
@@ -20,10 +21,7 @@ pub(super) fn check_columns(version: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn check_column(column: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    if text(column, "name").is_empty() {
-        errors.push(FieldError::required(format!("{path}.name"), ""));
-    }
+    let mut errors = Vec::from_iter(values::required(column, "name", path));
     let types = format!("must be one of {}", COLUMN_TYPES.join(","));
     match text(column, "type") {
         "" => errors.push(FieldError::required(format!("{path}.type"), types)),
@@ -104,9 +102,7 @@ pub(super) fn check_selectable(version: &Value, path: &str) -> Vec<FieldError> {
             seen.push(value);
         }
     }
-    if seen.len() > MAX_SELECTABLE {
-        errors.push(FieldError::too_many(path, seen.len(), MAX_SELECTABLE));
-    }
+    errors.extend(checks::max_items(path, seen.len(), MAX_SELECTABLE));
     errors
 }
 

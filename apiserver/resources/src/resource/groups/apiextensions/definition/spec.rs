@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::{conversion, paths, schema};
 use objects::fields::{at, flag, has, items, same, text};
-use objects::validation::FieldError;
 use objects::validation::names::{dns1035_label, dns1123_subdomain};
+use objects::validation::{FieldError, values};
 
 /// As upstream.
 const MAX_DEPRECATION_WARNING: usize = 256;
@@ -42,10 +42,7 @@ pub(super) fn validate(definition: &Value, old: Option<&Value>) -> Vec<FieldErro
         errors.extend(check_label("spec.version", first, ""));
     }
     for name in ["plural", "singular", "kind", "listKind"] {
-        let path = format!("spec.names.{name}");
-        if text(definition, &path).is_empty() {
-            errors.push(FieldError::required(path, ""));
-        }
+        errors.extend(values::required(definition, &format!("spec.names.{name}"), ""));
     }
     errors.extend(validate_names(definition, "spec.names"));
     if let Some(version) = versions.first() {

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 
 use crate::regular_expression;
 use objects::fields::{at, flag, items, map, text};
-use objects::validation::FieldError;
+use objects::validation::{FieldError, values};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Level {
@@ -152,8 +152,7 @@ fn check_values(schema: &Value, path: &str, errors: &mut Vec<FieldError>) {
         if field == "anyOf" && schema.get(field) == Some(&either) {
             continue;
         }
-        for (index, inner) in items(schema, field).iter().enumerate() {
-            let path = format!("{path}.{field}[{index}]");
+        for (inner, path) in values::each(schema, field, path) {
             check_nested(inner, &path, errors);
         }
     }
