@@ -6,6 +6,8 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use store_proto::authpb;
+use store_proto::authpb::permission::Type;
 
 use super::ranges::MergedPermissions;
 use crate::types::KeyRange;
@@ -100,6 +102,26 @@ impl PermissionKind {
 }
 
 impl Permission {
+    pub(crate) fn to_wire(&self) -> authpb::Permission {
+        let kind = match self.kind {
+            PermissionKind::Read => Type::Read,
+            PermissionKind::Write => Type::Write,
+            PermissionKind::ReadWrite => Type::Readwrite,
+        };
+        let (key, range_end) = (self.key.clone(), self.end.clone());
+        authpb::Permission { perm_type: kind.into(), key, range_end }
+    }
+
+    /// An unknown type counts as `Read`, protobuf's default.
+    pub(crate) fn from_wire(permission: authpb::Permission) -> Self {
+        let kind = match permission.perm_type() {
+            Type::Read => PermissionKind::Read,
+            Type::Write => PermissionKind::Write,
+            Type::Readwrite => PermissionKind::ReadWrite,
+        };
+        Self { kind, key: permission.key, end: permission.range_end }
+    }
+
     pub fn range(&self) -> KeyRange {
         KeyRange { key: self.key.clone(), end: self.end.clone() }
     }

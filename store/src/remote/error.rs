@@ -36,15 +36,10 @@ pub(crate) fn from_status(status: Status) -> Error {
         let expected = Status::from(Error::clone(refusal));
         expected.code() == status.code() && expected.message() == status.message()
     };
-    let message = Refusal::WITH_STATUS.map(Error::Auth);
-    if let Some(refusal) = REFUSALS.iter().chain(&message).find(same) {
+    let auth = Refusal::WITH_STATUS.map(Error::Auth);
+    let members = membership::Refusal::ALL.map(Error::Membership);
+    if let Some(refusal) = REFUSALS.iter().chain(&auth).chain(&members).find(same) {
         return refusal.clone();
-    }
-    let same = |refusal: &&membership::Refusal| {
-        refusal.code() == status.code() && refusal.to_string() == status.message()
-    };
-    if let Some(refusal) = membership::Refusal::ALL.iter().find(same) {
-        return Error::Membership(*refusal);
     }
     match status.code() {
         // This client's own timeout, or a variant of the server's.

@@ -1,5 +1,6 @@
 //! Snapshot files of either format: detection, status and loading.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use super::decode::{self, Loaded};
@@ -83,16 +84,17 @@ pub(super) fn load_any(
     let check = if check_hash { HashCheck::Demanded } else { HashCheck::Skipped };
     file.check_hash(check, on_progress)?;
     let imported = file.import(on_progress)?;
-    let membership = membership(imported.members.into_iter().map(|member| {
-        let is_learner = member.is_learner;
-        let node = MemberNode {
-            name: member.name,
-            peer_urls: member.peer_urls,
-            client_urls: member.client_urls,
-            ..MemberNode::default()
-        };
-        (member.id, is_learner, node)
-    }));
+    let (mut voters, mut nodes) = (BTreeSet::new(), BTreeMap::new());
+    for member in imported.members {
+        if !member.is_learner {
+            voters.insert(member.id);
+        }
+        let (name, peer_urls, client_urls) = (member.name, member.peer_urls, member.client_urls);
+        nodes.insert(member.id, MemberNode { name, peer_urls, client_urls, joining: false });
+    }
+    // For information only. Every voter is a node here, which is all that is asked of them.
+    let membership = Membership::new(vec![voters], nodes)
+        .map_or_else(|_| StoredMembership::default(), |found| StoredMembership::new(None, found));
     let (term, index) = imported.last_log;
     let meta = Meta {
         // etcd's file has no cluster id.
@@ -107,19 +109,4 @@ pub(super) fn load_any(
         side: Side::clone(&imported.state.side),
     };
     Ok(Loaded { meta, state: imported.state })
-}
-
-/// The membership of the snapshot, for information only.
-fn membership(members: impl Iterator<Item = (u64, bool, MemberNode)>) -> StoredMembership {
-    let (mut voters, mut nodes) = (Vec::new(), std::collections::BTreeMap::new());
-    for (id, is_learner, node) in members {
-        if !is_learner {
-            voters.push(id);
-        }
-        nodes.insert(id, node);
-    }
-    let voters = voters.into_iter().collect();
-    // Every voter is a node here, which is all that is asked of them.
-    Membership::new(vec![voters], nodes)
-        .map_or_else(|_| StoredMembership::default(), |found| StoredMembership::new(None, found))
 }

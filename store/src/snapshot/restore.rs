@@ -141,12 +141,11 @@ pub fn restore(
     let outcome = Restoring::begin(data_dir).and_then(|restoring| {
         make_wal_dir(wal_dir)?;
         // Otherwise a power loss could remove the directory with all its content.
-        sync_above(data_dir).map_err(|source| RestoreError::Io {
-            action: "sync the directories above",
-            path: data_dir.to_owned(),
-            source,
-        })?;
-        write(&restoring.snapshots(), &loaded.meta, &loaded.state, on_progress)?;
+        sync_above(data_dir).map_err(io_error("sync the directories above", data_dir))?;
+        let snapshots = restoring.snapshots();
+        let home = SnapshotDir::new(snapshots.clone());
+        let written = home.write_telling(&loaded.meta, &loaded.state, on_progress);
+        written.map_err(io_error("write a snapshot into", &snapshots))?;
         restoring.finish(identity)
     });
     if outcome.is_err() {
@@ -226,11 +225,7 @@ fn forget_alarms(state: &mut State) {
 /// Creates the empty log directory of the new cluster.
 fn make_wal_dir(dir: Option<&Path>) -> Result<(), RestoreError> {
     let Some(dir) = dir else { return Ok(()) };
-    make_private(dir).and_then(|()| sync_above(dir)).map_err(|source| RestoreError::Io {
-        action: "create directory",
-        path: dir.to_owned(),
-        source,
-    })
+    make_private(dir).and_then(|()| sync_above(dir)).map_err(io_error("create directory", dir))
 }
 
 /// The data may contain secrets.
@@ -238,16 +233,9 @@ pub(super) fn make_private(dir: &Path) -> io::Result<()> {
     std::fs::DirBuilder::new().recursive(true).mode(0o700).create(dir)
 }
 
-fn write(
-    snapshots: &Path,
-    meta: &super::Meta,
-    state: &State,
-    on_progress: OnProgress<'_>,
-) -> Result<(), RestoreError> {
-    let home = SnapshotDir::new(snapshots.to_owned());
-    home.write_telling(meta, state, on_progress).map(drop).map_err(|source| RestoreError::Io {
-        action: "write a snapshot into",
-        path: snapshots.to_owned(),
-        source,
-    })
+pub(super) fn io_error(
+    action: &'static str,
+    path: &Path,
+) -> impl Copy + Fn(io::Error) -> RestoreError {
+    move |source| RestoreError::Io { action, path: path.to_owned(), source }
 }

@@ -18,10 +18,9 @@ use std::path::{Path, PathBuf};
 use base::file::{self, Survives};
 use rustix::fs::FlockOperation;
 
-use super::restore::{RestoreError, make_private};
+use super::restore::{RestoreError, io_error, make_private};
 use crate::data_dir::{self, RESTORING};
 use crate::mvcc::Identity;
-use crate::open_error::OpenError;
 
 /// State of the target directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,11 +74,7 @@ impl Restoring {
     pub fn begin(data_dir: &Path) -> Result<Self, RestoreError> {
         let existed = data_dir.exists();
         let work_dir = data_dir.join(RESTORING);
-        let failed = |source| RestoreError::Io {
-            action: "create directory",
-            path: work_dir.clone(),
-            source,
-        };
+        let failed = io_error("create directory", &work_dir);
         make_private(&work_dir).map_err(failed)?;
         let lock = File::open(&work_dir).map_err(failed)?;
         match rustix::fs::flock(&lock, FlockOperation::NonBlockingLockExclusive) {
@@ -92,9 +87,8 @@ impl Restoring {
         let restoring =
             Self { data_dir: data_dir.to_owned(), existed, finished: false, _lock: lock };
         for leftover in [restoring.snapshots(), data_dir::snapshots_in(data_dir)] {
-            file::optional(std::fs::remove_dir_all(&leftover)).map_err(|source| {
-                RestoreError::Io { action: "remove what a restore left in", path: leftover, source }
-            })?;
+            let removed = file::optional(std::fs::remove_dir_all(&leftover));
+            removed.map_err(io_error("remove what a restore left in", &leftover))?;
         }
         make_private(&restoring.snapshots()).map_err(failed)?;
         Ok(restoring)
@@ -113,11 +107,7 @@ impl Restoring {
     pub fn finish(mut self, identity: Identity) -> Result<(), RestoreError> {
         let work_dir = self.work_dir();
         data_dir::write_member(&work_dir, identity)?;
-        self.move_up().map_err(|source| OpenError::Io {
-            action: "finish a restore in",
-            path: self.data_dir.clone(),
-            source,
-        })?;
+        self.move_up().map_err(data_dir::io_error("finish a restore in", &self.data_dir))?;
         self.finished = true;
         data_dir::guard_from_etcd(&self.data_dir);
         // Empty now; a member that starts removes it as well.

@@ -14,9 +14,7 @@ use tonic::{Request, Response, Status};
 
 use super::guard::{Freshness, Guard};
 use crate::Error;
-use crate::auth::{
-    self, Change, Permission, PermissionKind, Permit, ROOT, Refusal, Rights, Subject, TokenSpec,
-};
+use crate::auth::{self, Change, Permission, Permit, ROOT, Refusal, Rights, Subject, TokenSpec};
 use crate::command::Command;
 use crate::reply::Reply;
 use crate::server::access::{Access, Answer, Caller};
@@ -291,7 +289,7 @@ impl Auth for AuthService {
             let found = auth.roles.get(&role).ok_or(Refusal::RoleNotFound)?;
             Ok(match role.as_str() {
                 ROOT => vec![every_key()],
-                _ => found.permissions.iter().map(to_wire).collect(),
+                _ => found.permissions.iter().map(Permission::to_wire).collect(),
             })
         };
         let see = |rights: &Rights<'_>| rights.see_role(&role);
@@ -352,28 +350,10 @@ fn every_key() -> authpb::Permission {
     }
 }
 
-fn to_wire(permission: &Permission) -> authpb::Permission {
-    use authpb::permission::Type;
-    let kind = match permission.kind {
-        PermissionKind::Read => Type::Read,
-        PermissionKind::Write => Type::Write,
-        PermissionKind::ReadWrite => Type::Readwrite,
-    };
-    authpb::Permission {
-        perm_type: kind.into(),
-        key: permission.key.clone(),
-        range_end: permission.end.clone(),
-    }
-}
-
 /// etcd stores an unknown permission type, which then permits nothing. Here it is refused.
 fn from_wire(permission: authpb::Permission) -> Result<Permission, Error> {
-    use authpb::permission::Type;
-    let kind = match Type::try_from(permission.perm_type) {
-        Ok(Type::Read) => PermissionKind::Read,
-        Ok(Type::Write) => PermissionKind::Write,
-        Ok(Type::Readwrite) => PermissionKind::ReadWrite,
-        Err(_) => return Err(Refusal::InvalidManagement.into()),
-    };
-    Ok(Permission { kind, key: permission.key, end: permission.range_end })
+    match authpb::permission::Type::try_from(permission.perm_type) {
+        Ok(_) => Ok(Permission::from_wire(permission)),
+        Err(_) => Err(Refusal::InvalidManagement.into()),
+    }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message;
 use store_proto::authpb;
 
-use crate::auth::{Auth, Permission, PermissionKind, Role, User};
+use crate::auth::{Auth, Permission, Role, User};
 use crate::bolt::{WriteError, Writer};
 
 /// Writes the three buckets.
@@ -25,19 +25,9 @@ pub(super) fn put(auth: &Auth, writer: &mut Writer<'_>) -> Result<(), WriteError
 }
 
 fn role_message(name: &str, role: &Role) -> authpb::Role {
-    let permission = |permission: &Permission| authpb::Permission {
-        perm_type: match permission.kind {
-            PermissionKind::Read => authpb::permission::Type::Read,
-            PermissionKind::Write => authpb::permission::Type::Write,
-            PermissionKind::ReadWrite => authpb::permission::Type::Readwrite,
-        }
-        .into(),
-        key: permission.key.clone(),
-        range_end: permission.end.clone(),
-    };
     authpb::Role {
         name: name.to_owned().into(),
-        key_permission: role.permissions.iter().map(permission).collect(),
+        key_permission: role.permissions.iter().map(Permission::to_wire).collect(),
     }
 }
 
@@ -69,16 +59,8 @@ pub(super) fn take_role(
 ) -> Result<(), &'static str> {
     let name = name(key)?;
     let role = authpb::Role::decode(value).map_err(|_| "a role is malformed")?;
-    let permission = |found: authpb::Permission| Permission {
-        kind: match found.perm_type() {
-            authpb::permission::Type::Read => PermissionKind::Read,
-            authpb::permission::Type::Write => PermissionKind::Write,
-            authpb::permission::Type::Readwrite => PermissionKind::ReadWrite,
-        },
-        key: found.key,
-        end: found.range_end,
-    };
-    let mut permissions: Vec<_> = role.key_permission.into_iter().map(permission).collect();
+    let mut permissions: Vec<_> =
+        role.key_permission.into_iter().map(Permission::from_wire).collect();
     permissions.sort_by(|a, b| a.key.cmp(&b.key));
     roles.insert(name, Role { permissions });
     Ok(())
