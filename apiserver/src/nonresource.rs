@@ -6,14 +6,14 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE, ETAG, IF_NONE_MATCH, VARY};
 use http::request::Parts;
-use http::{HeaderValue, Method, Response, StatusCode};
+use http::{HeaderValue, Method, Response};
 use resources::Status;
 use serde_json::{Value, json};
 
 use crate::discovery::Found;
 use crate::negotiation::{MediaType, encode_as};
 use crate::request::Query;
-use crate::response::{json_response, page_not_found};
+use crate::response::{Reply, json_response, page_not_found, typed_response};
 use crate::state::State;
 use crate::{health, openapi, tokens, version};
 
@@ -36,12 +36,7 @@ const PATHS: [&str; 12] = [
 /// OpenID Connect discovery, for services that verify tokens of service accounts.
 const CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";
 
-pub async fn serve(
-    state: &Arc<State>,
-    parts: &Parts,
-    path: &str,
-    query: &Query,
-) -> Result<Response<Body>, Status> {
+pub async fn serve(state: &Arc<State>, parts: &Parts, path: &str, query: &Query) -> Reply {
     if !matches!(parts.method, Method::GET | Method::HEAD) {
         return Err(Status::method_not_allowed());
     }
@@ -55,7 +50,7 @@ pub async fn serve(
     match trimmed {
         "/" => Ok(root(state)),
         "/version" => Ok(json_response(200, Bytes::from(version::document().to_string()))),
-        "/metrics" => metrics(state),
+        "/metrics" => Ok(metrics(state)),
         CONFIGURATION_PATH => {
             let address = state.registry.served().address().to_owned();
             let document = tokens::configuration(
@@ -91,32 +86,19 @@ fn root(state: &State) -> Response<Body> {
 
 /// Keys change seldom, and a verifier keeps them for an hour.
 fn issuer_document(document: &Value, content_type: &'static str) -> Response<Body> {
-    let mut response = json_response(200, Bytes::from(document.to_string()));
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static("public, max-age=3600"));
+    let mut response = typed_response(200, content_type, document.to_string());
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("public, max-age=3600"));
     response
 }
 
-fn metrics(state: &State) -> Result<Response<Body>, Status> {
-    let text = state
-        .metrics
-        .render(&state.registry)
-        .map_err(|error| Status::internal(format!("metrics cannot be written: {error}")))?;
+fn metrics(state: &State) -> Response<Body> {
+    let text = state.metrics.render(&state.registry);
     let flows = state.gate.flow_control.as_ref().map(|control| control.metrics());
     let parts = crate::parts::metrics(&(state.parts)());
-    let mut response = Response::new(Body::from(text + &flows.unwrap_or_default() + &parts));
-    let kind = HeaderValue::from_static(base::metrics::CONTENT_TYPE);
-    response.headers_mut().insert(CONTENT_TYPE, kind);
-    Ok(response)
+    typed_response(200, base::metrics::CONTENT_TYPE, text + &flows.unwrap_or_default() + &parts)
 }
 
-fn openapi_v3(
-    state: &State,
-    parts: &Parts,
-    path: &str,
-    query: &Query,
-) -> Result<Response<Body>, Status> {
+fn openapi_v3(state: &State, parts: &Parts, path: &str, query: &Query) -> Reply {
     let served = state.registry.served();
     let Some(document) = served.openapi().v3(path, accept(parts)) else {
         return Ok(page_not_found().map(|_| Body::empty()));
@@ -132,7 +114,7 @@ fn openapi_v3(
     Ok(response)
 }
 
-fn openapi_v2(state: &State, parts: &Parts) -> Result<Response<Body>, Status> {
+fn openapi_v2(state: &State, parts: &Parts) -> Reply {
     let served = state.registry.served();
     let document = served.openapi().v2(accept(parts))?;
     Ok(openapi_document(parts, document))
@@ -164,12 +146,9 @@ fn is_known(parts: &Parts, etag: &str) -> bool {
 
 /// A document with its ETag, or 304 if the client already has it.
 fn tagged(known: bool, etag: &str, content_type: &'static str, body: Bytes) -> Response<Body> {
-    let mut response = Response::new(if known { Body::empty() } else { Body::from(body) });
-    if known {
-        *response.status_mut() = StatusCode::NOT_MODIFIED;
-    }
+    let (code, body) = if known { (304, Body::empty()) } else { (200, Body::from(body)) };
+    let mut response = typed_response(code, content_type, body);
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers.insert(VARY, HeaderValue::from_static("Accept"));
     if let Ok(etag) = HeaderValue::from_str(etag) {
         headers.insert(ETAG, etag);
@@ -177,7 +156,7 @@ fn tagged(known: bool, etag: &str, content_type: &'static str, body: Bytes) -> R
     response
 }
 
-async fn discovery(state: &State, parts: &Parts, path: &str) -> Result<Response<Body>, Status> {
+async fn discovery(state: &State, parts: &Parts, path: &str) -> Reply {
     let served = state.registry.served();
     let (document, media_type) = match served.discovery().find(path, accept(parts)) {
         Found::Document(document, media_type) => (document, media_type),

@@ -9,7 +9,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::response::IntoResponse;
 use futures::StreamExt;
-use http::{HeaderMap, Method, Request, Response, Uri};
+use http::{HeaderMap, Method, Request, Uri};
 use objects::fields::{entry, has, items, number, text, text_or};
 use objects::selector::LabelSelector;
 use resources::Status;
@@ -19,6 +19,7 @@ use crate::api_service::own_metrics::{GROUP, VERSION, discovery};
 use crate::connect::NODE_HEADER;
 use crate::outbound::relay;
 use crate::request::{Path, Query, ResourcePath};
+use crate::response::Reply;
 use crate::state::State;
 
 /// Kubelets that are asked at a time, and the time after which one is left out.
@@ -32,7 +33,7 @@ pub fn serves(state: &State, path: &str) -> bool {
         && state.registry.served().has_own_metrics
 }
 
-pub async fn serve(state: &State, method: Method, uri: Uri) -> Result<Response<Body>, Status> {
+pub async fn serve(state: &State, method: Method, uri: Uri) -> Reply {
     let query = Query::parse(uri.query());
     let answer = match Path::parse(uri.path()) {
         _ if method != Method::GET => return Err(Status::method_not_allowed()),

@@ -7,6 +7,7 @@ use axum::body::Body;
 use base::task::Panic;
 use certs::{LiveServer, TokenKeys};
 use http::Request;
+use http_server::Limits;
 use resources::resource::Resource;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -17,16 +18,17 @@ use crate::background::Background;
 use crate::bootstrap::{self, BootstrapError, Existing, Peers};
 use crate::cache::ReflectorError;
 use crate::chain::handle;
+use crate::compaction;
 use crate::config::Config;
 use crate::definitions::Definitions;
 use crate::encryption::{Encrypted, find_undecryptable};
 use crate::flow_control::FlowControl;
 use crate::kinds::service::ServiceNetwork;
 use crate::kubelet::KubeletClient;
+use crate::listener::{serve_insecure, serve_within};
 use crate::metrics::Metrics;
 use crate::registry::Registry;
 use crate::state::{Gate, State};
-use crate::{compaction, listener};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -216,7 +218,8 @@ impl ApiServer {
         cancel: CancellationToken,
     ) {
         let settings = self.state.gate.authentication.clone();
-        let serving = listener::serve(listener, tls, router, settings, cancel.clone());
+        let serving =
+            serve_within(Limits::DEFAULT, listener, tls, router, settings, cancel.clone());
         self.serve_until(serving, cancel).await;
     }
 
@@ -230,7 +233,7 @@ impl ApiServer {
         if !listener.local_addr().is_ok_and(|address| address.ip().is_loopback()) {
             return Err(Error::NotLoopback);
         }
-        let serving = listener::serve_insecure(listener, self.router(), cancel.clone());
+        let serving = serve_insecure(listener, self.router(), cancel.clone());
         self.serve_until(serving, cancel).await;
         Ok(())
     }

@@ -32,14 +32,8 @@ mod tests {
     }
 
     fn approve(by: Identity) -> String {
-        Case::new(GROUP, PLURAL)
-            .operation(Operation::Update)
-            .subresource("approval")
-            .name("a")
-            .old(csr())
-            .object(csr())
-            .by(by)
-            .outcome(&World::default())
+        let case = Case::new(GROUP, PLURAL).subresource("approval").name("a");
+        case.update(csr(), csr()).by(by).outcome(&World::default())
     }
 
     #[test]

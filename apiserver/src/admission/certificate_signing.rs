@@ -35,14 +35,8 @@ mod tests {
         let old = json!({"metadata": {"name": "a"}, "spec": {"signerName": "kubernetes.io/kubelet-serving"}});
         let mut new = old.clone();
         new["status"] = status;
-        Case::new(GROUP, PLURAL)
-            .operation(Operation::Update)
-            .subresource("status")
-            .name("a")
-            .old(old)
-            .object(new)
-            .by(by)
-            .outcome(&World::default())
+        let case = Case::new(GROUP, PLURAL).subresource("status").name("a");
+        case.update(old, new).by(by).outcome(&World::default())
     }
 
     #[test]

@@ -4,16 +4,13 @@ use objects::fields::text;
 use resources::Status;
 use resources::resource::certificate_signing_request::{APISERVER_CLIENT, GROUP, PLURAL};
 
-use super::{Lister, Operation, Request};
+use super::{Lister, Request};
 use crate::kinds::certificate_request;
 
 const ADMINISTRATORS: &str = "system:masters";
 
 pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Status> {
-    if !request.is(GROUP, PLURAL) || request.operation != Operation::Create {
-        return Ok(());
-    }
-    let Some(csr) = request.object.as_deref() else { return Ok(()) };
+    let Some(csr) = request.created(GROUP, PLURAL) else { return Ok(()) };
     if text(csr, "spec.signerName") != APISERVER_CLIENT {
         return Ok(());
     }

@@ -174,9 +174,8 @@ mod tests {
 
     #[test]
     fn a_pod_gets_all_it_needs() {
-        let world = World::default().namespace("default", "Active").account("default", "default");
-        let pod = json!({"metadata": {"name": "p"}, "spec": {"containers": []}});
-        let admitted = Case::new("", "pods").object(pod).run(&world).expect("admitted");
+        let world = World::ready();
+        let admitted = Case::pod(json!({"containers": []})).run(&world).expect("admitted");
         assert_eq!(text(&admitted, "spec.serviceAccountName"), "default");
         assert_eq!(admitted["spec"]["priority"], 0);
         assert_eq!(items(&admitted, "spec.tolerations").len(), 2);
@@ -186,9 +185,7 @@ mod tests {
 
     #[test]
     fn a_missing_namespace_is_told_of_first() {
-        let pod = json!({"metadata": {"name": "p"}, "spec": {}});
-        let refusal =
-            Case::new("", "pods").object(pod).run(&World::default()).expect_err("refused");
+        let refusal = Case::pod(json!({})).run(&World::default()).expect_err("refused");
         assert_eq!(
             (refusal.code, refusal.message.as_str()),
             (404, "namespaces \"default\" not found")

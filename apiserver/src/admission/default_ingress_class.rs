@@ -5,16 +5,13 @@ use std::cmp::Reverse;
 use objects::fields::{entry, has, text};
 use resources::Status;
 
-use super::{Lister, Operation, Request};
+use super::{Lister, Request};
 
 const GROUP: &str = "networking.k8s.io";
 const MARK: &str = "ingressclass.kubernetes.io/is-default-class";
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
-    if !request.is(GROUP, "ingresses") || request.operation != Operation::Create {
-        return Ok(());
-    }
-    let Some(ingress) = request.object.as_deref_mut() else { return Ok(()) };
+    let Some(ingress) = request.created_mut(GROUP, "ingresses") else { return Ok(()) };
     let annotated = entry(ingress, "metadata.annotations", "kubernetes.io/ingress.class");
     if has(ingress, "spec.ingressClassName") || annotated.is_some() {
         return Ok(());

@@ -47,9 +47,8 @@ mod tests {
     use super::*;
 
     fn keys(tolerations: Value) -> Vec<String> {
-        let world = World::default().namespace("default", "Active").account("default", "default");
-        let pod = json!({"metadata": {"name": "p"}, "spec": {"tolerations": tolerations}});
-        let admitted = Case::new("", "pods").object(pod).run(&world).expect("admitted");
+        let pod = Case::pod(json!({"tolerations": tolerations}));
+        let admitted = pod.run(&World::ready()).expect("admitted");
         items(&admitted, "spec.tolerations").iter().map(|t| text(t, "key").to_owned()).collect()
     }
 

@@ -17,11 +17,9 @@ const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 type Amounts = BTreeMap<String, Quantity>;
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
-    if !request.is("", "pods") || request.operation != Operation::Create {
-        return Ok(());
-    }
-    let Some(pod) = request.object.as_deref_mut() else { return Ok(()) };
-    lister.list_in("limitranges", request.namespace).for_each(|range| set_defaults(pod, &range));
+    let namespace = request.namespace;
+    let Some(pod) = request.created_mut("", "pods") else { return Ok(()) };
+    lister.list_in("limitranges", namespace).for_each(|range| set_defaults(pod, &range));
     Ok(())
 }
 
@@ -173,16 +171,12 @@ mod tests {
             {"type": "Pod", "max": {"cpu": "3"}}]}});
         let elsewhere = json!({"metadata": {"name": "l", "namespace": "other"}, "spec": {"limits": [
             {"type": "Container", "max": {"cpu": "1m"}}]}});
-        World::default()
-            .namespace("default", "Active")
-            .account("default", "default")
-            .with("limitranges", "default", "l", range)
-            .with("limitranges", "other", "l", elsewhere)
+        let world = World::ready().with("limitranges", "default", "l", range);
+        world.with("limitranges", "other", "l", elsewhere)
     }
 
     fn pod(resources: Value) -> Case {
-        Case::new("", "pods").object(json!({"metadata": {"name": "p"}, "spec": {"containers": [
-            {"name": "web", "resources": resources}]}}))
+        Case::pod(json!({"containers": [{"name": "web", "resources": resources}]}))
     }
 
     #[test]

@@ -46,13 +46,8 @@ fn admit_audience(request: &Request<'_>, pod: &Value, audience: &str) -> Result<
         .flat_map(|volume| items(volume, "projected.sources"))
         .filter_map(|source| at(source, "serviceAccountToken"))
         .any(|token| text(token, "audience") == audience);
-    let path = Path::Resource(ResourcePath {
-        version: "v1".to_owned(),
-        plural: audience.to_owned(),
-        namespace: request.namespace.to_owned(),
-        name: request.name.to_owned(),
-        ..ResourcePath::default()
-    });
+    let path =
+        Path::Resource(ResourcePath::new("", "v1", audience, request.namespace, request.name));
     let identity = request.identity;
     let attributes = Attributes { identity, verb: VERB, path: &path, uri_path: "" };
     if named || request.authorizer.allows(&attributes) {

@@ -45,7 +45,6 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
 mod tests {
     use serde_json::json;
 
-    use super::super::Operation;
     use super::super::testing::{Case, World};
 
     #[test]
@@ -57,8 +56,8 @@ mod tests {
                 "containers": [{"resources": {"requests": {"cpu": cpu}}}]}})
         };
         for (cpu, wanted) in [("2", "admitted"), ("3", "cpu, requested: 3000, allocatable: 2000")] {
-            let case = Case::new("", "pods").operation(Operation::Update).subresource("resize");
-            assert!(case.object(pod(cpu)).old(pod("1")).outcome(&world).ends_with(wanted));
+            let case = Case::new("", "pods").subresource("resize");
+            assert!(case.update(pod("1"), pod(cpu)).outcome(&world).ends_with(wanted));
         }
     }
 }

@@ -85,7 +85,7 @@ fn set(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
              priority admission controller computed {policy} from the given PriorityClass name"
         )));
     }
-    if let Some(spec) = spec_mut(request) {
+    if let Some(spec) = request.spec_mut() {
         spec.insert("priority".into(), priority.into());
         spec.insert("preemptionPolicy".into(), policy.into());
         if let Some(name) = at(&class, "metadata.name") {
@@ -98,7 +98,7 @@ fn set(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
 /// An update that omits the fields does not clear them.
 fn keep(request: &mut Request<'_>) {
     let Some(old) = request.old else { return };
-    let Some(spec) = spec_mut(request) else { return };
+    let Some(spec) = request.spec_mut() else { return };
     for field in ["priority", "preemptionPolicy"] {
         if spec.get(field).is_none_or(Value::is_null)
             && let Some(value) = old["spec"].get(field)
@@ -108,10 +108,6 @@ fn keep(request: &mut Request<'_>) {
     }
 }
 
-fn spec_mut<'r>(request: &'r mut Request<'_>) -> Option<&'r mut serde_json::Map<String, Value>> {
-    request.object.as_deref_mut()?.get_mut("spec")?.as_object_mut()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -119,32 +115,24 @@ mod tests {
     use super::super::testing::{Case, World};
     use super::*;
 
-    fn world() -> World {
-        World::default().namespace("default", "Active").account("default", "default")
-    }
-
     fn class(name: &str, value: i64, is_default: bool) -> Value {
         json!({"metadata": {"name": name}, "value": value, "globalDefault": is_default,
             "preemptionPolicy": "Never"})
     }
 
-    fn pod(spec: Value) -> Case {
-        Case::new("", "pods").object(json!({"metadata": {"name": "p"}, "spec": spec}))
-    }
-
     #[test]
     fn pods_have_the_priority_of_their_class() {
-        let world = world().with(PLURAL, "", "high", class("high", 1000, false));
-        let high = pod(json!({"priorityClassName": "high"})).run(&world).expect("admitted");
+        let world = World::ready().with(PLURAL, "", "high", class("high", 1000, false));
+        let high = Case::pod(json!({"priorityClassName": "high"})).run(&world).expect("admitted");
         assert_eq!(high["spec"]["priority"], 1000);
         assert_eq!(high["spec"]["preemptionPolicy"], "Never");
-        assert_eq!(pod(json!({})).run(&world).expect("admitted")["spec"]["priority"], 0);
+        assert_eq!(Case::pod(json!({})).run(&world).expect("admitted")["spec"]["priority"], 0);
         assert_eq!(
-            pod(json!({"priorityClassName": "x"})).outcome(&world),
+            Case::pod(json!({"priorityClassName": "x"})).outcome(&world),
             "403 pods \"p\" is forbidden: no PriorityClass with name x was found"
         );
         assert_eq!(
-            pod(json!({"priority": 5})).outcome(&world),
+            Case::pod(json!({"priority": 5})).outcome(&world),
             "403 pods \"p\" is forbidden: the integer value of priority (5) must not be provided \
              in pod spec; priority admission controller computed 0 from the given PriorityClass \
              name"
@@ -153,8 +141,8 @@ mod tests {
 
     #[test]
     fn one_class_is_the_default() {
-        let world = world().with(PLURAL, "", "usual", class("usual", 10, true));
-        let spec = pod(json!({})).run(&world).expect("admitted")["spec"].clone();
+        let world = World::ready().with(PLURAL, "", "usual", class("usual", 10, true));
+        let spec = Case::pod(json!({})).run(&world).expect("admitted")["spec"].clone();
         assert_eq!((&spec["priority"], &spec["priorityClassName"]), (&json!(10), &json!("usual")));
         let create = |name| Case::new(GROUP, PLURAL).object(class(name, 5, true)).outcome(&world);
         assert_eq!(create("usual"), "admitted");
@@ -168,7 +156,8 @@ mod tests {
     #[test]
     fn system_classes_stay() {
         let delete = |name| {
-            Case::new(GROUP, PLURAL).operation(Operation::Delete).name(name).outcome(&world())
+            let case = Case::new(GROUP, PLURAL).operation(Operation::Delete);
+            case.name(name).outcome(&World::ready())
         };
         assert_eq!(delete("high"), "admitted");
         assert_eq!(
@@ -180,11 +169,11 @@ mod tests {
 
     #[test]
     fn updates_keep_it() {
-        let updated = pod(json!({}))
+        let updated = Case::pod(json!({}))
             .operation(Operation::Update)
             .name("p")
             .old(json!({"spec": {"priority": 7, "preemptionPolicy": "Never"}}))
-            .run(&world())
+            .run(&World::ready())
             .expect("admitted");
         assert_eq!(updated["spec"]["priority"], 7);
         assert_eq!(updated["spec"]["preemptionPolicy"], "Never");

@@ -8,7 +8,7 @@ use resources::Status;
 use resources::resource::Resource;
 use resources::resource::certificate_signing_request::GROUP;
 use resources::status::Target;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::Settings;
 use crate::permission::Authorizer;
@@ -69,6 +69,22 @@ impl Request<'_> {
         self.resource.group == group && self.resource.plural == plural
     }
 
+    /// The object, if this is a create of that resource.
+    pub fn created(&self, group: &str, plural: &str) -> Option<&Value> {
+        self.object
+            .as_deref()
+            .filter(|_| self.operation == Operation::Create && self.is(group, plural))
+    }
+
+    pub fn created_mut(&mut self, group: &str, plural: &str) -> Option<&mut Value> {
+        self.created(group, plural)?;
+        self.object.as_deref_mut()
+    }
+
+    pub fn spec_mut(&mut self) -> Option<&mut Map<String, Value>> {
+        self.object.as_deref_mut()?.get_mut("spec")?.as_object_mut()
+    }
+
     /// The name in the request, else in the object, else its generateName.
     pub fn object_name(&self) -> String {
         let object = self.object.as_deref();
@@ -85,13 +101,7 @@ impl Request<'_> {
     pub fn may_for_signer(&self, verb: &str, signer: &str) -> bool {
         let domain = signer.split('/').next().unwrap_or_default();
         [signer.to_owned(), format!("{domain}/*")].into_iter().any(|name| {
-            let path = Path::Resource(ResourcePath {
-                group: GROUP.to_owned(),
-                version: "*".to_owned(),
-                plural: "signers".to_owned(),
-                name,
-                ..ResourcePath::default()
-            });
+            let path = Path::Resource(ResourcePath::new(GROUP, "*", "signers", "", &name));
             let identity = self.identity;
             self.authorizer.allows(&Attributes { identity, verb, path: &path, uri_path: "" })
         })

@@ -4,16 +4,13 @@ use objects::fields::{at, ensure, has, items, map, same, text};
 use resources::Status;
 use serde_json::{Value, json};
 
-use super::{Lister, Operation, Request};
+use super::{Lister, Request};
 
 const GROUP: &str = "node.k8s.io";
 const PLURAL: &str = "runtimeclasses";
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
-    if !request.is("", "pods") || request.operation != Operation::Create {
-        return Ok(());
-    }
-    let Some(pod) = request.object.as_deref() else { return Ok(()) };
+    let Some(pod) = request.created("", "pods") else { return Ok(()) };
     let name = at(pod, "spec.runtimeClassName").and_then(Value::as_str);
     let class = match name {
         None => Value::Null,
@@ -105,26 +102,19 @@ mod tests {
             "scheduling": {"nodeSelector": {"vm": "yes"},
                 "tolerations": [{"key": "vm", "operator": "Exists"}]}});
         let plain = json!({"metadata": {"name": "plain"}, "handler": "runc"});
-        World::default()
-            .namespace("default", "Active")
-            .account("default", "default")
-            .with(PLURAL, "", "kata", class)
-            .with(PLURAL, "", "plain", plain)
-    }
-
-    fn pod(spec: Value) -> Case {
-        Case::new("", "pods").object(json!({"metadata": {"name": "p"}, "spec": spec}))
+        World::ready().with(PLURAL, "", "kata", class).with(PLURAL, "", "plain", plain)
     }
 
     #[test]
     fn a_pod_gets_what_its_class_has() {
         let spec = json!({"runtimeClassName": "kata", "nodeSelector": {"disk": "ssd"}});
-        let admitted = pod(spec).run(&world()).expect("admitted");
+        let admitted = Case::pod(spec).run(&world()).expect("admitted");
         assert_eq!(admitted["spec"]["overhead"], json!({"cpu": "100m"}));
         assert_eq!(admitted["spec"]["nodeSelector"], json!({"disk": "ssd", "vm": "yes"}));
         let last = items(&admitted, "spec.tolerations").last();
         assert_eq!(last, Some(&json!({"key": "vm", "operator": "Exists"})));
-        let plain = pod(json!({"runtimeClassName": "plain"})).run(&world()).expect("admitted");
+        let plain =
+            Case::pod(json!({"runtimeClassName": "plain"})).run(&world()).expect("admitted");
         assert!(!has(&plain, "spec.overhead") && !has(&plain, "spec.nodeSelector"));
     }
 
@@ -147,7 +137,7 @@ mod tests {
             ),
         ] {
             let wanted = format!("403 pods \"p\" is forbidden: {wanted}");
-            assert_eq!(pod(spec).outcome(&world()), wanted);
+            assert_eq!(Case::pod(spec).outcome(&world()), wanted);
         }
     }
 }

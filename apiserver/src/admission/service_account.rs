@@ -6,20 +6,17 @@ use rand::seq::IndexedRandom;
 use resources::Status;
 use serde_json::{Value, json};
 
-use super::{Lister, Operation, Request};
+use super::node_restriction::MIRROR_ANNOTATION;
+use super::{Lister, Request};
 
 const DEFAULT_ACCOUNT: &str = "default";
 const VOLUME_PREFIX: &str = "kube-api-access-";
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// An hour, and the odd seconds by which upstream knows the tokens of this volume.
 const TOKEN_SECONDS: i64 = 3607;
-const MIRROR_ANNOTATION: &str = "kubernetes.io/config.mirror";
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
-    if !request.is("", "pods") || request.operation != Operation::Create {
-        return Ok(());
-    }
-    let Some(pod) = request.object.as_deref() else { return Ok(()) };
+    let Some(pod) = request.created("", "pods") else { return Ok(()) };
     if entry(pod, "metadata.annotations", MIRROR_ANNOTATION).is_some() {
         // Mirror pods of static pods have no service account.
         if !text(pod, "spec.serviceAccountName").is_empty() {
@@ -44,14 +41,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
              found"
         )));
     };
-    let Some(spec) = request
-        .object
-        .as_deref_mut()
-        .and_then(|pod| pod.get_mut("spec"))
-        .and_then(Value::as_object_mut)
-    else {
-        return Ok(());
-    };
+    let Some(spec) = request.spec_mut() else { return Ok(()) };
     spec.insert("serviceAccountName".into(), name.clone().into());
     spec.insert("serviceAccount".into(), name.into());
     let secrets = items(&account, "imagePullSecrets");
@@ -131,13 +121,9 @@ fn push(object: &mut Value, list: &str, item: Value) {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::super::testing::{Case, World};
-
-    fn pod(spec: Value) -> Case {
-        Case::new("", "pods").object(json!({"metadata": {"name": "p"}, "spec": spec}))
-    }
 
     #[test]
     fn accounts() {
@@ -147,14 +133,15 @@ mod tests {
             "default",
             json!({"imagePullSecrets": [{"name": "s"}]}),
         );
-        let admitted = pod(json!({})).run(&world).expect("admitted");
+        let admitted = Case::pod(json!({})).run(&world).expect("admitted");
         assert_eq!(admitted["spec"]["serviceAccountName"], "default");
         assert_eq!(admitted["spec"]["serviceAccount"], "default");
         assert_eq!(admitted["spec"]["imagePullSecrets"], json!([{"name": "s"}]));
-        let own = pod(json!({"imagePullSecrets": [{"name": "o"}]})).run(&world).expect("admitted");
+        let own =
+            Case::pod(json!({"imagePullSecrets": [{"name": "o"}]})).run(&world).expect("admitted");
         assert_eq!(own["spec"]["imagePullSecrets"], json!([{"name": "o"}]));
         assert_eq!(
-            pod(json!({"serviceAccountName": "x"})).outcome(&world),
+            Case::pod(json!({"serviceAccountName": "x"})).outcome(&world),
             "403 pods \"p\" is forbidden: error looking up service account default/x: \
              serviceaccount \"x\" not found"
         );
@@ -172,11 +159,11 @@ mod tests {
             let world = World::default().namespace("default", "Active");
             let world = world.with("serviceaccounts", "default", "default", account);
             let spec = json!({"automountServiceAccountToken": of_pod, "containers": [{}]});
-            let spec = pod(spec).run(&world).expect("admitted")["spec"].take();
+            let spec = Case::pod(spec).run(&world).expect("admitted")["spec"].take();
             let name = &spec["volumes"][0]["name"];
             assert_eq!(name.is_string(), is_mounted, "{of_account:?} {of_pod:?}");
             assert_eq!(&spec["containers"][0]["volumeMounts"][0]["name"], name);
-            assert_eq!(pod(spec.clone()).run(&world).expect("admitted")["spec"], spec);
+            assert_eq!(Case::pod(spec.clone()).run(&world).expect("admitted")["spec"], spec);
         }
     }
 

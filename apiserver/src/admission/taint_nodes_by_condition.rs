@@ -4,15 +4,12 @@ use objects::fields::{ensure, items, text};
 use resources::Status;
 use serde_json::json;
 
-use super::{Lister, Operation, Request};
+use super::{Lister, Request};
 
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 
 pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Status> {
-    if !request.is("", "nodes") || request.operation != Operation::Create {
-        return Ok(());
-    }
-    let Some(node) = request.object.as_deref_mut() else { return Ok(()) };
+    let Some(node) = request.created_mut("", "nodes") else { return Ok(()) };
     let mut taints = items(node, "spec.taints").to_vec();
     let is_there = taints
         .iter()
@@ -42,8 +39,8 @@ mod tests {
             json!([{"key": "a", "effect": "NoExecute"}, {"key": NOT_READY, "effect": "NoSchedule"}])
         );
         assert_eq!(run(tainted.clone()), tainted);
-        let update = Case::new("", "nodes").operation(Operation::Update).name("n");
         let bare = json!({"metadata": {"name": "n"}});
-        assert_eq!(update.object(bare.clone()).old(bare.clone()).run(&World::default()), Ok(bare));
+        let update = Case::new("", "nodes").name("n").update(bare.clone(), bare.clone());
+        assert_eq!(update.run(&World::default()), Ok(bare));
     }
 }

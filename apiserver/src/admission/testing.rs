@@ -16,6 +16,11 @@ use crate::authz::testing::FixedRoles;
 pub struct World(HashMap<(String, String, String), Value>);
 
 impl World {
+    /// With the namespace `default` and its service account.
+    pub fn ready() -> Self {
+        Self::default().namespace("default", "Active").account("default", "default")
+    }
+
     pub fn with(mut self, plural: &str, namespace: &str, name: &str, object: Value) -> Self {
         self.0.insert((plural.into(), namespace.into(), name.into()), object);
         self
@@ -82,6 +87,16 @@ impl Case {
             old: None,
             plugins: Plugins::default(),
         }
+    }
+
+    /// A create of the pod `p`.
+    pub fn pod(spec: Value) -> Self {
+        Self::new("", "pods").object(json!({"metadata": {"name": "p"}, "spec": spec}))
+    }
+
+    /// Makes this an update from `old` to `new`.
+    pub fn update(self, old: Value, new: Value) -> Self {
+        self.operation(Operation::Update).old(old).object(new)
     }
 
     pub fn plugins(mut self, plugins: Plugins) -> Self {

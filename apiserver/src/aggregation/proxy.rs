@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::body::{Body, HttpBody};
 use futures::StreamExt;
 use http::header::{ACCEPT_ENCODING, LOCATION};
-use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
 use objects::Identity;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use resources::Status;
@@ -13,6 +13,7 @@ use resources::Status;
 use crate::api_service::Remote;
 use crate::outbound::relay;
 use crate::registry::Registry;
+use crate::response::Reply;
 use crate::state::State;
 
 /// Bytes of the key of an extra that are escaped in the name of its header.
@@ -37,7 +38,7 @@ pub async fn proxy(
     remote: &Remote,
     identity: &Identity,
     mut request: Request<Body>,
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     if remote.offer.is_none() {
         let Remote { group, version, .. } = remote;
         return Err(Status::unavailable(format!(

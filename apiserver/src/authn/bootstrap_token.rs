@@ -45,10 +45,8 @@ pub async fn authenticate(registry: &Registry, token: &str) -> Option<Identity> 
     let token = Token::parse(token)?;
     // A token is valid as soon as its creation was acknowledged.
     registry.catch_up().await.ok()?;
-    let kind = registry.resource("", "secrets")?;
     let name = format!("bootstrap-token-{}", token.id);
-    let held = kind.cache.get(&kind.suffix(NAMESPACE, &name))?;
-    let secret: Value = serde_json::from_slice(&held.value).ok()?;
+    let secret = registry.cached("", "secrets", NAMESPACE, &name)?;
     let identity = identity_of(&secret, token, registry.sources.now());
     if identity.is_none() {
         tracing::debug!(secret = name, "a bootstrap token was refused");

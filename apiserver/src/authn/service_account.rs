@@ -1,7 +1,5 @@
 //! Authentication by service-account token.
 
-use serde_json::Value;
-
 use super::{Authenticator, Holder, token_secret};
 use crate::tokens::{self, Bound, Claims, TokenError};
 
@@ -20,10 +18,8 @@ pub async fn authenticate(
     let registry = with.registry;
     // An account whose creation was acknowledged is in the caches, one whose deletion was is not.
     registry.catch_up().await.map_err(|status| status.message)?;
-    let find = |kind: Bound, namespace: &str, name: &str| -> Option<Value> {
-        let kind = registry.resource("", kind.plural())?;
-        let entry = kind.cache.get(&kind.suffix(namespace, name))?;
-        serde_json::from_slice(&entry.value).ok()
+    let find = |kind: Bound, namespace: &str, name: &str| {
+        registry.cached("", kind.plural(), namespace, name)
     };
     tokens::check(&claims, registry.sources.now(), find)?;
     token_secret::check_current(registry, &claims, token).await?;

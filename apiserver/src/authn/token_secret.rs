@@ -65,8 +65,7 @@ pub async fn check_current(
 
 fn live(registry: &Registry, plural: &str, namespace: &str, name: &str) -> Result<Value, String> {
     registry
-        .resource("", plural)
-        .and_then(|kind| kind.cache.get(&kind.suffix(namespace, name))?.object())
+        .cached("", plural, namespace, name)
         .filter(|object| !has(object, "metadata.deletionTimestamp"))
         .ok_or_else(|| INVALIDATED.to_owned())
 }

@@ -5,16 +5,17 @@ use objects::fields::items;
 use serde_json::{Value, json};
 
 use super::BootstrapError;
-use super::write::{Existing, ensure, modify, set_conditions};
+use super::write::{Existing, ensure, set_conditions};
 use crate::clock::time_text;
 use crate::kinds::service::{NETWORKING, ServiceRanges, held_addresses, ip_address};
+use crate::registry::own_write::modify_at;
 use crate::registry::{Endpoint, Registry};
 
 const RANGES: &str = "servicecidrs";
 const NAME: &str = "kubernetes";
 
 fn stored(registry: &Registry) -> Option<Value> {
-    registry.resource(NETWORKING, RANGES)?.cache.get(NAME.as_bytes())?.object()
+    registry.cached(NETWORKING, RANGES, "", NAME)
 }
 
 fn ranges_of(object: &Value) -> Option<ServiceRanges> {
@@ -41,7 +42,7 @@ pub async fn ensure_range(registry: &Registry) -> Result<(), BootstrapError> {
     let stored = stored(registry).unwrap_or_default();
     if ranges_of(&stored).is_some_and(|stored| own.extends(stored)) {
         let extend = |range: &mut Value| range["spec"]["cidrs"] = cidrs.clone();
-        modify(registry, &kind, NAME, Endpoint::Main, &extend).await.map_err(failed)?;
+        modify_at(registry, &kind, ("", NAME), Endpoint::Main, &extend).await.map_err(failed)?;
     }
     if !items(&stored, "status.conditions").is_empty() {
         return Ok(());

@@ -89,8 +89,7 @@ pub async fn report_availability(
     verdict: Verdict<'_>,
 ) -> Result<(), Status> {
     let now = time_text(registry.sources.now());
-    let api = kind.cache.get(name.as_bytes()).and_then(|entry| entry.object());
-    match api.and_then(|api| conditions(&api, verdict, &now)) {
+    match kind.cached("", name).and_then(|api| conditions(&api, verdict, &now)) {
         Some(conditions) => set_conditions(registry, kind, name, &conditions).await,
         None => Ok(()),
     }

@@ -7,9 +7,9 @@ use resources::Status;
 use resources::resource::flowcontrol::GROUP;
 use serde_json::Value;
 
-use super::write::modify;
 use crate::cache::Interest;
 use crate::kinds::flow_schema::report_level;
+use crate::registry::own_write::modify_at;
 use crate::registry::{Endpoint, Kind, Registry};
 
 /// Pause after a failed write.
@@ -44,7 +44,8 @@ async fn update(registry: &Registry, schemas: &Kind, levels: &Kind) -> Result<()
         let before = schema["status"].clone();
         report(&mut schema);
         if schema["status"] != before {
-            modify(registry, schemas, &entry.indexed.name, Endpoint::Status, &report).await?;
+            let place = ("", &*entry.indexed.name);
+            modify_at(registry, schemas, place, Endpoint::Status, &report).await?;
         }
     }
     Ok(())

@@ -89,10 +89,7 @@ impl Peers {
             ("", "endpoints", objects::endpoints(&addresses)),
             ("discovery.k8s.io", "endpointslices", objects::endpoint_slice(&addresses)),
         ] {
-            let present = self.registry.resource(group, plural).and_then(|kind| {
-                let entry = kind.cache.get(&kind.suffix("default", "kubernetes"))?;
-                serde_json::from_slice::<serde_json::Value>(&entry.value).ok()
-            });
+            let present = self.registry.cached(group, plural, "default", "kubernetes");
             let fields = ["subsets", "endpoints", "ports"];
             if present
                 .is_none_or(|present| fields.iter().any(|field| present[field] != wanted[field]))

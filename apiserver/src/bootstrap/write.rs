@@ -59,16 +59,5 @@ pub async fn set_conditions(
     conditions: &Value,
 ) -> Result<(), Status> {
     let replace = |object: &mut Value| object["status"]["conditions"] = conditions.clone();
-    modify(registry, kind, name, Endpoint::Status, &replace).await
-}
-
-/// Changes a cluster-scoped object or its status. One that is gone is no error.
-pub async fn modify(
-    registry: &Registry,
-    kind: &Kind,
-    name: &str,
-    endpoint: Endpoint,
-    edit: &(dyn Fn(&mut Value) + Sync),
-) -> Result<(), Status> {
-    modify_at(registry, kind, ("", name), endpoint, edit).await
+    modify_at(registry, kind, ("", name), Endpoint::Status, &replace).await
 }

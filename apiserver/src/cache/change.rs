@@ -110,9 +110,7 @@ pub fn frame(media_type: MediaType, event_type: ChangeType, value: &Bytes, revis
     out.extend_from_slice(b"{\"type\":\"");
     out.extend_from_slice(event_type.as_str().as_bytes());
     out.extend_from_slice(b"\",\"object\":");
-    out.extend_from_slice(&spliced.head);
-    out.extend_from_slice(spliced.version.as_bytes());
-    out.extend_from_slice(&spliced.tail);
+    object_into(&mut out, &spliced);
     out.extend_from_slice(b"}\n");
     out.into()
 }

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use objects::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
 use resources::resource::{Resource, UnreadableValue};
 use serde_json::Value;
-use store_contract::KeyValue;
 
 use super::LabelBits;
 use super::table_row::RowTemplate;
@@ -40,10 +39,10 @@ pub struct Entry {
 
 impl Entry {
     /// Reads a value that this or another apiserver stored.
-    pub fn read(row: &Resource, kv: &KeyValue) -> Result<Self, EntryError> {
-        let value = row.stored_form(&kv.value)?.into_owned();
+    pub fn read(row: &Resource, stored: &Bytes, mod_revision: i64) -> Result<Self, EntryError> {
+        let value = row.stored_form(stored)?.into_owned();
         let indexed = IndexedMetadata::read(&value)?;
-        let mut entry = Self::new(value.clone(), kv.mod_revision, indexed);
+        let mut entry = Self::new(value.clone(), mod_revision, indexed);
         if !row.selectable_fields.is_empty() {
             let (object, managed) = decode(&value)?;
             entry.summarize(row, &object, managed);

@@ -194,7 +194,7 @@ impl Reflector {
             let last = answer.kvs.last().map(|kv| kv.key.clone());
             answer.kvs.into_iter().for_each(&mut take);
             match last {
-                Some(key) if answer.more => range.key = successor(&key),
+                Some(key) if answer.more => range.key = [&key[..], b"\0"].concat().into(),
                 _ => return Ok(revision),
             }
         }
@@ -308,12 +308,4 @@ fn prefix_of(caches: &Caches, key: &Bytes) -> Option<Bytes> {
         .take(2)
         .map(|at| key.slice(..=at))
         .find(|prefix| caches.contains_key(prefix))
-}
-
-/// The smallest key greater than `key`.
-fn successor(key: &[u8]) -> Bytes {
-    let mut next = Vec::with_capacity(key.len() + 1);
-    next.extend_from_slice(key);
-    next.push(0);
-    next.into()
 }

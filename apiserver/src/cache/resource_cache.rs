@@ -195,12 +195,12 @@ impl ResourceCache {
     /// Reads a stored value as the cache has it. Custom objects get the fields and defaults of their
     /// current schema here, once for all readers.
     pub fn read_entry(&self, kv: &KeyValue) -> Result<Entry, EntryError> {
-        let Some(custom) = &self.row.custom else { return Entry::read(&self.row, kv) };
+        let Some(custom) = &self.row.custom else {
+            return Entry::read(&self.row, &kv.value, kv.mod_revision);
+        };
         let (object, managed) = decode(&kv.value)?;
         let value = Bytes::from(encode_with(&custom.stored().read_stored(object), managed));
-        let is_current = value == kv.value;
-        let value = if is_current { kv.value.clone() } else { value };
-        Entry::read(&self.row, &KeyValue { value, ..kv.clone() })
+        Entry::read(&self.row, if value == kv.value { &kv.value } else { &value }, kv.mod_revision)
     }
 
     /// True if the cached objects are those of this row.
@@ -214,8 +214,7 @@ impl ResourceCache {
     /// The newest state. `at_least` is a revision that the reflector has announced: the state is
     /// then exact for it, because nothing of this resource changed since its newest change.
     pub fn snapshot(&self, at_least: i64) -> Snapshot {
-        let state = self.read();
-        Snapshot { objects: state.objects.clone(), revision: state.revision.max(at_least) }
+        self.snapshot_and_cursor(at_least).0
     }
 
     /// The newest state, and the cursor after it.

@@ -152,7 +152,6 @@ impl Ring {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use store_contract::KeyValue;
 
     use super::*;
     use crate::cache::Entry;
@@ -206,8 +205,7 @@ mod tests {
         let padding = "x".repeat(BATCH_BYTES / 2);
         let head = format!(r#""apiVersion":"{}","kind":"{}""#, row.api_version(), row.kind);
         let value = format!(r#"{{{head},"metadata":{{"name":"a"}},"data":"{padding}"}}"#);
-        let kv = KeyValue { value: value.into(), ..KeyValue::default() };
-        let entry = Arc::new(Entry::read(&row, &kv).unwrap());
+        let entry = Arc::new(Entry::read(&row, &value.into(), 0).unwrap());
         let begin = ring.end();
         for revision in [101, 102] {
             let both = (Some(entry.clone()), Some(entry.clone()));

@@ -202,7 +202,6 @@ impl Drop for Subscription {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use store_contract::KeyValue;
 
     use super::*;
 
@@ -220,9 +219,7 @@ mod tests {
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "ns"},
             "spec": {"nodeName": node},
         });
-        let value = objects::object::encode(&object).into();
-        let kv = KeyValue { value, ..KeyValue::default() };
-        Some(Arc::new(Entry::read(&pods(), &kv).unwrap()))
+        Some(Arc::new(Entry::read(&pods(), &objects::object::encode(&object).into(), 0).unwrap()))
     }
 
     fn change(name: &str, before: Option<Arc<Entry>>, now: Option<Arc<Entry>>) -> Arc<Change> {

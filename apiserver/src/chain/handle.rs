@@ -23,7 +23,7 @@ use crate::listener::ClientCertificateExpiry;
 use crate::metrics::RequestLabels;
 use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, wants_pretty};
 use crate::request::{self, Head, Path, Query, verb};
-use crate::response::{status_response, warnings};
+use crate::response::{Reply, status_response, warnings};
 use crate::state::State;
 use crate::{aggregation, connect, nonresource, resource_metrics, rest};
 
@@ -69,9 +69,9 @@ async fn respond(
     passage.annotate(&annotations);
     let response = response.unwrap_or_else(|_| {
         tracing::error!("a handler panicked");
-        status_response(&Status::internal("this request caused apiserver to panic"))
+        Err(Status::internal("this request caused apiserver to panic"))
     });
-    let mut response = passage.leave(response);
+    let mut response = passage.leave(response.unwrap_or_else(|status| status_response(&status)));
     let failed = response.status().is_client_error() || response.status().is_server_error();
     let is_verbatim = matches!(&path, Path::Resource(path) if connect::is_connect(path));
     if failed && !is_verbatim {
@@ -102,15 +102,7 @@ fn is_long_running(verb: &str, path: &Path) -> bool {
 /// Metric labels of a request. Paths that are not served are counted without their names: those are
 /// chosen by the client, and each would be a time series of its own.
 fn labels(state: &State, verb: &str, path: &Path) -> RequestLabels {
-    let mut labels = RequestLabels {
-        verb: verb.to_owned(),
-        group: String::new(),
-        version: String::new(),
-        resource: String::new(),
-        subresource: String::new(),
-        scope: String::new(),
-        code: 0,
-    };
+    let mut labels = RequestLabels { verb: verb.to_owned(), ..RequestLabels::default() };
     if let Path::Resource(resource) = path {
         let kind = state.registry.kind(&resource.group, &resource.version, &resource.plural);
         let Some(kind) = kind else { return labels };
@@ -137,7 +129,7 @@ async fn answer(
     query: Query,
     verb: &str,
     passage: &mut Passage,
-) -> Response<Body> {
+) -> Reply {
     if let Some(end) = request.extensions().get::<ClientCertificateExpiry>() {
         state.metrics.observe_client_certificate(end.left(SystemTime::now()));
     }
@@ -152,19 +144,12 @@ async fn answer(
         is_long_running: is_long_running(verb, path)
             || matches!(path, Path::Resource(path) if connect::is_connect(path)),
     };
-    let identity = match passage.enter(state, &head).await {
-        Ok(identity) => identity,
-        Err(status) => return status_response(&status),
-    };
-    let deadline = match deadline(query.get("timeout")) {
-        Ok(deadline) => deadline,
-        Err(status) => return status_response(&status),
-    };
+    let identity = passage.enter(state, &head).await?;
+    let deadline = deadline(query.get("timeout"))?;
     if let Path::Resource(path) = path
         && connect::is_connect(path)
     {
-        let relayed = connect::serve(state, path, &identity, request).await;
-        return relayed.unwrap_or_else(|status| status_response(&status));
+        return connect::serve(state, path, &identity, request).await;
     }
     let mut warnings = Vec::new();
     let work = async {
@@ -200,12 +185,11 @@ async fn answer(
     let outcome = if is_long_running(verb, path) {
         work.await
     } else {
-        match tokio::time::timeout(deadline, work).await {
-            Ok(outcome) => outcome,
-            Err(_) => Err(Status::request_timeout()),
-        }
+        tokio::time::timeout(deadline, work)
+            .await
+            .unwrap_or_else(|_| Err(Status::request_timeout()))
     };
     let mut response = outcome.unwrap_or_else(|status| status_response(&status));
     warnings::add(response.headers_mut(), &warnings);
-    response
+    Ok(response)
 }

@@ -145,13 +145,7 @@ fn modes(wanted: &Identity, client: &Identity) -> &'static [&'static str] {
 fn parts(wanted: &Identity, mode: Option<&str>) -> Vec<ResourcePath> {
     let part = |plural: &str, name: &str| {
         let is_core = mode.is_none() && !matches!(plural, "uids" | "userextras");
-        ResourcePath {
-            group: if is_core { "" } else { authentication::GROUP }.to_owned(),
-            version: "v1".to_owned(),
-            plural: plural.to_owned(),
-            name: name.to_owned(),
-            ..ResourcePath::default()
-        }
+        ResourcePath::new(if is_core { "" } else { authentication::GROUP }, "v1", plural, "", name)
     };
     let mut parts = vec![match (account(&wanted.user), node(&wanted.user), mode) {
         (Some((namespace, name)), ..) => {

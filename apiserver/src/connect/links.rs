@@ -8,6 +8,8 @@ use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
 use http::{HeaderValue, Response};
 use resources::Status;
 
+use crate::response::Reply;
+
 /// Largest page that is rewritten, and so held in memory.
 const MAX_PAGE_BYTES: usize = 16 << 20;
 
@@ -15,11 +17,7 @@ const LINK_ATTRIBUTES: [&str; 8] =
     ["action", "background", "cite", "data", "formaction", "href", "poster", "src"];
 
 /// `prefix` is the proxy's path, `authority` the `host:port` that the server knows itself by.
-pub async fn rewrite(
-    response: Response<Body>,
-    prefix: &str,
-    authority: &str,
-) -> Result<Response<Body>, Status> {
+pub async fn rewrite(response: Response<Body>, prefix: &str, authority: &str) -> Reply {
     let (mut head, body) = response.into_parts();
     let links = Links {
         prefix,

@@ -2,7 +2,7 @@
 
 use axum::body::Body;
 use http::header::UPGRADE;
-use http::{HeaderMap, Method, Request, Response, StatusCode};
+use http::{HeaderMap, Method, Request, StatusCode};
 use objects::Identity;
 use objects::fields::{flag, items, text};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -13,6 +13,7 @@ use super::admission::admit;
 use super::serve::relay;
 use crate::logs::{choose_container, kubelet_refusal};
 use crate::request::{Attributes, Path, Query, ResourcePath};
+use crate::response::Reply;
 use crate::state::State;
 
 /// The API's names of the streams, and the kubelet's.
@@ -25,7 +26,7 @@ pub async fn serve(
     identity: &Identity,
     request: Request<Body>,
     warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     match *request.method() {
         Method::POST => {}
         Method::GET => authorize_create(state, path, identity).await?,
@@ -129,12 +130,8 @@ mod tests {
             ("portforward", "ports=70000", Err(400)),
             ("exec", "container=other", Err(400)),
         ] {
-            let path = ResourcePath {
-                namespace: "n".into(),
-                name: "p".into(),
-                subresource: subresource.into(),
-                ..ResourcePath::default()
-            };
+            let pod_path = ResourcePath::new("", "v1", "pods", "n", "p");
+            let path = ResourcePath { subresource: subresource.into(), ..pod_path };
             let target = options(subresource, &Query::parse(Some(query)))
                 .and_then(|options| kubelet_target(&path, &pod, &options));
             assert_eq!(target.as_deref().map_err(|status| status.code), expected);

@@ -8,7 +8,7 @@ use axum::response::IntoResponse;
 use certs::{ServerTrust, client_config_trusting};
 use futures::StreamExt;
 use http::header::{LOCATION, UPGRADE};
-use http::{HeaderMap, Method, Request, Response, StatusCode};
+use http::{HeaderMap, Method, Request, StatusCode};
 use objects::fields::{at, items, number, text};
 use rand::seq::SliceRandom;
 use resources::Status;
@@ -18,6 +18,7 @@ use super::links;
 use super::serve::relay;
 use crate::outbound::{Destination, ServicePort, Tls};
 use crate::request::ResourcePath;
+use crate::response::Reply;
 use crate::state::State;
 
 /// Names the node for a kubelet's server that has several.
@@ -31,11 +32,7 @@ struct Target<'a> {
     port: &'a str,
 }
 
-pub async fn serve(
-    state: &State,
-    path: &ResourcePath,
-    request: Request<Body>,
-) -> Result<Response<Body>, Status> {
+pub async fn serve(state: &State, path: &ResourcePath, request: Request<Body>) -> Reply {
     let uri = request.uri().clone();
     let (prefix, rest) = split_path(uri.path(), path.rest.len());
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();

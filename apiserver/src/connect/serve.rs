@@ -3,13 +3,12 @@
 use axum::body::Body;
 use http::{HeaderMap, Request, Response};
 use objects::Identity;
-use resources::Status;
 
 use super::admission::admit_proxy;
 use super::{pod_streams, proxy};
 use crate::outbound::{self, Destination};
 use crate::request::ResourcePath;
-use crate::response::warnings;
+use crate::response::{Reply, warnings};
 use crate::state::State;
 use crate::websocket;
 
@@ -31,7 +30,7 @@ pub async fn serve(
     path: &ResourcePath,
     identity: &Identity,
     request: Request<Body>,
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     let mut warnings = Vec::new();
     let relayed = Box::pin(async {
         if path.subresource != "proxy" {

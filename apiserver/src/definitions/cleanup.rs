@@ -10,10 +10,11 @@ use resources::custom_resource::{Definition, Names, stored_row};
 use serde_json::Value;
 use store_contract::KeyRange;
 
-use super::write::{change, identity};
+use super::write::change;
 use crate::cache::ResourceCache;
 use crate::clock::time_text;
-use crate::registry::{DeleteOptions, Kind, Registry, Scope, WriteOptions, refused};
+use crate::registry::own_write::{identity, scope, unless_gone};
+use crate::registry::{DeleteOptions, Kind, Registry, WriteOptions, refused};
 
 /// Objects deleted before the next ones are listed.
 const PAGE: i64 = 500;
@@ -103,21 +104,10 @@ async fn delete_objects(
         for kv in &found.kvs {
             is_empty = false;
             let key = String::from_utf8_lossy(&kv.key[prefix.len()..]).into_owned();
-            let (namespace, name) = key.split_once('/').unwrap_or(("", &key));
-            let scope = Scope {
-                kind: &kind,
-                asked: &kind,
-                namespace,
-                name,
-                subresource: "",
-                identity: &identity,
-                manager: "kube-apiserver",
-                options: &options,
-            };
-            match registry.delete(&scope, &DeleteOptions::default(), &mut Vec::new()).await {
-                Err(status) if status.code != 404 => return Err(status),
-                _ => {}
-            }
+            let place = key.split_once('/').unwrap_or(("", &key));
+            let scope = scope(&kind, place, "", &identity, &options);
+            let deleted = registry.delete(&scope, &DeleteOptions::default(), &mut Vec::new()).await;
+            unless_gone(deleted.map(drop))?;
         }
         match found.kvs.last() {
             Some(last) if found.more => range.key = [&*last.key, &[0]].concat().into(),

@@ -201,7 +201,6 @@ fn outline(cached: &Entry) -> Result<Value, serde_json::Error> {
 mod tests {
     use objects::object::encode;
     use resources::resource::builtin;
-    use store_contract::KeyValue;
 
     use super::*;
 
@@ -224,10 +223,9 @@ mod tests {
                     "schema": {"openAPIV3Schema": {"type": "object"}}}]},
             "status": status,
         }));
-        let kv = KeyValue { value: value.into(), mod_revision: revision, ..KeyValue::default() };
         let table = builtin();
         let row = table.iter().find(|row| row.plural == "customresourcedefinitions").unwrap();
-        (name.into(), Arc::new(Entry::read(row, &kv).unwrap()))
+        (name.into(), Arc::new(Entry::read(row, &value.into(), revision).unwrap()))
     }
 
     #[test]

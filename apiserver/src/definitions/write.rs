@@ -2,18 +2,14 @@
 
 use std::sync::Arc;
 
-use objects::Identity;
 use resources::Status;
 use serde_json::Value;
 
-use crate::registry::{Endpoint, Kind, Registry, Scope, WriteOptions};
+use crate::registry::own_write::{identity, scope, unless_gone};
+use crate::registry::{Endpoint, Kind, Registry, WriteOptions};
 
 pub const GROUP: &str = "apiextensions.k8s.io";
 pub const PLURAL: &str = "customresourcedefinitions";
-
-pub fn identity() -> Identity {
-    Identity::new("system:apiserver", &["system:masters", "system:authenticated"])
-}
 
 /// Changes a definition; a missing one is no error. `change` gets the stored object and returns `None`
 /// to leave it as it is.
@@ -24,24 +20,12 @@ pub async fn change(
     change: impl Fn(&Value) -> Option<Value> + Send,
 ) -> Result<(), Status> {
     let (identity, options) = (identity(), WriteOptions::default());
-    let scope = Scope {
-        kind,
-        asked: kind,
-        namespace: "",
-        name,
-        subresource: "status",
-        identity: &identity,
-        manager: "kube-apiserver",
-        options: &options,
-    };
+    let scope = scope(kind, ("", name), "status", &identity, &options);
     let mut warnings = Vec::new();
     let written = registry
         .modify(&scope, Endpoint::Internal, &mut warnings, &mut move |object, _| {
             Ok(change(object).unwrap_or_else(|| object.clone()))
         })
         .await;
-    match written {
-        Err(status) if status.code == 404 => Ok(()),
-        written => written.map(drop),
-    }
+    unless_gone(written.map(drop))
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use http::header::CONTENT_TYPE;
 use http::{HeaderValue, Response};
 
 use crate::request::Query;
+use crate::response::{PLAIN_TEXT, typed_response};
 use crate::state::State;
 
 /// Time limit of the store's health check, as upstream.
@@ -95,11 +95,7 @@ fn report(endpoint: &str, outcomes: &[Outcome], verdict: &str) -> String {
 }
 
 fn text(code: u16, body: String) -> Response<Body> {
-    let mut response = Response::new(Body::from(body));
-    *response.status_mut() =
-        http::StatusCode::from_u16(code).unwrap_or(http::StatusCode::INTERNAL_SERVER_ERROR);
-    let plain = HeaderValue::from_static("text/plain; charset=utf-8");
-    response.headers_mut().insert(CONTENT_TYPE, plain);
+    let mut response = typed_response(code, PLAIN_TEXT, body);
     response.headers_mut().insert("X-Content-Type-Options", HeaderValue::from_static("nosniff"));
     response
 }

@@ -46,17 +46,6 @@ impl Peer {
 
 /// Serves until `cancel`: then no connection is accepted, and running requests finish. A connection
 /// ends at once, with its watches, if its client certificate is revoked.
-pub async fn serve(
-    listener: TcpListener,
-    tls: LiveServer,
-    router: Router,
-    settings: Arc<Authentication>,
-    cancel: CancellationToken,
-) {
-    serve_within(Limits::DEFAULT, listener, tls, router, settings, cancel).await;
-}
-
-/// The same with other limits, for the secure ports of components.
 pub async fn serve_within(
     limits: Limits,
     listener: TcpListener,

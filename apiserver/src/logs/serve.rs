@@ -5,10 +5,10 @@ use std::time::Duration;
 use axum::body::Body;
 use futures::StreamExt;
 use futures::future::ready;
-use http::header::CONTENT_TYPE;
-use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
+use http::{HeaderMap, Request, Response, StatusCode};
 use http_body_util::{BodyExt, BodyStream, Limited};
 use objects::fields::text;
+use objects::validation::FieldError;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use resources::Status;
 use resources::status::Reason;
@@ -18,6 +18,7 @@ use crate::call::Call;
 use crate::outbound::{self, Destination, relay};
 use crate::registry::{Kind, parse};
 use crate::request::Query;
+use crate::response::{Reply, typed_response};
 use crate::websocket;
 
 /// Time limit for the connection and the head of the response.
@@ -38,15 +39,10 @@ const PASSED_ON: [&str; 8] = [
     "stream",
 ];
 
-pub async fn serve(call: &Call, pods: &Kind) -> Result<Response<Body>, Status> {
+pub async fn serve(call: &Call, pods: &Kind) -> Reply {
     let registry = &call.state.registry;
     let (namespace, name) = (call.path.namespace.as_str(), call.path.name.as_str());
-    let kv = registry
-        .storage
-        .get(&pods.key(namespace, name))
-        .await?
-        .ok_or_else(|| Status::not_found(pods.target(name)))?;
-    let pod = parse(&pods.row, &kv.value)?;
+    let pod = parse(&pods.row, &registry.stored(pods, namespace, name).await?.value)?;
     check_options(&call.query)?;
     let container = choose(&pod, call.query.get("container"))?;
     let node = text(&pod, "spec.nodeName");
@@ -78,37 +74,26 @@ pub async fn serve(call: &Call, pods: &Kind) -> Result<Response<Body>, Status> {
             stream.take_while(|part| ready(part.is_ok())).filter_map(|part| ready(part.ok()));
         return websocket::answer_bytes(call, parts);
     }
-    let mut response = Response::new(Body::from_stream(stream));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-    Ok(response)
+    Ok(typed_response(200, "text/plain", Body::from_stream(stream)))
 }
 
 fn check_options(query: &Query) -> Result<(), Status> {
+    let refuse = |error| Err(Status::invalid("", "PodLogOptions", "", &[error]));
     for (name, least) in [("tailLines", 0), ("sinceSeconds", 1), ("limitBytes", 1)] {
         if query.integer(name)?.is_some_and(|value| value < least) {
-            let error = objects::validation::FieldError::invalid(
-                name,
-                query.get(name).unwrap_or_default(),
-                if least == 0 {
-                    "must be greater than or equal to 0"
-                } else {
-                    "must be greater than 0"
-                },
-            );
-            return Err(Status::invalid("", "PodLogOptions", "", &[error]));
+            let bound = if least == 0 { "or equal to 0" } else { "0" };
+            let detail = format!("must be greater than {bound}");
+            return refuse(FieldError::invalid(name, query.get(name).unwrap_or_default(), detail));
         }
     }
     if query.has("sinceSeconds") && query.has("sinceTime") {
-        let error = objects::validation::FieldError::forbidden(
-            "sinceSeconds",
-            "at most one of `sinceTime` or `sinceSeconds` may be specified",
-        );
-        return Err(Status::invalid("", "PodLogOptions", "", &[error]));
+        let detail = "at most one of `sinceTime` or `sinceSeconds` may be specified";
+        return refuse(FieldError::forbidden("sinceSeconds", detail));
     }
     Ok(())
 }
 
-async fn get(kubelet: &Destination, path: &str) -> Result<Response<Body>, Status> {
+async fn get(kubelet: &Destination, path: &str) -> Reply {
     let exchange =
         async { relay(kubelet, Request::get(path).body(Body::empty())?, HeaderMap::new()).await };
     let response = tokio::time::timeout(TIMEOUT, exchange).await;

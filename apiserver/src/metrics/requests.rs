@@ -38,7 +38,7 @@ const CERTIFICATE_BUCKETS: [f64; 15] = [
     31_104_000.0,
 ];
 
-#[derive(Clone, Debug, Hash, PartialEq, Eq, EncodeLabelSet)]
+#[derive(Clone, Debug, Default, Hash, PartialEq, Eq, EncodeLabelSet)]
 pub struct RequestLabels {
     pub verb: String,
     pub group: String,
@@ -150,18 +150,12 @@ impl Metrics {
     }
 
     /// The exposition, in Prometheus' text format.
-    pub fn render(&self, registry: &Registry) -> Result<String, std::fmt::Error> {
+    pub fn render(&self, registry: &Registry) -> String {
         for kind in registry.served().kinds() {
             let resource = kind.row.group_resource();
             self.objects.get_or_create(&ObjectLabels { resource }).set(kind.cache.len() as i64);
         }
         self.render_certificates(SystemTime::now());
-        Ok(base::metrics::page(&self.set))
-    }
-}
-
-impl Default for Metrics {
-    fn default() -> Self {
-        Self::new(None)
+        base::metrics::page(&self.set)
     }
 }

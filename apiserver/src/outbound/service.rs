@@ -1,7 +1,6 @@
 //! Resolution of a Service to one of its endpoints. Cluster IPs are not used: the apiserver's host need
 //! not run a service proxy.
 
-use bytes::Bytes;
 use objects::fields::{at, items, number, text};
 use rand::seq::IndexedRandom;
 use serde_json::Value;
@@ -37,8 +36,7 @@ impl ServicePort {
     /// Host and port of a random ready endpoint.
     pub fn resolve(&self, registry: &Registry) -> Result<(String, u16), Error> {
         let service = registry
-            .resource("", "services")
-            .and_then(|kind| kind.cache.get(&kind.suffix(&self.namespace, &self.name))?.object())
+            .cached("", "services", &self.namespace, &self.name)
             .ok_or_else(|| Error::NoService(self.name.clone()))?;
         if text(&service, "spec.type") == "ExternalName" {
             return Ok((text(&service, "spec.externalName").to_owned(), self.port));
@@ -60,15 +58,10 @@ impl ServicePort {
         let Some(kind) = registry.resource("discovery.k8s.io", "endpointslices") else {
             return Vec::new();
         };
-        let prefix = Bytes::from(kind.suffix(&self.namespace, ""));
-        let objects = kind.cache.snapshot(0).objects;
-        objects
-            .range(prefix.clone()..)
-            .take_while(|(key, _)| key.starts_with(&prefix))
-            .filter(|(_, entry)| {
-                entry.indexed.label("kubernetes.io/service-name") == Some(&self.name)
-            })
-            .filter_map(|(_, entry)| entry.object())
+        kind.cached_in(&self.namespace)
+            .iter()
+            .filter(|entry| entry.indexed.label("kubernetes.io/service-name") == Some(&self.name))
+            .filter_map(|entry| entry.object())
             .collect()
     }
 }

@@ -4,14 +4,14 @@ use objects::decode::{DecodeError, Decoded, Duplicate, decode_first};
 use objects::fields::{at, text};
 use objects::schema::TypeError;
 use resources::Status;
-use resources::apply::{self, Applied, ApplyError, Live, Writer};
+use resources::apply::{self, Applied, ApplyError, Live};
 use resources::status::Reason;
 use serde_json::{Map, Value};
 
 use super::core::Registry;
 use super::metadata::metadata_mut;
 use super::options::FieldValidation;
-use super::ownership::{SCALE, ScaleVersion, ServedVersions, part};
+use super::ownership::{SCALE, ScaleVersion, ServedVersions};
 use super::prepare::{Edited, Endpoint, Stored, match_url};
 use super::scope::{Scope, Written};
 use super::write::{Created, MAX_ATTEMPTS};
@@ -183,14 +183,9 @@ impl Registry {
     /// A patch or update that creates an object also takes the permission to create it.
     pub(super) fn allow_create(&self, scope: &Scope<'_>) -> Result<(), Status> {
         let row = &scope.asked.row;
-        let path = Path::Resource(ResourcePath {
-            group: row.group.to_string(),
-            version: row.version.to_string(),
-            namespace: scope.namespace.to_owned(),
-            plural: row.plural.to_string(),
-            name: scope.name.to_owned(),
-            ..ResourcePath::default()
-        });
+        let path =
+            ResourcePath::new(&row.group, &row.version, &row.plural, scope.namespace, scope.name);
+        let path = Path::Resource(path);
         let identity = scope.identity;
         let attributes = Attributes { identity, verb: "create", path: &path, uri_path: "" };
         if self.authorizer.allows(&attributes) { Ok(()) } else { Err(refusal(&attributes)) }
@@ -208,13 +203,7 @@ impl Registry {
     ) -> Result<Edited, Status> {
         config.check(&versions.asked, &scope.asked.row.kind)?;
         let now = time_text(self.sources.now());
-        let writer = Writer {
-            manager: scope.manager,
-            api_version: &versions.asked,
-            subresource: scope.subresource,
-            now: &now,
-            part: part(scope, endpoint),
-        };
+        let writer = scope.writer(endpoint, &versions.asked, &now);
         let live = Live {
             object: stored.map(|stored| stored.object),
             managed: stored.map_or("", |stored| stored.managed),
@@ -250,13 +239,7 @@ impl Registry {
         self.edit(scope, Endpoint::Main, warnings, &mut |stored, notes| {
             config.check(SCALE, "Scale")?;
             let now = time_text(self.sources.now());
-            let writer = Writer {
-                manager: scope.manager,
-                api_version: SCALE,
-                subresource: scope.subresource,
-                now: &now,
-                part: part(scope, Endpoint::Main),
-            };
+            let writer = scope.writer(Endpoint::Main, SCALE, &now);
             let unreadable = |error: apply::MalformedEntries| config.refuse(error.into());
             let scale = scope.kind.scale_of(stored.object);
             let owners = apply::to_scale(stored.managed, &path).map_err(unreadable)?;
@@ -305,10 +288,7 @@ pub(super) fn check_name(scope: &Scope<'_>, object: &Value) -> Result<(), Status
             "the name of the object ({} based on URL) was undeterminable: name must be provided",
             scope.name
         ))),
-        name if name != scope.name => Err(Status::bad_request(format!(
-            "the name of the object ({name}) does not match the name on the URL ({})",
-            scope.name
-        ))),
+        name if name != scope.name => Err(scope.other_name(name)),
         _ => Ok(()),
     }
 }

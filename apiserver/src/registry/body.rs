@@ -69,9 +69,10 @@ pub fn read_object(
     }
     check_envelope(&row.group, &row.version, &row.kind, &object)?;
     set_envelope(row, &mut object);
+    let refuse = |fault: &str| cannot_be_handled(&row.kind, &row.version, fault);
     let faults = fit_schema(kind, &mut object, duplicate_fields, validation)
-        .map_err(|fault| Status::bad_request(cannot_be_handled(row, &fault)))?;
-    report(faults, validation, warnings, |text| Status::bad_request(cannot_be_handled(row, text)))?;
+        .map_err(|fault| refuse(&fault))?;
+    report(faults, validation, warnings, refuse)?;
     Ok(object)
 }
 
@@ -109,11 +110,10 @@ pub fn fit_patched(
     Ok(object)
 }
 
-fn cannot_be_handled(row: &Resource, fault: &str) -> String {
-    format!(
-        "{} in version \"{}\" cannot be handled as a {}: {fault}",
-        row.kind, row.version, row.kind
-    )
+pub fn cannot_be_handled(kind: &str, version: &str, fault: &str) -> Status {
+    Status::bad_request(format!(
+        "{kind} in version \"{version}\" cannot be handled as a {kind}: {fault}"
+    ))
 }
 
 /// A missing apiVersion or kind defaults to that of the URL, as upstream.
@@ -204,7 +204,8 @@ pub fn fit_schema(
     Ok(faults)
 }
 
-fn report(
+/// Turns unknown and duplicate fields into warnings or a refusal, as the client has asked.
+pub fn report(
     faults: Vec<String>,
     validation: FieldValidation,
     warnings: &mut Vec<String>,

@@ -7,7 +7,7 @@ use arc_swap::ArcSwap;
 use resources::Status;
 use resources::resource::Resource;
 use serde_json::Value;
-use store_contract::Store;
+use store_contract::{KeyValue, Store};
 use tokio::sync::{Mutex, Notify};
 
 use super::event_lease::EventLeases;
@@ -21,7 +21,7 @@ use crate::clock::SharedSources;
 use crate::kinds::service::ServiceNetwork;
 use crate::permission::Authorizer;
 
-/// Maximum time that a write waits for the caches.
+/// Maximum time that a request waits for the caches to reach a revision, as upstream.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reads and writes objects, for all protocols.
@@ -145,14 +145,33 @@ impl Registry {
         name: &str,
     ) -> Result<Value, Status> {
         let kind = self.kind("", "v1", plural).ok_or_else(Status::no_such_resource)?;
+        super::parse(&kind.row, &self.stored(&kind, namespace, name).await?.value)
+    }
+
+    /// An object as the store has it now; 404 if there is none.
+    pub async fn stored(
+        &self,
+        kind: &Kind,
+        namespace: &str,
+        name: &str,
+    ) -> Result<KeyValue, Status> {
         let stored = self.storage.get(&kind.key(namespace, name)).await?;
-        super::parse(&kind.row, &stored.ok_or_else(|| Status::not_found(kind.target(name)))?.value)
+        stored.ok_or_else(|| Status::not_found(kind.target(name)))
+    }
+
+    /// An object from the cache of its resource.
+    pub fn cached(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
+        self.resource(group, plural)?.cached(namespace, name)
     }
 
     /// Waits until the caches have everything that this process has acknowledged, so that admission
     /// does not refuse a pod for a namespace that was just created.
     pub async fn catch_up(&self) -> Result<(), Status> {
-        let revision = self.storage.known_revision();
+        self.wait_for(self.storage.known_revision()).await
+    }
+
+    /// Waits until the caches have everything up to `revision`; 504 on timeout.
+    pub async fn wait_for(&self, revision: i64) -> Result<(), Status> {
         if self.reflector.reached(revision, CATCH_UP_TIMEOUT).await {
             return Ok(());
         }

@@ -68,21 +68,14 @@ impl Grantor<'_> {
             return Ok(());
         }
         let role = registry
-            .resource(GROUP, plural)
-            .and_then(|kind| kind.cache.get(&kind.suffix(self.scope.namespace, name))?.object())
+            .cached(GROUP, plural, self.scope.namespace, name)
             .ok_or_else(|| Status::not_found(self.scope.kind.target(name)))?;
         self.holds(&Rule::of_role(&role))
     }
 
     fn may(&self, verb: &str, plural: &str, name: &str) -> bool {
-        let path = &Path::Resource(ResourcePath {
-            group: GROUP.to_owned(),
-            version: "*".to_owned(),
-            namespace: self.scope.namespace.to_owned(),
-            plural: plural.to_owned(),
-            name: name.to_owned(),
-            ..ResourcePath::default()
-        });
+        let path =
+            &Path::Resource(ResourcePath::new(GROUP, "*", plural, self.scope.namespace, name));
         let identity = self.scope.identity;
         self.authorizer.allows(&Attributes { identity, verb, path, uri_path: "" })
     }

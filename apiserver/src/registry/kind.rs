@@ -11,7 +11,6 @@ use resources::apply::Shape;
 use resources::resource::Resource;
 use resources::status::Target;
 use serde_json::{Map, Value};
-use store_contract::KeyValue;
 
 use super::conversion::Converter;
 use super::metadata::metadata_mut;
@@ -89,15 +88,11 @@ impl Kind {
         }
     }
 
-    /// Reads a stored object for a write, and its `managedFields` as JSON, empty if there are none. A
-    /// value that cannot be read is corruption, not the client's fault.
+    /// Reads a stored object for a write, and its `managedFields` as JSON, empty if there are none.
     pub fn decode_owned(&self, value: &Bytes) -> Result<(Value, String), Status> {
-        let unreadable = |error: &dyn std::fmt::Display| {
-            let plural = &self.row.plural;
-            Status::internal(format!("a stored object of {plural} cannot be read: {error}"))
-        };
-        let form = self.stored().row.stored_form(value).map_err(|error| unreadable(&error))?;
-        let (object, managed) = decode(&form).map_err(|error| unreadable(&error))?;
+        let form =
+            self.stored().row.stored_form(value).map_err(|error| unreadable(&self.row, error))?;
+        let (object, managed) = decode(&form).map_err(|error| unreadable(&self.row, error))?;
         let object = match &self.row.custom {
             Some(custom) if self.converter.is_none() => custom.read_stored(object),
             _ => object,
@@ -164,12 +159,8 @@ impl Kind {
         if self.is_stored() || self.converter.is_some() {
             return entry.clone();
         }
-        let kv = KeyValue {
-            value: self.view_bytes(&entry.value),
-            mod_revision: entry.mod_revision,
-            ..KeyValue::default()
-        };
-        Entry::read(&self.row, &kv).map_or_else(|_| entry.clone(), Arc::new)
+        Entry::read(&self.row, &self.view_bytes(&entry.value), entry.mod_revision)
+            .map_or_else(|_| entry.clone(), Arc::new)
     }
 
     /// The object's key in the store.
@@ -190,6 +181,11 @@ impl Kind {
         }
     }
 
+    /// An object from the cache, without its `managedFields`.
+    pub fn cached(&self, namespace: &str, name: &str) -> Option<Value> {
+        self.cache.get(&self.suffix(namespace, name))?.object()
+    }
+
     pub fn target<'a>(&'a self, name: &'a str) -> Target<'a> {
         Target::new(&*self.row, name)
     }
@@ -197,4 +193,9 @@ impl Kind {
     pub fn is(&self, group: &str, plural: &str) -> bool {
         self.row.group == group && self.row.plural == plural
     }
+}
+
+/// The error about a stored value that is no object: corruption, not the client's fault.
+pub fn unreadable(row: &Resource, error: impl std::fmt::Display) -> Status {
+    Status::internal(format!("a stored object of {} cannot be read: {error}", row.plural))
 }

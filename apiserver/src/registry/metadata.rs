@@ -54,13 +54,9 @@ pub fn carry_over(object: &mut Value, old: &Value) {
 
 fn restore(metadata: &mut Map<String, Value>, old: &Value, field: &str) {
     match old["metadata"].get(field) {
-        Some(value) => {
-            metadata.insert(field.to_owned(), value.clone());
-        }
-        None => {
-            metadata.remove(field);
-        }
-    }
+        Some(value) => metadata.insert(field.to_owned(), value.clone()),
+        None => metadata.remove(field),
+    };
 }
 
 /// Restores everything but metadata and status from the stored object, for updates of `/status`.

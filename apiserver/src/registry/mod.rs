@@ -44,11 +44,11 @@ pub mod subresources;
 mod write;
 
 pub use apply::Configuration;
-pub use body::{check_envelope, fit_schema, read, read_object};
+pub use body::{cannot_be_handled, check_envelope, fit_schema, read, read_object, report};
 pub use core::Registry;
 pub use delete::{Deleted, details};
 pub use deletion::{DeleteOptions, Propagation};
-pub use kind::Kind;
+pub use kind::{Kind, unreadable};
 pub use options::{FieldValidation, MAX_FIELD_MANAGER_BYTES, WriteOptions, delete_options};
 pub use patch::Patch;
 pub use plugins::Write;

@@ -37,12 +37,8 @@ impl WriteOptions {
             Some("Ignore") => FieldValidation::Ignore,
             Some("Strict") => FieldValidation::Strict,
             Some(other) => {
-                return Err(invalid_option(
-                    kind,
-                    "fieldValidation",
-                    other,
-                    &["", "Ignore", "Strict", "Warn"],
-                ));
+                let supported = ["", "Ignore", "Strict", "Warn"];
+                return Err(invalid_option(kind, "fieldValidation", other, &supported));
             }
         };
         let dry_run = dry_run(query.all("dryRun"), kind)?;
@@ -103,7 +99,7 @@ pub fn delete_options(query: &Query, body: Option<&Value>) -> Result<DeleteOptio
     const KIND: &str = "DeleteOptions";
     let Some(body) = body else {
         return Ok(DeleteOptions {
-            grace_period_seconds: grace(query.integer("gracePeriodSeconds")?)?,
+            grace_period_seconds: query.integer("gracePeriodSeconds")?.map(grace),
             preconditions: Preconditions::default(),
             propagation: propagation(
                 query.get("propagationPolicy"),
@@ -121,7 +117,7 @@ pub fn delete_options(query: &Query, body: Option<&Value>) -> Result<DeleteOptio
     let precondition =
         |name: &str| at(body, "preconditions").and_then(|p| p.get(name)).and_then(Value::as_str);
     Ok(DeleteOptions {
-        grace_period_seconds: grace(at(body, "gracePeriodSeconds").and_then(Value::as_i64))?,
+        grace_period_seconds: at(body, "gracePeriodSeconds").and_then(Value::as_i64).map(grace),
         preconditions: Preconditions {
             uid: precondition("uid").map(str::to_owned),
             resource_version: precondition("resourceVersion").map(str::to_owned),
@@ -135,9 +131,9 @@ pub fn delete_options(query: &Query, body: Option<&Value>) -> Result<DeleteOptio
     })
 }
 
-fn grace(seconds: Option<i64>) -> Result<Option<i64>, Status> {
-    // As upstream, a negative period means one second.
-    Ok(seconds.map(|seconds| if seconds < 0 { 1 } else { seconds }))
+/// As upstream, a negative period means one second.
+fn grace(seconds: i64) -> i64 {
+    if seconds < 0 { 1 } else { seconds }
 }
 
 fn propagation(policy: Option<&str>, orphan: Option<bool>) -> Result<Option<Propagation>, Status> {

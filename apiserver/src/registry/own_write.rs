@@ -51,7 +51,7 @@ pub async fn delete(registry: &Registry, kind: &Kind, name: &str) -> Result<(), 
     unless_gone(deleted.map(|_| ()))
 }
 
-fn unless_gone(outcome: Result<(), Status>) -> Result<(), Status> {
+pub fn unless_gone(outcome: Result<(), Status>) -> Result<(), Status> {
     match outcome {
         Err(status) if status.code == 404 => Ok(()),
         outcome => outcome,

@@ -103,12 +103,20 @@ pub(super) fn take_sent(object: &mut Value) -> Option<Value> {
     metadata_mut(object).remove("managedFields")
 }
 
-pub(super) fn part<'s>(scope: &Scope<'s>, endpoint: Endpoint) -> Part<'s> {
-    let row = &scope.kind.row;
-    match endpoint {
-        Endpoint::Status | Endpoint::Approval => Part::Status { without: &row.status_keeps },
-        Endpoint::Main | Endpoint::Subresource if row.has_status() => Part::AllButStatus,
-        Endpoint::Main | Endpoint::Subresource | Endpoint::Internal => Part::Whole,
+impl<'s> Scope<'s> {
+    pub(super) fn writer(
+        &self,
+        endpoint: Endpoint,
+        api_version: &'s str,
+        now: &'s str,
+    ) -> Writer<'s> {
+        let row = &self.kind.row;
+        let part = match endpoint {
+            Endpoint::Status | Endpoint::Approval => Part::Status { without: &row.status_keeps },
+            Endpoint::Main | Endpoint::Subresource if row.has_status() => Part::AllButStatus,
+            Endpoint::Main | Endpoint::Subresource | Endpoint::Internal => Part::Whole,
+        };
+        Writer { manager: self.manager, api_version, subresource: self.subresource, now, part }
     }
 }
 
@@ -126,13 +134,7 @@ impl Registry {
     pub(super) fn own_new(&self, scope: &Scope<'_>, object: &Value) -> String {
         let versions = self.versions(scope);
         let now = time_text(self.sources.now());
-        let writer = Writer {
-            manager: scope.manager,
-            api_version: &versions.asked,
-            subresource: scope.subresource,
-            now: &now,
-            part: part(scope, Endpoint::Main),
-        };
+        let writer = scope.writer(Endpoint::Main, &versions.asked, &now);
         let view = scope.asked.view(object);
         apply::create(&writer, &versions, scope.asked.unset(), &view).unwrap_or_else(|error| {
             tracing::debug!(%error, "a new object has no managedFields");
@@ -158,13 +160,7 @@ impl Registry {
         let sent = sent.filter(|_| scope.subresource.is_empty());
         let begin = apply::sent_or_stored(&versions, sent, managed);
         let now = time_text(self.sources.now());
-        let writer = Writer {
-            manager: scope.manager,
-            api_version: &versions.asked,
-            subresource: scope.subresource,
-            now: &now,
-            part: part(scope, endpoint),
-        };
+        let writer = scope.writer(endpoint, &versions.asked, &now);
         for _ in 0..MAX_ATTEMPTS {
             let updated = if scope.subresource == "scale" {
                 own_scale(scope.kind, &writer, old, new, &begin)

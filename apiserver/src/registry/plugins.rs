@@ -182,9 +182,7 @@ struct Cached<'a>(&'a Registry);
 
 impl Lister for Cached<'_> {
     fn get(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
-        let kind = self.0.resource(group, plural)?;
-        let entry = kind.cache.get(&kind.suffix(namespace, name))?;
-        entry.object()
+        self.0.cached(group, plural, namespace, name)
     }
 
     fn get_shared(&self, plural: &str, namespace: &str, name: &str) -> Option<Arc<Value>> {

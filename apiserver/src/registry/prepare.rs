@@ -17,6 +17,7 @@ use serde_json::Value;
 use super::core::Registry;
 use super::escalation::check_grant;
 use super::generate_name::generate;
+use super::kind::unreadable;
 use super::metadata::{
     carry_over, count_generation, deletion_is_due, drop_repeated_owners, keep_all_but_status,
     keep_metadata, metadata_mut, stamp_new,
@@ -286,10 +287,7 @@ pub fn match_url(scope: &Scope<'_>, object: &mut Value) -> Result<(), Status> {
         if name.is_empty() {
             metadata_mut(object).insert("name".into(), scope.name.into());
         } else if name != scope.name {
-            return Err(Status::bad_request(format!(
-                "the name of the object ({name}) does not match the name on the URL ({})",
-                scope.name
-            )));
+            return Err(scope.other_name(&name));
         }
     }
     let namespace = text(object, "metadata.namespace").to_owned();
@@ -350,12 +348,8 @@ pub fn check_uid(scope: &Scope<'_>, object: &Value, old: &Value) -> Result<(), S
     Err(Status::conflict(scope.target(), &cause))
 }
 
-/// Parses a stored object, without its `managedFields`. A value that is not one is corruption, not the
-/// client's fault.
+/// Parses a stored object, without its `managedFields`.
 pub fn parse(row: &Resource, value: &Bytes) -> Result<Value, Status> {
-    let unreadable = |error: &dyn std::fmt::Display| {
-        Status::internal(format!("a stored object of {} cannot be read: {error}", row.plural))
-    };
-    let form = row.stored_form(value).map_err(|error| unreadable(&error))?;
-    decode(&form).map(|(object, _)| object).map_err(|error| unreadable(&error))
+    let form = row.stored_form(value).map_err(|error| unreadable(row, error))?;
+    decode(&form).map(|(object, _)| object).map_err(|error| unreadable(row, error))
 }

@@ -38,6 +38,14 @@ impl<'a> Scope<'a> {
     pub fn not_found(&self) -> Status {
         Status::not_found(self.target())
     }
+
+    /// The refusal of a body that names another object than the URL does.
+    pub fn other_name(&self, name: &str) -> Status {
+        Status::bad_request(format!(
+            "the name of the object ({name}) does not match the name on the URL ({})",
+            self.name
+        ))
+    }
 }
 
 /// A stored object, or in a dry run the one that would be stored.

@@ -59,7 +59,7 @@ impl Served {
             by_prefix.entry(prefix).or_insert_with(|| kind.clone());
             kinds.insert(key, kind);
         }
-        Self { kinds, rows, remotes: self.remotes.clone(), ..self.emptied() }
+        Self { kinds, rows, ..self.copied() }
     }
 
     /// The set with or without the aggregated API of an APIService.
@@ -69,22 +69,22 @@ impl Served {
             Some(remote) => remotes.insert(name.to_owned(), Arc::new(remote)),
             None => remotes.remove(name),
         };
-        let (kinds, rows) = (self.kinds.clone(), self.rows.clone());
-        Self { kinds, rows, remotes, ..self.emptied() }
+        Self { remotes, ..self.copied() }
     }
 
     pub fn with_own_metrics(&self) -> Self {
-        let (kinds, rows, remotes) = (self.kinds.clone(), self.rows.clone(), self.remotes.clone());
-        Self { kinds, rows, remotes, has_own_metrics: true, ..self.emptied() }
+        Self { has_own_metrics: true, ..self.copied() }
     }
 
     pub fn with_address(&self, address: String) -> Self {
-        let (kinds, rows, remotes) = (self.kinds.clone(), self.rows.clone(), self.remotes.clone());
-        Self { kinds, rows, remotes, address, ..self.emptied() }
+        Self { address, ..self.copied() }
     }
 
-    fn emptied(&self) -> Self {
-        Self { has_own_metrics: self.has_own_metrics, ..Self::at(self.address.clone()) }
+    /// The same set, without what is derived from it.
+    fn copied(&self) -> Self {
+        let (kinds, rows, remotes) = (self.kinds.clone(), self.rows.clone(), self.remotes.clone());
+        let has_own_metrics = self.has_own_metrics;
+        Self { kinds, rows, remotes, has_own_metrics, ..Self::at(self.address.clone()) }
     }
 
     pub fn remotes(&self) -> &Remotes {

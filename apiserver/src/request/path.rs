@@ -25,6 +25,13 @@ pub struct ResourcePath {
 }
 
 impl ResourcePath {
+    /// The path of an object that an authorizer is asked about.
+    pub fn new(group: &str, version: &str, plural: &str, namespace: &str, name: &str) -> Self {
+        let [group, version, plural, namespace, name] =
+            [group, version, plural, namespace, name].map(str::to_owned);
+        Self { group, version, plural, namespace, name, ..Self::default() }
+    }
+
     /// True if this is a watch. As upstream, `watch=true` means nothing for one object.
     pub fn is_watched(&self, query: &Query) -> bool {
         self.watch || self.name.is_empty() && query.flag("watch")
@@ -115,9 +122,9 @@ pub fn verb(method: &Method, path: &Path, watch: bool) -> &'static str {
 mod tests {
     use super::*;
 
-    fn resource(path: &str) -> (String, String, String, String, String, String) {
+    fn resource(path: &str) -> [String; 6] {
         let Path::Resource(found) = Path::parse(path) else { panic!("{path} names no resource") };
-        (found.group, found.version, found.namespace, found.plural, found.name, found.subresource)
+        [found.group, found.version, found.namespace, found.plural, found.name, found.subresource]
     }
 
     #[test]
@@ -134,9 +141,7 @@ mod tests {
         ];
         for (path, (group, version, namespace, plural, name, subresource)) in rows {
             let expected = [group, version, namespace, plural, name, subresource];
-            let found = resource(path);
-            let found = [found.0, found.1, found.2, found.3, found.4, found.5];
-            assert_eq!(found, expected, "{path}");
+            assert_eq!(resource(path), expected, "{path}");
         }
         for (path, watch) in [
             ("/api/v1/watch/namespaces/a/pods", true),

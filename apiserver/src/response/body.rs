@@ -7,15 +7,26 @@ use http::{HeaderValue, Response, StatusCode};
 use resources::Status;
 use serde_json::Value;
 
-const JSON: HeaderValue = HeaderValue::from_static("application/json");
+pub const PLAIN_TEXT: &str = "text/plain; charset=utf-8";
 
-/// A response with a JSON body.
-pub fn json_response(code: u16, body: impl Into<Body>) -> Response<Body> {
+/// The result of a handler. The chain makes a response of a refusal.
+pub type Reply = Result<Response<Body>, Status>;
+
+pub fn typed_response(
+    code: u16,
+    content_type: &'static str,
+    body: impl Into<Body>,
+) -> Response<Body> {
     let mut response = Response::new(body.into());
     *response.status_mut() =
         StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-    response.headers_mut().insert(CONTENT_TYPE, JSON);
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     response
+}
+
+/// A response with a JSON body.
+pub fn json_response(code: u16, body: impl Into<Body>) -> Response<Body> {
+    typed_response(code, "application/json", body)
 }
 
 pub fn value_response(code: u16, value: &Value) -> Response<Body> {
@@ -34,9 +45,5 @@ pub fn status_response(status: &Status) -> Response<Body> {
 
 /// The response of Go's mux to an unknown path.
 pub fn page_not_found() -> Response<Body> {
-    let mut response = Response::new(Body::from("404 page not found\n"));
-    *response.status_mut() = StatusCode::NOT_FOUND;
-    let plain = HeaderValue::from_static("text/plain; charset=utf-8");
-    response.headers_mut().insert(CONTENT_TYPE, plain);
-    response
+    typed_response(404, PLAIN_TEXT, "404 page not found\n")
 }

@@ -2,22 +2,21 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
-use http::{Method, Response};
+use http::Method;
 use objects::fields::text;
 use resources::Status;
-use resources::resource::{Resource, Verb};
+use resources::resource::Verb;
 
 use super::{handlers, list, watch, write};
 use crate::call::Call;
 use crate::negotiation::{MediaType, encode_as};
-use crate::registry::Kind;
+use crate::registry::{Endpoint, Kind};
 use crate::request::ResourcePath;
-use crate::response::page_not_found;
+use crate::response::{Reply, page_not_found};
 
 /// Serves the request; adds texts for `Warning` headers to `warnings`. As upstream, the media type is
 /// chosen first, so that a response that nobody accepts is refused before anything is written.
-pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Result<Response<Body>, Status> {
+pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
     let media_type = if call.watches() || call.path.subresource == "log" {
         MediaType::Json
     } else {
@@ -26,7 +25,7 @@ pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Result<Response<B
     Ok(encode_as(media_type, serve_json(call, warnings).await?).await)
 }
 
-async fn serve_json(call: &Call, warnings: &mut Vec<String>) -> Result<Response<Body>, Status> {
+async fn serve_json(call: &Call, warnings: &mut Vec<String>) -> Reply {
     let path = &call.path;
     let registry = &call.state.registry;
     let Some(kind) = registry.kind(&path.group, &path.version, &path.plural) else {
@@ -50,7 +49,7 @@ async fn serve_json(call: &Call, warnings: &mut Vec<String>) -> Result<Response<
 
 /// The response for a resource that is not there. As upstream, groups of custom resources answer as
 /// unknown paths do.
-fn missing(call: &Call) -> Result<Response<Body>, Status> {
+fn missing(call: &Call) -> Reply {
     let served = call.state.registry.served();
     let is_built_in =
         |kind: &Arc<Kind>| kind.row.custom.is_none() && kind.row.group == call.path.group;
@@ -80,61 +79,35 @@ fn fits_scope(kind: &Kind, path: &ResourcePath) -> bool {
     if kind.row.namespaced { namespaced || path.name.is_empty() } else { !namespaced }
 }
 
-async fn serve_object(
-    call: &Call,
-    kind: &Arc<Kind>,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn serve_object(call: &Call, kind: &Arc<Kind>, warnings: &mut Vec<String>) -> Reply {
     let row = &kind.row;
     let collection = call.path.name.is_empty();
     let spans_namespaces = row.namespaced && call.path.namespace.is_empty();
-    match (&call.method, collection) {
-        (&Method::DELETE, true) if spans_namespaces => Err(Status::method_not_allowed()),
-        (&Method::GET, _) if call.watches() => {
-            allow(row, Verb::Watch)?;
-            watch::watch(call, kind).await
-        }
-        (&Method::GET | &Method::HEAD, true) => {
-            allow(row, Verb::List)?;
-            match handlers::find(kind, "", Verb::List) {
-                Some(handler) => handler(call, kind, warnings).await,
-                None => list::list(call, kind).await,
-            }
-        }
-        (&Method::GET | &Method::HEAD, false) => {
-            allow(row, Verb::Get)?;
-            match handlers::find(kind, "", Verb::Get) {
-                Some(handler) => handler(call, kind, warnings).await,
-                None => list::get(call, kind).await,
-            }
-        }
-        (&Method::POST, true) => {
-            allow(row, Verb::Create)?;
-            match handlers::find(kind, "", Verb::Create) {
-                Some(handler) => handler(call, kind, warnings).await,
-                None => write::create(call, kind, warnings).await,
-            }
-        }
-        (&Method::PUT, false) => {
-            allow(row, Verb::Update)?;
-            write::update(call, kind, warnings).await
-        }
-        (&Method::PATCH, false) => {
-            allow(row, Verb::Patch)?;
-            write::patch(call, kind, warnings).await
-        }
-        (&Method::DELETE, false) => {
-            allow(row, Verb::Delete)?;
-            write::delete(call, kind, warnings).await
-        }
-        (&Method::DELETE, true) => {
-            allow(row, Verb::DeleteCollection)?;
-            write::delete_collection(call, kind).await
-        }
-        _ => Err(Status::method_not_allowed()),
+    let verb = match (&call.method, collection) {
+        (&Method::GET, _) if call.watches() => Verb::Watch,
+        (&Method::GET | &Method::HEAD, true) => Verb::List,
+        (&Method::GET | &Method::HEAD, false) => Verb::Get,
+        (&Method::POST, true) => Verb::Create,
+        (&Method::PUT, false) => Verb::Update,
+        (&Method::PATCH, false) => Verb::Patch,
+        (&Method::DELETE, false) => Verb::Delete,
+        (&Method::DELETE, true) if !spans_namespaces => Verb::DeleteCollection,
+        _ => return Err(Status::method_not_allowed()),
+    };
+    if !row.verbs.contains(&verb) {
+        return Err(Status::method_not_allowed());
     }
-}
-
-fn allow(row: &Resource, verb: Verb) -> Result<(), Status> {
-    if row.verbs.contains(&verb) { Ok(()) } else { Err(Status::method_not_allowed()) }
+    if let Some(handler) = handlers::find(kind, "", verb) {
+        return handler(call, kind, warnings).await;
+    }
+    match verb {
+        Verb::Watch => watch::watch(call, kind).await,
+        Verb::List => list::list(call, kind).await,
+        Verb::Get => list::get(call, kind).await,
+        Verb::Create => write::create(call, kind, warnings).await,
+        Verb::Update => write::update_at(call, kind, Endpoint::Main, warnings).await,
+        Verb::Patch => write::patch_at(call, kind, Endpoint::Main, warnings).await,
+        Verb::Delete => write::delete(call, kind, warnings).await,
+        Verb::DeleteCollection => write::delete_collection(call, kind).await,
+    }
 }

@@ -5,35 +5,34 @@ use bytes::Bytes;
 use http::Response;
 use objects::object::{Spliced, splice_offset};
 use resources::Status;
-use store_contract::KeyValue;
 
 use super::list_options::{ListOptions, parse_version};
 use super::list_response::{ItemForm, list_body, list_metadata};
 use super::protobuf_list::protobuf_list;
-use super::read::{Page, read_page, wait_for};
+use super::read::{Page, read_page};
 use crate::cache::Entry;
 use crate::cache::encoding::{metadata_into, object_into};
 use crate::call::Call;
 use crate::filter::Filter;
 use crate::negotiation::{Form, MediaType};
-use crate::registry::{Kind, Written};
-use crate::response::json_response;
+use crate::registry::{Kind, Written, unreadable};
+use crate::response::{Reply, json_response};
 use crate::table;
 
 /// GET of one object: from the store as of now, or with a resourceVersion from the cache.
-pub async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
+pub async fn get(call: &Call, kind: &Kind) -> Reply {
     let form = call.accept().form(true)?;
     let registry = &call.state.registry;
     let (namespace, name) = (call.path.namespace.as_str(), call.path.name.as_str());
-    let missing = || Status::not_found(kind.target(name));
     let namespace = if kind.row.namespaced { namespace } else { "" };
     let version = call.query.get("resourceVersion").map(parse_version).transpose()?;
     let Some(revision) = version else {
-        let kv = registry.storage.get(&kind.key(namespace, name)).await?.ok_or_else(missing)?;
-        return object_response(call, kind, 200, &kv, form).await;
+        let kv = registry.stored(kind, namespace, name).await?;
+        return object_response(call, kind, 200, (&kv.value, kv.mod_revision), form).await;
     };
-    wait_for(registry, revision).await?;
-    let entry = kind.cache.get(&kind.suffix(namespace, name)).ok_or_else(missing)?;
+    registry.wait_for(revision).await?;
+    let entry = kind.cache.get(&kind.suffix(namespace, name));
+    let entry = entry.ok_or_else(|| Status::not_found(kind.target(name)))?;
     entry_response(call, kind, 200, &*registry.view_entry(kind, entry).await?, form)
 }
 
@@ -42,46 +41,29 @@ pub async fn object_response(
     call: &Call,
     kind: &Kind,
     code: u16,
-    kv: &KeyValue,
+    (value, revision): (&Bytes, i64),
     form: Form,
-) -> Result<Response<Body>, Status> {
-    let kv = &KeyValue { value: call.state.registry.view(kind, &kv.value).await?, ..kv.clone() };
-    if form == Form::Objects && splice_offset(&kv.value).is_some() {
-        return Ok(plain(code, &Spliced::new(&kv.value, kv.mod_revision)));
+) -> Reply {
+    let value = &call.state.registry.view(kind, value).await?;
+    if form == Form::Objects && splice_offset(value).is_some() {
+        return Ok(plain(code, &Spliced::new(value, revision)));
     }
     // A value in another form has no position for the version; reading it returns the error.
-    let entry = Entry::read(&kind.row, kv).map_err(|error| {
-        let plural = &kind.row.plural;
-        Status::internal(format!("a stored object of {plural} cannot be read: {error}"))
-    })?;
+    let entry =
+        Entry::read(&kind.row, value, revision).map_err(|error| unreadable(&kind.row, error))?;
     entry_response(call, kind, code, &entry, form)
 }
 
-pub async fn written_response(
-    call: &Call,
-    kind: &Kind,
-    written: &Written,
-) -> Result<Response<Body>, Status> {
+pub async fn written_response(call: &Call, kind: &Kind, written: &Written) -> Reply {
     let form = call.accept().form(true)?;
     let code = if written.created { 201 } else { 200 };
     if written.revision == 0 && form == Form::Objects {
         return Ok(json_response(code, call.state.registry.view(kind, &written.value).await?));
     }
-    let kv = KeyValue {
-        value: written.value.clone(),
-        mod_revision: written.revision,
-        ..KeyValue::default()
-    };
-    object_response(call, kind, code, &kv, form).await
+    object_response(call, kind, code, (&written.value, written.revision), form).await
 }
 
-fn entry_response(
-    call: &Call,
-    kind: &Kind,
-    code: u16,
-    entry: &Entry,
-    form: Form,
-) -> Result<Response<Body>, Status> {
+fn entry_response(call: &Call, kind: &Kind, code: u16, entry: &Entry, form: Form) -> Reply {
     let mut out = Vec::new();
     match form {
         Form::Objects => return Ok(plain(code, &entry.spliced())),
@@ -90,8 +72,8 @@ fn entry_response(
         }
         Form::Table { version } => {
             let options = table_options(call)?;
-            let revision = entry.mod_revision;
-            table::object_into(&mut out, &kind.row, entry, revision, version, true, &options);
+            let renderer = options.renderer(&kind.row, version);
+            renderer.cached_into(&mut out, entry, entry.mod_revision, true);
         }
     }
     Ok(json_response(code, Bytes::from(out)))
@@ -108,7 +90,7 @@ pub(super) fn table_options(call: &Call) -> Result<table::Options, Status> {
     table::Options::parse(call.query.get("includeObject"), sources)
 }
 
-pub async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
+pub async fn list(call: &Call, kind: &Kind) -> Reply {
     let output = call.accept().output(true)?;
     let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
     let options = ListOptions::parse(&call.query, filter.single().is_some())?;
@@ -121,7 +103,7 @@ pub async fn page_response(
     kind: &Kind,
     mut page: Page,
     (form, media_type): (Form, MediaType),
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     if !kind.is_stored() {
         page.entries = page.entries.iter().map(|entry| kind.entry(entry)).collect();
     }

@@ -11,7 +11,6 @@ use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, Response};
 use objects::protobuf::{EncodeError, List};
-use resources::Status;
 use resources::resource::Resource;
 
 use super::list_response::{ItemForm, list_metadata};
@@ -19,6 +18,7 @@ use super::read::Page;
 use crate::cache::Entry;
 use crate::cache::encoding::{metadata_into, object_into};
 use crate::negotiation::{MediaType, not_encodable};
+use crate::response::Reply;
 
 /// Size at which a chunk is sent.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -26,11 +26,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Maximum size of encoded items that wait for the length of the rest.
 const MAX_HELD_BYTES: usize = 8 << 20;
 
-pub async fn protobuf_list(
-    row: &Resource,
-    page: Page,
-    form: ItemForm,
-) -> Result<Response<Body>, Status> {
+pub async fn protobuf_list(row: &Resource, page: Page, form: ItemForm) -> Reply {
     let (api_version, kind) = form.list_kind(row);
     let list = List::new(&api_version, &kind, &list_metadata(&page)).map_err(not_encodable)?;
     let mut items = Items { list, form, entries: page.entries, next: 0, json: Vec::new() };
@@ -94,7 +90,6 @@ mod tests {
     use http_body_util::BodyExt;
     use objects::object::encode;
     use serde_json::{Value, json};
-    use store_contract::KeyValue;
 
     use super::*;
 
@@ -107,12 +102,8 @@ mod tests {
                 "metadata": {"name": format!("c{index}"), "namespace": "default"},
                 "data": {"text": "x".repeat(bytes)},
             });
-            let kv = KeyValue {
-                value: encode(&object).into(),
-                mod_revision: index as i64 + 1,
-                ..KeyValue::default()
-            };
-            Arc::new(Entry::read(&row, &kv).expect("readable"))
+            let entry = Entry::read(&row, &encode(&object).into(), index as i64 + 1);
+            Arc::new(entry.expect("readable"))
         };
         let entries = (0..count).map(entry).collect();
         (row.clone(), Page { entries, revision: 99, next: None, remaining: None })

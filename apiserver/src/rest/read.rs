@@ -2,7 +2,6 @@
 
 use std::ops::Bound;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 use resources::Status;
@@ -14,26 +13,15 @@ use crate::cache::{Entry, Snapshot};
 use crate::filter::Filter;
 use crate::registry::{Kind, Registry, refused};
 
-/// Maximum time that a read waits for the cache to reach a revision, as upstream.
-pub const FRESHNESS_TIMEOUT: Duration = Duration::from_secs(3);
-
 /// Keys per request to the store, for revisions that the cache no longer has.
 const HISTORY_PAGE: i64 = 5_000;
 
 /// Objects that a webhook converts before it is checked whether the page is full.
 const CONVERTED_PAGE: usize = 500;
 
-/// Waits until the caches have everything up to `revision`; 504 on timeout.
-pub async fn wait_for(registry: &Registry, revision: i64) -> Result<(), Status> {
-    if registry.reflector.reached(revision, FRESHNESS_TIMEOUT).await {
-        return Ok(());
-    }
-    Err(Status::too_large_resource_version(revision, registry.reflector.revision()))
-}
-
 /// Waits until the caches have every write acknowledged before this call.
 pub async fn wait_for_latest(registry: &Registry) -> Result<(), Status> {
-    wait_for(registry, registry.storage.revision().await?).await
+    registry.wait_for(registry.storage.revision().await?).await
 }
 
 /// One page of a list.
@@ -84,7 +72,7 @@ async fn stored_page(
     let exact = match &options.at {
         ReadAt::Any => None,
         ReadAt::NotOlderThan(revision) => {
-            wait_for(registry, *revision).await?;
+            registry.wait_for(*revision).await?;
             None
         }
         ReadAt::Exact(revision) => Some(*revision),
@@ -97,7 +85,7 @@ async fn stored_page(
     let Some(revision) = exact else {
         return Ok(page(&kind.cache.snapshot(registry.reflector.revision()), filter, options));
     };
-    wait_for(registry, revision).await?;
+    registry.wait_for(revision).await?;
     if revision >= registry.reflector.compacted()
         && let Some(snapshot) = kind.cache.snapshot_at(revision)
     {
@@ -230,7 +218,6 @@ async fn past_page(
 mod tests {
     use objects::object::encode;
     use serde_json::json;
-    use store_contract::KeyValue;
 
     use super::*;
     use crate::request::Query;
@@ -244,8 +231,8 @@ mod tests {
                 "apiVersion": "v1", "kind": "ConfigMap",
                 "metadata": {"namespace": namespace, "name": name, "labels": {"name": name}},
             });
-            let kv = KeyValue { value: encode(&object).into(), ..KeyValue::default() };
-            (Bytes::from(key.to_string()), Arc::new(Entry::read(&row, &kv).unwrap()))
+            let entry = Entry::read(&row, &encode(&object).into(), 0).unwrap();
+            (Bytes::from(key.to_string()), Arc::new(entry))
         });
         (row.clone(), Snapshot { objects: objects.collect(), revision: 9 })
     }

@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use axum::body::Body;
 use futures::StreamExt;
+use http::HeaderValue;
 use http::header::CONTENT_TYPE;
-use http::{HeaderValue, Response};
 use resources::Status;
 use tokio::time::Instant;
 
 use super::list::table_options;
 use super::list_options::{ListOptions, ReadAt, WatchStart};
-use super::read::{page, wait_for, wait_for_latest};
+use super::read::{page, wait_for_latest};
 use crate::call::Call;
 use crate::filter::Filter;
 use crate::negotiation::{MediaType, accepts_gzip, compress_events, mark_compressed};
 use crate::registry::Kind;
-use crate::response::json_response;
+use crate::response::{Reply, json_response};
 use crate::watch::{Beginning, Renderer, WatchStream, batches, events};
 use crate::websocket;
 
@@ -30,7 +30,7 @@ const PROTOBUF_STREAM: HeaderValue =
 
 /// Answers with a stream of events. As upstream, what fails after the options were read is an event
 /// of type ERROR, not a refusal.
-pub async fn watch(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Status> {
+pub async fn watch(call: &Call, kind: &Arc<Kind>) -> Reply {
     let output = call.accept().watch_output()?;
     let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
     let filter = filter.narrowed(&call.path.name)?;
@@ -88,7 +88,7 @@ async fn begin(
     match start.at {
         ReadAt::Latest => wait_for_latest(registry).await?,
         ReadAt::NotOlderThan(revision) if start.initial_events => {
-            wait_for(registry, revision).await?;
+            registry.wait_for(revision).await?;
         }
         ReadAt::NotOlderThan(revision) => {
             let found = kind.cache.cursor_after(revision);

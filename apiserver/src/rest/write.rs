@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
-use http::Response;
 use http::header::USER_AGENT;
 use resources::Status;
 use serde_json::Value;
@@ -18,7 +16,7 @@ use crate::registry::{
     Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Scope,
     WriteOptions, delete_options, details, read, read_object,
 };
-use crate::response::value_response;
+use crate::response::{Reply, value_response};
 
 impl Call {
     pub fn scope<'a>(&'a self, kind: &'a Kind, options: &'a WriteOptions) -> Scope<'a> {
@@ -72,11 +70,7 @@ impl Call {
     }
 }
 
-pub async fn create(
-    call: &Call,
-    kind: &Arc<Kind>,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+pub async fn create(call: &Call, kind: &Arc<Kind>, warnings: &mut Vec<String>) -> Reply {
     let options = WriteOptions::parse(&call.query, "CreateOptions")?;
     if kind.row.namespaced && call.path.namespace.is_empty() {
         return Err(Status::method_not_allowed());
@@ -87,20 +81,12 @@ pub async fn create(
     written_response(call, kind, &written).await
 }
 
-pub async fn update(
-    call: &Call,
-    kind: &Arc<Kind>,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
-    update_at(call, kind, Endpoint::Main, warnings).await
-}
-
 pub async fn update_at(
     call: &Call,
     kind: &Arc<Kind>,
     endpoint: Endpoint,
     warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     let options = WriteOptions::parse(&call.query, "UpdateOptions")?;
     let object = call.object(kind, &options, warnings)?;
     let scope = call.scope(kind, &options);
@@ -108,20 +94,12 @@ pub async fn update_at(
     written_response(call, kind, &written).await
 }
 
-pub async fn patch(
-    call: &Call,
-    kind: &Arc<Kind>,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
-    patch_at(call, kind, Endpoint::Main, warnings).await
-}
-
 pub async fn patch_at(
     call: &Call,
     kind: &Arc<Kind>,
     endpoint: Endpoint,
     warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     let patch_type = PatchType::parse(call.content_type())?;
     let options = WriteOptions::of_patch(&call.query, patch_type == PatchType::Apply)?;
     let scope = call.scope(kind, &options);
@@ -135,11 +113,7 @@ pub async fn patch_at(
     written_response(call, kind, &written).await
 }
 
-pub async fn delete(
-    call: &Call,
-    kind: &Arc<Kind>,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+pub async fn delete(call: &Call, kind: &Arc<Kind>, warnings: &mut Vec<String>) -> Reply {
     let delete = call.delete_options()?;
     let options = WriteOptions { dry_run: delete.dry_run, ..WriteOptions::default() };
     let scope = call.scope(kind, &options);
@@ -155,7 +129,7 @@ pub async fn delete(
     }
 }
 
-pub async fn delete_collection(call: &Call, kind: &Arc<Kind>) -> Result<Response<Body>, Status> {
+pub async fn delete_collection(call: &Call, kind: &Arc<Kind>) -> Reply {
     let delete = call.delete_options()?;
     let options = WriteOptions { dry_run: delete.dry_run, ..WriteOptions::default() };
     let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;

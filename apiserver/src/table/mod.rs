@@ -4,5 +4,5 @@ mod form;
 mod render;
 
 pub use crate::cache::table_row::RowTemplate;
-pub(crate) use form::{Options, bookmark_into, list_body, object_into, value};
+pub(crate) use form::{Options, list_body, value};
 pub use render::{IncludeObject, Renderer, UnknownIncludeObject};

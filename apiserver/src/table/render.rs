@@ -55,13 +55,6 @@ impl<'a> Renderer<'a> {
         Self { resource, include, version, now }
     }
 
-    /// The same with another time: a watch outlasts the first ages.
-    #[must_use]
-    pub fn at(mut self, now: i64) -> Self {
-        self.now = now;
-        self
-    }
-
     /// `columnDefinitions` as JSON.
     pub fn columns_json(&self) -> Value {
         self.resource.columns.iter().map(column_json).collect()
@@ -114,6 +107,11 @@ impl<'a> Renderer<'a> {
         self.open(out, &json!({"resourceVersion": revision.to_string()}).to_string(), &columns);
         self.row_into(out, object, revision);
         self.end_into(out);
+    }
+
+    /// The same for a cached object.
+    pub fn cached_into(&self, out: &mut Vec<u8>, entry: &Entry, revision: i64, with_columns: bool) {
+        self.one_into(out, &entry.object().unwrap_or_else(|| json!({})), revision, with_columns);
     }
 
     /// The table of a bookmark: a version and no rows.
@@ -239,9 +237,8 @@ mod tests {
             object[member] = value;
             object["apiVersion"] = resource.api_version().into();
             object["kind"] = json!(resource.kind);
-            let value = objects::object::encode(&object).into();
-            let stored = store_contract::KeyValue { value, mod_revision: 7, ..Default::default() };
-            let entry = Entry::read(&resource, &stored).unwrap();
+            let entry =
+                Entry::read(&resource, &objects::object::encode(&object).into(), 7).unwrap();
             for now in [NOW, NOW + 1, NOW + 100_000] {
                 let renderer = Renderer::new(&resource, IncludeObject::Metadata, "v1", now);
                 let (mut cached, mut fresh) = (Vec::new(), Vec::new());
@@ -266,12 +263,7 @@ mod tests {
             (format!(r#"{own},"resourceVersion":"3""#), false),
         ] {
             let value = format!(r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{{metadata}}}}}"#);
-            let stored = store_contract::KeyValue {
-                value: value.into(),
-                mod_revision: 7,
-                ..Default::default()
-            };
-            let entry = Entry::read(&resource, &stored).unwrap();
+            let entry = Entry::read(&resource, &value.into(), 7).unwrap();
             assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{metadata}");
             let mut row = Vec::new();
             renderer.entry_into(&mut row, &entry);
@@ -324,12 +316,8 @@ mod tests {
     fn every_resource_has_as_many_cells_as_columns() {
         for resource in resources::resource::builtin() {
             let mut out = Vec::new();
-            Renderer::new(&resource, IncludeObject::None, "v1", NOW).one_into(
-                &mut out,
-                &namespace(),
-                1,
-                true,
-            );
+            let renderer = Renderer::new(&resource, IncludeObject::None, "v1", NOW);
+            renderer.one_into(&mut out, &namespace(), 1, true);
             let table = read(&out);
             assert_eq!(
                 table["columnDefinitions"].as_array().map(Vec::len),

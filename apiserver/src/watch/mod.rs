@@ -6,7 +6,6 @@
 //! that it saw.
 
 mod batch;
-mod events;
 mod render;
 mod stream;
 

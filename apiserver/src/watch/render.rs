@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use resources::Status;
+use serde_json::json;
 
-use super::events::{bookmark, bookmark_metadata, error_event};
 use crate::cache::encoding::metadata_into;
 use crate::cache::{Change, ChangeType, Entry, frame};
 use crate::negotiation::{Form, MediaType, event};
@@ -55,49 +55,41 @@ impl Renderer {
             Form::Metadata { version } => metadata_into(&mut object, entry, version, revision),
             Form::Table { version } => {
                 let columns = !std::mem::replace(&mut self.columns_sent, true);
-                table::object_into(
-                    &mut object,
-                    &self.kind.row,
-                    entry,
-                    revision,
-                    version,
-                    columns,
-                    &self.options,
-                );
+                let table = self.options.renderer(&self.kind.row, version);
+                table.cached_into(&mut object, entry, revision, columns);
             }
         }
         event(self.media_type, seen_as.as_str(), &object)
     }
 
+    /// An object of the watched kind with only a resourceVersion. `ends_initial` marks the end of the
+    /// initial objects.
     pub fn bookmark(&mut self, revision: i64, ends_initial: bool) -> Bytes {
+        let mut metadata = json!({ "resourceVersion": revision.to_string() });
+        if ends_initial {
+            metadata["annotations"] = json!({ "k8s.io/initial-events-end": "true" });
+        }
         let row = &self.kind.row;
         let (api_version, kind) = match self.form {
             Form::Objects => (row.api_version(), &*row.kind),
             Form::Metadata { version } => {
                 (format!("meta.k8s.io/{version}"), "PartialObjectMetadata")
             }
-            Form::Table { version } => return self.table_bookmark(version, revision, ends_initial),
+            Form::Table { version } => return self.table_bookmark(version, &metadata.to_string()),
         };
-        bookmark(self.media_type, (&api_version, kind), revision, ends_initial)
+        let object = json!({ "kind": kind, "apiVersion": api_version, "metadata": metadata });
+        event(self.media_type, "BOOKMARK", object.to_string().as_bytes())
     }
 
     /// The last event of a watch that cannot continue.
     pub fn error(&self, status: &Status) -> Bytes {
-        error_event(self.media_type, status)
+        event(self.media_type, "ERROR", status.to_json().to_string().as_bytes())
     }
 
-    fn table_bookmark(&mut self, version: &str, revision: i64, ends_initial: bool) -> Bytes {
+    fn table_bookmark(&mut self, version: &str, metadata: &str) -> Bytes {
         let columns = !std::mem::replace(&mut self.columns_sent, true);
-        let metadata = bookmark_metadata(revision, ends_initial).to_string();
         let mut table = Vec::new();
-        table::bookmark_into(
-            &mut table,
-            &self.kind.row,
-            &metadata,
-            version,
-            columns,
-            &self.options,
-        );
+        self.options.renderer(&self.kind.row, version).bookmark_into(&mut table, metadata, columns);
         event(self.media_type, "BOOKMARK", &table)
     }
 }

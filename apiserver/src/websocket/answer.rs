@@ -13,22 +13,20 @@ use websocket_server::Kind;
 use super::connection::run;
 use super::handshake::{Encoding, Handshake};
 use crate::call::Call;
+use crate::response::Reply;
 
 /// Sends each event as a message: as text, or binary if it is protobuf.
 pub fn answer_events(
     call: &Call,
     is_protobuf: bool,
     events: impl Stream<Item = Bytes> + Send + 'static,
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     let encoding = if is_protobuf { Encoding::Binary } else { Encoding::Text };
     answer(call, &Handshake::for_events(&call.headers, encoding)?, events)
 }
 
 /// Sends a stream of bytes in the client's sub-protocol. As upstream, an empty message comes first.
-pub fn answer_bytes(
-    call: &Call,
-    parts: impl Stream<Item = Bytes> + Send + 'static,
-) -> Result<Response<Body>, Status> {
+pub fn answer_bytes(call: &Call, parts: impl Stream<Item = Bytes> + Send + 'static) -> Reply {
     let handshake = Handshake::for_bytes(&call.headers)?;
     let encode: fn(Bytes) -> Bytes = match handshake.encoding {
         Encoding::Base64 => |part| STANDARD.encode(part).into(),
@@ -41,7 +39,7 @@ fn answer(
     call: &Call,
     handshake: &Handshake,
     messages: impl Stream<Item = Bytes> + Send + 'static,
-) -> Result<Response<Body>, Status> {
+) -> Reply {
     let mut upgrade = call.upgrade.clone().ok_or_else(|| {
         Status::bad_request("a WebSocket needs HTTP/1.1 and a connection of its own")
     })?;

@@ -92,9 +92,8 @@ pub fn check_access(registry: &Registry, write: &Write<'_>, object: &Value) -> R
             "all objects of the referenced paramKind",
         ),
         Some(prefix) => {
-            let policies = registry.resource(GROUP, &format!("{prefix}policies"));
             let name = text(object, "spec.policyName");
-            let policy = policies.and_then(|kind| kind.cache.get(name.as_bytes())?.object());
+            let policy = registry.cached(GROUP, &format!("{prefix}policies"), "", name);
             (
                 "spec.paramRef",
                 policy.unwrap_or_default()["spec"]["paramKind"].clone(),

@@ -1,5 +1,6 @@
 //! The default StorageClass of claims that name none.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use objects::fields::{entry, has, text};
@@ -7,7 +8,7 @@ use resources::Status;
 use serde_json::Value;
 
 use super::{CLAIMS, CLASSES};
-use crate::admission::{Lister, Operation, Request};
+use crate::admission::{Lister, Request};
 
 const MARKS: [&str; 2] = [
     "storageclass.kubernetes.io/is-default-class",
@@ -16,10 +17,7 @@ const MARKS: [&str; 2] = [
 
 /// An empty class means a volume without one, so only an absent class is set.
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
-    if request.operation != Operation::Create || !request.is(CLAIMS.0, CLAIMS.1) {
-        return Ok(());
-    }
-    let Some(claim) = request.object.as_deref_mut() else { return Ok(()) };
+    let Some(claim) = request.created_mut(CLAIMS.0, CLAIMS.1) else { return Ok(()) };
     let named = entry(claim, "metadata.annotations", "volume.beta.kubernetes.io/storage-class");
     if has(claim, "spec.storageClassName") || named.is_some() {
         return Ok(());
@@ -36,13 +34,11 @@ fn default_class(classes: &[Arc<Value>]) -> Option<&str> {
     let is_default = |class: &&Arc<Value>| {
         MARKS.iter().any(|mark| entry(class, "metadata.annotations", mark) == Some("true"))
     };
-    let age = |class: &&Arc<Value>| text(class, "metadata.creationTimestamp").to_owned();
-    let name = |class: &Value| text(class, "metadata.name").to_owned();
-    classes
-        .iter()
-        .filter(is_default)
-        .max_by(|a, b| age(a).cmp(&age(b)).then_with(|| name(b).cmp(&name(a))))
-        .map(|class| text(class, "metadata.name"))
+    let defaults = classes.iter().filter(is_default);
+    let ranks = defaults.map(|class| {
+        (text(class, "metadata.creationTimestamp"), Reverse(text(class, "metadata.name")))
+    });
+    ranks.max().map(|(_, Reverse(name))| name)
 }
 
 #[cfg(test)]

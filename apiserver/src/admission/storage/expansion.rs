@@ -53,8 +53,8 @@ mod tests {
                     "spec": {"storageClassName": class,
                         "resources": {"requests": {"storage": size}}}})
             };
-            let case = Case::new("", "persistentvolumeclaims").operation(Operation::Update);
-            case.object(claim(size)).old(claim("10Gi")).outcome(&world)
+            let case = Case::new("", "persistentvolumeclaims");
+            case.update(claim("10Gi"), claim(size)).outcome(&world)
         };
         assert_eq!(outcome("fast", "20Gi"), "admitted");
         assert_eq!(outcome("fixed", "5Gi"), "admitted");

@@ -4,7 +4,7 @@
 use objects::fields::{ensure, items};
 use resources::Status;
 
-use crate::admission::{Lister, Operation, Request};
+use crate::admission::{Lister, Request};
 
 const PROTECTED: [(&str, &str, &str); 3] = [
     ("", "persistentvolumeclaims", "kubernetes.io/pvc-protection"),
@@ -14,11 +14,8 @@ const PROTECTED: [(&str, &str, &str); 3] = [
 
 pub fn admit(request: &mut Request<'_>, _lister: &dyn Lister) -> Result<(), Status> {
     let is_here = |(group, plural, _): &&(&str, &str, &str)| request.is(group, plural);
-    let Some((_, _, finalizer)) = PROTECTED.iter().find(is_here) else { return Ok(()) };
-    if request.operation != Operation::Create {
-        return Ok(());
-    }
-    let Some(object) = request.object.as_deref_mut() else { return Ok(()) };
+    let Some((group, plural, finalizer)) = PROTECTED.iter().find(is_here) else { return Ok(()) };
+    let Some(object) = request.created_mut(group, plural) else { return Ok(()) };
     let mut finalizers = items(object, "metadata.finalizers").to_vec();
     if !finalizers.iter().any(|present| present == finalizer)
         && let Some(metadata) = ensure(object, "metadata")

@@ -64,10 +64,7 @@ impl NodeAuthorizer {
 
     fn is_related(&self, node: &str, path: &ResourcePath) -> bool {
         let ResourcePath { group, plural, namespace, name, .. } = path;
-        let object = || {
-            let kind = self.served.resource(group, plural)?;
-            kind.cache.get(&kind.suffix(namespace, name))?.object()
-        };
+        let object = || self.served.resource(group, plural)?.cached(namespace, name);
         match plural.as_str() {
             "pods" | "volumeattachments" | "resourceslices" | "podcertificaterequests" => {
                 object().is_some_and(|object| text(&object, "spec.nodeName") == node)

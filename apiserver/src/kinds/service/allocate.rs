@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use ipnet::IpNet;
-use objects::fields::{items, items_mut, number, text};
+use objects::fields::{items, items_mut, number, text, text_or};
 use objects::validation::FieldError;
 use resources::status::Status;
 use serde_json::{Value, json};
@@ -87,10 +87,7 @@ pub fn plan(
 }
 
 fn service_type(service: &Value) -> &str {
-    match text(service, "spec.type") {
-        "" => "ClusterIP",
-        named => named,
-    }
+    text_or(service, "spec.type", "ClusterIP")
 }
 
 fn has_node_ports(service: &Value) -> bool {

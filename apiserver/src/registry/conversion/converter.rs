@@ -1,7 +1,6 @@
 //! Client of a definition's webhook, for one served version.
 
 use std::collections::HashMap;
-use std::fmt::Display;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
@@ -14,12 +13,11 @@ use resources::custom_resource::CustomKind;
 use resources::resource::Resource;
 use resources::status::Reason;
 use serde_json::Value;
-use store_contract::KeyValue;
 
 use super::review;
 use crate::cache::{Change, Entry};
 use crate::outbound::{self, Webhook};
-use crate::registry::Registry;
+use crate::registry::{Registry, unreadable};
 
 /// Time limit of one call, as upstream.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -74,7 +72,7 @@ impl Converter {
 
     /// Stored bytes in the served version.
     pub async fn value(&self, registry: &Registry, value: &Bytes) -> Result<Bytes, Status> {
-        let (object, managed) = decode(value).map_err(|error| self.unreadable(&error))?;
+        let (object, managed) = decode(value).map_err(|error| unreadable(&self.row, error))?;
         let object = self.custom.read_stored(object);
         let object = self.object(registry, object, &self.row.api_version()).await?;
         Ok(encode_with(&object, managed).into())
@@ -97,7 +95,7 @@ impl Converter {
             let (mut objects, mut owners) = (Vec::new(), Vec::new());
             for entry in batch.iter() {
                 let (object, managed) =
-                    decode(&entry.value).map_err(|error| self.unreadable(&error))?;
+                    decode(&entry.value).map_err(|error| unreadable(&self.row, error))?;
                 objects.push(object);
                 owners.push(managed.to_owned());
             }
@@ -140,8 +138,8 @@ impl Converter {
     }
 
     fn replace(&self, entry: &mut Arc<Entry>, value: Bytes) -> Result<(), Status> {
-        let kv = KeyValue { value, mod_revision: entry.mod_revision, ..KeyValue::default() };
-        let new = Arc::new(Entry::read(&self.row, &kv).map_err(|error| self.unreadable(&error))?);
+        let new = Entry::read(&self.row, &value, entry.mod_revision);
+        let new = Arc::new(new.map_err(|error| unreadable(&self.row, error))?);
         let mut converted = self.converted();
         if converted.len() == converted.capacity() {
             converted.retain(|_, (original, _)| original.strong_count() > 0);
@@ -191,9 +189,5 @@ impl Converter {
         let answer = client.post(Some(registry), request.to_string().into(), TIMEOUT).await;
         serde_json::from_slice(&answer.map_err(|error| chain(&error))?)
             .map_err(|error| format!("the response is no JSON: {error}"))
-    }
-
-    fn unreadable(&self, error: &dyn Display) -> Status {
-        Status::internal(format!("a stored object of {} cannot be read: {error}", self.row.plural))
     }
 }

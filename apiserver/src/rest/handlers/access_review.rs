@@ -1,7 +1,5 @@
 //! Questions about permissions: the three access reviews, and `selfsubjectrulesreviews`.
 
-use axum::body::Body;
-use http::Response;
 use objects::Identity;
 use objects::fields::{at, text};
 use resources::Status;
@@ -18,6 +16,7 @@ use crate::permission::rule::Rule;
 use crate::permission::{Decision, Rules, joined};
 use crate::registry::Kind;
 use crate::request::{Attributes, Path, ResourcePath};
+use crate::response::Reply;
 
 pub const ROUTES: &[Route] = &[
     Route::new((GROUP, "localsubjectaccessreviews"), "", Verb::Create, REVIEW),
@@ -30,11 +29,7 @@ pub const ROUTES: &[Route] = &[
 
 const REVIEW: Handler = |call, kind, warnings| Box::pin(review_access(call, kind, warnings));
 
-async fn review_access(
-    call: &Call,
-    kind: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn review_access(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Reply {
     let mut review = question(call, kind, warnings)?;
     if kind.row.namespaced {
         match_namespace(&mut review, &call.path.namespace)?;
@@ -96,11 +91,7 @@ async fn status(call: &Call, identity: &Identity, spec: &Value) -> Value {
     status
 }
 
-async fn list_rules(
-    call: &Call,
-    kind: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn list_rules(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Reply {
     let mut review = question(call, kind, warnings)?;
     let namespace = text(&review, "spec.namespace");
     if namespace.is_empty() {

@@ -1,7 +1,5 @@
 //! Bindings of pods to nodes: `pods/binding`, and the older resource `bindings`.
 
-use axum::body::Body;
-use http::Response;
 use objects::fields::text;
 use resources::Status;
 use resources::resource::Verb;
@@ -11,7 +9,7 @@ use super::body::{admit, envelope};
 use crate::call::Call;
 use crate::registry::subresources::bind;
 use crate::registry::{Endpoint, Kind, Scope, WriteOptions};
-use crate::response::value_response;
+use crate::response::{Reply, value_response};
 
 pub const ROUTES: &[Route] = &[
     Route::new(("", "pods"), "binding", Verb::Create, |call, kind, warnings| {
@@ -23,11 +21,7 @@ pub const ROUTES: &[Route] = &[
 ];
 
 /// A Binding posted to `/bindings` has the pod's name itself, and is not stored.
-async fn post_binding(
-    call: &Call,
-    asked: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn post_binding(call: &Call, asked: &Kind, warnings: &mut Vec<String>) -> Reply {
     if call.path.namespace.is_empty() {
         return Err(Status::method_not_allowed());
     }

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 
 use crate::admission::Operation;
 use crate::call::Call;
-use crate::registry::{FieldValidation, Kind, Scope, Write, WriteOptions, Written, check_envelope};
+use crate::registry::{
+    Kind, Scope, Write, WriteOptions, Written, cannot_be_handled, check_envelope, report,
+};
 use crate::response::value_response;
 
 /// The body as an object of another group (Scale, Binding, Eviction).
@@ -30,24 +32,11 @@ pub fn typed(
     let mut object = envelope(call, group, version, kind)?;
     let schema =
         objects::schema::lookup(group, version, kind).ok_or_else(Status::no_such_resource)?;
-    let refuse = |fault: &str| {
-        let message =
-            format!("{kind} in version \"{version}\" cannot be handled as a {kind}: {fault}");
-        Status::bad_request(message)
-    };
+    let refuse = |fault: &str| cannot_be_handled(kind, version, fault);
     schema.check_types(&object).map_err(|error| refuse(&error.to_string()))?;
-    let unknown: Vec<String> = schema
-        .unknown_fields(&object)
-        .into_iter()
-        .map(|path| format!("unknown field \"{path}\""))
-        .collect();
-    match options.field_validation {
-        FieldValidation::Strict if !unknown.is_empty() => {
-            return Err(refuse(&format!("strict decoding error: {}", unknown.join(", "))));
-        }
-        FieldValidation::Warn => warnings.extend(unknown),
-        FieldValidation::Strict | FieldValidation::Ignore => {}
-    }
+    let unknown = schema.unknown_fields(&object).into_iter();
+    let unknown = unknown.map(|path| format!("unknown field \"{path}\"")).collect();
+    report(unknown, options.field_validation, warnings, refuse)?;
     schema.prune(&mut object);
     schema.default(&mut object);
     Ok(object)
@@ -61,12 +50,10 @@ pub async fn admit(
     body: &mut Value,
     warnings: &mut Vec<String>,
 ) -> Result<(), Status> {
-    if let Some(Err(fault)) =
-        objects::schema::lookup(group, "v1", kind).map(|schema| schema.check_types(body))
-    {
-        return Err(Status::bad_request(format!(
-            "{kind} in version \"v1\" cannot be handled as a {kind}: {fault}"
-        )));
+    if let Some(schema) = objects::schema::lookup(group, "v1", kind) {
+        schema
+            .check_types(body)
+            .map_err(|fault| cannot_be_handled(kind, "v1", &fault.to_string()))?;
     }
     body["apiVersion"] = format!("{group}/v1").trim_start_matches('/').into();
     body["kind"] = kind.into();
@@ -113,20 +100,9 @@ pub fn match_namespace(object: &mut Value, namespace: &str) -> Result<(), Status
 
 /// The stored object with its resourceVersion.
 pub async fn current(call: &Call, kind: &Kind) -> Result<Value, Status> {
-    let key = kind.key(&call.path.namespace, &call.path.name);
-    let kv = call
-        .state
-        .registry
-        .storage
-        .get(&key)
-        .await?
-        .ok_or_else(|| Status::not_found(kind.target(&call.path.name)))?;
-    with_version(
-        call,
-        kind,
-        &Written { value: kv.value, revision: kv.mod_revision, created: false },
-    )
-    .await
+    let kv = call.state.registry.stored(kind, &call.path.namespace, &call.path.name).await?;
+    let stored = Written { value: kv.value, revision: kv.mod_revision, created: false };
+    with_version(call, kind, &stored).await
 }
 
 pub async fn with_version(call: &Call, kind: &Kind, written: &Written) -> Result<Value, Status> {

@@ -5,20 +5,19 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
-use http::Response;
+use bytes::Bytes;
 use objects::fields::{number, text};
 use objects::object::encode;
 use resources::Status;
 use resources::resource::Verb;
 use resources::resource::age::unix_seconds;
 use serde_json::{Value, json};
-use store_contract::KeyValue;
 
 use super::Route;
 use crate::cache::Entry;
 use crate::call::Call;
 use crate::registry::Kind;
+use crate::response::Reply;
 use crate::rest::list::{object_response, page_response};
 use crate::rest::read::Page;
 use crate::state::State;
@@ -34,26 +33,29 @@ pub const ROUTES: &[Route] = &[
     Route::new(RESOURCE, "", Verb::List, |call, kind, _| Box::pin(list(call, kind))),
 ];
 
-async fn get(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
+async fn get(call: &Call, kind: &Kind) -> Reply {
     let (form, name) = (call.accept().form(true)?, call.path.name.as_str());
     if !NAMES.contains(&name) {
         return Err(Status::not_found(kind.target(name)));
     }
-    object_response(call, kind, 200, &probe(&call.state, name).await, form).await
+    let (value, revision) = probe(&call.state, name).await;
+    object_response(call, kind, 200, (&value, revision), form).await
 }
 
-async fn list(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
+async fn list(call: &Call, kind: &Kind) -> Reply {
     let output = call.accept().output(true)?;
     let mut entries = Vec::new();
     for name in NAMES {
-        let entry = Entry::read(&kind.row, &probe(&call.state, name).await);
+        let (value, revision) = probe(&call.state, name).await;
+        let entry = Entry::read(&kind.row, &value, revision);
         entries.push(Arc::new(entry.map_err(|error| Status::internal(error.to_string()))?));
     }
     let revision = call.state.registry.reflector.revision();
     page_response(call, kind, Page { entries, revision, next: None, remaining: None }, output).await
 }
 
-async fn probe(state: &State, name: &str) -> KeyValue {
+/// The encoded object and its revision.
+async fn probe(state: &State, name: &str) -> (Bytes, i64) {
     let fault = match name {
         // Its revision takes a quorum.
         STORE => state.registry.storage.revision().await.err().map(|status| status.message),
@@ -65,20 +67,14 @@ async fn probe(state: &State, name: &str) -> KeyValue {
     };
     let object = json!({"apiVersion": "v1", "kind": "ComponentStatus", "metadata": {"name": name},
         "conditions": [condition]});
-    KeyValue {
-        value: encode(&object).into(),
-        mod_revision: state.registry.reflector.revision(),
-        ..KeyValue::default()
-    }
+    (encode(&object).into(), state.registry.reflector.revision())
 }
 
 fn absence(state: &State, program: &str) -> Option<String> {
     if let Some(own) = (state.parts)().into_iter().find(|part| part.name == program) {
         return own.down;
     }
-    let leases = state.registry.resource("coordination.k8s.io", "leases");
-    let lease =
-        leases.and_then(|kind| kind.cache.get(&kind.suffix("kube-system", program))?.object());
+    let lease = state.registry.cached("coordination.k8s.io", "leases", "kube-system", program);
     let now = state.registry.sources.now().as_second();
     (!is_held(&lease.unwrap_or_default(), now))
         .then(|| format!("nobody holds the Lease kube-system/{program}"))

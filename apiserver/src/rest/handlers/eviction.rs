@@ -1,7 +1,5 @@
 //! `pods/eviction`.
 
-use axum::body::Body;
-use http::Response;
 use objects::fields::text;
 use resources::Status;
 use resources::resource::Verb;
@@ -12,18 +10,14 @@ use super::body::admit;
 use crate::call::Call;
 use crate::registry::subresources::eviction_options;
 use crate::registry::{Kind, WriteOptions, check_envelope};
-use crate::response::value_response;
+use crate::response::{Reply, value_response};
 
 pub const ROUTES: &[Route] =
     &[Route::new(("", "pods"), "eviction", Verb::Create, |call, kind, warnings| {
         Box::pin(post_eviction(call, kind, warnings))
     })];
 
-async fn post_eviction(
-    call: &Call,
-    pods: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn post_eviction(call: &Call, pods: &Kind, warnings: &mut Vec<String>) -> Reply {
     let mut eviction = call.any_object("Eviction")?.unwrap_or_else(|| json!({}));
     let version = match text(&eviction, "apiVersion") {
         "policy/v1beta1" => "v1beta1",

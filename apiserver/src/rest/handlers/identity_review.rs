@@ -1,7 +1,5 @@
 //! `selfsubjectreviews` and `tokenreviews`: who the client is, and whose a token is.
 
-use axum::body::Body;
-use http::Response;
 use objects::fields::{items, text};
 use resources::Status;
 use resources::resource::Verb;
@@ -13,6 +11,7 @@ use super::body::{answered, question};
 use crate::authn::{authenticate_token, user_info};
 use crate::call::Call;
 use crate::registry::Kind;
+use crate::response::Reply;
 
 pub const ROUTES: &[Route] = &[
     Route::new((GROUP, "selfsubjectreviews"), "", Verb::Create, |call, kind, warnings| {
@@ -23,20 +22,12 @@ pub const ROUTES: &[Route] = &[
     }),
 ];
 
-async fn review_self(
-    call: &Call,
-    kind: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn review_self(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Reply {
     let review = question(call, kind, warnings)?;
     Ok(answered(review, json!({"userInfo": user_info(&call.identity)})))
 }
 
-async fn review_token(
-    call: &Call,
-    kind: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn review_token(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Reply {
     let review = question(call, kind, warnings)?;
     let token = text(&review, "spec.token");
     if token.is_empty() {

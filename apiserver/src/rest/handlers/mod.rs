@@ -19,14 +19,14 @@ mod token;
 
 use std::sync::Arc;
 
-use axum::body::Body;
 use futures::future::BoxFuture;
-use http::{Method, Response};
+use http::Method;
 use resources::Status;
 use resources::resource::Verb;
 
 use crate::call::Call;
 use crate::registry::Kind;
+use crate::response::Reply;
 
 const TABLE: [&[Route]; 11] = [
     access_review::ROUTES,
@@ -45,10 +45,8 @@ const TABLE: [&[Route]; 11] = [
 /// Matches every resource that lists the subresource.
 const ANY: (&str, &str) = ("*", "*");
 
-type Answer<'a> = BoxFuture<'a, Result<Response<Body>, Status>>;
-
 /// Answers one call; the last argument takes texts for `Warning` headers.
-pub type Handler = for<'a> fn(&'a Call, &'a Arc<Kind>, &'a mut Vec<String>) -> Answer<'a>;
+pub type Handler = for<'a> fn(&'a Call, &'a Arc<Kind>, &'a mut Vec<String>) -> BoxFuture<'a, Reply>;
 
 pub struct Route {
     /// Group and plural.
@@ -83,11 +81,7 @@ pub fn find(kind: &Kind, subresource: &str, verb: Verb) -> Option<Handler> {
 }
 
 /// Serves a subresource.
-pub async fn serve(
-    call: &Call,
-    kind: &Arc<Kind>,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+pub async fn serve(call: &Call, kind: &Arc<Kind>, warnings: &mut Vec<String>) -> Reply {
     let name = call.path.subresource.as_str();
     let Some(listed) = kind.row.subresource(name) else {
         if kind.row.custom.is_some() {

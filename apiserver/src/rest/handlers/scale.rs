@@ -1,7 +1,5 @@
 //! `/scale`: reads and sets the replicas of a workload.
 
-use axum::body::Body;
-use http::Response;
 use objects::fields::{ensure, text};
 use objects::validation::FieldError;
 use resources::Status;
@@ -13,8 +11,8 @@ use super::{ANY, Route};
 use crate::call::Call;
 use crate::negotiation::{Form, PatchType};
 use crate::registry::subresources::scale_fault;
-use crate::registry::{Configuration, Endpoint, Kind, Patch, WriteOptions};
-use crate::response::{json_response, value_response};
+use crate::registry::{Configuration, Endpoint, Kind, Patch, WriteOptions, cannot_be_handled};
+use crate::response::{Reply, json_response, value_response};
 use crate::rest::list::table_options;
 use crate::table;
 
@@ -28,7 +26,7 @@ pub const ROUTES: &[Route] = &[
     }),
 ];
 
-async fn get_scale(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
+async fn get_scale(call: &Call, kind: &Kind) -> Reply {
     let form = call.accept().form(true)?;
     let object = current(call, kind).await?;
     if let Some(path) = kind.scale_paths().filter(|paths| paths.read(&object).replicas.is_none()) {
@@ -53,29 +51,20 @@ async fn get_scale(call: &Call, kind: &Kind) -> Result<Response<Body>, Status> {
     })
 }
 
-async fn put_scale(
-    call: &Call,
-    kind: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn put_scale(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Reply {
     let options = WriteOptions::parse(&call.query, "UpdateOptions")?;
     let mut scale = envelope(call, "autoscaling", "v1", "Scale")?;
     if let Some(fault) = scale_fault(&scale) {
-        let message = format!("Scale in version \"v1\" cannot be handled as a Scale: {fault}");
-        return Err(Status::bad_request(message));
+        return Err(cannot_be_handled("Scale", "v1", &fault));
     }
     // As upstream, an absent number is zero here; in a patch it keeps the old one.
     if let Some(spec) = ensure(&mut scale, "spec") {
         spec.entry("replicas").or_insert_with(|| 0.into());
     }
-    let name = text(&scale, "metadata.name");
-    if !name.is_empty() && name != call.path.name {
-        return Err(Status::bad_request(format!(
-            "the name of the object ({name}) does not match the name on the URL ({})",
-            call.path.name
-        )));
+    let (scope, name) = (call.scope(kind, &options), text(&scale, "metadata.name"));
+    if !name.is_empty() && name != scope.name {
+        return Err(scope.other_name(name));
     }
-    let scope = call.scope(kind, &options);
     let written = call
         .state
         .registry
@@ -84,11 +73,7 @@ async fn put_scale(
     Ok(value_response(200, &kind.scale_of(&with_version(call, kind, &written).await?)))
 }
 
-async fn patch_scale(
-    call: &Call,
-    kind: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn patch_scale(call: &Call, kind: &Kind, warnings: &mut Vec<String>) -> Reply {
     let patch_type = PatchType::parse(call.content_type())?;
     let options = WriteOptions::of_patch(&call.query, patch_type == PatchType::Apply)?;
     let scope = call.scope(kind, &options);

@@ -1,7 +1,5 @@
 //! `serviceaccounts/token`: tokens for an account, bound to a pod, secret or node if asked.
 
-use axum::body::Body;
-use http::Response;
 use objects::fields::{at, items, number, text};
 use objects::validation::FieldError;
 use resources::Status;
@@ -15,7 +13,7 @@ use super::body::{admit, current, match_namespace, typed};
 use crate::call::Call;
 use crate::clock::time_text;
 use crate::registry::{Kind, Registry, WriteOptions, parse};
-use crate::response::value_response;
+use crate::response::{Reply, value_response};
 use crate::tokens::{Claims, Holder, Lifetime, Reference, sign};
 
 const KIND: &str = "TokenRequest";
@@ -27,11 +25,7 @@ pub const ROUTES: &[Route] =
         Box::pin(create_token(call, kind, warnings))
     })];
 
-async fn create_token(
-    call: &Call,
-    accounts: &Kind,
-    warnings: &mut Vec<String>,
-) -> Result<Response<Body>, Status> {
+async fn create_token(call: &Call, accounts: &Kind, warnings: &mut Vec<String>) -> Reply {
     let registry = &call.state.registry;
     let options = WriteOptions::parse(&call.query, "CreateOptions")?;
     let mut request = typed(call, (GROUP, "v1", KIND), &options, warnings)?;
