@@ -1,21 +1,15 @@
 //! Admission webhooks, against a server on loopback, and admission policies.
 
-use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use http::{Request, Response};
-use http_body_util::BodyExt;
-use hyper::body::Incoming;
-use hyper::server::conn::http1;
-use hyper_util::rt::TokioIo;
+use http::Response;
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
-use tokio_rustls::TlsAcceptor;
 
 use crate::harness::{CONFIG_MAPS, PODS, World, pod};
 use crate::listener::Tls;
+use crate::servers::serve;
 
 const API: &str = "/apis/admissionregistration.k8s.io/v1";
 
@@ -31,42 +25,26 @@ struct Webhook {
 
 impl Webhook {
     async fn answering(response: Value, resources: &[&str]) -> Self {
-        let (tls, listener) = (Tls::new(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let (tls, requests) = (Tls::new(), Arc::<Mutex<Vec<Value>>>::default());
+        let seen = requests.clone();
+        let serving = serve(tls.server(), move |_, mut review| {
+            review["response"] = response.clone();
+            review["response"]["uid"] = review["request"]["uid"].clone();
+            seen.lock().unwrap().push(review["request"].take());
+            Response::new(review.to_string())
+        });
+        let address = serving.await;
         let config = json!({"name": "w.example.com", "rules": rules(resources),
             "sideEffects": "None", "admissionReviewVersions": ["v1"], "timeoutSeconds": 30,
-            "clientConfig": {"url": format!("https://{}", listener.local_addr().unwrap()),
+            "clientConfig": {"url": format!("https://{address}"),
                 "caBundle": BASE64.encode(tls.pki.ca.certificate_pem())}});
-        let requests = Arc::<Mutex<Vec<Value>>>::default();
-        let (acceptor, seen) = (TlsAcceptor::from(tls.server()), requests.clone());
-        let service = hyper::service::service_fn(move |request: Request<Incoming>| {
-            let (seen, response) = (seen.clone(), response.clone());
-            async move {
-                let body = request.into_body().collect().await.unwrap().to_bytes();
-                let mut review: Value = serde_json::from_slice(&body).unwrap();
-                review["response"] = response;
-                review["response"]["uid"] = review["request"]["uid"].clone();
-                seen.lock().unwrap().push(review["request"].take());
-                Ok::<_, Infallible>(Response::new(review.to_string()))
-            }
-        });
-        tokio::spawn(async move {
-            while let Ok((stream, _)) = listener.accept().await {
-                let Ok(stream) = acceptor.accept(stream).await else { continue };
-                tokio::spawn(
-                    http1::Builder::new().serve_connection(TokioIo::new(stream), service.clone()),
-                );
-            }
-        });
         Self { config, requests }
     }
 
     async fn adding(path: &str, value: Value, resources: &[&str]) -> Self {
         let patch = BASE64.encode(json!([{"op": "add", "path": path, "value": value}]).to_string());
-        Self::answering(
-            json!({"allowed": true, "patchType": "JSONPatch", "patch": patch}),
-            resources,
-        )
-        .await
+        let response = json!({"allowed": true, "patchType": "JSONPatch", "patch": patch});
+        Self::answering(response, resources).await
     }
 
     async fn register(&self, world: &World, phase: &str, name: &str) {
@@ -107,9 +85,7 @@ async fn a_mutation_is_defaulted_shown_again_and_validated() {
 
 #[tokio::test]
 async fn every_operation_and_subresource_can_be_denied() {
-    let world = World::new().await;
-    world.service_account().await;
-    world.post(PODS, &pod("p")).await.expect(201);
+    let world = World::with_pod().await;
     let denial = json!({"allowed": false, "status": {"code": 418}, "warnings": ["tea"]});
     let webhook = Webhook::answering(denial, &["*/*"]).await;
     webhook.register(&world, "validating", "all").await;

@@ -4,7 +4,7 @@ use http::{HeaderName, Method};
 use objects::Identity;
 use serde_json::{Value, json};
 
-use crate::harness::{CONFIG_MAPS, PODS, World, pod};
+use crate::harness::{CONFIG_MAPS, PODS, World, admin, pod};
 
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
@@ -12,10 +12,6 @@ const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/ro
 
 fn jane() -> Option<Identity> {
     Some(Identity::new("jane", &["system:authenticated"]))
-}
-
-pub fn admin() -> Option<Identity> {
-    Some(Identity::new("admin", &["system:masters", "system:authenticated"]))
 }
 
 fn role(name: &str, verbs: &[&str], resources: &[&str], names: &[&str]) -> Value {
@@ -228,6 +224,6 @@ async fn a_node_requests_certificates_for_its_own_pods_and_a_signer_answers() {
     grant(&mut world, role("r", &["patch"], &["podcertificaterequests/status"], &[])).await;
     let denied =
         json!({"status": {"conditions": [{"type": "Denied", "status": "True", "reason": "No"}]}});
-    let (_, message) = world.patch(&format!("{uri}/r/status"), "merge", &denied).await.refusal(403);
-    assert!(message.contains("not permitted to sign"), "{message}");
+    let refused = world.patch(&format!("{uri}/r/status"), "merge", &denied).await;
+    refused.refused_with(403, "not permitted to sign");
 }

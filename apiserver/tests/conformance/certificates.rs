@@ -59,18 +59,17 @@ async fn a_request_says_who_asks_and_comes_undecided() {
 async fn what_is_wrong_with_a_request_is_told() {
     let world = World::new().await;
     let good = request("x", &[]);
-    let post = |signer: &'static str, request: String| {
-        let world = &world;
-        async move { world.post(REQUESTS, &csr("a", signer, &request)).await }
+    let post = async |signer: &str, request: String| {
+        world.post(REQUESTS, &csr("a", signer, &request)).await
     };
     let (_, message) = post("example.com/s", STANDARD.encode("words")).await.refusal(422);
     assert!(message.contains("spec.request: Invalid value"), "{message}");
     assert!(message.contains("PEM block type must be CERTIFICATE REQUEST"), "{message}");
-    let (_, message) = post("nonsense", good.clone()).await.refusal(422);
-    assert!(message.contains("spec.signerName: Invalid value"), "{message}");
+    post("nonsense", good.clone()).await.refused_with(422, "spec.signerName: Invalid value");
     let masters = request("x", &["system:masters"]);
-    let (_, message) = post("kubernetes.io/kube-apiserver-client", masters).await.refusal(403);
-    assert!(message.contains("with system:masters group is not allowed"), "{message}");
+    post("kubernetes.io/kube-apiserver-client", masters)
+        .await
+        .refused_with(403, "with system:masters group is not allowed");
 }
 
 #[tokio::test]
@@ -82,8 +81,8 @@ async fn approval_and_certificate_take_their_own_ways() {
         (format!("{REQUESTS}/a"), format!("{REQUESTS}/a/approval"), format!("{REQUESTS}/a/status"));
     let approved = json!({"status": {"conditions": [
         {"type": "Approved", "status": "True", "reason": "R", "message": "M"}]}});
-    let (_, message) = world.patch(&status, "merge", &approved).await.refusal(422);
-    assert!(message.contains("may not add a condition of type \"Approved\""), "{message}");
+    let refused = world.patch(&status, "merge", &approved).await;
+    refused.refused_with(422, "may not add a condition of type \"Approved\"");
     world.identify(Some(Identity::node("n")));
     world.patch(&approval, "merge", &approved).await.refusal(403);
     world.identify(Some(Identity::new("admin", &["system:masters"])));
@@ -100,8 +99,8 @@ async fn approval_and_certificate_take_their_own_ways() {
     let certificate = || certs::Authority::generate("issued").unwrap().certificate_pem().to_owned();
     let pem = certificate();
     world.patch(&status, "merge", &issued(&pem)).await.expect(200);
-    let (_, message) = world.patch(&status, "merge", &issued(&certificate())).await.refusal(422);
-    assert!(message.contains("may not modify existing certificate content"), "{message}");
+    let refused = world.patch(&status, "merge", &issued(&certificate())).await;
+    refused.refused_with(422, "may not modify existing certificate content");
     let table = world.get_as(&object, TABLE).await.expect(200);
     assert_eq!(table["rows"][0]["cells"][5], "Approved,Issued");
 }
@@ -129,8 +128,9 @@ async fn a_bootstrap_token_lets_in_who_joins_and_no_further() {
     world.identify(None);
     let good = "Bearer abcdef.0123456789abcdef";
     ask(&world, REQUESTS, good).await.expect(200);
-    let (_, message) = ask(&world, "/api/v1/nodes", good).await.refusal(403);
-    assert!(message.contains("User \"system:bootstrap:abcdef\" cannot list"), "{message}");
+    ask(&world, "/api/v1/nodes", good)
+        .await
+        .refused_with(403, "User \"system:bootstrap:abcdef\" cannot list");
     for bad in [
         "Bearer abcdef.0123456789abcdee",
         "Bearer expird.0123456789abcdef",

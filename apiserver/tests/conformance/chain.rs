@@ -38,9 +38,8 @@ async fn an_administrator_can_act_as_somebody_else() {
     let world = World::new().await;
     let user = HeaderName::from_static("impersonate-user");
     let group = HeaderName::from_static("impersonate-group");
-    let ask = |headers: Vec<(HeaderName, &'static str)>| {
-        let world = &world;
-        async move { world.ask(Method::GET, "/api/v1/nodes", &headers, Body::empty()).await }
+    let ask = async |headers: Vec<(HeaderName, &'static str)>| {
+        world.ask(Method::GET, "/api/v1/nodes", &headers, Body::empty()).await
     };
     let (reason, message) = ask(vec![(user.clone(), "jane")]).await.refusal(403);
     assert_eq!(reason, "Forbidden");

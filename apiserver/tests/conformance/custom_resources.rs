@@ -291,8 +291,7 @@ async fn a_definition_takes_its_objects_along() {
     let deleting = world.delete(&uri).await.expect(200);
     assert_eq!(condition(&deleting, "Terminating")["reason"], "InstanceDeletionPending");
     wait_for(&world, WIDGETS, |answer| names(&answer.json()) == ["held"]).await;
-    let (_, message) = world.post(WIDGETS, &widget("late", &json!({"size": 1}))).await.refusal(403);
-    assert!(message.contains("late"), "{message}");
+    world.post(WIDGETS, &widget("late", &json!({"size": 1}))).await.refused_with(403, "late");
     let state = wait_for_condition(&world, "widgets.example.com", "Terminating", "True").await;
     assert_eq!(condition(&state, "Terminating")["reason"], "InstanceDeletionInProgress");
 

@@ -35,8 +35,7 @@ async fn preconditions_hold_or_refuse() {
     ];
     for (preconditions, words) in rows {
         let refused = world.delete_with(&uri, &json!({"preconditions": preconditions})).await;
-        let (_, message) = refused.refusal(409);
-        assert!(message.contains(words), "{message}");
+        refused.refused_with(409, words);
     }
     let preconditions = json!({
         "uid": created["metadata"]["uid"], "resourceVersion": created["metadata"]["resourceVersion"],
@@ -122,8 +121,8 @@ async fn a_namespace_waits_to_be_finalized() {
     let uri = "/api/v1/namespaces/team";
     let marked = world.delete(uri).await.expect(200);
     assert_eq!(marked["status"]["phase"], "Terminating");
-    let (_, message) = world.post(inside, &json!({"metadata": {"name": "b"}})).await.refusal(403);
-    assert!(message.contains("because it is being terminated"), "{message}");
+    let refused = world.post(inside, &json!({"metadata": {"name": "b"}})).await;
+    refused.refused_with(403, "because it is being terminated");
     let mut finalized = marked.clone();
     finalized["spec"]["finalizers"] = json!([]);
     world.put(&format!("{uri}/finalize"), &finalized).await.expect(200);

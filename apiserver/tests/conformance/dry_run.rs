@@ -300,12 +300,8 @@ async fn check(world: &World, attempt: &Attempt) {
 
 #[tokio::test]
 async fn dry_runs_change_nothing_and_answer_like_real_requests() {
-    let store = store::Embedded::open(store::Config::default()).await.expect("a store in memory");
-    let (ranges, address) = ("10.96.0.0/24".parse().unwrap(), ([192, 0, 2, 1], 6443).into());
-    let mut config = apiserver::Config::new(store.clone(), ranges, address);
     // Flow control would write the status of FlowSchemas meanwhile.
-    config.access.seats = None;
-    let world = World::with(apiserver::ApiServer::new(config).await.expect("started"), store);
+    let world = World::configured(|config| config.access.seats = None).await;
     world.service_account().await;
     let rows = builtin();
     let pods = rows.iter().find(|row| row.plural == "pods").expect("in the table");

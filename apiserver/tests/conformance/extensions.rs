@@ -1,26 +1,21 @@
 //! Rules, apply and webhook conversion of custom resources; aggregated APIs.
 
-use std::convert::Infallible;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use apiserver::{ApiServer, Config};
-use axum::body::{Body, to_bytes};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use certs::{ClientAuth, ClusterPki, ServerTrust};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION};
 use http::request::Parts;
-use http::{HeaderName, Method, Request, Response};
-use hyper::body::Incoming;
-use hyper_util::rt::TokioIo;
+use http::{HeaderName, Method, Response};
 use objects::Identity;
 use objects::fields::{items, text};
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
 
 use crate::custom_resources::{DEFINITIONS, WIDGETS, define, definition, wait_for, widget};
 use crate::harness::{Answer, World, names};
+use crate::servers::serve;
 
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const WIDGETS_V2: &str = "/apis/example.com/v2/namespaces/default/widgets";
@@ -42,22 +37,7 @@ impl Backend {
         let pki = ClusterPki::ensure(&directory.path().join("pki"), &host).unwrap();
         let clients = pki.front_proxy_ca.certificate_pem();
         let tls = certs::server_config(&pki.apiserver, clients, auth, &["http/1.1"]).unwrap();
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-        let port = listener.local_addr().unwrap().port();
-        let service = hyper::service::service_fn(move |request: Request<Incoming>| async move {
-            let (parts, body) = request.into_parts();
-            let body = to_bytes(Body::new(body), usize::MAX).await.unwrap();
-            Ok::<_, Infallible>(answer(&parts, serde_json::from_slice(&body).unwrap_or_default()))
-        });
-        tokio::spawn(async move {
-            let acceptor = tokio_rustls::TlsAcceptor::from(tls);
-            while let Ok((stream, _)) = listener.accept().await {
-                let Ok(stream) = acceptor.accept(stream).await else { continue };
-                let http = hyper::server::conn::http1::Builder::new();
-                tokio::spawn(http.serve_connection(TokioIo::new(stream), service));
-            }
-        });
-        Self { pki, port }
+        Self { pki, port: serve(tls, answer).await.port() }
     }
 
     fn client_config(&self) -> Value {
@@ -89,8 +69,7 @@ async fn apply_follows_list_types_scale_and_rules() {
             json!({"specReplicasPath": ".spec.count", "statusReplicasPath": ".status.count"});
         widgets
     };
-    let (_, message) = world.post(DEFINITIONS, &with_rule("self.x")).await.refusal(422);
-    assert!(message.contains("compilation failed"), "{message}");
+    world.post(DEFINITIONS, &with_rule("self.x")).await.refused_with(422, "compilation failed");
     define(&world, &with_rule("self >= oldSelf")).await;
 
     let a = format!("{WIDGETS}/a");
@@ -229,16 +208,9 @@ async fn an_api_service_is_probed_published_and_proxied() {
     const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
     const THINGS: &str = "/apis/m.io/v1/things?a=b";
     let backend = Backend::start(ClientAuth::Required, mirror).await;
-    let store = store::Embedded::open(store::Config::default()).await.unwrap();
     let pair = Some(&backend.pki.front_proxy_client);
     let client = Arc::new(certs::client_config_trusting(ServerTrust::Anyone, pair).unwrap());
-    let config = Config::new(
-        store.clone(),
-        "10.96.0.0/24".parse().unwrap(),
-        "192.0.2.1:6443".parse().unwrap(),
-    );
-    let config = Config { proxy_client_tls: Some(client.into()), ..config };
-    let mut world = World::with(ApiServer::new(config).await.unwrap(), store);
+    let mut world = World::configured(|config| config.proxy_client_tls = Some(client.into())).await;
     world.identify(Some(Identity::new("ann", &["system:masters"]).with("a/b", "c")));
 
     let client = backend.client_config();

@@ -56,6 +56,13 @@ impl Answer {
         (text("reason"), text("message"))
     }
 
+    /// Asserts a refusal whose message contains `words`.
+    #[track_caller]
+    pub fn refused_with(&self, code: u16, words: &str) {
+        let (_, message) = self.refusal(code);
+        assert!(message.contains(words), "{message}");
+    }
+
     pub fn warnings(&self) -> Vec<String> {
         let values = self.headers.get_all("warning");
         values.iter().map(|value| value.to_str().unwrap().to_owned()).collect()
@@ -64,24 +71,36 @@ impl Answer {
 
 impl World {
     pub async fn new() -> Self {
-        let store = Embedded::open(store::Config::default()).await.expect("a store in memory");
-        Self::over(store).await
+        Self::configured(|_| {}).await
+    }
+
+    /// With the pod `p` and its service account.
+    pub async fn with_pod() -> Self {
+        let world = Self::new().await;
+        world.service_account().await;
+        world.post(PODS, &pod("p")).await.expect(201);
+        world
+    }
+
+    pub async fn configured(change: impl FnOnce(&mut Config)) -> Self {
+        Self::start(empty_store().await, change).await.expect("an apiserver")
     }
 
     /// An apiserver over an existing store.
     pub async fn over(store: Arc<Embedded>) -> Self {
-        let cidr = "10.96.0.0/24".parse().expect("a network");
-        let advertise = "192.0.2.1:6443".parse().expect("an address");
-        let server = ApiServer::new(Config::new(store.clone(), cidr, advertise))
-            .await
-            .expect("an apiserver");
-        Self::with(server, store)
+        Self::start(store, |_| {}).await.expect("an apiserver")
     }
 
-    pub fn with(server: ApiServer, store: Arc<Embedded>) -> Self {
-        let router = server.router();
-        let identity = Some(Identity::new("admin", &["system:masters", "system:authenticated"]));
-        Self { server, store, router, identity }
+    pub async fn start(
+        store: Arc<Embedded>,
+        change: impl FnOnce(&mut Config),
+    ) -> Result<Self, apiserver::Error> {
+        let cidr = "10.96.0.0/24".parse().expect("a network");
+        let advertise = "192.0.2.1:6443".parse().expect("an address");
+        let mut config = Config::new(store.clone(), cidr, advertise);
+        change(&mut config);
+        let server = ApiServer::new(config).await?;
+        Ok(Self { router: server.router(), server, store, identity: admin() })
     }
 
     /// Sets the identity of the following requests; `None` is anonymous.
@@ -181,6 +200,14 @@ impl World {
 
 pub const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 pub const PODS: &str = "/api/v1/namespaces/default/pods";
+
+pub async fn empty_store() -> Arc<Embedded> {
+    Embedded::open(store::Config::default()).await.expect("a store in memory")
+}
+
+pub fn admin() -> Option<Identity> {
+    Some(Identity::new("admin", &["system:masters", "system:authenticated"]))
+}
 
 pub fn pod(name: &str) -> Value {
     json!({

@@ -1,23 +1,24 @@
 //! The TLS listener, and logs from a kubelet, over loopback sockets.
 
-use std::convert::Infallible;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use apiserver::{ApiServer, Config};
 use bytes::Bytes;
 use http::{Request, Response};
-use http_body_util::{BodyExt, Empty, Full};
+use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rustls::pki_types::ServerName;
 use serde_json::{Value, json};
-use tokio::net::{TcpListener, TcpStream};
-use tokio_rustls::{TlsAcceptor, TlsConnector};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::{PODS, World, pod};
+use crate::servers::{loopback, serve};
 use crate::websockets::{Connection, UPGRADE};
+
+const WAITING: &str = "container \"c\" in pod \"p\" is waiting to start: ContainerCreating";
 
 pub struct Tls {
     pub pki: certs::ClusterPki,
@@ -82,8 +83,7 @@ async fn text(response: Response<Incoming>) -> String {
 async fn the_certificate_says_who_asks_and_stopping_ends_watches() {
     let tls = Tls::new();
     let world = World::new().await;
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let address = listener.local_addr().unwrap();
+    let (listener, address) = loopback().await;
     let cancel = CancellationToken::new();
     let admin = tls.pki.issue_admin().unwrap();
     let serving = world.server.serve(listener, tls.server(), cancel.clone());
@@ -114,8 +114,7 @@ async fn a_connection_outlives_its_certificate_and_is_no_one_s_then() {
     use certs::cluster::{AuthorityKind, ClusterAuthority, Settings};
     let tls = Tls::new();
     let world = World::new().await;
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let address = listener.local_addr().unwrap();
+    let (listener, address) = loopback().await;
     let cancel = CancellationToken::new();
     let short = Settings { leaf_lifetime: time::Duration::seconds(6), ..Settings::default() };
     let authority =
@@ -153,49 +152,22 @@ async fn kubelet(tls: &Tls) -> SocketAddr {
     let pair = tls.pki.issue_kubelet_server(&tls.host).unwrap();
     let ca = tls.pki.ca.certificate_pem();
     let config = certs::server_config(&pair, ca, certs::ClientAuth::Required, &[]).unwrap();
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let address = listener.local_addr().unwrap();
-    tokio::spawn(async move {
-        loop {
-            let (stream, _) = listener.accept().await.unwrap();
-            let Ok(stream) = TlsAcceptor::from(config.clone()).accept(stream).await else {
-                continue;
-            };
-            let service = hyper::service::service_fn(|request: Request<Incoming>| async move {
-                let asked = request.uri().to_string();
-                let waiting = asked.contains("tailLines=0");
-                let body = if waiting {
-                    "container \"c\" in pod \"p\" is waiting to start: ContainerCreating".to_owned()
-                } else {
-                    asked
-                };
-                let mut response = Response::new(Full::new(Bytes::from(body)));
-                if waiting {
-                    *response.status_mut() = http::StatusCode::BAD_REQUEST;
-                }
-                Ok::<_, Infallible>(response)
-            });
-            let io = TokioIo::new(stream);
-            tokio::spawn(hyper::server::conn::http1::Builder::new().serve_connection(io, service));
-        }
-    });
-    address
+    serve(config, |request, _| {
+        let asked = request.uri.to_string();
+        let (code, body) =
+            if asked.contains("tailLines=0") { (400, WAITING.to_owned()) } else { (200, asked) };
+        Response::builder().status::<u16>(code).body(body).unwrap()
+    })
+    .await
 }
 
 #[tokio::test]
 async fn logs_come_from_the_nodes_kubelet() {
     let tls = Tls::new();
     let kubelet = kubelet(&tls).await;
-    let store = store::Embedded::open(store::Config::default()).await.unwrap();
-    let mut config = Config::new(
-        store.clone(),
-        "10.96.0.0/24".parse().unwrap(),
-        "192.0.2.1:6443".parse().unwrap(),
-    );
     let ca = tls.pki.ca.certificate_pem();
     let client = certs::client_config(ca, Some(&tls.pki.apiserver_kubelet_client)).unwrap();
-    config.kubelet_client_tls = Some(client.into());
-    let world = World::with(ApiServer::new(config).await.unwrap(), store);
+    let world = World::configured(|config| config.kubelet_client_tls = Some(client.into())).await;
     world.service_account().await;
     let node = json!({"metadata": {"name": "n"}});
     world.post("/api/v1/nodes", &node).await.expect(201);
@@ -211,13 +183,10 @@ async fn logs_come_from_the_nodes_kubelet() {
     assert_eq!((log.code, log.headers["content-type"].to_str().unwrap()), (200, "text/plain"));
     assert_eq!(log.text, "/containerLogs/default/p/c?follow=true&tailLines=7");
     let waiting = world.get(&format!("{PODS}/p/log?tailLines=0")).await;
-    assert_eq!(
-        waiting.refusal(400).1,
-        "container \"c\" in pod \"p\" is waiting to start: ContainerCreating"
-    );
+    assert_eq!(waiting.refusal(400).1, WAITING);
 
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let (address, stop) = (listener.local_addr().unwrap(), CancellationToken::new());
+    let (listener, address) = loopback().await;
+    let stop = CancellationToken::new();
     let browser = async {
         let path = "/containerLogs/default/p/c";
         let encoded = base64::Engine::encode(&base64::engine::general_purpose::STANDARD, path);

@@ -1,11 +1,17 @@
 //! LIST: selectors, pages, versions, forms.
 
 use serde_json::json;
-use store::Store;
+use store::{PutRequest, Store};
 
 use crate::harness::{CONFIG_MAPS, PODS, World, names, pod, version};
 
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
+
+/// Writes past the API.
+async fn put(world: &World, key: &'static str, value: String) {
+    let put = PutRequest { key: key.into(), value: value.into(), ..PutRequest::default() };
+    world.store.put(put).await.unwrap();
+}
 
 #[tokio::test]
 async fn a_list_sees_every_acknowledged_write() {
@@ -92,8 +98,7 @@ async fn pages_show_one_moment() {
 
 #[tokio::test]
 async fn an_old_page_comes_from_history_and_then_expires() {
-    let store = store::Embedded::open(store::Config::default()).await.unwrap();
-    let world = World::over(store.clone()).await;
+    let world = World::new().await;
     for index in 0..4 {
         world.config_map(&format!("a{index}"), json!({})).await;
     }
@@ -101,7 +106,7 @@ async fn an_old_page_comes_from_history_and_then_expires() {
     let token = first["metadata"]["continue"].as_str().unwrap().to_owned();
     world.delete(&format!("{CONFIG_MAPS}/a3")).await.expect(200);
     // Another apiserver over the same store has that revision only in the store's history.
-    let other = World::over(store).await;
+    let other = World::over(world.store.clone()).await;
     let uri = format!("{CONFIG_MAPS}?limit=2&continue={token}");
     assert_eq!(names(&other.get(&uri).await.expect(200)), ["a2", "a3"]);
     other.compact().await;
@@ -130,12 +135,7 @@ async fn a_page_expires_at_the_compaction_though_it_is_cached() {
     world.delete(&format!("{CONFIG_MAPS}/b")).await.expect(200);
     assert_eq!(names(&world.get(&uri(&token)).await.expect(200)), ["b"]);
     let revision = world.store.current_revision();
-    let put = store::PutRequest {
-        key: "compact_rev_key".into(),
-        value: revision.to_string().into(),
-        ..store::PutRequest::default()
-    };
-    world.store.put(put).await.unwrap();
+    put(&world, "compact_rev_key", revision.to_string()).await;
     world.store.compact(revision).await.unwrap();
     world.get(CONFIG_MAPS).await.expect(200); // The caches have seen the key.
     let expired = world.get(&uri(&token)).await.expect(410);
@@ -149,15 +149,14 @@ async fn a_page_expires_at_the_compaction_though_it_is_cached() {
 
 #[tokio::test]
 async fn an_old_page_is_read_from_history_with_selectors_too() {
-    let store = store::Embedded::open(store::Config::default()).await.unwrap();
-    let world = World::over(store.clone()).await;
+    let world = World::new().await;
     for name in ["a", "b", "c", "d"] {
         let tier = if name == "b" { "no" } else { "yes" };
         world.config_map(name, json!({"in": tier})).await;
     }
     let revision = world.store.current_revision();
     world.delete(&format!("{CONFIG_MAPS}/c")).await.expect(200);
-    let other = World::over(store).await;
+    let other = World::over(world.store.clone()).await;
     let exact = format!("resourceVersion={revision}&resourceVersionMatch=Exact&limit=2");
     for (selector, expected, remaining) in
         [("", ["a", "b"], json!(2)), ("&labelSelector=in%3Dyes", ["a", "c"], json!(null))]
@@ -220,10 +219,8 @@ async fn tables_and_metadata_are_other_forms() {
     assert!(list["items"][0].get("data").is_none());
     let accept = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io";
     let one = world.get_as(&format!("{CONFIG_MAPS}/a"), accept).await.expect(200);
-    assert_eq!(
-        (&one["kind"], &one["metadata"]["name"]),
-        (&json!("PartialObjectMetadata"), &json!("a"))
-    );
+    assert_eq!(one["kind"], "PartialObjectMetadata");
+    assert_eq!(one["metadata"]["name"], "a");
     world.get_as(&format!("{CONFIG_MAPS}?includeObject=Some"), TABLE).await.refusal(400);
 }
 
@@ -247,12 +244,7 @@ async fn a_foreign_value_in_the_store_is_left_out() {
     let world = World::new().await;
     world.config_map("a", json!({})).await;
     for value in ["no JSON at all", "{}", "{\"metadata\":{\"name\":7}}"] {
-        let put = store::PutRequest {
-            key: "/registry/configmaps/default/foreign".into(),
-            value: value.into(),
-            ..store::PutRequest::default()
-        };
-        world.store.put(put).await.unwrap();
+        put(&world, "/registry/configmaps/default/foreign", value.to_owned()).await;
         assert_eq!(names(&world.get(CONFIG_MAPS).await.expect(200)), ["a"]);
         world.get(&format!("{CONFIG_MAPS}/foreign")).await.refusal(500);
     }

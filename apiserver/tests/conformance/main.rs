@@ -1,6 +1,7 @@
 //! Tests of the API through the router, over a store in memory, without sockets.
 
 mod harness;
+mod servers;
 
 mod admission;
 mod answers;

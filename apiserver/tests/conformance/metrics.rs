@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use apiserver::{ApiServer, Config};
+use apiserver::CertificateEnds;
 use http::Method;
-use store::Embedded;
 
 use crate::harness::{CONFIG_MAPS, World};
 
@@ -138,12 +137,9 @@ fn parse_value(text: &str) -> Option<(String, &str)> {
 #[tokio::test]
 async fn the_page_is_what_scrapers_read() {
     const NAME: &str = "a \"b\" \\c\nd{}=,";
-    let store = Embedded::open(store::Config::default()).await.expect("a store in memory");
-    let (cidr, advertise) = ("10.96.0.0/24".parse().unwrap(), "192.0.2.1:6443".parse().unwrap());
-    let mut config = Config::new(store.clone(), cidr, advertise);
     let end = SystemTime::now() + Duration::from_secs(3600);
-    config.certificate_ends = Some(Arc::new(move || vec![(NAME.to_owned(), end)]));
-    let world = World::with(ApiServer::new(config).await.expect("an apiserver"), store);
+    let ends: CertificateEnds = Arc::new(move || vec![(NAME.to_owned(), end)]);
+    let world = World::configured(|config| config.certificate_ends = Some(ends)).await;
     world.get(CONFIG_MAPS).await.expect(200);
     world.get(&format!("{CONFIG_MAPS}/x%22%0A/y%22")).await.refusal(404);
     assert_eq!(world.get("/apis/a%22%5C/v1/b%0A").await.code, 404);

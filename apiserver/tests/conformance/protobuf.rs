@@ -63,10 +63,8 @@ async fn a_typed_client_reads_and_writes() {
         assert_eq!(normal(get(&world, uri).await), normal(json), "{uri}");
     }
     let conflict = ask(&world, Method::POST, PODS, &pod("a"), 409).await;
-    assert_eq!(
-        (&conflict["kind"], &conflict["reason"]),
-        (&json!("Status"), &json!("AlreadyExists"))
-    );
+    assert_eq!(conflict["kind"], "Status");
+    assert_eq!(conflict["reason"], "AlreadyExists");
     let missing = ask(&world, Method::GET, &format!("{PODS}/b"), &Value::Null, 404).await;
     assert_eq!(missing["details"]["name"], "b");
     let deleted = ask(&world, Method::DELETE, &uri, &Value::Null, 200).await;

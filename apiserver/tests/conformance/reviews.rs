@@ -1,11 +1,11 @@
 //! Reviews, tokens of service accounts, and what has no effect yet.
 
+use http::Method;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http::{HeaderName, Method};
 use objects::Identity;
 use serde_json::{Value, json};
 
-use crate::harness::{Answer, PODS, World, pod};
+use crate::harness::{Answer, PODS, World, admin};
 
 const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
 const AUTHENTICATION: &str = "/apis/authentication.k8s.io/v1";
@@ -33,12 +33,10 @@ async fn with_token(
     body: &str,
 ) -> Answer {
     world.identify(None);
-    let headers =
-        [(AUTHORIZATION, format!("Bearer {token}")), (CONTENT_TYPE, "application/json".to_owned())];
-    let headers: Vec<(HeaderName, &str)> =
-        headers.iter().map(|(name, value)| (name.clone(), value.as_str())).collect();
+    let bearer = format!("Bearer {token}");
+    let headers = [(AUTHORIZATION, &*bearer), (CONTENT_TYPE, "application/json")];
     let answer = world.ask(method, uri, &headers, body.to_owned()).await;
-    world.identify(Some(Identity::new("admin", &["system:masters", "system:authenticated"])));
+    world.identify(admin());
     answer
 }
 
@@ -74,9 +72,7 @@ async fn a_token_is_its_account_until_that_is_gone() {
 
 #[tokio::test]
 async fn a_token_ends_with_its_pod() {
-    let world = World::new().await;
-    world.service_account().await;
-    world.post(PODS, &pod("p")).await.expect(201);
+    let world = World::with_pod().await;
     let bound = json!({"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": "p"}});
     let of_pod = token(&world, bound.clone()).await;
     let status = review(&world, &of_pod, Value::Null).await;
@@ -88,10 +84,7 @@ async fn a_token_ends_with_its_pod() {
         "[invalid bearer token, service account token has been invalidated]"
     );
     let uri = format!("{ACCOUNTS}/default/token");
-    let ask = |spec: Value| {
-        let (world, uri) = (&world, &uri);
-        async move { world.post(uri, &json!({ "spec": spec })).await }
-    };
+    let ask = async |spec: Value| world.post(&uri, &json!({ "spec": spec })).await;
     ask(bound).await.refusal(404);
     ask(json!({"expirationSeconds": 599})).await.refusal(422);
     ask(json!({"expirationSeconds": "soon"})).await.refusal(400);
@@ -147,9 +140,7 @@ async fn reviews_answer_for_the_authorizer() {
 
 #[tokio::test]
 async fn an_ephemeral_container_is_a_new_generation() {
-    let world = World::new().await;
-    world.service_account().await;
-    world.post(PODS, &pod("p")).await.expect(201);
+    let world = World::with_pod().await;
     let debug = json!({"spec": {"ephemeralContainers": [{"name": "d", "image": "i"}]}});
     let answer = world.patch(&format!("{PODS}/p/ephemeralcontainers"), "merge", &debug).await;
     assert!(answer.warnings().is_empty());

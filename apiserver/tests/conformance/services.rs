@@ -71,8 +71,7 @@ async fn an_address_is_free_again_after_its_service() {
     world.post(SERVICES, &object).await.expect(201);
     let mut other = object.clone();
     other["metadata"]["name"] = json!("b");
-    let (_, message) = world.post(SERVICES, &other).await.refusal(422);
-    assert!(message.contains("provided IP is already allocated"), "{message}");
+    world.post(SERVICES, &other).await.refused_with(422, "provided IP is already allocated");
     world.delete(&format!("{SERVICES}/a")).await.expect(200);
     world.post(SERVICES, &other).await.expect(201);
     world.delete(SERVICES).await.expect(200);
@@ -90,8 +89,7 @@ async fn node_ports_come_and_go_with_the_type() {
     let mut other = service("b");
     other["spec"]["type"] = json!("NodePort");
     other["spec"]["ports"][0]["nodePort"] = json!(port);
-    let (_, message) = world.post(SERVICES, &other).await.refusal(422);
-    assert!(message.contains("provided port is already allocated"), "{message}");
+    world.post(SERVICES, &other).await.refused_with(422, "provided port is already allocated");
     let uri = format!("{SERVICES}/a");
     let plain = json!({"spec": {"type": "ClusterIP"}});
     let changed = world.patch(&uri, "strategic-merge", &plain).await.expect(200);
@@ -131,8 +129,7 @@ async fn a_cluster_gains_a_second_family() {
     drop(single);
 
     let ranges = "10.96.0.0/24,fd00::/64".parse().unwrap();
-    let config = apiserver::Config::new(store.clone(), ranges, ([192, 0, 2, 1], 6443).into());
-    let world = World::with(apiserver::ApiServer::new(config).await.unwrap(), store);
+    let world = World::start(store, |config| config.service_ranges = ranges).await.unwrap();
     let range = world.get(&format!("{NETWORKING}/servicecidrs/kubernetes")).await.expect(200);
     assert_eq!(range["spec"]["cidrs"], json!(["10.96.0.0/24", "fd00::/64"]));
     let dual = world.patch(&web, "merge", &policy("RequireDualStack")).await.expect(200);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use store::{Embedded, PutRequest, Store};
 
-use crate::harness::{CONFIG_MAPS, World, names, version};
+use crate::harness::{CONFIG_MAPS, World, empty_store, names, version};
 
 fn config_map(name: &str) -> Value {
     json!({
@@ -26,7 +26,7 @@ async fn put(store: &Embedded, key: &str, value: impl Into<bytes::Bytes>) {
 }
 
 async fn filled() -> Arc<Embedded> {
-    let store = Embedded::open(store::Config::default()).await.expect("a store in memory");
+    let store = empty_store().await;
     put(&store, "configmaps/default/p", protobuf(&config_map("p"))).await;
     // Upstream's JSON begins with the kind and ends with a line break.
     let json = r#"{"kind":"ConfigMap","apiVersion":"v1","metadata":{"name":"j","namespace":"default","creationTimestamp":null},"data":{"key":"value"}}"#;
@@ -84,7 +84,7 @@ async fn a_watch_goes_on_over_what_others_write() {
 async fn every_kind_is_read() {
     let folder = std::env::var_os("KUBERNETES_API_TESTDATA").map(std::path::PathBuf::from);
     let folder = folder.expect("KUBERNETES_API_TESTDATA names the folder");
-    let store = Embedded::open(store::Config::default()).await.expect("a store in memory");
+    let store = empty_store().await;
     let mut rows = resources::resource::builtin();
     rows.retain(|row| {
         row.conversion.is_none() && row.verbs.contains(&resources::resource::Verb::Watch)

@@ -35,10 +35,8 @@ async fn scale_reads_and_writes_replicas() {
     stale["metadata"]["resourceVersion"] = patched["metadata"]["resourceVersion"].clone();
     assert_eq!(world.put(&uri, &stale).await.expect(200)["spec"]["replicas"], 6);
     let object = world.get(&format!("{DEPLOYMENTS}/web")).await.expect(200);
-    assert_eq!(
-        (&object["spec"]["replicas"], &object["metadata"]["generation"]),
-        (&json!(6), &json!(3))
-    );
+    assert_eq!(object["spec"]["replicas"], 6);
+    assert_eq!(object["metadata"]["generation"], 3);
     world.patch(&uri, "merge", &json!({"spec": {"replicas": -1}})).await.refusal(422);
 }
 
@@ -72,9 +70,7 @@ async fn scale_has_a_table_of_its_own() {
 
 #[tokio::test]
 async fn a_binding_assigns_a_pod_once() {
-    let world = World::new().await;
-    world.service_account().await;
-    world.post(PODS, &pod("p")).await.expect(201);
+    let world = World::with_pod().await;
     let binding = json!({"apiVersion": "v1", "kind": "Binding", "metadata": {"name": "p"}, "target": {"kind": "Node", "name": "n"}});
     let status = world.post(&format!("{PODS}/p/binding"), &binding).await.expect(201);
     assert_eq!(status["status"], "Success");
@@ -94,9 +90,7 @@ async fn a_binding_assigns_a_pod_once() {
 
 #[tokio::test]
 async fn an_eviction_deletes() {
-    let world = World::new().await;
-    world.service_account().await;
-    world.post(PODS, &pod("p")).await.expect(201);
+    let world = World::with_pod().await;
     let eviction =
         json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "p"}});
     let status = world.post(&format!("{PODS}/p/eviction"), &eviction).await.expect(201);

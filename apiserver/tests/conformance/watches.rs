@@ -25,10 +25,8 @@ async fn a_watch_tells_every_change_after_its_version() {
     world.delete(&uri).await.expect(200);
     assert_eq!(events.next_named().await, event("ADDED", "b"));
     let modified = events.next().await.unwrap();
-    assert_eq!(
-        (&modified["type"], &modified["object"]["data"]["key"]),
-        (&json!("MODIFIED"), &json!("new"))
-    );
+    assert_eq!(modified["type"], "MODIFIED");
+    assert_eq!(modified["object"]["data"]["key"], "new");
     assert_eq!(modified["object"]["kind"], "ConfigMap");
     let deleted = events.next().await.unwrap();
     assert_eq!(deleted["type"], "DELETED");
@@ -96,10 +94,8 @@ async fn a_version_that_is_gone_is_an_error_event() {
     let mut events = late.watch(&watch_uri("resourceVersion=1")).await;
     let error = events.next().await.unwrap();
     assert_eq!(error["type"], "ERROR");
-    assert_eq!(
-        (&error["object"]["code"], &error["object"]["reason"]),
-        (&json!(410), &json!("Expired"))
-    );
+    assert_eq!(error["object"]["code"], 410);
+    assert_eq!(error["object"]["reason"], "Expired");
     assert_eq!(events.next().await, None);
 }
 

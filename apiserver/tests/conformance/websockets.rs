@@ -1,13 +1,14 @@
 //! Watches and logs over WebSocket, through the plain listener on loopback.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
 use crate::harness::{CONFIG_MAPS, TIMEOUT, World};
+use crate::servers::loopback;
 
 /// Headers that ask for a WebSocket.
 pub const UPGRADE: &str = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
@@ -49,15 +50,12 @@ impl Connection {
 }
 
 /// Runs `client` against the plain listener of a new server, then stops it.
-async fn with_server<F: Future<Output = ()>>(
-    client: impl FnOnce(SocketAddr, std::rc::Rc<World>) -> F,
-) {
-    let world = std::rc::Rc::new(World::new().await);
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let address = listener.local_addr().unwrap();
+async fn with_server(client: impl AsyncFnOnce(SocketAddr, &World)) {
+    let world = World::new().await;
+    let (listener, address) = loopback().await;
     let cancel = CancellationToken::new();
     let client = async {
-        client(address, world.clone()).await;
+        client(address, &world).await;
         cancel.cancel();
     };
     let serving = world.server.serve_insecure(listener, cancel.clone());
@@ -67,7 +65,7 @@ async fn with_server<F: Future<Output = ()>>(
 
 #[tokio::test]
 async fn a_watch_streams_over_a_websocket() {
-    with_server(|address, world| async move {
+    with_server(async |address: SocketAddr, world: &World| {
         world.config_map("a", json!({})).await;
         let path = format!("{CONFIG_MAPS}?watch=true&timeoutSeconds=30");
         let protocols = format!("{UPGRADE}Sec-WebSocket-Protocol: binary.k8s.io\r\n");
@@ -83,10 +81,8 @@ async fn a_watch_streams_over_a_websocket() {
         assert_eq!(connection.event().await["object"]["metadata"]["name"], "a");
         world.config_map("b", json!({})).await;
         let event = connection.event().await;
-        assert_eq!(
-            (&event["type"], &event["object"]["kind"]),
-            (&json!("ADDED"), &json!("ConfigMap"))
-        );
+        assert_eq!(event["type"], "ADDED");
+        assert_eq!(event["object"]["kind"], "ConfigMap");
         connection.0.write_all(b"\x89\x81\0\0\0\0p").await.unwrap();
         assert_eq!(connection.frame().await, (0x8a, b"p".to_vec()));
         // The stop of the server closes it in order.
@@ -98,7 +94,7 @@ async fn a_watch_streams_over_a_websocket() {
 
 #[tokio::test]
 async fn refusals_come_before_the_upgrade() {
-    with_server(|address, world| async move {
+    with_server(async |address: SocketAddr, world: &World| {
         let (path, bad) = (format!("{CONFIG_MAPS}?watch=true"), UPGRADE.replace("13", "7"));
         for (path, headers, code) in [
             (format!("{path}&resourceVersion=x"), UPGRADE, 400),

@@ -4,7 +4,7 @@ use http::Method;
 use http::header::CONTENT_TYPE;
 use serde_json::{Value, json};
 
-use crate::harness::{CONFIG_MAPS, PODS, World, pod, version};
+use crate::harness::{CONFIG_MAPS, PODS, World, version};
 
 #[tokio::test]
 async fn a_created_object_is_complete() {
@@ -63,8 +63,7 @@ async fn a_create_that_makes_no_sense_is_refused() {
         ),
     ];
     for (object, code, words) in rows {
-        let (_, message) = world.post(CONFIG_MAPS, &object).await.refusal(code);
-        assert!(message.contains(words), "{message}");
+        world.post(CONFIG_MAPS, &object).await.refused_with(code, words);
     }
     let object = json!({"metadata": {"name": "a"}});
     let missing = world.post("/api/v1/namespaces/none/configmaps", &object).await;
@@ -104,8 +103,8 @@ async fn an_update_is_conditional_on_the_version_it_carries() {
     changed["data"]["key"] = json!("third");
     assert_eq!(world.put(&uri, &changed).await.expect(200)["data"]["key"], "third");
     changed["metadata"]["uid"] = json!("another");
-    let (_, message) = world.put(&uri, &changed).await.refusal(409);
-    assert!(message.contains("Precondition failed: UID in precondition: another"), "{message}");
+    let refused = world.put(&uri, &changed).await;
+    refused.refused_with(409, "Precondition failed: UID in precondition: another");
 }
 
 #[tokio::test]
@@ -134,9 +133,7 @@ async fn an_update_that_changes_nothing_writes_nothing() {
 
 #[tokio::test]
 async fn patches_come_in_four_kinds() {
-    let world = World::new().await;
-    world.service_account().await;
-    world.post(PODS, &pod("p")).await.expect(201);
+    let world = World::with_pod().await;
     let uri = format!("{PODS}/p");
     let merged = world.patch(&uri, "merge", &json!({"metadata": {"labels": {"a": "b"}}})).await;
     assert_eq!(merged.expect(200)["metadata"]["labels"]["a"], "b");
@@ -179,8 +176,7 @@ async fn unknown_fields_warn_or_refuse() {
     assert!(ignored.expect(201).get("spec").is_none() && ignored.warnings().is_empty());
     let twice = "{\"metadata\":{\"name\":\"d\"},\"data\":{\"k\":\"1\",\"k\":\"2\"}}";
     let uri = format!("{CONFIG_MAPS}?fieldValidation=Strict");
-    let (_, message) = world.ask(Method::POST, &uri, &[], twice).await.refusal(400);
-    assert!(message.contains("duplicate field \"data.k\""), "{message}");
+    world.ask(Method::POST, &uri, &[], twice).await.refused_with(400, "duplicate field \"data.k\"");
 }
 
 #[tokio::test]
@@ -225,17 +221,13 @@ async fn generation_counts_and_status_is_apart() {
     sent["status"] = json!({"replicas": 3, "observedGeneration": 1});
     sent["spec"]["replicas"] = json!(7);
     let updated = world.put(&format!("{uri}/status"), &sent).await.expect(200);
-    assert_eq!(
-        (&updated["status"]["replicas"], &updated["spec"]["replicas"]),
-        (&json!(3), &json!(1))
-    );
+    assert_eq!(updated["status"]["replicas"], 3);
+    assert_eq!(updated["spec"]["replicas"], 1);
     assert_eq!(updated["metadata"]["generation"], 1);
     let patch = json!({"spec": {"replicas": 4}, "status": {"replicas": 8}});
     let patched = world.patch(&uri, "merge", &patch).await.expect(200);
-    assert_eq!(
-        (&patched["status"]["replicas"], &patched["spec"]["replicas"]),
-        (&json!(3), &json!(4))
-    );
+    assert_eq!(patched["status"]["replicas"], 3);
+    assert_eq!(patched["spec"]["replicas"], 4);
     assert_eq!(patched["metadata"]["generation"], 2);
 }
 
@@ -260,8 +252,7 @@ async fn a_lease_is_created_by_a_put() {
     let uri = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n";
     let lease = json!({"metadata": {"name": "n"}, "spec": {"holderIdentity": "n", "leaseDurationSeconds": 40}});
     let created = world.put(uri, &lease).await.expect(201);
-    let (_, message) = world.put(uri, &lease).await.refusal(422);
-    assert!(message.contains("metadata.resourceVersion"), "{message}");
+    world.put(uri, &lease).await.refused_with(422, "metadata.resourceVersion");
     let mut renewed = created.clone();
     renewed["spec"]["holderIdentity"] = json!("m");
     world.put(uri, &renewed).await.expect(200);

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use apiserver::access::{
     Access, AuthorityFile, FrontProxy, Providers, ReviewSettings, TokenWebhook, read_authorizers,
 };
-use apiserver::{ApiServer, Config};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use certs::{Authorities, Leaf, LiveTokenKeys, TokenKeys};
@@ -62,11 +61,7 @@ async fn id_tokens_are_verified_with_the_keys_of_their_provider() {
 #[tokio::test]
 async fn a_legacy_token_holds_while_its_secret_has_it() {
     let keys = LiveTokenKeys::from(TokenKeys::generate().unwrap());
-    let store = store::Embedded::open(store::Config::default()).await.unwrap();
-    let config =
-        Config::new(store.clone(), "10.96.0.0/24".parse().unwrap(), ([127, 0, 0, 1], 1).into());
-    let server = ApiServer::new(Config { token_keys: Some(keys.clone()), ..config }).await.unwrap();
-    let world = World::with(server, store);
+    let world = World::configured(|config| config.token_keys = Some(keys.clone())).await;
     let named = json!({"name": "a"});
     let account =
         world.post("/api/v1/namespaces/default/serviceaccounts", &json!({"metadata": named})).await;

@@ -1,10 +1,10 @@
 //! Encryption at rest through a rotation of keys.
 
-use apiserver::access::{Access, Encryption};
+use apiserver::access::Encryption;
 use serde_json::{Value, json};
 use store::{KeyRange, Store, WatchItem, WatchRequest};
 
-use super::setup::{Site, start_over};
+use super::setup::Site;
 use crate::harness::{TIMEOUT, World};
 
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
@@ -21,12 +21,12 @@ async fn a_start_rewrites_with_the_first_key_and_needs_the_former_one() {
         let file = json!({"resources": [{"resources": ["secrets"], "providers": providers}]});
         let encryption =
             Encryption::read(&site.configuration("EncryptionConfiguration", file)).unwrap();
-        start_over(&world.store, Access { encryption: Some(encryption), ..Access::default() })
+        World::start(world.store.clone(), move |config| config.access.encryption = Some(encryption))
     };
     let request = WatchRequest { range: KeyRange::prefix("/registry/secrets/"), start_revision: 0 };
     let mut stored = world.store.watch(request).await.unwrap();
     for [new, old] in [["aescbc", "identity"], ["aesgcm", "aescbc"], ["secretbox", "aesgcm"]] {
-        let error = with(&[new]).await.err().expect("no start without the key");
+        let error = with(&[new]).await.err().expect("no start without the key").to_string();
         assert!(error.contains("/registry/secrets/default/s") && error.contains(old), "{error}");
         let world = with(&[new, old]).await.unwrap();
         let item = tokio::time::timeout(TIMEOUT, stored.items.recv()).await.unwrap();

@@ -1,31 +1,23 @@
 //! Configuration files, and servers that the apiserver calls.
 
 use std::convert::Infallible;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use apiserver::access::Access;
-use apiserver::{ApiServer, Config};
 use axum::body::{Body, to_bytes};
 use certs::{Authority, ClientAuth, Leaf, LiveServer, Usage};
 use http::{Request, Response};
 use hyper::body::Incoming;
 use serde_json::{Value, json};
-use store::Embedded;
 use tokio::net::TcpListener;
 
 use crate::harness::World;
-
-pub async fn start_over(store: &Arc<Embedded>, access: Access) -> Result<World, String> {
-    let (cidr, address) = ("10.96.0.0/24".parse().unwrap(), "192.0.2.1:6443".parse().unwrap());
-    let server =
-        ApiServer::new(Config { access, ..Config::new(store.clone(), cidr, address) }).await;
-    Ok(World::with(server.map_err(|error| error.to_string())?, store.clone()))
-}
+use crate::servers::loopback;
 
 pub async fn start(access: Access) -> World {
-    start_over(&Embedded::open(store::Config::default()).await.unwrap(), access).await.unwrap()
+    World::configured(|config| config.access = access).await
 }
 
 pub struct Site {
@@ -54,8 +46,7 @@ impl Site {
     }
 
     pub async fn listen(&self) -> (TcpListener, SocketAddr, LiveServer) {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-        let address = listener.local_addr().unwrap();
+        let (listener, address) = loopback().await;
         let leaf = Leaf {
             usage: Usage::Server,
             ip_addresses: vec![address.ip()],
@@ -74,10 +65,7 @@ impl Site {
         &self,
         answer: impl Fn(&str, Value) -> Value + Send + Sync + 'static,
     ) -> String {
-        self.serve_shared(Arc::new(answer)).await
-    }
-
-    async fn serve_shared(&self, answer: Answerer) -> String {
+        let answer: Answerer = Arc::new(answer);
         let (listener, address, tls) = self.listen().await;
         let service = tower::service_fn(move |request| respond(answer.clone(), address, request));
         let service = move |_: &http_server::Client| service.clone();
