@@ -14,7 +14,11 @@ const BASE_LENGTH: usize = 63 - SUFFIX_LENGTH;
 pub const ATTEMPTS: usize = 8;
 
 pub fn generate(base: &str, sources: &dyn Sources) -> String {
-    let mut name = base[..base.floor_char_boundary(BASE_LENGTH)].to_owned();
+    let mut end = base.len().min(BASE_LENGTH);
+    while !base.is_char_boundary(end) {
+        end -= 1;
+    }
+    let mut name = base[..end].to_owned();
     for _ in 0..SUFFIX_LENGTH {
         name.push(ALPHABET[sources.below(ALPHABET.len() as u64) as usize] as char);
     }

@@ -15,11 +15,9 @@ pub mod leader;
 pub mod light;
 pub mod placement;
 pub mod queue;
-mod update;
 
 pub use cache::{Cache, Delta};
 pub use connect::{Connector, connector, in_process};
 pub use event::{EventRecorder, EventType};
 pub use key::ObjectKey;
 pub use queue::{WorkQueue, run_workers};
-pub use update::{UpdateError, update_with_retry};

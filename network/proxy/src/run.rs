@@ -126,8 +126,9 @@ impl Proxy {
     ) -> Self {
         let client = &options.client;
         let own = Selectors::fields(&format!("metadata.name={}", options.notices.node_name()));
+        let proxied = Selectors { label_selector: Some(PROXIED.to_owned()), field_selector: None };
         Self {
-            sources: Sources::start(client, Selectors::labels(PROXIED), services_changed, stop),
+            sources: Sources::start(client, proxied, services_changed, stop),
             node: objects::watch(client, own, node_changed, stop),
             service_ranges: match options.embedding {
                 Some(_) => Cache::default(),

@@ -159,6 +159,9 @@ fn truncate(message: &str) -> String {
         return message.into();
     }
     const DOTS: &str = " ...";
-    let end = message.floor_char_boundary(MAX_MESSAGE - DOTS.len());
+    let mut end = MAX_MESSAGE - DOTS.len();
+    while !message.is_char_boundary(end) {
+        end -= 1;
+    }
     format!("{}{DOTS}", &message[..end])
 }

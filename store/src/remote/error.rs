@@ -9,7 +9,7 @@ use crate::auth::Refusal;
 use crate::membership;
 
 /// Every error with a text of its own.
-const REFUSALS: [Error; 18] = [
+const REFUSALS: [Error; 19] = [
     Error::Compacted { compact_revision: 0 },
     Error::FutureRevision { current_revision: 0 },
     Error::EmptyKey,
@@ -23,6 +23,7 @@ const REFUSALS: [Error; 18] = [
     Error::LeaseExists,
     Error::LeaseTtlTooLarge,
     Error::NoSpace,
+    Error::TooManyRequests,
     Error::Corrupt,
     Error::NoLeader,
     Error::LeaderChanged,

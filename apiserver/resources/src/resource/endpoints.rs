@@ -79,9 +79,11 @@ fn validate_address(address: &Value, path: &str) -> Vec<FieldError> {
 
 /// The reason why an address cannot be an endpoint: loopback, link-local, multicast, unspecified.
 pub(super) fn unusable(ip: std::net::IpAddr) -> Option<&'static str> {
-    let link_local = match ip {
-        std::net::IpAddr::V4(ip) => ip.is_link_local(),
-        std::net::IpAddr::V6(ip) => ip.segments()[0] & 0xffc0 == 0xfe80,
+    let (link_local, link_local_multicast) = match ip {
+        std::net::IpAddr::V4(ip) => (ip.is_link_local(), ip.octets()[..3] == [224, 0, 0]),
+        std::net::IpAddr::V6(ip) => {
+            (ip.is_unicast_link_local(), ip.segments()[0] & 0xff0f == 0xff02)
+        }
     };
     if ip.is_unspecified() {
         Some("may not be unspecified (0.0.0.0 or ::)")
@@ -89,7 +91,7 @@ pub(super) fn unusable(ip: std::net::IpAddr) -> Option<&'static str> {
         Some("may not be in the loopback range (127.0.0.0/8, ::1/128)")
     } else if link_local {
         Some("may not be in the link-local range (169.254.0.0/16, fe80::/10)")
-    } else if ip.is_multicast() {
+    } else if link_local_multicast {
         Some("may not be in the link-local multicast range (224.0.0.0/24, ff02::/10)")
     } else {
         None
@@ -144,6 +146,13 @@ mod tests {
 
     use super::*;
     use objects::validation::aggregate;
+
+    #[test]
+    fn of_multicast_addresses_only_link_local_ones_are_refused() {
+        let refused = |ip: &str| unusable(ip.parse().unwrap()).is_some();
+        assert_eq!(["224.0.0.9", "ff02::1"].map(refused), [true; 2]);
+        assert_eq!(["239.1.1.1", "ff05::1"].map(refused), [false; 2]);
+    }
 
     #[test]
     fn cell() {

@@ -38,7 +38,6 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
 mod tests {
     use serde_json::json;
 
-    use super::*;
     use crate::admission::testing::{Case, World};
 
     #[test]

@@ -5,4 +5,3 @@ mod events;
 mod light;
 mod queue;
 mod script;
-mod update;

@@ -105,7 +105,7 @@ async fn chaos(arguments: &Arguments, binary: Binary, kept: &Path) -> anyhow::Re
     let logs = cluster.logs();
     drop(cluster);
     tracing::info!("judging the history");
-    let lines = shared.recorder.lines();
+    let lines = shared.recorder.finish()?;
     Ok(Report {
         seed,
         members,

@@ -205,8 +205,8 @@ fn invalid_histories() {
             "a deletion that nobody asked for",
             {
                 let history = history().put("a", "1", 0, 2).put("b", "2", 0, 4);
-                let put = (false, shown("a", "1", 2));
-                let deletes = vec![events(vec![put]), events(vec![deletion("a", 3)])];
+                let written = (false, shown("a", "1", 2));
+                let deletes = vec![events(vec![written]), events(vec![deletion("a", 3)])];
                 // The last request may have been applied, but cannot explain the deletion.
                 history.unanswered(put("c", "3", 0)).watch(1, deletes)
             },

@@ -109,9 +109,9 @@ impl Recorder {
     }
 
     /// Ends recording. An error tells that the file lacks lines.
-    pub fn finish(self) -> Result<Vec<Line>, FileError> {
-        let inner = self.inner.into_inner().expect("no code panics while it records");
-        inner.failure.map_or(Ok(inner.lines), Err)
+    pub fn finish(&self) -> Result<Vec<Line>, FileError> {
+        let mut inner = self.lock();
+        inner.failure.take().map_or_else(|| Ok(std::mem::take(&mut inner.lines)), Err)
     }
 
     fn record(&self, what: What) {

@@ -3,7 +3,7 @@
 
 use std::process::{Command, Output};
 
-/// Seeds in a test, few because an unoptimized build is slow. `.ci/run` runs more.
+/// Seeds in a test. `.ci/run` runs more.
 const SEEDS: &str = "3";
 const SEEDS_RUN_TWICE: &str = "1";
 /// Seeds within which each bug must be found.
@@ -29,12 +29,8 @@ const SHOWN_BY: [(&str, &str); 15] = [
     ("compaction-too-eager", "2"),
 ];
 
-/// An optimized build to use instead of this one, which takes ten times as long.
-const OPTIMIZED: &str = "ROBUSTNESS_OPTIMIZED";
-
 fn simulate(arguments: &[&str]) -> Output {
-    let program = std::env::var_os(OPTIMIZED);
-    Command::new(program.unwrap_or_else(|| env!("CARGO_BIN_EXE_robustness").into()))
+    Command::new(env!("CARGO_BIN_EXE_robustness"))
         .arg("simulate")
         .args(arguments)
         .output()
