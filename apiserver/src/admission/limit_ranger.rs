@@ -1,16 +1,18 @@
 //! LimitRanger: gives the containers of a new pod the resources that its namespace has for those
 //! without, and refuses pods beyond its limits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use objects::amounts::pod_amounts;
 use objects::amounts::quantity;
+use objects::bounds::{Budget, Excess, Size};
 use objects::fields::{ensure, items, items_mut, map, text};
 use objects::quantity::Quantity;
 use resources::Status;
 use serde_json::Value;
 
 use super::{Lister, Operation, Request};
+use crate::registry::exceeded;
 
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";
 
@@ -19,7 +21,11 @@ type Amounts = BTreeMap<String, Quantity>;
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
     let namespace = request.namespace;
     let Some(pod) = request.created_mut("", "pods") else { return Ok(()) };
-    lister.list_in("limitranges", namespace).for_each(|range| set_defaults(pod, &range));
+    let mut budget = Budget::new(Size::LIMIT);
+    for range in lister.list_in("limitranges", namespace) {
+        set_defaults(pod, &range, &mut budget)
+            .map_err(|excess| exceeded("the pod with the defaults of its LimitRanges", excess))?;
+    }
     Ok(())
 }
 
@@ -40,7 +46,7 @@ pub fn validate(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), St
 }
 
 /// Sets what containers do not say themselves, and notes it in an annotation.
-fn set_defaults(pod: &mut Value, range: &Value) {
+fn set_defaults(pod: &mut Value, range: &Value, budget: &mut Budget) -> Result<(), Excess> {
     let limits = || items(range, "spec.limits").iter().filter(|limit| is_for(limit, "Container"));
     let mut notes = Vec::new();
     for (list, word) in
@@ -58,6 +64,7 @@ fn set_defaults(pod: &mut Value, range: &Value) {
                         continue;
                     };
                     if !amounts.contains_key(resource) || set.contains(resource) {
+                        budget.take(Size::of_member(resource, amount))?;
                         amounts.insert(resource.clone(), amount.clone());
                         set.push(resource.clone());
                     }
@@ -76,6 +83,7 @@ fn set_defaults(pod: &mut Value, range: &Value) {
         let note = format!("LimitRanger plugin set: {}", notes.join("; "));
         annotations.insert(ANNOTATION.to_owned(), note.into());
     }
+    Ok(())
 }
 
 fn is_for(limit: &Value, kind: &str) -> bool {
@@ -84,23 +92,25 @@ fn is_for(limit: &Value, kind: &str) -> bool {
 
 /// The pod's violations of the limits of `range`.
 fn faults(pod: &Value, range: &Value) -> Vec<String> {
-    let mut faults = Vec::new();
+    let (mut faults, mut seen) = (Vec::new(), BTreeSet::new());
+    // Repetitions go at once: every container can have a fault for every resource.
+    let mut add = |found: Vec<String>| {
+        faults.extend(found.into_iter().filter(|fault| seen.insert(fault.clone())));
+    };
     for limit in items(range, "spec.limits") {
         if is_for(limit, "Container") {
             for list in ["spec.containers", "spec.initContainers"] {
                 for container in items(pod, list) {
                     let of = |kind: &str| amounts(container, &format!("resources.{kind}"));
-                    faults.extend(check(limit, &of("requests"), &of("limits")));
+                    add(check(limit, &of("requests"), &of("limits")));
                 }
             }
         }
         if is_for(limit, "Pod") {
             let of = |kind: &str| pod_amounts(&pod["spec"], kind);
-            faults.extend(check(limit, &of("requests"), &of("limits")));
+            add(check(limit, &of("requests"), &of("limits")));
         }
     }
-    let mut seen = std::collections::BTreeSet::new();
-    faults.retain(|fault| seen.insert(fault.clone()));
     faults
 }
 

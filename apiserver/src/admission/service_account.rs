@@ -11,6 +11,7 @@ use super::{Lister, Request};
 
 const DEFAULT_ACCOUNT: &str = "default";
 const VOLUME_PREFIX: &str = "kube-api-access-";
+const MAX_VOLUME_NAME: usize = 63;
 const MOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// An hour, and the odd seconds by which upstream knows the tokens of this volume.
 const TOKEN_SECONDS: i64 = 3607;
@@ -79,7 +80,10 @@ fn reference_in(value: &Value) -> Option<&'static str> {
 /// Idempotent. A container's own mount at the token's path wins.
 fn mount_token(spec: &mut Value) {
     let mut names = items(spec, "volumes").iter().map(|volume| text(volume, "name"));
-    let existing = names.find(|name| name.starts_with(VOLUME_PREFIX)).map(str::to_owned);
+    // Every container repeats the name, and validation refuses a longer one only afterwards.
+    let existing = names
+        .find(|name| name.starts_with(VOLUME_PREFIX) && name.len() <= MAX_VOLUME_NAME)
+        .map(str::to_owned);
     let name = existing.clone().unwrap_or_else(volume_name);
     let mut is_mounted = false;
     for list in ["initContainers", "containers"] {

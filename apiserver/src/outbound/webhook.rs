@@ -18,6 +18,9 @@ use crate::webhook::users::WebhookUsers;
 
 /// Largest response: a conversion returns whole lists.
 const MAX_RESPONSE_BYTES: usize = 256 << 20;
+/// Below that, a response may have these bytes and `RESPONSE_GROWTH` times those of its request.
+const BASE_RESPONSE_BYTES: usize = 16 << 20;
+const RESPONSE_GROWTH: usize = 4;
 /// Length of a failed response that is quoted in the error.
 const MAX_QUOTED_BYTES: usize = 1024;
 
@@ -108,7 +111,9 @@ impl Webhook {
         timeout: Duration,
     ) -> Result<Bytes, Error> {
         let url = format!("{}://{}{target}", self.scheme(), self.server(registry)?);
-        let limits = Limits { timeout, response_bytes: MAX_RESPONSE_BYTES };
+        let response_bytes =
+            MAX_RESPONSE_BYTES.min(BASE_RESPONSE_BYTES + RESPONSE_GROWTH * body.len());
+        let limits = Limits { timeout, response_bytes };
         let response = match self.client.fetch(self.request(&url, &body)?, limits).await {
             Err(http_client::Error::Stale(_)) => {
                 self.client.fresh().fetch(self.request(&url, &body)?, limits).await?

@@ -8,6 +8,7 @@ use resources::apply::{self, Applied, ApplyError, Live};
 use resources::status::Reason;
 use serde_json::{Map, Value};
 
+use super::bounds::too_many_defaults;
 use super::core::Registry;
 use super::metadata::metadata_mut;
 use super::options::FieldValidation;
@@ -202,6 +203,10 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<Edited, Status> {
         config.check(&versions.asked, &scope.asked.row.kind)?;
+        if let Some(custom) = &scope.asked.row.custom {
+            // `managedFields` repeat the defaults of the keys of list items.
+            custom.schema().check_defaults(&config.object).map_err(too_many_defaults)?;
+        }
         let now = time_text(self.sources.now());
         let writer = scope.writer(endpoint, &versions.asked, &now);
         let live = Live {

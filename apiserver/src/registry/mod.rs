@@ -17,6 +17,7 @@
 
 mod apply;
 mod body;
+mod bounds;
 pub mod conversion;
 mod convert;
 mod core;
@@ -45,6 +46,7 @@ mod write;
 
 pub use apply::Configuration;
 pub use body::{cannot_be_handled, check_envelope, fit_schema, read, read_object, report};
+pub use bounds::{check_size, exceeded};
 pub use core::Registry;
 pub use delete::{Deleted, details};
 pub use deletion::{DeleteOptions, Propagation};

@@ -14,6 +14,7 @@ use resources::resource::Resource;
 use resources::status::Reason;
 use serde_json::Value;
 
+use super::bounds::{check_size, too_many_defaults};
 use super::core::Registry;
 use super::escalation::check_grant;
 use super::generate_name::generate;
@@ -84,7 +85,7 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<Prepared, Status> {
         take_sent(&mut object);
-        set_defaults(scope, &mut object);
+        set_defaults(scope, &mut object, None)?;
         let managed = managed.unwrap_or_else(|| self.own_new(scope, &object));
         let write = Write { managed: (&managed, ""), ..Write::new(scope, Operation::Create) };
         if self.admit_mutating(write, Some(&mut object), warnings).await? {
@@ -110,7 +111,7 @@ impl Registry {
     ) -> Result<Prepared, Status> {
         let old = stored.object;
         let sent = take_sent(&mut object);
-        prepare_changed(scope, endpoint, old, &mut object);
+        prepare_changed(scope, endpoint, old, &mut object)?;
         let managed = match managed {
             Some(managed) => managed,
             None => self.own_changed(scope, endpoint, stored, &object, sent).await,
@@ -124,7 +125,7 @@ impl Registry {
         let needs_admission = endpoint != Endpoint::Internal;
         if needs_admission && self.admit_mutating(write, Some(&mut object), warnings).await? {
             // A webhook may change no more than the client.
-            prepare_changed(scope, endpoint, old, &mut object);
+            prepare_changed(scope, endpoint, old, &mut object)?;
         }
         let mut object = self.finish_changed(scope, endpoint, old, object, warnings)?;
         if needs_admission {
@@ -149,7 +150,7 @@ impl Registry {
         stamp_new(&mut object, row.has_generation, context.now, self.sources.uid());
         row.strategy.prepare_for_create(&mut object);
         hooks.prepare_for_create(&mut object, &context);
-        set_defaults(scope, &mut object);
+        set_defaults(scope, &mut object, None)?;
         let unsettled = hooks.settle(&mut object, None, &context);
         refuse_if_any(scope, &object, unsettled)?;
         let mut errors = checks::validate(&object, row.namespaced, row.name_check);
@@ -242,10 +243,15 @@ pub fn name_prefix(object: &Value) -> Option<&str> {
 }
 
 /// Restores what this endpoint may not change, and sets defaults.
-fn prepare_changed(scope: &Scope<'_>, endpoint: Endpoint, old: &Value, object: &mut Value) {
+fn prepare_changed(
+    scope: &Scope<'_>,
+    endpoint: Endpoint,
+    old: &Value,
+    object: &mut Value,
+) -> Result<(), Status> {
     carry_over(object, old);
     match endpoint {
-        Endpoint::Internal => return,
+        Endpoint::Internal => return Ok(()),
         Endpoint::Main if scope.kind.row.has_status() => restore(object, old, "status"),
         Endpoint::Main | Endpoint::Subresource => {}
         Endpoint::Status | Endpoint::Approval => {
@@ -253,15 +259,34 @@ fn prepare_changed(scope: &Scope<'_>, endpoint: Endpoint, old: &Value, object: &
             keep_metadata(object, old, &scope.kind.row.status_keeps);
         }
     }
-    set_defaults(scope, object);
+    set_defaults(scope, object, Some(old))
 }
 
-/// Sets the schema's defaults, then those that depend on other fields.
-pub fn set_defaults(scope: &Scope<'_>, object: &mut Value) {
+/// Sets the schema's defaults, then those that depend on other fields. Refuses an object that is
+/// beyond the bounds with the former, before anything else is made from it.
+pub fn set_defaults(
+    scope: &Scope<'_>,
+    object: &mut Value,
+    old: Option<&Value>,
+) -> Result<(), Status> {
     if let Some(schema) = scope.kind.schema {
         schema.default(object);
     }
+    // An object that was stored before these defaults must still be able to lose its finalizers.
+    if let Some(custom) = &scope.kind.row.custom
+        && let Err(excess) = custom.schema().set_defaults(object)
+        && !old.is_some_and(|old| differs_only_in_metadata(object, old))
+    {
+        return Err(too_many_defaults(excess));
+    }
+    check_size(object, old)?;
     scope.kind.row.strategy.default(object);
+    Ok(())
+}
+
+fn differs_only_in_metadata(object: &Value, old: &Value) -> bool {
+    let mut names = [object, old].into_iter().filter_map(Value::as_object).flat_map(|of| of.keys());
+    names.all(|name| name == "metadata" || object.get(name) == old.get(name))
 }
 
 fn drop_disabled(scope: &Scope<'_>, object: &mut Value, old: Option<&Value>) -> Vec<String> {

@@ -13,6 +13,7 @@ use resources::status::Reason;
 use serde_json::Value;
 use store_contract::KeyValue;
 
+use super::bounds::{check_length, check_size};
 use super::core::Registry;
 use super::generate_name::ATTEMPTS;
 use super::metadata::metadata_mut;
@@ -133,7 +134,9 @@ impl Registry {
     ) -> Result<Outcome, Status> {
         let key = scope.kind.key(scope.namespace, text(&object, "metadata.name"));
         let allocation = self.allocate(scope, taken, None, Some(&mut object))?;
+        check_size(&object, None)?;
         let value = self.encode(scope.kind, &object, managed).await?;
+        check_length(&value, || 0)?;
         if scope.options.dry_run {
             self.charges(scope, &object, None)?;
             return Ok(match self.storage.get(&key).await? {
@@ -242,6 +245,11 @@ impl Registry {
             managed = keep_times(old_managed, managed);
         }
         let value = self.encode(scope.kind, &object, &managed).await?;
+        if !remove {
+            check_size(&object, Some(&old))?;
+            let before = || kv.value.len().max(scope.kind.encode(&old, old_managed).len());
+            check_length(&value, before)?;
+        }
         let unchanged = value == kv.value && !remove;
         if unchanged || scope.options.dry_run {
             self.charges(scope, &object, Some(&old))?;

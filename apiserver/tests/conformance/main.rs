@@ -6,6 +6,7 @@ mod servers;
 mod admission;
 mod answers;
 mod authorization;
+mod bounds;
 mod certificates;
 mod chain;
 mod custom_resources;

@@ -5,6 +5,7 @@
 extern crate self as objects;
 
 pub mod amounts;
+pub mod bounds;
 pub mod condition;
 pub mod decode;
 pub mod fields;

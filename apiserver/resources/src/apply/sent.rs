@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::entry::{read, write};
 use super::set::Set;
 use super::writer::Versions;
+use objects::bounds::{MAX_DEPTH, Size};
 use objects::schema::definition;
 
 const ENTRY: &str = "apimachinery.pkg.apis.meta.v1.ManagedFieldsEntry";
@@ -14,7 +15,8 @@ const ENTRY: &str = "apimachinery.pkg.apis.meta.v1.ManagedFieldsEntry";
 /// The `managedFields` that an update begins with, from those sent and those stored.
 ///
 /// Clients that know nothing of them leave them out, and must not lose them by that; so does a list
-/// that cannot be read. An empty one, or one with an empty entry, ends the tracking of the object.
+/// that cannot be read or nests too deeply. An empty one, or one with an empty entry,
+/// ends the tracking of the object.
 pub fn sent_or_stored<'m>(
     versions: &dyn Versions,
     sent: Option<Value>,
@@ -28,6 +30,10 @@ pub fn sent_or_stored<'m>(
     };
     if is_reset {
         return Cow::Borrowed("");
+    }
+    // Around an entry are the object, its metadata and the list.
+    if sent.iter().any(|entry| Size::of(entry).depth + 3 > MAX_DEPTH) {
+        return Cow::Borrowed(stored);
     }
     if let Some(schema) = definition(ENTRY) {
         sent.iter_mut().for_each(|entry| schema.default(entry));

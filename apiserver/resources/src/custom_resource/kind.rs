@@ -143,7 +143,7 @@ impl CustomKind {
         let stored = text(&object, "apiVersion").rsplit('/').next().unwrap_or_default();
         if let Some(version) = self.definition.position(stored) {
             self.coerce(version, &mut object);
-            self.definition.schema(version).set_defaults(&mut object);
+            self.definition.schema(version).set_defaults_on_read(&mut object);
             if version == self.version {
                 return object;
             }

@@ -41,10 +41,6 @@ impl CustomStrategy {
 }
 
 impl Strategy for CustomStrategy {
-    fn default(&self, object: &mut Value) {
-        self.kind.schema().set_defaults(object);
-    }
-
     fn prepare_for_create(&self, object: &mut Value) {
         if self.kind.version().has_status
             && let Some(members) = object.as_object_mut()

@@ -2,6 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use objects::bounds::MAX_VALUES;
+use objects::decode::json_up_to;
 use objects::fields::{at, flag, has, items, number, text};
 use resources::Status;
 use resources::status::{Details, Reason};
@@ -42,7 +44,8 @@ impl Response {
         uid: &str,
         phase: Phase,
     ) -> Result<Self, CallError> {
-        let mut review: Value = serde_json::from_slice(body)?;
+        // Some webhooks send the request back, with the old and the new object.
+        let mut review = json_up_to(body, 2 * MAX_VALUES)?;
         if !review["response"].is_object() {
             return Err(CallError::Invalid("webhook response was absent".to_owned()));
         }
@@ -127,7 +130,7 @@ fn check(review: &Value, uid: &str, phase: Phase) -> Result<(), String> {
 
 fn decode_patch(response: &Value) -> Result<Option<Value>, String> {
     let bytes = BASE64.decode(text(response, "patch")).map_err(|error| error.to_string())?;
-    match serde_json::from_slice(&bytes).map_err(|error| error.to_string())? {
+    match json_up_to(&bytes, MAX_VALUES).map_err(|error| error.to_string())? {
         // Go writes an empty list so.
         Value::Null => Ok(None),
         Value::Array(operations) if operations.is_empty() => Ok(None),

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::Attempt;
 use super::authorizer::Checks;
 use crate::cache::Entry;
-use crate::registry::{FieldValidation, Kind, fit_schema, set_defaults};
+use crate::registry::{FieldValidation, Kind, check_size, fit_schema, set_defaults};
 
 pub struct View<'a> {
     pub version: &'a Kind,
@@ -134,7 +134,7 @@ impl<'a> Attempt<'a> {
         let Some(before) = self.object.as_deref() else { return Ok(false) };
         let after = match self.foreign_kind() {
             Some((_, _, "Scale")) => self.write.scope.kind.scaled(before, &patched)?,
-            Some(_) => patched,
+            Some(_) => check_size(&patched, None).map(|()| patched)?,
             None => self.stored(view.version, patched, before).await?,
         };
         let Some(object) = self.object.as_deref_mut().filter(|object| **object != after) else {
@@ -160,7 +160,7 @@ impl<'a> Attempt<'a> {
         restore(&mut patched["metadata"], &before["metadata"], "resourceVersion");
         let scope = self.write.scope;
         let mut object = self.convert_custom(version.to_stored(patched), scope.kind).await?;
-        set_defaults(scope, &mut object);
+        set_defaults(scope, &mut object, self.write.old)?;
         Ok(object)
     }
 }

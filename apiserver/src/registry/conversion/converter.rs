@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use base::error::chain;
 use bytes::Bytes;
+use objects::bounds::{MAX_VALUES, Size};
+use objects::decode::json_up_to;
 use objects::fields::text;
 use objects::object::{decode, encode_with};
 use resources::Status;
@@ -23,6 +25,8 @@ use crate::registry::{Registry, unreadable};
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Objects in one review.
 const BATCH: usize = 100;
+/// An answer may have this many times the values of its request, and those of one more object.
+const MAX_GROWTH: usize = 4;
 
 /// Converted entries by the address of the cached one, which the weak reference keeps from being reused.
 type Converted = HashMap<usize, (Weak<Entry>, Arc<Entry>)>;
@@ -187,7 +191,8 @@ impl Converter {
             self.client.get_or_init(|| Webhook::from_client_config(&self.config["clientConfig"]));
         let client = client.as_ref().map_err(ToString::to_string)?;
         let answer = client.post(Some(registry), request.to_string().into(), TIMEOUT).await;
-        serde_json::from_slice(&answer.map_err(|error| chain(&error))?)
+        let values = MAX_VALUES + MAX_GROWTH * Size::of(request).values;
+        json_up_to(&answer.map_err(|error| chain(&error))?, values)
             .map_err(|error| format!("the response is no JSON: {error}"))
     }
 }

@@ -1,5 +1,6 @@
 //! `ConversionReview`: the request to a webhook, and the check of its response.
 
+use objects::bounds::Size;
 use objects::fields::{at, at_mut, items, text};
 use objects::validation::metadata::{validate_annotations, validate_labels};
 use objects::validation::{aggregate, quote};
@@ -35,6 +36,9 @@ pub fn converted(request: &Value, mut answer: Value) -> Result<Vec<Value>, Strin
         object["metadata"] = metadata(object, sent).map_err(|fault| {
             format!("returned invalid metadata in object at index {index}: {fault}")
         })?;
+        Size::of(object)
+            .check_change(Size::of(sent))
+            .map_err(|excess| format!("returned an object at index {index} that {excess}"))?;
     }
     Ok(objects)
 }
@@ -117,7 +121,10 @@ mod tests {
             "convertedObjects": [{"apiVersion": "g/v2", "kind": "K", "metadata": metadata}]}});
         let objects = converted(&request, good.clone()).unwrap();
         assert_eq!(objects[0]["metadata"], json!({"name": "a", "labels": {"x": "y"}}));
+        let mut deep = good["response"]["convertedObjects"][0].clone();
+        deep["spec"] = (0..120).fold(json!(1), |inner, _| json!([inner]));
         for (pointer, value, wanted) in [
+            ("/convertedObjects/0", deep, "limit of 120 levels"),
             ("", json!(null), "no response provided"),
             ("/uid", json!("2"), "expected response.uid"),
             ("/result", json!({"message": "no way"}), "failed: no way"),

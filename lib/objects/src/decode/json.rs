@@ -28,8 +28,17 @@ pub(super) fn decode_text(text: &str) -> Result<Decoded, DecodeError> {
 
 /// Decodes JSON embedded in another format, on the rest of that body's budget.
 pub(crate) fn json_within(text: &[u8], budget: &Budget) -> Option<Value> {
+    read(text, budget).ok()
+}
+
+/// Decodes the answer of another server, which may hold up to `values` values.
+pub fn json_up_to(text: &[u8], values: usize) -> Result<Value, serde_json::Error> {
+    read(text, &Budget::new(values))
+}
+
+fn read(text: &[u8], budget: &Budget) -> Result<Value, serde_json::Error> {
     let reader = Reader::new(budget);
     let mut deserializer = serde_json::Deserializer::from_slice(text);
-    let value = Tree(&reader).deserialize(&mut deserializer).ok()?;
-    deserializer.end().ok().map(|()| value)
+    let value = Tree(&reader).deserialize(&mut deserializer)?;
+    deserializer.end().map(|()| value)
 }

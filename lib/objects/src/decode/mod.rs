@@ -19,6 +19,7 @@ mod tests;
 pub use body::{Decoded, Format, decode};
 pub use encoding::json_text;
 pub use error::DecodeError;
+pub use json::json_up_to;
 pub(crate) use json::json_within;
-pub(crate) use tree::{Budget, MAX_DEPTH, MAX_VALUES};
+pub(crate) use tree::{Budget, MAX_DEPTH};
 pub use yaml::{Duplicate, decode_first};

@@ -8,27 +8,29 @@ use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visi
 use serde_json::map::Entry;
 use serde_json::{Map, Number, Value};
 
+use crate::bounds::{MAX_VALUES, Paths};
+
 /// Maximum nesting of objects and lists. Built-in kinds nest some 20 deep; the schema of a custom
 /// resource takes two levels for each of its own.
 pub(crate) const MAX_DEPTH: usize = 128;
 
-/// Maximum number of values in one body. The largest real objects within the 3 MiB limit on bodies
-/// (Endpoints of a thousand addresses, schemas of custom resources) hold some ten thousand. With
-/// its defaults a value can cost hundreds of bytes: 200 MiB for a body of empty containers.
-pub(crate) const MAX_VALUES: usize = 250_000;
-
 /// Number of values that may still be read.
 pub(crate) struct Budget {
+    limit: usize,
     left: Cell<usize>,
 }
 
 impl Default for Budget {
     fn default() -> Self {
-        Budget { left: Cell::new(MAX_VALUES) }
+        Budget::new(MAX_VALUES)
     }
 }
 
 impl Budget {
+    pub(crate) fn new(limit: usize) -> Self {
+        Budget { limit, left: Cell::new(limit) }
+    }
+
     /// Counts one value; false when the limit is reached.
     pub(crate) fn take(&self) -> bool {
         let left = self.left.get();
@@ -42,7 +44,7 @@ pub(super) struct Reader<'a> {
     budget: &'a Budget,
     depth: Cell<usize>,
     path: RefCell<String>,
-    duplicates: RefCell<Vec<String>>,
+    duplicates: RefCell<Paths>,
 }
 
 impl<'a> Reader<'a> {
@@ -56,7 +58,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn into_duplicates(self) -> Vec<String> {
-        self.duplicates.into_inner()
+        self.duplicates.into_inner().into_vec()
     }
 
     /// Runs `read` one level deeper.
@@ -94,7 +96,8 @@ impl<'de> DeserializeSeed<'de> for Tree<'_> {
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
         if !self.0.budget.take() {
-            return Err(D::Error::custom(format_args!("more than {MAX_VALUES} values")));
+            let limit = self.0.budget.limit;
+            return Err(D::Error::custom(format_args!("more than {limit} values")));
         }
         deserializer.deserialize_any(self)
     }
@@ -174,7 +177,7 @@ impl<'de> Visitor<'de> for Tree<'_> {
                 };
                 let value = reader.at(step, || {
                     if matches!(entry, Entry::Occupied(_)) {
-                        reader.duplicates.borrow_mut().push(reader.path.borrow().clone());
+                        reader.duplicates.borrow_mut().push(&reader.path.borrow());
                     }
                     access.next_value_seed(self)
                 })?;

@@ -5,8 +5,9 @@ use serde::de::DeserializeSeed;
 use serde_saphyr::options::{DuplicateKeyPolicy, Options};
 
 use super::encoding::yaml_text;
-use super::tree::{Budget, MAX_VALUES, Reader, Tree};
+use super::tree::{Budget, Reader, Tree};
 use super::{DecodeError, Decoded, json};
+use crate::bounds::{MAX_BYTES, MAX_VALUES};
 
 /// Lower than JSON's limit: the parser takes some 10 KiB of stack for each level.
 const MAX_DEPTH: usize = 64;
@@ -98,6 +99,8 @@ fn options(text: &str) -> Options {
     budget.max_depth = MAX_DEPTH;
     budget.max_nodes = 2 * MAX_VALUES; // Keys are nodes too.
     budget.max_events = 4 * MAX_VALUES; // And every list and object ends with an event.
+    // Aliases repeat texts too. An escape can be longer in UTF-8 than it is written.
+    budget.max_total_scalar_bytes = 2 * text.len() + MAX_BYTES;
     options.alias_limits.max_total_replayed_events = text.len() * MAX_EXPANSION;
     options.budget = Some(budget);
     options

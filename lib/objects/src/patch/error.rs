@@ -1,6 +1,7 @@
 //! Errors of applying a patch.
 
 use super::json::MAX_OPERATIONS;
+use crate::bounds::{MAX_BYTES, MAX_VALUES};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PatchError {
@@ -12,7 +13,9 @@ pub enum PatchError {
          {MAX_OPERATIONS}, got {0}"
     )]
     TooManyOperations(usize),
-    #[error("the JSON patch copies more than the patched object may hold")]
+    #[error(
+        "the JSON patch copies more than the patched object may hold: the limit is {MAX_BYTES} bytes and {MAX_VALUES} values"
+    )]
     TooLarge,
     /// A `test` operation of RFC 6902 failed.
     #[error("operation {operation} of the JSON patch: testing value {path} failed")]

@@ -7,15 +7,12 @@
 use serde_json::{Map, Value};
 
 use super::PatchError;
+use crate::bounds::{Budget, Size};
 use crate::decode::MAX_DEPTH;
 use crate::golang;
 
 /// Maximum number of operations, as upstream.
 pub(super) const MAX_OPERATIONS: usize = 10_000;
-
-/// Maximum bytes of JSON that the `copy` operations of one patch may add: the limit on request
-/// bodies. Without it, each operation could double the object.
-const MAX_COPIED: usize = 3 * 1024 * 1024;
 
 /// Applies a patch, a list of operations, to a copy of `target`. All of them apply or none does.
 pub fn json(target: &Value, patch: &Value) -> Result<Value, PatchError> {
@@ -25,7 +22,7 @@ pub fn json(target: &Value, patch: &Value) -> Result<Value, PatchError> {
     if operations.len() > MAX_OPERATIONS {
         return Err(PatchError::TooManyOperations(operations.len()));
     }
-    let mut document = Document { root: target.clone(), copied: 0 };
+    let mut document = Document { root: target.clone(), copies: Budget::new(Size::LIMIT) };
     for (index, operation) in operations.iter().enumerate() {
         let text = |field| operation.get(field).and_then(Value::as_str).unwrap_or_default();
         document.apply(operation).map_err(|problem| match problem {
@@ -68,8 +65,8 @@ enum Problem {
 
 struct Document {
     root: Value,
-    /// Bytes that were copied so far.
-    copied: usize,
+    /// What `copy` operations may still add. Without it, each one could double the object.
+    copies: Budget,
 }
 
 impl Document {
@@ -80,7 +77,7 @@ impl Document {
         let value = operation.get("value").unwrap_or(&Value::Null);
         match text("op").unwrap_or_default() {
             "add" => {
-                check_depth(path, value)?;
+                check_depth(path, Size::of(value))?;
                 self.find(path)?.add(value.clone())
             }
             "remove" => self.find(path)?.remove().map(drop),
@@ -88,26 +85,26 @@ impl Document {
                 if !value.is_object() && !value.is_array() {
                     return Err(Problem::NotADocument);
                 }
+                check_depth(path, Size::of(value))?;
                 self.root = value.clone();
                 Ok(())
             }
             "replace" => {
-                check_depth(path, value)?;
+                check_depth(path, Size::of(value))?;
                 self.find(path)?.replace(value.clone())
             }
             "move" => {
                 let value = self.find(source()?)?.remove()?;
                 if levels(path) > levels(source()?) {
                     // Measuring the value costs as much as a copy, so it has the same bound.
-                    self.count_copy(&value)?;
-                    check_depth(path, &value)?;
+                    self.count_copy(path, Size::of(&value))?;
                 }
                 self.find(path)?.add(value)
             }
             "copy" => {
+                let size = Size::of(self.find(source()?)?.get()?);
+                self.count_copy(path, size)?;
                 let value = self.find(source()?)?.get()?.clone();
-                self.count_copy(&value)?;
-                check_depth(path, &value)?;
                 self.find(path)?.add(value)
             }
             "test" => {
@@ -118,9 +115,10 @@ impl Document {
         }
     }
 
-    fn count_copy(&mut self, value: &Value) -> Result<(), Problem> {
-        self.copied += json_length(value);
-        if self.copied > MAX_COPIED { Err(Problem::TooLarge) } else { Ok(()) }
+    /// Makes room for a value of this size at `path`.
+    fn count_copy(&mut self, path: &str, size: Size) -> Result<(), Problem> {
+        self.copies.take(size).map_err(|_| Problem::TooLarge)?;
+        check_depth(path, size)
     }
 
     /// The place that a path names. Its parents must exist.
@@ -212,32 +210,12 @@ fn levels(path: &str) -> usize {
     path.matches('/').count()
 }
 
-/// Refuses a value that would nest the document deeper than a stored object can be read. All code that
+/// Refuses a value that would nest the document deeper than a body may. All code that
 /// walks an object recurses, and a `copy` can double the depth.
-fn check_depth(path: &str, value: &Value) -> Result<(), Problem> {
-    if levels(path) + depth(value) < MAX_DEPTH { Ok(()) } else { Err(Problem::TooDeep) }
-}
-
-fn depth(value: &Value) -> usize {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => 0,
-        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
-    }
+fn check_depth(path: &str, size: Size) -> Result<(), Problem> {
+    if levels(path) + size.depth < MAX_DEPTH { Ok(()) } else { Err(Problem::TooDeep) }
 }
 
 fn unescape(segment: &str) -> String {
     segment.replace("~1", "/").replace("~0", "~")
-}
-
-/// Approximate length of the value's JSON.
-fn json_length(value: &Value) -> usize {
-    match value {
-        Value::Null | Value::Bool(_) | Value::Number(_) => 8,
-        Value::String(text) => text.len() + 2,
-        Value::Array(items) => 2 + items.iter().map(json_length).sum::<usize>(),
-        Value::Object(members) => {
-            2 + members.iter().map(|(key, value)| key.len() + 4 + json_length(value)).sum::<usize>()
-        }
-    }
 }

@@ -42,6 +42,6 @@ pub enum Problem {
     Json,
     #[error("nested deeper than {} levels", crate::decode::MAX_DEPTH)]
     Depth,
-    #[error("more than {} values", crate::decode::MAX_VALUES)]
+    #[error("more than {} values", crate::bounds::MAX_VALUES)]
     Budget,
 }

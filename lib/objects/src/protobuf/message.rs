@@ -158,7 +158,8 @@ impl Context {
         }
         match value {
             Some(value) => Ok((key.to_owned(), value.map_err(|fault| fault.within(key))?)),
-            None => Ok((key.to_owned(), zero(kind))),
+            None if self.budget.take() => Ok((key.to_owned(), zero(kind))),
+            None => Err(Problem::Budget.into()),
         }
     }
 

@@ -6,6 +6,8 @@ use super::types::{Default, Field, Presence, Schema, Type};
 use super::values::{
     format_micros, format_seconds, is_formatted, is_zero, json_schema, time, zero,
 };
+use crate::bounds::MAX_VALUES;
+use crate::decode::Budget;
 use crate::quantity::Quantity;
 
 impl Schema {
@@ -20,19 +22,26 @@ impl Schema {
     ///   thousandths (`100u` becomes `1m`); times are in UTC.
     ///
     /// Unknown fields and values of the wrong type are left as they are. Idempotent.
+    ///
+    /// No more fields are added than an object may have values. An object that needs more is left
+    /// incomplete, and fails the check of its [`Size`](crate::bounds::Size).
     pub fn default(&self, object: &mut Value) {
-        if let Value::Object(members) = object {
-            default_members(self, members);
-        }
+        default_object(self, object, &Budget::new(MAX_VALUES));
+    }
+}
+
+fn default_object(schema: &Schema, object: &mut Value, budget: &Budget) {
+    if let Value::Object(members) = object {
+        default_members(schema, members, budget);
     }
 }
 
 /// Walks the members and not the schema, which has many more fields than an object.
-fn default_members(schema: &Schema, members: &mut Map<String, Value>) {
+fn default_members(schema: &Schema, members: &mut Map<String, Value>, budget: &Budget) {
     let (mut omitted, mut initialized) = (Vec::new(), 0);
     for (name, value) in members.iter_mut() {
         let Some(field) = schema.field(name) else { continue };
-        if default_member(schema, field, value) {
+        if default_member(schema, field, value, budget) {
             initialized += usize::from(field.is_initialized());
         } else {
             omitted.push(field.name);
@@ -47,7 +56,8 @@ fn default_members(schema: &Schema, members: &mut Map<String, Value>) {
     for field in schema.initialized.iter().map(|index| &schema.fields[usize::from(*index)]) {
         if !members.contains_key(field.name)
             && let Some(mut value) = initial(field, |default| holds(default, members))
-            && settle(schema, field, &mut value)
+            && settle(schema, field, &mut value, budget)
+            && budget.take()
         {
             members.insert(field.name.to_owned(), value);
         }
@@ -71,7 +81,7 @@ fn round_amount(value: &mut Value) {
 }
 
 /// Defaults a member in place. False if it is to be treated as absent.
-fn default_member(schema: &Schema, field: &Field, value: &mut Value) -> bool {
+fn default_member(schema: &Schema, field: &Field, value: &mut Value, budget: &Budget) -> bool {
     // A present but empty struct still gets the defaults of its fields.
     let is_value = field.presence != Presence::Pointer && !matches!(field.kind, Type::Object(_));
     if value.is_null() || is_value && is_zero(&field.kind, value) {
@@ -80,12 +90,12 @@ fn default_member(schema: &Schema, field: &Field, value: &mut Value) -> bool {
             _ => return false,
         }
     }
-    settle(schema, field, value)
+    settle(schema, field, value, budget)
 }
 
 /// Normalises the value of a field. False if Go omits it.
-fn settle(schema: &Schema, field: &Field, value: &mut Value) -> bool {
-    normalise(&field.kind, value);
+fn settle(schema: &Schema, field: &Field, value: &mut Value, budget: &Budget) -> bool {
+    normalise(&field.kind, value, budget);
     if is_resource_list(schema, field)
         && let Value::Object(amounts) = value
     {
@@ -118,14 +128,14 @@ fn holds(default: &Default, members: &Map<String, Value>) -> bool {
     }
 }
 
-fn normalise(kind: &Type, value: &mut Value) {
+fn normalise(kind: &Type, value: &mut Value, budget: &Budget) {
     match (kind, value) {
-        (Type::Object(entry), value) => entry.schema().default(value),
+        (Type::Object(entry), value) => default_object(entry.schema(), value, budget),
         (Type::List(element), Value::Array(items)) => {
-            items.iter_mut().for_each(|item| normalise_element(element, item));
+            items.iter_mut().for_each(|item| normalise_element(element, item, budget));
         }
         (Type::Map(kind), Value::Object(members)) => {
-            members.values_mut().for_each(|value| normalise_element(kind, value));
+            members.values_mut().for_each(|value| normalise_element(kind, value, budget));
         }
         (Type::Quantity, value) => normalise_quantity(value),
         (Type::Time, Value::String(text)) if !is_formatted(text) => {
@@ -141,24 +151,26 @@ fn normalise(kind: &Type, value: &mut Value) {
         // Go's decoder ignores line breaks within base64.
         (Type::Bytes, Value::String(text)) => text.retain(|letter| !matches!(letter, '\r' | '\n')),
         (Type::SchemaOrArray | Type::SchemaOrBool | Type::SchemaOrStrings, value) => {
-            normalise_json_schemas(value);
+            normalise_json_schemas(value, budget);
         }
         _ => {}
     }
 }
 
 /// A null element of a list or map is the zero value.
-fn normalise_element(kind: &Type, value: &mut Value) {
+fn normalise_element(kind: &Type, value: &mut Value, budget: &Budget) {
     if value.is_null() {
         *value = zero(kind);
     }
-    normalise(kind, value);
+    normalise(kind, value, budget);
 }
 
-fn normalise_json_schemas(value: &mut Value) {
+fn normalise_json_schemas(value: &mut Value, budget: &Budget) {
     match value {
-        Value::Object(_) => json_schema().default(value),
-        Value::Array(items) => items.iter_mut().for_each(|item| json_schema().default(item)),
+        Value::Object(_) => default_object(json_schema(), value, budget),
+        Value::Array(items) => {
+            items.iter_mut().for_each(|item| default_object(json_schema(), item, budget))
+        }
         _ => {}
     }
 }

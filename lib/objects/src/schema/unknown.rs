@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use super::types::{Schema, Type};
 use super::values::json_schema;
+use crate::bounds::Paths;
 
 impl Schema {
     /// Paths of the fields that this kind does not have, those of the metadata first and the others
@@ -13,8 +14,9 @@ impl Schema {
     /// Names are case-sensitive. Values of the wrong JSON type are skipped; `check_types` reports
     /// them.
     pub fn unknown_fields(&self, object: &Value) -> Vec<String> {
-        let mut unknown = Vec::new();
+        let mut unknown = Paths::default();
         find_in_object(self, object, &mut String::new(), &mut unknown);
+        let mut unknown = unknown.into_vec();
         // Upstream has the order of the body, which begins with the metadata.
         unknown.sort_by_key(|path| !path.starts_with("metadata."));
         unknown
@@ -33,7 +35,7 @@ impl Schema {
     }
 }
 
-fn find_in_object(schema: &Schema, object: &Value, path: &mut String, unknown: &mut Vec<String>) {
+fn find_in_object(schema: &Schema, object: &Value, path: &mut String, unknown: &mut Paths) {
     let Value::Object(members) = object else { return };
     for (name, value) in members {
         let length = path.len();
@@ -43,13 +45,13 @@ fn find_in_object(schema: &Schema, object: &Value, path: &mut String, unknown: &
         path.push_str(name);
         match schema.field(name) {
             Some(field) => find_in_value(&field.kind, value, path, unknown),
-            None => unknown.push(path.clone()),
+            None => unknown.push(path),
         }
         path.truncate(length);
     }
 }
 
-fn find_in_value(kind: &Type, value: &Value, path: &mut String, unknown: &mut Vec<String>) {
+fn find_in_value(kind: &Type, value: &Value, path: &mut String, unknown: &mut Paths) {
     match (kind, value) {
         (Type::Object(entry), value) => find_in_object(entry.schema(), value, path, unknown),
         (Type::List(element), Value::Array(items)) if holds_objects(element) => {
@@ -74,7 +76,7 @@ fn find_in_value(kind: &Type, value: &Value, path: &mut String, unknown: &mut Ve
     }
 }
 
-fn find_in_items(kind: &Type, items: &[Value], path: &mut String, unknown: &mut Vec<String>) {
+fn find_in_items(kind: &Type, items: &[Value], path: &mut String, unknown: &mut Paths) {
     for (index, item) in items.iter().enumerate() {
         let length = path.len();
         path.push_str(&format!("[{index}]"));

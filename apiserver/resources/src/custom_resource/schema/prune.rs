@@ -1,5 +1,6 @@
 //! Removal of fields that the schema does not have.
 
+use objects::bounds::Paths;
 use serde_json::Value;
 
 use super::types::{Additional, Path, Schema, Step};
@@ -10,17 +11,18 @@ pub(super) const TYPE_AND_METADATA: [&str; 3] = ["apiVersion", "kind", "metadata
 impl Schema {
     /// Removes unknown fields from a whole resource; returns their paths, sorted.
     pub fn prune(&self, resource: &mut Value) -> Vec<String> {
-        let mut unknown = Vec::new();
+        let mut unknown = Paths::default();
         prune(resource, Some(self), true, &mut Path::default(), &mut unknown);
+        let mut unknown = unknown.into_vec();
         unknown.sort_unstable();
         unknown
     }
 
     /// The same for the value of one field.
     pub(crate) fn prune_value(&self, value: &mut Value) -> Vec<String> {
-        let mut unknown = Vec::new();
+        let mut unknown = Paths::default();
         prune(value, Some(self), self.embedded, &mut Path::default(), &mut unknown);
-        unknown
+        unknown.into_vec()
     }
 
     /// The schema that prunes members beyond `properties`. The outer `None` means that there may be
@@ -39,7 +41,7 @@ fn prune(
     schema: Option<&Schema>,
     is_resource: bool,
     path: &mut Path,
-    unknown: &mut Vec<String>,
+    unknown: &mut Paths,
 ) {
     let keeps_unknown = schema.is_some_and(|schema| schema.preserves_unknown);
     match value {
@@ -56,7 +58,7 @@ fn prune(
                     let is_resource = field.is_some_and(|field| field.embedded);
                     prune(member, field, is_resource, path, unknown);
                 } else if !keeps_unknown {
-                    unknown.push(path.as_str().to_owned());
+                    unknown.push(path.as_str());
                 }
                 known.is_some() || keeps_unknown
             })

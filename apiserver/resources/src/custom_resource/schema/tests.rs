@@ -63,11 +63,11 @@ fn nulls_and_defaults() {
     ] {
         let mut object = json!({"spec": spec});
         schema.drop_nulls(&mut object);
-        schema.set_defaults(&mut object);
+        schema.set_defaults(&mut object).unwrap();
         assert_eq!(object["spec"], wanted);
     }
     let mut without = json!({"metadata": {}});
-    schema.set_defaults(&mut without);
+    schema.set_defaults(&mut without).unwrap();
     assert_eq!(without, json!({"metadata": {}}));
 }
 
@@ -118,4 +118,47 @@ fn equal_subtrees_are_one() {
     let spec = schema.property("spec").expect("as written");
     let [a, b, c] = ["a", "b", "c"].map(|name| spec.property(name).expect("as written"));
     assert!(Arc::ptr_eq(a, b) && !Arc::ptr_eq(a, c));
+}
+
+#[test]
+fn defaults_are_counted_before_any_is_set() {
+    use objects::bounds::Excess;
+    let text = json!({"type": "string", "default": "x".repeat(100_000)});
+    let list = |item: Value| json!({"type": "array", "items": item});
+    let with = |field: Value| json!({"type": "object", "properties": {"a": field}});
+    // Each level of defaults has a hundred of the next.
+    let nested = (0..6).fold(
+        json!({"type": "integer"}),
+        |inner, _| json!({"type": "array", "items": with(inner), "default": vec![json!({}); 100]}),
+    );
+    for (field, spec, excess) in [
+        (list(with(text.clone())), json!({"a": vec![json!({}); 40]}), Excess::Bytes),
+        (list(text.clone()), json!({"a": vec![Value::Null; 40]}), Excess::Bytes),
+        (nested, json!({}), Excess::Values),
+    ] {
+        let (schema, sent) = (schema(json!({"a": field})), json!({"spec": spec}));
+        let mut object = sent.clone();
+        assert_eq!(schema.set_defaults(&mut object), Err(excess));
+        schema.set_defaults_on_read(&mut object);
+        assert_eq!(object, sent);
+    }
+    // A read adds less than a write.
+    let (schema, mut object) = (schema(json!({"a": text})), json!({"spec": {}}));
+    schema.set_defaults_on_read(&mut object);
+    assert_eq!(object, json!({"spec": {}}));
+    schema.set_defaults(&mut object).unwrap();
+    assert!(object["spec"]["a"].is_string());
+}
+
+#[test]
+fn messages_do_not_multiply_a_long_key() {
+    let with = |item: Value| {
+        let list = json!({"type": "array", "items": item});
+        schema(json!({"m": {"type": "object", "additionalProperties": list}}))
+    };
+    let mut object = json!({"spec": {"m": {}}});
+    object["spec"]["m"]["k".repeat(100_000)] = vec![json!({"a": 1}); 100].into();
+    let errors = with(json!({"type": "string"})).validate("", &object, None);
+    assert!((1..=11).contains(&errors.len()), "{}", errors.len());
+    assert_eq!(with(json!({"type": "object"})).prune(&mut object).len(), 11);
 }

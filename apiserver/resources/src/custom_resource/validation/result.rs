@@ -6,6 +6,8 @@ use objects::validation::{FieldError, FieldErrorReason};
 
 /// Errors reported of one object. Each new one is compared with those before it.
 const MAX_ERRORS: usize = 1000;
+/// Bytes of their texts after which no more are added: each repeats its path, or an enumeration.
+const MAX_ERROR_BYTES: usize = 1 << 20;
 
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
@@ -13,6 +15,8 @@ pub(super) struct Outcome {
     /// Number of checks that held. Of several alternatives that all failed, the errors of the one
     /// with the most are reported.
     pub(super) matches: usize,
+    /// Bytes of the paths and details of the errors that were added.
+    pub(super) bytes: usize,
 }
 
 impl Outcome {
@@ -22,7 +26,9 @@ impl Outcome {
 
     /// Adds an error, unless there is an equal one.
     pub(super) fn add(&mut self, error: FieldError) {
-        if self.errors.len() < MAX_ERRORS && !self.errors.contains(&error) {
+        let has_room = self.errors.len() < MAX_ERRORS && self.bytes < MAX_ERROR_BYTES;
+        if self.errors.is_empty() || (has_room && !self.errors.contains(&error)) {
+            self.bytes += error.field.len() + error.detail.len();
             self.errors.push(error);
         }
     }
