@@ -1,5 +1,6 @@
 //! Misbehaving clients: the memory that they cost a member is bounded, and other clients are served.
 
+mod descriptors;
 mod floods;
 mod leases;
 mod raw;

@@ -1,5 +1,6 @@
 //! The member under test, with measurements of its memory.
 
+use std::process::Command;
 use std::sync::Arc;
 
 use store::remote::Remote;
@@ -19,9 +20,13 @@ pub struct Target {
 
 impl Target {
     pub fn start() -> Self {
+        Self::start_as(store())
+    }
+
+    /// `command` runs `coracle store`; the flags are added.
+    pub fn start_as(mut command: Command) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let [client, peer] = free_ports();
-        let mut command = store();
         command.arg("--data-dir").arg(directory.path().join("data"));
         command.arg(format!("--listen-client-urls=http://127.0.0.1:{client}"));
         command.arg(format!("--advertise-client-urls=http://127.0.0.1:{client}"));

@@ -7,6 +7,7 @@ use axum::extract::Request;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use certs::LiveServer;
+use http_server::budget::Purpose;
 use http_server::{Client, Limits};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -18,6 +19,9 @@ use super::{Nodes, access, router};
 const LIMITS: Limits = Limits {
     // The apiserver is the main client, with a connection per log reader.
     connections: 1024,
+    purpose: Purpose::Node,
+    // With the pipes of an exec, or a log and the end of an apiserver in this process.
+    descriptors: 4,
     head_timeout: Duration::from_secs(10),
     // Logs that are followed have no end to wait for.
     drain_timeout: Duration::ZERO,

@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use http_server::budget::{Purpose, Room};
 use tokio::io::AsyncReadExt;
 use tokio::task::JoinSet;
 
@@ -13,6 +15,8 @@ use crate::runtime::{Connection, Runtime};
 
 /// Ports of one WebSocket: in base64 the numbers of their channels have to stay ASCII.
 pub const MAX_PORTS: usize = 40;
+/// Wait for a file descriptor. Silent connections make room within it.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
 pub struct Target {
@@ -59,7 +63,11 @@ async fn serve(mut channels: Channels, target: Target) {
 async fn forward(target: Target, mut data: Channel, mut error: Channel) {
     error.incoming.close();
     let port = data.header("port").to_owned();
+    let slot = tokio::time::timeout(ROOM_TIMEOUT, Room::new(Purpose::Node, 1, 1).take()).await;
     let connected = match port.parse() {
+        _ if slot.is_err() => {
+            Err("the node has too many connections; raise its hard limit of open files".to_owned())
+        }
         Ok(port @ 1..) => target
             .runtime
             .connect(&target.sandbox_id, port)

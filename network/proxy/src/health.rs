@@ -9,7 +9,8 @@ use axum::Json;
 use axum::response::IntoResponse;
 use client::ObjectKey;
 use http::StatusCode;
-use http_server::Security;
+use http_server::budget::Purpose;
+use http_server::{Limits, Security};
 use jiff::Timestamp;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::ConstGauge;
@@ -23,6 +24,8 @@ use crate::config::Mode;
 use crate::http_listener::{self, Handler, Response};
 use crate::model::HealthCheck;
 use crate::{Notices, Settings};
+
+const LIMITS: Limits = Limits { purpose: Purpose::Node, ..Limits::DEFAULT };
 
 #[derive(Default)]
 pub struct Health {
@@ -85,7 +88,7 @@ impl Health {
         let (ended, served) = (stop.clone().drop_guard(), stop.clone());
         tokio::spawn(async move {
             let _ended = ended; // Has the next sync open it again.
-            http_listener::serve(listener, Security::Plain, handler, served).await;
+            http_listener::serve(listener, Security::Plain, LIMITS, handler, served).await;
         });
         Ok(stop.drop_guard())
     }

@@ -18,6 +18,7 @@ pub type Handler = Arc<dyn Fn(Request, Option<SocketAddr>) -> Answer + Send + Sy
 pub async fn serve(
     listener: TcpListener,
     security: Security,
+    limits: Limits,
     handler: Handler,
     stop: CancellationToken,
 ) {
@@ -28,5 +29,5 @@ pub async fn serve(
             async move { Ok::<_, Infallible>(answer.await) }
         })
     };
-    http_server::serve(listener, security, Limits::DEFAULT, service, stop).await;
+    http_server::serve(listener, security, limits, service, stop).await;
 }

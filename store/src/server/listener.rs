@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Request;
+use http_server::budget::Purpose;
 use http_server::{Client, Execution, Keepalive, Limits, Listener, Security};
 use hyper::body::Incoming;
 use tokio_util::sync::CancellationToken;
@@ -67,7 +68,9 @@ pub async fn serve_peers(
     shutdown: CancellationToken,
 ) {
     let router = crate::peer::router(store.clone()).merge(http::peer_router(store));
-    serve(router, listener, security, ConnectionLimits::default(), shutdown).await;
+    let limits = ConnectionLimits::default();
+    serve_for(Purpose::Peers, router.into(), listener.into(), security.into(), limits, shutdown)
+        .await;
 }
 
 /// Serves `front` on one socket until `shutdown`; then open requests have [`DRAIN_TIMEOUT`].
@@ -75,11 +78,25 @@ pub async fn serve(
     front: impl Into<Front>,
     listener: impl Into<Listener>,
     security: impl Into<Security>,
+    limits: ConnectionLimits,
+    shutdown: CancellationToken,
+) {
+    serve_for(Purpose::Store, front.into(), listener.into(), security.into(), limits, shutdown)
+        .await;
+}
+
+async fn serve_for(
+    purpose: Purpose,
+    front: Front,
+    listener: Listener,
+    security: Security,
     ConnectionLimits { max_streams, keepalive }: ConnectionLimits,
     shutdown: CancellationToken,
 ) {
     let limits = Limits {
         connections: usize::MAX,
+        purpose,
+        descriptors: 1,
         head_timeout: HEAD_TIMEOUT,
         idle_timeout: None,
         max_streams,
@@ -88,7 +105,6 @@ pub async fn serve(
         drain_timeout: DRAIN_TIMEOUT,
         execution: Execution::Connection,
     };
-    let front = front.into();
     let service = move |client: &Client| {
         let (id, unsent) = (super::ConnectionId::next(), Unsent::default());
         let certificates = client.certificates.clone();

@@ -8,6 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use http_server::budget::{Purpose, Room, Slot};
 use network::{HostPort, PodPorts, Protocol, node_netns};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
@@ -70,26 +71,25 @@ async fn listen(port: &HostPort) -> Result<TcpListener, String> {
 }
 
 async fn accept(listener: TcpListener, pod: Ipv4Addr, port: u16) {
-    let mut connections = JoinSet::new();
+    let (room, mut connections) = (Room::new(Purpose::Services, 2, CONNECTIONS), JoinSet::new());
     loop {
         while connections.try_join_next().is_some() {}
-        if connections.len() == CONNECTIONS {
-            connections.join_next().await;
-        }
         match listener.accept().await {
-            Ok((client, _)) => _ = connections.spawn(pass_on(client, pod, port)),
+            Ok((client, _)) => {
+                let slot = room.take().await;
+                connections.spawn(pass_on(slot, client, pod, port));
+            }
             Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
         }
     }
 }
 
 /// An error on either side closes both.
-async fn pass_on(mut client: TcpStream, pod: Ipv4Addr, port: u16) -> io::Result<()> {
+async fn pass_on(slot: Slot, mut client: TcpStream, pod: Ipv4Addr, port: u16) -> io::Result<()> {
     let mut server = node_netns::connect(&pod.to_string(), port).await?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
-    tokio::io::copy_bidirectional(&mut client, &mut server).await?;
-    Ok(())
+    slot.relay(&mut client, &mut server).await
 }
 
 #[cfg(test)]

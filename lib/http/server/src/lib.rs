@@ -9,13 +9,15 @@
 //!
 //! Whatever a client can hold is bounded: connections, concurrent handshakes, and the time to begin
 //! a handshake, to finish it, to begin HTTP, to send the head of a request, and to be idle. Half-open
-//! HTTP/2 connections are found by pings.
+//! HTTP/2 connections are found by pings. Connections count in the [`budget`] of the process, which
+//! other listeners use too.
 //!
 //! The TLS configuration is looked up for each handshake, so certificates may change under a running
 //! server; a connection ends at once when its client's certificate is revoked. At an orderly stop
 //! HTTP/2 clients get GOAWAY and running requests have time to finish.
 
 mod activity;
+pub mod budget;
 mod connection;
 mod limits;
 mod listener;

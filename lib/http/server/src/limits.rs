@@ -2,13 +2,11 @@
 
 use std::time::Duration;
 
+use crate::budget::Purpose;
+
 /// Timeout of the first bytes and of request heads when more than half of the possible connections
 /// are in use, so that silent clients do not keep out others.
 const CROWDED_HEAD_TIMEOUT: Duration = Duration::from_secs(10);
-/// File descriptors reserved for everything but connections, as in etcd.
-const RESERVED_DESCRIPTORS: u64 = 150;
-/// Connections per listener if the system sets no limit on file descriptors.
-const MAX_CONNECTIONS: u64 = 1 << 20;
 /// Most requests of a connection that may be cancelled before the server has looked at them.
 const MAX_EARLY_RESETS: u32 = 16_384;
 
@@ -17,6 +15,10 @@ pub struct Limits {
     /// Concurrent connections, if there are file descriptors for them. Further clients wait in the
     /// kernel's accept queue.
     pub connections: usize,
+    /// The part of the budget of file descriptors in which the connections count.
+    pub purpose: Purpose,
+    /// File descriptors that are counted for one connection.
+    pub descriptors: usize,
     /// Time for the first bytes of a connection, and for the head of an HTTP/1 request.
     pub head_timeout: Duration,
     /// A connection without a running request for this time is closed; `None` keeps it.
@@ -37,6 +39,8 @@ impl Limits {
     /// kube-apiserver's values, with a ping each minute.
     pub const DEFAULT: Self = Self {
         connections: usize::MAX,
+        purpose: Purpose::Api,
+        descriptors: 1,
         head_timeout: Duration::from_secs(32),
         idle_timeout: Some(Duration::from_secs(90)),
         max_streams: 250,
@@ -68,14 +72,6 @@ pub enum Execution {
 }
 
 impl Limits {
-    /// Connections that the limit on file descriptors allows too.
-    pub(crate) fn possible_connections(&self) -> usize {
-        let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-        let room = limit.unwrap_or(MAX_CONNECTIONS).min(MAX_CONNECTIONS);
-        let room = usize::try_from(room.saturating_sub(RESERVED_DESCRIPTORS).max(1));
-        self.connections.min(room.unwrap_or(usize::MAX))
-    }
-
     /// Requests that a client may cancel before the server has looked at them. When a server stalls, all
     /// running ones time out together; with h2's default of 20 that would end the connection's watches too.
     pub(crate) fn early_resets(&self) -> usize {

@@ -9,13 +9,14 @@ use certs::LiveServer;
 use futures::future::BoxFuture;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
+use rustls::server::Acceptor;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 
 use crate::listener::{Socket, Stream};
 
-/// Timeout until a TLS handshake begins, and again until it ends. etcd's for the whole handshake.
+/// Timeout for the ClientHello, and again for the rest. etcd's for the whole handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Protocols that are offered unless the TLS configuration names others, the preferred one first.
 const ALPN: [&[u8]; 2] = [b"h2", b"http/1.1"];
@@ -95,9 +96,14 @@ impl Security {
         let Some(tls) = self.tls() else {
             return Ok((stream.boxed(), Client { address, certificates: None }));
         };
-        timeout(HANDSHAKE_TIMEOUT, stream.begins_tls()).await??;
+        // The whole ClientHello comes first, so that a client cannot hold a permit with a few bytes.
+        let hello = async move {
+            stream.begins_tls().await?;
+            LazyConfigAcceptor::new(Acceptor::default(), stream.boxed()).await
+        };
+        let hello = timeout(HANDSHAKE_TIMEOUT, hello).await??;
         let permit = handshakes.acquire().await.expect("nobody closes the semaphore");
-        let handshake = TlsAcceptor::from(with_alpn(tls.current())).accept(stream.boxed());
+        let handshake = hello.into_stream(with_alpn(tls.current()));
         let stream = timeout(HANDSHAKE_TIMEOUT, handshake).await??;
         drop(permit);
         let certificates = stream.get_ref().1.peer_certificates().map(|chain| {

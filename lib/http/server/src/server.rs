@@ -14,12 +14,13 @@ use http_body::Body;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, Semaphore};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tower::{BoxError, Service, ServiceExt};
 
 use crate::activity::{Activity, RunningBody};
+use crate::budget::{Room, Slot};
 use crate::connection::{ConnectionTask, Corked, PrefaceStream, Requests};
 use crate::limits::{Keepalive, Limits};
 use crate::listener::{Listener, Socket, Stream};
@@ -60,22 +61,27 @@ pub async fn serve<S, B>(
         handshakes: Semaphore::new(MAX_HANDSHAKES),
         stop: stop.clone(),
     });
-    let possible = limits.possible_connections();
-    let room = Arc::new(Semaphore::new(possible));
+    let room = Room::new(limits.purpose, limits.descriptors, limits.connections);
+    let possible = room.possible();
     let mut connections = JoinSet::new();
     loop {
         let accepted = tokio::select! {
             () = stop.cancelled() => break,
             Some(_) = connections.join_next() => continue,
-            accepted = accept(&listener, &room) => accepted,
+            accepted = listener.accept() => accepted,
         };
         match accepted {
-            Ok((stream, address, permit)) => {
-                let head_timeout = limits.head_timeout(room.available_permits(), possible);
+            Ok((stream, address)) => {
+                let Some(slot) = stop.run_until_cancelled(room.take()).await else { break };
+                let head_timeout = limits.head_timeout(room.free(), possible);
                 let server = Arc::clone(&server);
                 connections.spawn(async move {
-                    server.connection(stream, address, head_timeout).await;
-                    drop(permit);
+                    let asked = Arc::new(Notify::new());
+                    tokio::select! {
+                        biased;
+                        () = server.connection(stream, address, head_timeout, asked.clone()) => {}
+                        () = evicted(&slot, &asked) => {}
+                    }
                 });
             }
             Err(error) => {
@@ -93,14 +99,11 @@ pub async fn serve<S, B>(
     connections.shutdown().await;
 }
 
-/// Accepts the next connection once there is room for it.
-async fn accept(
-    listener: &Listener,
-    room: &Arc<Semaphore>,
-) -> io::Result<(Stream, Option<SocketAddr>, OwnedSemaphorePermit)> {
-    let permit = Arc::clone(room).acquire_owned().await.expect("nobody closes the semaphore");
-    let (stream, address) = listener.accept().await?;
-    Ok((stream, address, permit))
+/// Returns if the connection has to make room for another, which it never has to once it has `asked`.
+async fn evicted(slot: &Slot, asked: &Notify) {
+    if slot.while_silent(asked.notified()).await.is_some() {
+        std::future::pending::<()>().await;
+    }
 }
 
 /// State shared by all connections of a listener.
@@ -127,6 +130,7 @@ impl<F> Server<F> {
         stream: Stream,
         address: Option<SocketAddr>,
         head_timeout: Duration,
+        asked: Arc<Notify>,
     ) where
         F: Fn(&Client) -> S,
         S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
@@ -146,6 +150,7 @@ impl<F> Server<F> {
         let upgrades = Upgrades::new();
         let offer_upgrade = upgrades.offer();
         let service = hyper::service::service_fn(move |mut request| {
+            asked.notify_one();
             offer_upgrade(&mut request);
             let _running = counted.as_ref().map(Activity::begin);
             let answer = service.clone().oneshot(request);

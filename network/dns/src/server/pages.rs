@@ -4,6 +4,7 @@ use std::convert::Infallible;
 
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Request, Response, StatusCode};
+use http_server::budget::Purpose;
 use http_server::{Limits, Security};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -11,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::listeners::Current;
 
 /// Probes and scrapers are few.
-const LIMITS: Limits = Limits { connections: 64, ..Limits::DEFAULT };
+const LIMITS: Limits = Limits { connections: 64, purpose: Purpose::Node, ..Limits::DEFAULT };
 const PATHS: [(&str, Page); 3] =
     [("/health", Page::Health), ("/ready", Page::Ready), ("/metrics", Page::Metrics)];
 

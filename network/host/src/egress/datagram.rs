@@ -6,6 +6,7 @@ use std::net::UdpSocket;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use http_server::budget::{Purpose, Room, Slot};
 use nix::sys::socket::{AddressFamily, SockFlag, SockProtocol, SockType, socket};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -31,6 +32,7 @@ struct Socket {
 struct Entry {
     socket: Arc<Socket>,
     task: JoinHandle<()>,
+    slot: Arc<Slot>,
 }
 
 impl Drop for Entry {
@@ -44,11 +46,17 @@ pub(super) struct Flows {
     entries: HashMap<(Kind, Flow), Entry>,
     /// Beyond it the least recently used flow ends: resolvers take a port for each query.
     limit: usize,
+    room: Room,
 }
 
 impl Flows {
     pub fn new(link: Arc<Link>, limit: usize) -> Self {
-        Self { link, entries: HashMap::new(), limit }
+        Self {
+            link,
+            entries: HashMap::new(),
+            limit,
+            room: Room::new(Purpose::Egress, 1, usize::MAX),
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -73,14 +81,23 @@ impl Flows {
         let key = (packet.kind, packet.flow);
         if !self.entries.contains_key(&key) {
             let socket = Arc::new(Socket::open(packet, now)?);
-            if self.entries.len() >= self.limit {
-                let oldest = self.entries.iter().min_by_key(|(_, entry)| entry.socket.used());
-                oldest.map(|(key, _)| *key).and_then(|key| self.entries.remove(&key));
-            }
+            // Without room the packet is dropped, as by a full queue.
+            let slot = self.make_room().ok_or(io::ErrorKind::WouldBlock)?;
             let task = tokio::spawn(answer(self.link.clone(), socket.clone(), key));
-            self.entries.insert(key, Entry { socket, task });
+            self.entries.insert(key, Entry { socket, task, slot });
         }
         Ok(&self.entries[&key].socket)
+    }
+
+    /// A free slot, or that of the least recently used flow, which ends.
+    fn make_room(&mut self) -> Option<Arc<Slot>> {
+        if self.entries.len() < self.limit
+            && let Some(slot) = self.room.try_take()
+        {
+            return Some(Arc::new(slot));
+        }
+        let oldest = *self.entries.iter().min_by_key(|(_, entry)| entry.socket.used())?.0;
+        self.entries.remove(&oldest).map(|entry| entry.slot.clone())
     }
 
     pub fn sweep(&mut self, now: Instant) {

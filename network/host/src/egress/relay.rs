@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_server::budget::{Purpose, Room};
 use nix::libc;
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::io::AsyncWriteExt;
@@ -19,6 +20,8 @@ use crate::Protocol;
 
 /// Time for the outer handshake. A pod that still waits sends its SYN again, which begins another.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// Wait for the descriptors of both ends. Silent connections make room within it.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(2);
 /// Times that the SYN goes to the listener, whose backlog may be full.
 const SYN_ATTEMPTS: u32 = 5;
 const SYN_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,6 +43,10 @@ pub(super) async fn serve(
     request: Request,
     mut accepted: oneshot::Receiver<TcpStream>,
 ) {
+    let room = Room::new(Purpose::Egress, 2, 1);
+    let Ok(_slot) = timeout(ROOM_TIMEOUT, room.take()).await else {
+        return link.send(&request.reset);
+    };
     let (outer, _origin) = match timeout(CONNECT_TIMEOUT, connect(request.flow)).await {
         Ok(Ok(connected)) => connected,
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {

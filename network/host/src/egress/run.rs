@@ -20,7 +20,7 @@ use crate::Error;
 /// TCP connections and UDP flows of all pods together, if the process may open enough files.
 const MAX_CONNECTIONS: usize = 16_384;
 const MAX_FLOWS: usize = 4096;
-/// Each of the two limits is at most this part of the limit of open files, which the store needs too.
+/// Each of the two limits is at most this part of the limit of open files, so that neither takes the whole budget.
 const SHARE_OF_FILES: usize = 8;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause after a failed `accept`, which is for want of file descriptors.

@@ -10,8 +10,10 @@ use axum::response::IntoResponse;
 use http::header::{CONNECTION, COOKIE, HOST, UPGRADE};
 use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, Version};
+use http_body_util::BodyExt;
 use http_client::{Client, Connector, Proxy};
-use http_server::Upgrade;
+use http_server::budget::{Purpose, Room, Slot};
+use http_server::{Limits, Upgrade};
 use hyper::body::Incoming;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
@@ -28,6 +30,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(300);
 /// Below the five seconds after which common servers close an idle connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 const MAX_IDLE_PER_ENDPOINT: usize = 64;
+/// Wait for a file descriptor. Silent connections make room within it.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
 const HOP_BY_HOP: [&str; 7] = [
     "connection",
     "keep-alive",
@@ -49,6 +53,8 @@ struct Forwarder {
     routes: watch::Receiver<Routes<Backend>>,
     gate: Gate,
     client: Client<Incoming>,
+    /// Connections to endpoints: one for each running request, of which a client of HTTP/2 has many.
+    room: Room,
 }
 
 type Refusal = (StatusCode, &'static str);
@@ -57,8 +63,18 @@ const BAD_REQUEST: Refusal = (StatusCode::BAD_REQUEST, "invalid method, host or 
 const NO_RULE: Refusal = (StatusCode::NOT_FOUND, "no Ingress has this host and path\n");
 const NO_ENDPOINT: Refusal = (StatusCode::SERVICE_UNAVAILABLE, "the Service has no endpoints\n");
 const DENIED: Refusal = (StatusCode::FORBIDDEN, "a NetworkPolicy does not allow this client\n");
+const NO_ROOM: Refusal = (
+    StatusCode::SERVICE_UNAVAILABLE,
+    "the node has too many connections for its limit of open files\n",
+);
 const FAILED: Refusal = (StatusCode::BAD_GATEWAY, "the endpoint did not answer\n");
 const TIMED_OUT: Refusal = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time\n");
+
+/// The clients of the two listeners leave a third of the descriptors for connections to endpoints.
+pub fn limits() -> Limits {
+    let purpose = Purpose::Services;
+    Limits { connections: Room::most_descriptors(purpose) / 3, purpose, ..Limits::DEFAULT }
+}
 
 pub fn handler(
     scheme: &'static str,
@@ -67,7 +83,8 @@ pub fn handler(
 ) -> Handler {
     let connector = Connector::new(Proxy::Never).dial(|ip, port| Box::pin(dial(ip, port)));
     let client = Client::with_pool(connector, IDLE_TIMEOUT, MAX_IDLE_PER_ENDPOINT);
-    let forwarder = Arc::new(Forwarder { scheme, routes, gate, client });
+    let room = Room::new(Purpose::Services, 1, usize::MAX);
+    let forwarder = Arc::new(Forwarder { scheme, routes, gate, client, room });
     Arc::new(move |request, from| {
         let forwarder = forwarder.clone();
         Box::pin(async move { forwarder.forward(request, from).await.into_response() })
@@ -98,16 +115,23 @@ impl Forwarder {
             request.headers_mut().insert(CONNECTION, HeaderValue::from_static("upgrade"));
             request.headers_mut().insert(UPGRADE, HeaderValue::from_static("websocket"));
         }
+        let slot =
+            tokio::time::timeout(ROOM_TIMEOUT, self.room.take()).await.map_err(|_| NO_ROOM)?;
         let answer = tokio::time::timeout(ANSWER_TIMEOUT, self.client.send(request)).await;
         let mut answer = answer.map_err(|_| TIMED_OUT)?.map_err(|_| FAILED)?;
         *answer.version_mut() = Version::HTTP_11;
         if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
-            let tunnel = tunnel(upgrade.ok_or(FAILED)?, hyper::upgrade::on(&mut answer));
+            let tunnel = tunnel(upgrade.ok_or(FAILED)?, hyper::upgrade::on(&mut answer), slot);
             tokio::spawn(self.gate.clone().while_allowed(connection, tunnel));
-        } else {
-            remove_hop_by_hop(answer.headers_mut());
+            return Ok(answer.map(axum::body::Body::new));
         }
-        Ok(answer.map(axum::body::Body::new))
+        remove_hop_by_hop(answer.headers_mut());
+        // The body owns the slot, because the endpoint's connection is in use until its end.
+        let holding = move |error: hyper::Error| {
+            let _held = &slot;
+            error
+        };
+        Ok(answer.map(|body| axum::body::Body::new(body.map_err(holding))))
     }
 
     fn target(&self, request: &Request, host: &Authority) -> Result<(Uri, SocketAddr), Refusal> {
@@ -157,7 +181,7 @@ fn remove_hop_by_hop(headers: &mut HeaderMap) {
     }
 }
 
-async fn tunnel(mut upgrade: Upgrade, backend: OnUpgrade) -> hyper::Result<()> {
+async fn tunnel(mut upgrade: Upgrade, backend: OnUpgrade, _slot: Slot) -> hyper::Result<()> {
     let (mut client, mut backend) = (upgrade.stream().await?, TokioIo::new(backend.await?));
     tokio::select! {
         _ = tokio::io::copy_bidirectional(&mut client, &mut backend) => {}
@@ -198,7 +222,13 @@ mod tests {
         let mut client = TcpStream::connect(front.local_addr().unwrap()).await.unwrap();
         let (handler, plain) =
             (handler("http", watch::channel(routes).1, Gate::open()), http_server::Security::Plain);
-        tokio::spawn(crate::http_listener::serve(front, plain, handler, Default::default()));
+        tokio::spawn(crate::http_listener::serve(
+            front,
+            plain,
+            limits(),
+            handler,
+            Default::default(),
+        ));
 
         let upgrade = "connection: upgrade, hop\r\nupgrade: websocket\r\nhop: gone\r\n\r\n";
         let request = format!("GET /a?b HTTP/1.1\r\nhost: h\r\nx-forwarded-for: gone\r\n{upgrade}");

@@ -15,7 +15,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::certificates::{self, Certificates};
-use super::forward::{Backend, handler};
+use super::forward::{Backend, handler, limits};
 use super::routes::Routes;
 use super::views::{Ingress, ServiceTarget, Target, Tls};
 use crate::Notices;
@@ -73,8 +73,8 @@ pub async fn run(
         .map(|scheme| handler(scheme, controller.routes.subscribe(), gate.clone()));
     tokio::join!(
         stop.run_until_cancelled(controller.follow(&client, &notices, listeners.address)),
-        serve(listeners.http, Security::Plain, http, stop.clone()),
-        serve(listeners.https, tls, https, stop.clone()),
+        serve(listeners.http, Security::Plain, limits(), http, stop.clone()),
+        serve(listeners.https, tls, limits(), https, stop.clone()),
     );
 }
 

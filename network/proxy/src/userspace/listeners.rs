@@ -3,14 +3,13 @@
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsRawFd, OwnedFd};
-use std::sync::Arc;
 
+use http_server::budget::{Purpose, Room};
 use network::{Protocol, node_netns};
 use nix::sys::socket::{
     self, AddressFamily, Backlog, SockFlag, SockType, SockaddrStorage, setsockopt, sockopt,
 };
 use tokio::net::{TcpListener, UdpSocket};
-use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 use super::balancer::Balancer;
@@ -19,23 +18,29 @@ use crate::Settings;
 use crate::model::{Frontend, Route};
 use crate::policy::Gate;
 
-/// Frontends, and connections, at a time. Fewer if that is more than a fifth of the file descriptors: a
-/// connection takes two, and the API server needs its share.
-const MAX_SOCKETS: u64 = 65_536;
+/// Sockets of frontends, connections, and UDP flows at a time, if there are file descriptors for them.
+const MAX_SOCKETS: usize = 65_536;
 
 pub struct Listeners {
     open: HashMap<Frontend, (Relay, JoinSet<()>)>,
     failed: HashMap<Frontend, ErrorKind>,
-    limit: usize,
-    room: Arc<Semaphore>,
+    sockets: Room,
+    connections: Room,
+    flows: Room,
 }
 
 impl Default for Listeners {
     fn default() -> Self {
-        let files = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
-        let limit = (files.unwrap_or(u64::MAX) / 5).min(MAX_SOCKETS) as usize;
-        let room = Arc::new(Semaphore::new(limit));
-        Self { open: HashMap::new(), failed: HashMap::new(), limit, room }
+        // A frontend's socket counts twice, for a client that it has accepted and that waits for room.
+        // Together they leave a third of the descriptors for connections.
+        let sockets = MAX_SOCKETS.min(Room::most_descriptors(Purpose::Services) / 3);
+        Self {
+            open: HashMap::new(),
+            failed: HashMap::new(),
+            sockets: Room::new(Purpose::Services, 2, sockets),
+            connections: Room::new(Purpose::Services, 2, MAX_SOCKETS),
+            flows: Room::new(Purpose::Services, 1, MAX_SOCKETS),
+        }
     }
 }
 
@@ -81,9 +86,6 @@ impl Listeners {
     }
 
     fn listen(&mut self, frontend: Frontend, route: &Route, settings: &Settings) -> io::Result<()> {
-        if self.open.len() >= self.limit {
-            return Err(io::Error::other("too many sockets are open; raise `ulimit -n`"));
-        }
         let sockets: Vec<OwnedFd> = if frontend.is_node_port() {
             let addresses = settings.listen_addresses(frontend.family()).into_iter();
             addresses.map(|address| bind(frontend.at(address))).collect::<io::Result<_>>()?
@@ -93,12 +95,17 @@ impl Listeners {
         let balancer = Balancer::new(route.clone(), settings.pod_range(frontend.family()));
         let gate =
             settings.embedding.as_ref().map_or_else(Gate::open, |cluster| cluster.gate.clone());
-        let (relay, mut tasks) = (Relay::new(balancer, self.room.clone(), gate), JoinSet::new());
+        let is_tcp = frontend.protocol == Protocol::Tcp;
+        let room = if is_tcp { &self.connections } else { &self.flows };
+        let (relay, mut tasks) = (Relay::new(balancer, room.clone(), gate), JoinSet::new());
         for socket in sockets {
-            if frontend.protocol == Protocol::Tcp {
-                tasks.spawn(relay.clone().serve_tcp(TcpListener::from_std(socket.into())?));
+            let Some(slot) = self.sockets.try_take() else {
+                return Err(io::Error::other("too many sockets are open; raise `ulimit -n`"));
+            };
+            if is_tcp {
+                tasks.spawn(relay.clone().serve_tcp(TcpListener::from_std(socket.into())?, slot));
             } else {
-                tasks.spawn(relay.clone().serve_udp(UdpSocket::from_std(socket.into())?));
+                tasks.spawn(relay.clone().serve_udp(UdpSocket::from_std(socket.into())?, slot));
             }
         }
         self.open.insert(frontend, (relay, tasks));

@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
+use http_server::budget::{Room, Slot};
 use network::{Protocol, node_netns};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -32,8 +33,8 @@ const MAX_DATAGRAM: usize = 65_535;
 #[derive(Clone)]
 pub struct Relay {
     balancer: Arc<Mutex<Balancer>>,
-    /// Connections and flows of all frontends.
-    room: Arc<Semaphore>,
+    /// Connections, or flows, of all frontends.
+    room: Room,
     gate: Gate,
 }
 
@@ -41,6 +42,8 @@ struct Flow {
     endpoint: SocketAddr,
     datagrams: mpsc::Sender<Vec<u8>>,
     used: Instant,
+    /// Held by the flow's task.
+    slot: Weak<Slot>,
 }
 
 /// Connects to an endpoint from the network that has the pods.
@@ -52,7 +55,7 @@ pub async fn connect(endpoint: SocketAddr) -> io::Result<TcpStream> {
 }
 
 impl Relay {
-    pub fn new(balancer: Balancer, room: Arc<Semaphore>, gate: Gate) -> Self {
+    pub fn new(balancer: Balancer, room: Room, gate: Gate) -> Self {
         Self { balancer: Arc::new(Mutex::new(balancer)), room, gate }
     }
 
@@ -60,7 +63,7 @@ impl Relay {
         self.balancer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub async fn serve_tcp(self, listener: TcpListener) {
+    pub async fn serve_tcp(self, listener: TcpListener, _slot: Slot) {
         let mut connections = JoinSet::new();
         loop {
             let accepted = listener
@@ -72,15 +75,17 @@ impl Relay {
                 continue;
             };
             while connections.try_join_next().is_some() {}
-            let (permit, relay) = (self.room.clone().acquire_owned().await, self.clone());
-            connections.spawn(async move {
-                let _permit = permit;
-                relay.connection(client, from).await
-            });
+            let (slot, relay) = (self.room.take().await, self.clone());
+            connections.spawn(async move { relay.connection(&slot, client, from).await });
         }
     }
 
-    async fn connection(&self, mut client: TcpStream, from: SocketAddr) -> io::Result<()> {
+    async fn connection(
+        &self,
+        slot: &Slot,
+        mut client: TcpStream,
+        from: SocketAddr,
+    ) -> io::Result<()> {
         client.set_nodelay(true)?;
         for _ in 0..CONNECT_ATTEMPTS {
             let Some(endpoint) = self.balancer().choose(from.ip(), Instant::now()) else { break };
@@ -88,7 +93,7 @@ impl Relay {
             if self.gate.allows(connection)
                 && let Ok(mut server) = connect(endpoint).await
             {
-                let copy = tokio::io::copy_bidirectional(&mut client, &mut server);
+                let copy = slot.relay(&mut client, &mut server);
                 return self
                     .gate
                     .clone()
@@ -103,7 +108,7 @@ impl Relay {
     }
 
     /// One task owns the socket, so that the port is free as soon as that has ended.
-    pub async fn serve_udp(self, socket: UdpSocket) {
+    pub async fn serve_udp(self, socket: UdpSocket, _slot: Slot) {
         let (answers, mut answered) = mpsc::channel::<(Vec<u8>, SocketAddr)>(FLOW_QUEUE);
         let (mut flows, mut buffer) = (HashMap::new(), vec![0; MAX_DATAGRAM]);
         loop {
@@ -141,18 +146,27 @@ impl Relay {
             return Some(Flow { used, ..flow });
         }
         let endpoint = self.balancer().choose(client.ip(), used).filter(is_allowed)?;
-        if flows.len() >= MAX_FLOWS || self.room.available_permits() == 0 {
-            let oldest = *flows.iter().min_by_key(|(_, flow)| flow.used)?.0;
-            flows.remove(&oldest);
-        }
+        let fresh = || self.room.try_take().map(Arc::new);
+        let held = if flows.len() >= MAX_FLOWS {
+            end_oldest(flows).or_else(fresh)?
+        } else {
+            fresh().or_else(|| end_oldest(flows))?
+        };
         let (datagrams, queue) = mpsc::channel(FLOW_QUEUE);
-        let (room, answers) = (self.room.clone(), answers.clone());
+        let (slot, answers) = (Arc::downgrade(&held), answers.clone());
         tokio::spawn(async move {
-            let _permit = timeout(CONNECT_TIMEOUT, room.acquire()).await?;
+            let _held = held;
             exchange(endpoint, queue, |answer| _ = answers.try_send((answer, client))).await
         });
-        Some(Flow { endpoint, datagrams, used })
+        Some(Flow { endpoint, datagrams, used, slot })
     }
+}
+
+/// Ends the least recently used flow, and returns its slot if it still has one.
+fn end_oldest(flows: &mut HashMap<SocketAddr, Flow>) -> Option<Arc<Slot>> {
+    let oldest = *flows.iter().min_by_key(|(_, flow)| flow.used)?.0;
+    let flow = flows.remove(&oldest)?;
+    flow.slot.upgrade()
 }
 
 async fn exchange(

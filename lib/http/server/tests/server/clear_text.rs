@@ -54,6 +54,30 @@ async fn clients_wait_for_their_turn() {
 }
 
 #[tokio::test]
+async fn a_client_without_a_request_makes_room_and_one_that_has_asked_stays() {
+    let head_timeout = Duration::from_secs(3600);
+    let limits = Limits { connections: 2, head_timeout, idle_timeout: None, ..Limits::DEFAULT };
+    let served = Served::start(Security::Plain, limits).await;
+    let mut oldest = connect(&served).await;
+    oldest.write_all(GET.as_bytes()).await.expect("sent");
+    read_until(&mut oldest, "nobody").await;
+    // After its preface, no timeout of a request's head applies to a client of HTTP/2.
+    let mut silent = connect(&served).await;
+    let preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+    silent.write_all(preface).await.expect("sent");
+    let mut newcomer = connect(&served).await;
+    let answered = async {
+        for stream in [&mut newcomer, &mut oldest] {
+            stream.write_all(GET.as_bytes()).await.expect("sent");
+            read_until(stream, "nobody").await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), answered).await.expect("both are served");
+    ask(&mut silent, "").await;
+    served.stop().await;
+}
+
+#[tokio::test]
 async fn running_requests_may_finish_at_a_stop_if_they_do_soon() {
     for execution in BOTH {
         let drain_timeout = Duration::from_secs(1);
