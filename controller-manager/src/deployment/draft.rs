@@ -85,12 +85,17 @@ impl Draft {
     }
 }
 
-/// Sum of the desired replicas.
-pub fn total<'a>(drafts: impl IntoIterator<Item = &'a Draft>) -> i32 {
-    drafts.into_iter().map(|draft| draft.replicas).sum()
+/// Sum of one count of the drafts. It has 64 bits, because each count may fill its 32.
+pub fn sum<'a>(drafts: impl IntoIterator<Item = &'a Draft>, count: fn(&Draft) -> i32) -> i64 {
+    drafts.into_iter().map(|draft| i64::from(count(draft))).sum()
 }
 
-/// Sum of the available replicas.
-pub fn available<'a>(drafts: impl IntoIterator<Item = &'a Draft>) -> i32 {
-    drafts.into_iter().map(Draft::available).sum()
+/// Sum of the desired replicas.
+pub fn total<'a>(drafts: impl IntoIterator<Item = &'a Draft>) -> i64 {
+    sum(drafts, |draft| draft.replicas)
+}
+
+/// The nearest count that a field of the API can hold.
+pub fn to_count(number: i64) -> i32 {
+    i32::try_from(number.max(0)).unwrap_or(i32::MAX)
 }

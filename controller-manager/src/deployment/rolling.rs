@@ -1,7 +1,7 @@
 //! RollingUpdate strategy: one step of the rollout.
 
 use super::bounds::max_unavailable;
-use super::draft::{Draft, total};
+use super::draft::{Draft, sum, to_count, total};
 use super::sets::Sets;
 use crate::objects::Deployment;
 
@@ -29,25 +29,27 @@ fn scale_up_new(deployment: &Deployment, sets: &mut Sets) -> bool {
 /// Pods, then by available ones.
 fn scale_down_old(deployment: &Deployment, sets: &mut Sets) {
     let Some(new) = &sets.new else { return };
-    let min_available = deployment.replicas() - max_unavailable(deployment);
-    let new_unavailable = new.replicas - new.available();
+    let min_available = i64::from(deployment.replicas()) - i64::from(max_unavailable(deployment));
+    let new_unavailable = i64::from(new.replicas) - i64::from(new.available());
     let spare = total(sets.all()) - min_available - new_unavailable;
     if total(&sets.old) == 0 || spare <= 0 {
         return;
     }
-    take(deployment, &mut sets.old, spare, |draft| draft.replicas - draft.available());
+    take(deployment, &mut sets.old, spare, |draft| {
+        draft.replicas.saturating_sub(draft.available())
+    });
     // A status may still count Pods that an earlier step has given up.
-    let staying: i32 = sets.all().map(|draft| draft.available().min(draft.replicas)).sum();
+    let staying = sum(sets.all(), |draft| draft.available().min(draft.replicas));
     take(deployment, &mut sets.old, staying - min_available, |draft| draft.replicas);
 }
 
 /// Removes at most `spare` of the `removable` Pods, from the oldest ReplicaSet on.
-fn take(deployment: &Deployment, old: &mut [Draft], mut spare: i32, removable: fn(&Draft) -> i32) {
+fn take(deployment: &Deployment, old: &mut [Draft], mut spare: i64, removable: fn(&Draft) -> i32) {
     for draft in old {
-        let taken = spare.min(removable(draft));
+        let taken = to_count(spare).min(removable(draft));
         if taken > 0 {
             draft.scale(draft.replicas - taken, deployment);
-            spare -= taken;
+            spare -= i64::from(taken);
         }
     }
 }
@@ -64,7 +66,8 @@ mod tests {
 
     #[test]
     fn steps_within_the_bounds() {
-        let rows: [Row; 11] = [
+        const MAX: i32 = i32::MAX;
+        let rows: [Row; 13] = [
             // Surge first, then wait for availability.
             ((10, 2, 2), (0, 0), (10, 10), (2, 10)),
             ((10, 2, 2), (2, 0), (10, 10), (2, 8)),
@@ -82,6 +85,9 @@ mod tests {
             ((2, 1, 0), (5, 5), (0, 0), (2, 0)),
             // The rollout is complete.
             ((3, 1, 0), (3, 3), (0, 0), (3, 0)),
+            // Sums beyond 32 bits.
+            ((MAX, 1, 0), (MAX, MAX), (MAX, MAX), (MAX, 0)),
+            ((3, 1, 0), (2, 2), (MAX, MAX), (2, 1)),
         ];
         for ((desired, surge, unavailable), new, old, expected) in rows {
             let deployment = deployment(desired, surge, unavailable);
@@ -91,7 +97,8 @@ mod tests {
             ];
             let mut sets = Sets::of(&deployment, &sets);
             step(&deployment, &mut sets);
-            let result = (sets.new.as_ref().map_or(0, |new| new.replicas), total(&sets.old));
+            let result =
+                (sets.new.as_ref().map_or(0, |new| new.replicas), to_count(total(&sets.old)));
             assert_eq!(result, expected, "{desired} desired, new {new:?}, old {old:?}");
         }
     }

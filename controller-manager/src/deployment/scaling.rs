@@ -3,7 +3,7 @@
 
 use super::annotations::{DESIRED_REPLICAS, MAX_REPLICAS, number};
 use super::bounds::max_size;
-use super::draft::{Draft, total};
+use super::draft::{Draft, to_count, total};
 use super::sets::Sets;
 use crate::objects::Deployment;
 
@@ -58,7 +58,7 @@ fn scale_in_proportion(deployment: &Deployment, sets: &mut Sets) {
     let allowed = if desired > 0 { max_size(deployment) } else { 0 };
     let mut drafts: Vec<&mut Draft> =
         sets.old.iter_mut().chain(&mut sets.new).filter(|draft| draft.is_active()).collect();
-    let to_add = allowed - total(drafts.iter().map(|draft| &**draft));
+    let to_add = i64::from(allowed) - total(drafts.iter().map(|draft| &**draft));
     // Largest first. Among equals, the newer one grows first and the older one shrinks first.
     drafts.sort_by(|one, other| one.age().cmp(&other.age()));
     if to_add > 0 {
@@ -66,23 +66,23 @@ fn scale_in_proportion(deployment: &Deployment, sets: &mut Sets) {
     }
     drafts.sort_by_key(|draft| std::cmp::Reverse(draft.replicas));
     let mut added = 0;
-    let mut sizes: Vec<i32> = Vec::with_capacity(drafts.len());
+    let mut sizes: Vec<i64> = Vec::with_capacity(drafts.len());
     for draft in &drafts {
         let share = share(deployment, draft, to_add, added);
         added += share;
-        sizes.push(draft.replicas + share);
+        sizes.push(i64::from(draft.replicas) + share);
     }
     // The largest gets the remainder of the rounding.
     if let Some(largest) = sizes.first_mut() {
-        *largest = (*largest + to_add - added).max(0);
+        *largest += to_add - added;
     }
     for (draft, size) in drafts.into_iter().zip(sizes) {
-        draft.scale(size, deployment);
+        draft.scale(to_count(size), deployment);
     }
 }
 
 /// The part of `to_add` for one ReplicaSet, when `added` is distributed already.
-fn share(deployment: &Deployment, draft: &Draft, to_add: i32, added: i32) -> i32 {
+fn share(deployment: &Deployment, draft: &Draft, to_add: i64, added: i64) -> i64 {
     let left = to_add - added;
     if draft.replicas == 0 || to_add == 0 || left == 0 {
         return 0;
@@ -92,9 +92,9 @@ fn share(deployment: &Deployment, draft: &Draft, to_add: i32, added: i32) -> i32
 }
 
 /// The change that keeps a ReplicaSet's proportion of the Deployment.
-fn fraction(deployment: &Deployment, draft: &Draft) -> i32 {
+fn fraction(deployment: &Deployment, draft: &Draft) -> i64 {
     if deployment.replicas() == 0 {
-        return -draft.replicas;
+        return -i64::from(draft.replicas);
     }
     let before = match number(&draft.annotations, MAX_REPLICAS) {
         Some(before) if before != 0 => before,
@@ -106,10 +106,8 @@ fn fraction(deployment: &Deployment, draft: &Draft) -> i32 {
     }
     let after = f64::from(max_size(deployment));
     let size = f64::from(draft.replicas) * after / f64::from(before);
-    // Replica counts are far below 2^31, and both factors are derived from them.
-    #[allow(clippy::cast_possible_truncation)]
-    let size = size.round() as i32;
-    size - draft.replicas
+    // The cast saturates: the annotation is anyone's to write.
+    i64::from(size.round() as i32) - i64::from(draft.replicas)
 }
 
 #[cfg(test)]
@@ -140,6 +138,11 @@ mod tests {
         scale(&deployment, &mut sets);
         let new = sets.new.as_ref().expect("it was given").replicas;
         [sets.old[0].replicas, sets.old[1].replicas, sets.old[2].replicas, new]
+    }
+
+    #[test]
+    fn replica_sets_whose_sum_exceeds_32_bits_are_scaled() {
+        assert_eq!(scaled(i32::MAX, 10, 0, [0, 0, i32::MAX, i32::MAX]).iter().sum::<i32>(), 10);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::draft::Draft;
+use super::draft::{Draft, sum, to_count};
 use super::{annotations, bounds, template};
 use crate::objects::{Deployment, ReplicaSet};
 
@@ -52,8 +52,8 @@ impl Sets {
             return desired;
         }
         // Old Pods take up room until their ReplicaSet has deleted them.
-        let old: i32 = self.old.iter().map(|draft| draft.replicas.max(draft.actual())).sum();
-        let room = bounds::max_size(deployment) - old - now;
-        if room <= 0 { now } else { now + room.min(desired - now) }
+        let old = sum(&self.old, |draft| draft.replicas.max(draft.actual()));
+        let room = to_count(i64::from(bounds::max_size(deployment)) - old - i64::from(now));
+        if room == 0 { now } else { now + room.min(desired - now) }
     }
 }

@@ -10,7 +10,7 @@ use super::conditions::{
     AVAILABLE, COMPLETE, Conditions, PAUSED, PROGRESSING, REPLICA_FAILURE, RESUMED, TIMED_OUT,
     UPDATED,
 };
-use super::draft::{Draft, available, total};
+use super::draft::{Draft, sum, to_count, total};
 use super::sets::Sets;
 use crate::kit::Requeue;
 use crate::objects::{Deployment, DeploymentStatus, Light, ReplicaSet};
@@ -24,7 +24,8 @@ pub fn calculate(
     sets: &Sets,
     mut conditions: Conditions,
 ) -> (DeploymentStatus, Conditions) {
-    let available = available(sets.all());
+    let count = |of: fn(&Draft) -> i32| to_count(sum(sets.all(), of));
+    let available = count(Draft::available);
     if available >= deployment.replicas() - max_unavailable(deployment) {
         let message = "Deployment has minimum availability.".to_owned();
         conditions.set(AVAILABLE, "True", "MinimumReplicasAvailable", message);
@@ -32,14 +33,13 @@ pub fn calculate(
         let message = "Deployment does not have minimum availability.".to_owned();
         conditions.set(AVAILABLE, "False", "MinimumReplicasUnavailable", message);
     }
-    let sum = |count: fn(&Draft) -> i32| sets.all().map(count).sum::<i32>();
     let status = DeploymentStatus {
         observed_generation: deployment.metadata.generation,
-        replicas: nonzero(sum(Draft::actual)),
+        replicas: nonzero(count(Draft::actual)),
         updated_replicas: nonzero(sets.new.as_ref().map_or(0, Draft::actual)),
-        ready_replicas: nonzero(sum(Draft::ready)),
+        ready_replicas: nonzero(count(Draft::ready)),
         available_replicas: nonzero(available),
-        unavailable_replicas: nonzero((total(sets.all()) - available).max(0)),
+        unavailable_replicas: nonzero(to_count(total(sets.all()) - i64::from(available))),
         terminating_replicas: terminating(sets),
         collision_count: deployment.status.collision_count,
         conditions: Default::default(),
@@ -105,8 +105,9 @@ pub fn is_complete(deployment: &Deployment, status: &DeploymentStatus) -> bool {
 /// True if there are more new replicas, fewer old ones, or more ready or available ones.
 fn is_progressing(old: &DeploymentStatus, new: &DeploymentStatus) -> bool {
     let count = |number: Option<i32>| number.unwrap_or(0);
-    let outdated =
-        |status: &DeploymentStatus| count(status.replicas) - count(status.updated_replicas);
+    let outdated = |status: &DeploymentStatus| {
+        count(status.replicas).saturating_sub(count(status.updated_replicas))
+    };
     count(new.updated_replicas) > count(old.updated_replicas)
         || outdated(new) < outdated(old)
         || count(new.ready_replicas) > count(old.ready_replicas)
@@ -163,7 +164,7 @@ pub fn note_pause(deployment: &Deployment, conditions: &mut Conditions) {
 fn terminating(sets: &Sets) -> Option<i32> {
     let known = |set: &ReplicaSet| set.status.terminating_replicas;
     // If the count is unknown for one, the sum is unknown.
-    sets.all().map(|draft| known(&draft.set)).sum()
+    sets.all().try_fold(0_i32, |all, draft| Some(all.saturating_add(known(&draft.set)?)))
 }
 
 /// Upstream omits counts that are zero.

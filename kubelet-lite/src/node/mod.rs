@@ -7,5 +7,5 @@ pub mod machine;
 pub mod object;
 pub mod observed;
 pub mod registration;
-mod summary;
+mod stored;
 pub mod usage;

@@ -1,7 +1,7 @@
 //! Node registration, heartbeat and status updates.
 //!
 //! ```text
-//!  register ──► renew the Lease every 10 s ──► status when it changed, or after 5 min
+//!  register ──► renew the Lease every 10 s ──► status when it differs, or after 5 min
 //!     ▲                                          │
 //!     └──────────── the Node is missing ◄────────┘
 //! ```
@@ -18,6 +18,7 @@ use client::EventType;
 use client::light::Node;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ObjectReference;
+use kube::api::{ApiResource, DynamicObject};
 use kube::runtime::watcher;
 use kube::{Api, Client};
 use serde_json::{Value, json};
@@ -28,7 +29,7 @@ use super::host;
 use super::machine::Machine;
 use super::object::{self, Facts, Transitions};
 use super::observed::Observed;
-use super::summary::Summary;
+use super::stored::Stored;
 use crate::config::KubeletConfig;
 use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::rest::{self, PatchKind};
@@ -50,13 +51,9 @@ pub struct Registration {
     uid: String,
     /// The Node was in the initial list of the watch.
     listed: bool,
-    /// The last status written, without conditions.
-    written: Value,
-    /// The state behind its conditions.
-    reported: Observed,
     observed: Receiver<Observed>,
-    /// The kubelet's part of the Node in the API, if the watch has brought one since the last write.
-    stored: Option<Summary>,
+    /// From the watch, or from the answer to a write.
+    stored: Stored,
     /// Time of the last renewal of the Lease by the wall clock.
     renewed: i64,
     has_failed: bool,
@@ -76,10 +73,8 @@ impl Registration {
             machine: Machine::read(),
             uid: String::new(),
             listed: false,
-            written: Value::Null,
-            reported: Observed::default(),
             observed,
-            stored: None,
+            stored: Stored::default(),
             renewed: 0,
             has_failed: false,
         }
@@ -102,7 +97,8 @@ impl Registration {
             "Starting",
             "Starting kubelet.",
         );
-        let nodes: Api<Node> = Api::all(self.client.clone());
+        let nodes: Api<DynamicObject> =
+            Api::all_with(self.client.clone(), &ApiResource::erase::<Node>(&()));
         let name = format!("metadata.name={}", self.config.node_name);
         let watch = watcher(nodes, watcher::Config::default().fields(&name));
         let mut watch = std::pin::pin!(kube::runtime::WatchStreamExt::default_backoff(watch));
@@ -135,12 +131,12 @@ impl Registration {
     }
 
     /// Handles one event of the watch. True if the Node is missing.
-    fn is_gone(&mut self, event: Option<watcher::Result<watcher::Event<Node>>>) -> bool {
+    fn is_gone(&mut self, event: Option<watcher::Result<watcher::Event<DynamicObject>>>) -> bool {
         match event {
             Some(Ok(watcher::Event::Init)) => self.listed = false,
             Some(Ok(watcher::Event::InitApply(node) | watcher::Event::Apply(node))) => {
                 self.listed = true;
-                self.stored = Some(Summary::of(&node.status));
+                self.stored = Stored::of(&node.data);
                 // Another client may have created it again: it is this kubelet's all the same.
                 self.uid = node.metadata.uid.unwrap_or_default();
             }
@@ -166,8 +162,13 @@ impl Registration {
         let due = tokio::time::Instant::now() >= *report;
         let mut observed = self.observed.borrow().clone();
         observed.runtime_fault = self.config.runtime.fault();
-        let is_stored = self.stored.as_ref().is_none_or(|stored| stored.agrees(&status, &observed));
-        if !due && is_stored && status == self.written && observed == self.reported {
+        if !due
+            && self.stored.agrees(&self.with_conditions(
+                &status,
+                &observed,
+                &Transitions::default(),
+            ))
+        {
             return false;
         }
         match self.write_status(status, observed).await {
@@ -199,16 +200,12 @@ impl Registration {
         let mut node = object::node(&self.facts());
         let status = self.status().await;
         let observed = self.observed.borrow().clone();
-        let now = Time::from_nanos((self.config.clock)());
-        let mut full = status.clone();
-        full["conditions"] = json!(object::conditions(&observed, &Transitions::default(), now));
-        node["status"] = full;
-        match rest::create::<Node>(&self.client, "/api/v1/nodes", &node).await {
+        node["status"] = self.with_conditions(&status, &observed, &Transitions::default());
+        match rest::create::<Value>(&self.client, "/api/v1/nodes", &node).await {
             Ok(created) => {
-                self.uid = created.metadata.uid.unwrap_or_default();
-                if !created.status.conditions.is_empty() {
-                    (self.written, self.reported) = (status, observed);
-                } else {
+                self.uid = created["metadata"]["uid"].as_str().unwrap_or_default().to_owned();
+                self.stored = Stored::of(&created);
+                if !self.stored.agrees(&node["status"]) {
                     self.write_status(status, observed).await?;
                 }
             }
@@ -257,20 +254,25 @@ impl Registration {
         status
     }
 
+    fn with_conditions(&self, status: &Value, observed: &Observed, since: &Transitions) -> Value {
+        let now = Time::from_nanos((self.config.clock)());
+        let mut full = status.clone();
+        full["conditions"] = json!(object::conditions(observed, since, now));
+        full
+    }
+
     async fn write_status(&mut self, status: Value, observed: Observed) -> kube::Result<()> {
         let path = self.path();
         let known: Node = rest::get(&self.client, &path).await?;
-        let now = Time::from_nanos((self.config.clock)());
-        let mut full = status.clone();
-        full["conditions"] = json!(object::conditions(&observed, &Transitions::of(&known), now));
+        let mut full = self.with_conditions(&status, &observed, &Transitions::of(&known));
         // Addresses are merged by their type, of which a dual-stack node has one twice.
         if let Some(addresses) = full["addresses"].as_array_mut() {
             addresses.insert(0, json!({"$patch": "replace"}));
         }
         let body = json!({"status": full});
         let path = format!("{path}/status");
-        rest::patch::<Value>(&self.client, &path, PatchKind::Strategic, &body).await?;
-        (self.written, self.reported, self.stored) = (status, observed, None);
+        let node: Value = rest::patch(&self.client, &path, PatchKind::Strategic, &body).await?;
+        self.stored = Stored::of(&node);
         Ok(())
     }
 
@@ -281,7 +283,7 @@ impl Registration {
         self.write_lease(now).await?;
         let last = std::mem::replace(&mut self.renewed, now);
         if last != 0 && now.saturating_sub(last) > object::LEASE_SECONDS * NANOS_PER_SECOND {
-            self.written = Value::Null;
+            self.stored = Stored::default();
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Cluster {
     pub admin: Client,
     pub runtime: Arc<dyn Runtime>,
-    connector: Connector,
+    pub connector: Connector,
     files: tempfile::TempDir,
     _server: ApiServer,
 }

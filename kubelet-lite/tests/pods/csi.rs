@@ -14,7 +14,7 @@ const STORAGE: &str = "/apis/storage.k8s.io/v1";
 const CLAIMS: &str = "/api/v1/namespaces/default/persistentvolumeclaims";
 const SOCKET: &str = "plugins_registry/with-the-directory-this-is-longer-than-the-address-of-a-unix-socket-can-be.sock";
 
-fn driver() -> Plugin {
+pub fn driver() -> Plugin {
     let driver = Plugin::named("CSIPlugin", "mock", "1.0.0");
     driver.answer("NodeGetInfo", [field(1, "id"), field(3, entry(1, "mock/zone", "a"))].concat());
     let stage_and_expand = [1, 3].map(|capability| field(1, field(1, [8, capability])));

@@ -4,6 +4,7 @@ mod cluster;
 mod csi;
 mod devices;
 mod eviction;
+mod extremes;
 mod files;
 mod images;
 mod lifecycle;

@@ -1,8 +1,12 @@
 //! The node's registration and heartbeat.
 
-use serde_json::json;
+use std::sync::Arc;
 
-use crate::cluster::{Cluster, condition};
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, condition, pod_path};
+use crate::csi::{driver, set_status};
+use crate::recorder::Recorder;
 
 const NODE: &str = "/api/v1/nodes/n1";
 const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n1";
@@ -51,4 +55,31 @@ async fn a_deleted_node_comes_back() {
             lease["metadata"]["ownerReferences"][0]["uid"] == *uid
         })
         .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn what_others_change_or_delete_of_the_kubelets_reports_comes_back() {
+    const CSI_NODE: &str = "/apis/storage.k8s.io/v1/csinodes/n1";
+    let (cluster, driver) = (Cluster::with(Arc::new(Recorder::new())).await, driver());
+    let _kubelet = cluster.kubelet().await;
+    let _server = driver.serve(&cluster.files().join("plugins_registry/mock.sock"));
+    let is_ready = |object: &Value| condition(object, "Ready")["status"] == "True";
+    let is_listed = |node: &Value| node["spec"]["drivers"][0]["name"] == "mock";
+    cluster.pod("p", json!({}), json!({})).await;
+    cluster.until_pod("p", "ready", is_ready).await;
+    cluster.until(CSI_NODE, "listed", is_listed).await;
+
+    let lost = json!({"conditions": [{"type": "Ready", "status": "Unknown"}]});
+    set_status(&cluster, &pod_path("p"), lost.clone()).await;
+    set_status(&cluster, NODE, lost).await;
+    set_status(&cluster, NODE, json!({"allocatable": {"pods": "1"}})).await;
+    cluster.delete(LEASE, json!({})).await;
+    cluster.delete(CSI_NODE, json!({})).await;
+
+    cluster.until_pod("p", "ready again", is_ready).await;
+    let is_restored =
+        |node: &Value| is_ready(node) && node["status"]["allocatable"]["pods"] == "110";
+    cluster.until(NODE, "restored", is_restored).await;
+    cluster.until(LEASE, "back", |lease| lease["spec"]["holderIdentity"] == "n1").await;
+    cluster.until(CSI_NODE, "listed again", is_listed).await;
 }

@@ -141,7 +141,7 @@ impl<'a> Datapath<'a> {
 
     /// Lets pods in. Blocks for some milliseconds, but only when the configuration has changed.
     fn announce(&mut self, env: SubnetEnv) -> Result<(), Error> {
-        if self.written == Some(env) {
+        if self.written == Some(env) && self.config.subnet_file.exists() {
             return Ok(());
         }
         nat::enable_forwarding()?;

@@ -19,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use crate::agent::{self, Registry};
 use crate::blocks::{self, Claims, Pool};
 use crate::config_maps::{self, CALICO, FLANNEL, KEY};
-use crate::lease::{Host, Lease, Peer};
+use crate::lease::{BACKEND_TYPE, Host, Lease, Peer};
 use crate::net_conf::{Backend, InForce, NetConf};
 use crate::plan::View;
 use crate::{Config, Error, Role};
@@ -57,10 +57,6 @@ pub async fn run(config: Config, cluster: Cluster, cancel: CancellationToken) {
         Some(_) => Cache::of([]),
         None => place.watch(&cluster.client, &cancel),
     });
-    let conf = InForce(match config.role {
-        Role::Kubelet { network, .. } => Some(NetConf::vxlan(network)),
-        Role::Daemon { .. } => None,
-    });
     let registry = Nodes {
         cluster,
         role: &config.role,
@@ -69,7 +65,7 @@ pub async fn run(config: Config, cluster: Cluster, cancel: CancellationToken) {
         calico,
         is_synced: false,
         claims: Claims::default(),
-        conf,
+        conf: InForce(None),
     };
     let changed = registry.changes();
     agent::run(&config, registry, changed, &cancel).await;
@@ -145,24 +141,14 @@ impl Nodes<'_> {
         }
     }
 
-    fn net_conf(
-        &mut self,
-        subnet: Ipv4Net,
-        subnet6: Option<Ipv6Net>,
-        problems: &mut Vec<String>,
-    ) -> Result<NetConf, Error> {
+    /// The text of `net-conf.json`; `None` if there is neither a file nor a ConfigMap.
+    fn text(&self) -> Option<Result<String, String>> {
+        if let Some(path) = &self.cluster.file {
+            return Some(base::textfile::read(path).map_err(|error| base::error::chain(&error)));
+        }
         let calico = self.calico.list().pop().filter(|map| config_maps::text(map).is_some());
-        let text = match (&self.cluster.file, calico.or(self.flannel.list().pop()), &self.conf.0) {
-            (Some(path), ..) => {
-                base::textfile::read(path).map_err(|error| base::error::chain(&error))
-            }
-            (None, None, Some(kept)) => return Ok(kept.clone()),
-            (None, map, _) => map
-                .and_then(|map| config_maps::text(&map))
-                .ok_or_else(|| format!("missing from the ConfigMap {FLANNEL}")),
-        };
-        let read = text.and_then(|text| NetConf::parse(&text)?.for_node(subnet, subnet6));
-        self.conf.update(KEY, read, problems)
+        let map = calico.or(self.flannel.list().pop())?;
+        Some(config_maps::text(&map).ok_or_else(missing))
     }
 
     /// Only a kubelet has further blocks: the CNI plug-in keeps to the node's range.
@@ -203,7 +189,8 @@ impl Registry for Nodes<'_> {
             return Err(Error::OtherRange { used, assigned: subnet });
         }
         let subnet6 = ipv6_range_of(&own);
-        let mut conf = self.net_conf(subnet, subnet6, problems)?;
+        let read = self.text().map(|text| NetConf::parse(&text?)?.for_node(subnet, subnet6));
+        let mut conf = choose(&mut self.conf, self.role, &own, read, problems)?;
         if let Role::Kubelet { ipv6, .. } = self.role {
             conf.network6 = ipv6.map(|ranges| conf.network6.unwrap_or(ranges.cluster));
         }
@@ -257,6 +244,41 @@ impl Registry for Nodes<'_> {
     }
 }
 
+fn missing() -> String {
+    format!("missing from the ConfigMap {FLANNEL}")
+}
+
+/// The configuration to apply. Nodes that have just started must choose as those that have run for long:
+/// without a ConfigMap it is vxlan, and with a faulty one the back end that the Node has published.
+fn choose(
+    in_force: &mut InForce,
+    role: &Role,
+    own: &Node,
+    read: Option<Result<NetConf, String>>,
+    problems: &mut Vec<String>,
+) -> Result<NetConf, Error> {
+    let default = match *role {
+        Role::Kubelet { network, .. } => {
+            in_force.0.get_or_insert_with(|| published(own, network));
+            Some(NetConf::vxlan(network))
+        }
+        // Only a configuration tells a daemon the cluster's ranges.
+        Role::Daemon { .. } => in_force
+            .0
+            .as_ref()
+            .map(|kept| NetConf { network6: kept.network6, ..NetConf::vxlan(kept.network) }),
+    };
+    in_force.update(KEY, read.unwrap_or_else(|| default.ok_or_else(missing)), problems)
+}
+
+/// The back end in a Node's lease, with its default options; vxlan if it has none.
+fn published(node: &Node, network: Ipv4Net) -> NetConf {
+    let backend = node.metadata.annotations.as_ref().and_then(|all| all.get(BACKEND_TYPE));
+    let text =
+        backend.map(|name| json!({"Network": network.to_string(), "Backend": {"Type": name}}));
+    text.and_then(|text| NetConf::parse(&text.to_string()).ok()).unwrap_or(NetConf::vxlan(network))
+}
+
 /// The patch of one condition, unless the Node has it.
 fn change(node: &Node, [kind, status, reason, message]: [&str; 4]) -> Option<Value> {
     let known =
@@ -267,4 +289,42 @@ fn change(node: &Node, [kind, status, reason, message]: [&str; 4]) -> Option<Val
         condition["lastTransitionTime"] = json!(now);
     }
     known.is_none_or(|known| known.message.as_deref() != Some(message)).then_some(condition)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn conf(backend: &str) -> Option<Result<NetConf, String>> {
+        let text = json!({"Network": "10.244.0.0/16", "Backend": {"Type": backend}});
+        Some(NetConf::parse(&text.to_string()))
+    }
+
+    #[test]
+    fn a_node_that_restarts_chooses_the_back_end_of_one_that_runs() {
+        let kubelet = Role::Kubelet {
+            bridge: String::new(),
+            subnet: "10.244.1.0/24".parse().unwrap(),
+            network: "10.244.0.0/16".parse().unwrap(),
+            ipv6: None,
+            directory: PathBuf::new(),
+        };
+        let daemon = Role::Daemon { masquerades: false };
+        let mut own = Node::default();
+        own.metadata.annotations = Some([(BACKEND_TYPE.to_owned(), "calico".to_owned())].into());
+        for (next, expected, faults) in
+            [(None, "vxlan", 0), (Some("host-gw"), "host-gw", 0), (Some("mistyped"), "calico", 1)]
+        {
+            for (role, has_run) in [(&kubelet, true), (&kubelet, false), (&daemon, true)] {
+                let (mut in_force, mut problems) = (InForce(None), Vec::new());
+                if has_run {
+                    choose(&mut in_force, role, &own, conf("calico"), &mut problems).unwrap();
+                }
+                let chosen =
+                    choose(&mut in_force, role, &own, next.and_then(conf), &mut problems).unwrap();
+                assert_eq!(chosen.backend.name(), expected, "{next:?}, {role:?}, {has_run}");
+                assert_eq!(problems.len(), faults);
+            }
+        }
+    }
 }

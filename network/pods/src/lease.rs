@@ -15,7 +15,7 @@ use crate::net_conf::{Backend, NetConf};
 const MANAGER: &str = "flannel.alpha.coreos.com/kube-subnet-manager";
 const PUBLIC_IP: &str = "flannel.alpha.coreos.com/public-ip";
 const PUBLIC_IPV6: &str = "flannel.alpha.coreos.com/public-ipv6";
-const BACKEND_TYPE: &str = "flannel.alpha.coreos.com/backend-type";
+pub(crate) const BACKEND_TYPE: &str = "flannel.alpha.coreos.com/backend-type";
 const BACKEND_DATA: &str = "flannel.alpha.coreos.com/backend-data";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -21,6 +21,10 @@ use crate::runtime::Runtime;
 use crate::volume::csi;
 use crate::{device, eviction, lifecycle, node, plugin, shutdown};
 
+/// Interval at which a node with CSI drivers compares its CSINode and Node with them. A node may not watch
+/// its CSINode.
+const CSI_RESYNC: Duration = Duration::from_secs(10);
+
 pub struct Host;
 
 #[async_trait]
@@ -40,7 +44,7 @@ impl Provider for Host {
             image_gc::run(shared).boxed(),
             shutdown::run(shared).boxed(),
             plugin::run(shared).boxed(),
-            csi::report::run(shared, registered).boxed(),
+            report_csi(shared, registered).boxed(),
             device::server::run(shared).boxed(),
             device::inventory::report(shared).boxed(),
         ];
@@ -80,5 +84,23 @@ impl Provider for Host {
         hook: &Handler,
     ) -> Result<(), String> {
         lifecycle::call(shared, pod, container, id, hook).await
+    }
+}
+
+/// Reports drivers and volumes after each registration of the Node, and restores what others change.
+async fn report_csi(shared: &Shared, mut registered: watch::Receiver<bool>) {
+    let (due, reports) = watch::channel(true);
+    let ask = async {
+        loop {
+            let is_due = tokio::select! {
+                Ok(()) = registered.changed() => true,
+                () = tokio::time::sleep(CSI_RESYNC) => !shared.csi.drivers.all().is_empty(),
+            };
+            due.send_if_modified(|_| is_due);
+        }
+    };
+    tokio::select! {
+        () = ask => {}
+        () = csi::report::run(shared, reports) => {}
     }
 }
