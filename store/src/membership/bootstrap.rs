@@ -174,13 +174,13 @@ async fn refuse_rebootstrap(
 }
 
 /// Asks the member at `url` for the member list.
-async fn ask(
+pub(super) async fn ask(
     network: &dyn Network,
-    url: &String,
+    url: &str,
     timeout: Duration,
 ) -> Result<pb::MembersAnswer, tonic::Status> {
     let caller = CallerIdentity { cluster_id: 0, from: 0, to: 0, membership: 0 };
-    let peer = network.peer(std::slice::from_ref(url));
+    let peer = network.peer(&[url.to_owned()]);
     let asking = peer.ask(caller, wire::question(Question::Members(pb::Members {})));
     match tokio::time::timeout(timeout, asking).await {
         Ok(answer) => answer.and_then(|answer| expect_answer!(answer, Members)),

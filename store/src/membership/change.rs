@@ -70,6 +70,8 @@ impl Embedded {
     async fn answering(&self, membership: &Membership) -> BTreeSet<u64> {
         let identity = self.published.identity;
         let others = membership.nodes().map(|(id, _)| *id).filter(|id| *id != identity.member_id);
+        // One that was forced to go on alone still answers, but gives no vote.
+        let others = others.filter(|id| !self.links.is_refused_by(*id));
         let asking = others.map(|id| async move {
             let question = Question::Members(pb::Members {});
             let answer = self.links.ask(id, question, HEALTH_CHECK_TIMEOUT).await.ok()?;

@@ -3,7 +3,8 @@
 //! A membership entry with this member alone is appended to the log before Raft starts, durable as
 //! any other. Nothing else is rewritten: ids, data and the log stay, including uncommitted entries,
 //! which the member then commits alone. As in etcd, this is for a cluster whose quorum is
-//! permanently lost; the other members must not be started again.
+//! permanently lost; the other members must not be started again. If a majority of them runs
+//! nevertheless, it goes on without this one.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -9,12 +9,14 @@
 //! as in etcd, where it would count for the quorum immediately.
 
 mod bootstrap;
+mod census;
 mod change;
 mod force;
 pub(crate) mod ids;
 mod requests;
 mod rules;
 
+pub use census::Census;
 pub use ids::{cluster_id, member_id};
 pub use store_contract::membership::Refusal;
 

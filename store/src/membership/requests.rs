@@ -12,25 +12,34 @@ use super::Refusal;
 use super::{ids, rules};
 use crate::Error;
 use crate::peer::wire::expect_answer;
-use crate::raft::types::MemberNode;
+use crate::raft::types::{MemberNode, Membership};
 use crate::{Embedded, Leadership, Member};
 
 /// Pause before the next attempt after a supposed leader refused.
 const NOT_LEADER_PAUSE: Duration = Duration::from_millis(50);
 
+fn members_of(membership: &Membership) -> Vec<Member> {
+    let voters: Vec<u64> = membership.voter_ids().collect();
+    let member = |(id, node): (&u64, &MemberNode)| Member {
+        id: *id,
+        name: node.name.clone(),
+        peer_urls: node.peer_urls.clone(),
+        client_urls: node.client_urls.clone(),
+        is_learner: !voters.contains(id) && !node.joining,
+    };
+    membership.nodes().map(member).collect()
+}
+
 impl Embedded {
     /// The members as this one has applied them.
     pub fn known_members(&self) -> Vec<Member> {
-        let membership = self.published.membership.load();
-        let voters: Vec<u64> = membership.voter_ids().collect();
-        let member = |(id, node): (&u64, &MemberNode)| Member {
-            id: *id,
-            name: node.name.clone(),
-            peer_urls: node.peer_urls.clone(),
-            client_urls: node.client_urls.clone(),
-            is_learner: !voters.contains(id) && !node.joining,
-        };
-        membership.nodes().map(member).collect()
+        members_of(self.published.membership.load().membership())
+    }
+
+    /// The members by the last membership in this member's log, committed or not.
+    pub fn logged_members(&self) -> Vec<Member> {
+        let (_, logged) = self.log.last_membership();
+        logged.as_ref().map_or_else(|| self.known_members(), members_of)
     }
 
     /// The voters of the last membership in this member's log, committed or not; `None` during a change

@@ -13,7 +13,7 @@ use store_proto::peer::question::Question;
 use tonic::Status;
 
 use super::forward::Outcome;
-use super::identity::{CallerIdentity, LocalIdentity};
+use super::identity::{CallerIdentity, LocalIdentity, put_voters, says_removed};
 use super::network::Responses;
 use super::{pieces, wire};
 use crate::Error;
@@ -51,7 +51,10 @@ impl PeerHandler {
             membership: membership.log_id().as_ref().map_or(0, |log_id| log_id.index),
             knows_caller: membership.membership().get_node(&caller.from).is_some(),
         };
-        if let Err(status) = caller.check(&local) {
+        if let Err(mut status) = caller.check(&local) {
+            if says_removed(&status) {
+                put_voters(&mut status, membership.voter_ids());
+            }
             let (from, reason) = (format!("{:x}", caller.from), status.message());
             if let Some(suppressed) = store.links.refusals.allows(&format!("{from} {reason}")) {
                 tracing::warn!(

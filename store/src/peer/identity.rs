@@ -1,6 +1,8 @@
 //! Identity of callers on the peer port. Every call names its cluster, sender and receiver, and is
 //! checked, as in etcd.
 
+use std::collections::BTreeSet;
+
 use tonic::metadata::{MetadataMap, MetadataValue};
 use tonic::{Code, Status};
 
@@ -8,6 +10,8 @@ const CLUSTER: &str = "cluster";
 const FROM: &str = "from";
 const TO: &str = "to";
 const MEMBERSHIP: &str = "membership";
+/// In a refusal as removed: the voters of the membership that lacks the caller.
+const VOTERS: &str = "voters";
 
 /// etcd's text for a caller that was removed from the cluster.
 pub(crate) const REMOVED: &str = "the member has been permanently removed from the cluster";
@@ -95,6 +99,26 @@ pub(crate) fn says_removed(status: &Status) -> bool {
     status.code() == Code::PermissionDenied && status.message() == REMOVED
 }
 
+/// Names the voters for which a refusal as removed speaks.
+pub(super) fn put_voters(status: &mut Status, voters: impl Iterator<Item = u64>) {
+    let text = voters.map(|id| format!("{id:x}")).collect::<Vec<_>>().join(",");
+    let value = MetadataValue::try_from(text).expect("hexadecimal digits are ASCII");
+    status.metadata_mut().insert(VOTERS, value);
+}
+
+/// The voters that a refusal names. Earlier releases name none.
+pub(super) fn take_voters(status: &Status) -> Vec<u64> {
+    let text = status.metadata().get(VOTERS).and_then(|value| value.to_str().ok());
+    text.unwrap_or_default().split(',').filter_map(|id| u64::from_str_radix(id, 16).ok()).collect()
+}
+
+/// True if `voters` have no quorum without `refusers`. A minority that refuses a member was forced to
+/// go on alone, and has removed nobody.
+pub(super) fn is_outvoted(voters: &[u64], refusers: &BTreeSet<u64>) -> bool {
+    let left = voters.iter().filter(|voter| !refusers.contains(voter)).count();
+    !voters.is_empty() && left <= voters.len() / 2
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,6 +135,29 @@ mod tests {
         assert_eq!(CallerIdentity::take(&metadata).expect("the caller is whole"), caller);
         metadata.remove(FROM);
         assert!(CallerIdentity::take(&metadata).is_err());
+    }
+
+    #[test]
+    fn a_minority_removes_nobody() {
+        for (voters, refusers, expected) in [
+            (3, vec![3], false),
+            (3, vec![2, 3], true),
+            // Members that have joined the one that went on alone.
+            (3, vec![3, 8, 9], false),
+            // The winner at a witness.
+            (2, vec![2], true),
+            // A learner.
+            (1, vec![2], false),
+            (5, vec![4, 5], false),
+            (5, vec![3, 4, 5], true),
+            (0, vec![2], false),
+        ] {
+            let mut status = Status::permission_denied(REMOVED);
+            put_voters(&mut status, refusers.iter().copied());
+            let named = BTreeSet::from_iter(take_voters(&status));
+            let voters: Vec<u64> = (1..=voters).collect();
+            assert_eq!(is_outvoted(&voters, &named), expected, "{voters:?} {refusers:?}");
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Connections to the other members.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use tonic::{Code, Status};
 
 use super::contact::Contacts;
-use super::identity::{CallerIdentity, says_removed};
+use super::identity::{CallerIdentity, is_outvoted, says_removed, take_voters};
 use super::network::{Network, Peer};
 use super::traffic::{Counted, TrafficByMember};
 use super::wire;
@@ -36,6 +36,8 @@ pub(crate) struct Links {
 struct Known {
     membership: Arc<StoredMembership>,
     peers: HashMap<u64, (Vec<String>, Arc<dyn Peer>)>,
+    /// Members that take this one for removed. Ids are never reused, so that is final.
+    refusers: BTreeSet<u64>,
 }
 
 impl fmt::Debug for Links {
@@ -86,6 +88,7 @@ impl Links {
 
     /// Records that a call to a member failed.
     pub fn note_failure(&self, id: u64, status: &Status) {
+        self.count_refusal(Some(id), status);
         let node = self.node(id);
         // One that is not in the cluster any more is not missed.
         if let Some(node) = node {
@@ -137,16 +140,38 @@ impl Links {
             Err(Status::new(Code::DeadlineExceeded, "the member does not answer"))
         });
         if let Err(status) = &answer {
-            self.check_refusal(status);
+            self.count_refusal(Some(id), status);
         }
         answer
     }
 
     /// Checks a refusal for the notice that this member was removed.
     pub fn check_refusal(&self, status: &Status) {
-        if says_removed(status) {
-            self.removed.send_replace(true);
+        self.count_refusal(None, status);
+    }
+
+    /// A member is removed once those that say so leave it no quorum.
+    fn count_refusal(&self, from: Option<u64>, status: &Status) {
+        if !says_removed(status) {
+            return;
         }
+        let mut known = self.state.lock().expect("no code panics while it holds the links");
+        let before = known.refusers.len();
+        known.refusers.extend(take_voters(status).into_iter().chain(from));
+        let voters: Vec<u64> = known.membership.voter_ids().collect();
+        if is_outvoted(&voters, &known.refusers) {
+            self.note_removed();
+        } else if known.refusers.len() > before {
+            tracing::warn!(
+                "members {:x?} go on without this one, but are a minority: this member stays",
+                known.refusers
+            );
+        }
+    }
+
+    /// True if the member `id` takes this one for removed.
+    pub fn is_refused_by(&self, id: u64) -> bool {
+        self.state.lock().expect("no code panics while it holds the links").refusers.contains(&id)
     }
 
     /// Records that this member was removed.
@@ -168,6 +193,21 @@ impl Links {
 mod tests {
     use super::*;
     use crate::raft::types::{Membership, log_id};
+
+    #[test]
+    fn refusals_of_an_earlier_release_count_one_by_one() {
+        let network = crate::peer::Sockets { tls: None, keep_alive: Duration::from_secs(1) };
+        let links = Links::new(Arc::new(network), Identity { cluster_id: 9, member_id: 1 });
+        let nodes =
+            std::collections::BTreeMap::from([1, 2, 3].map(|id| (id, MemberNode::default())));
+        let membership = Membership::new(vec![[1, 2, 3].into()], nodes).expect("voters have nodes");
+        links.follow(Arc::new(StoredMembership::new(Some(log_id(2, 7)), membership)));
+        let refusal = Status::permission_denied(crate::peer::REMOVED);
+        for (from, is_removed) in [(3, false), (3, false), (2, true)] {
+            links.count_refusal(Some(from), &refusal);
+            assert_eq!(*links.removed().borrow(), is_removed);
+        }
+    }
 
     #[test]
     fn only_members_send_an_index() {

@@ -229,6 +229,29 @@ async fn force_new_cluster_continues_with_one_member() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_member_that_is_forced_to_go_on_alone_ends_no_majority() {
+    let mut cluster = TestCluster::start(3, memory(), true).await;
+    let stale = cluster.follower().await;
+    let id = cluster.id(stale);
+    // A linearizable read: it has the last membership.
+    get(cluster.store(stale), "late").await;
+    cluster.stop(stale).await;
+    let leader = cluster.leader().await;
+    let other = 3 - stale - leader;
+    let store = Arc::clone(cluster.store(leader));
+    store.put(put("late", "1")).await.expect("the put is taken");
+    cluster.members[stale].config.cluster.force_new = true;
+    cluster.open(stale).await.expect("the member opens");
+    until("the leader is refused", || store.links.is_refused_by(id)).await;
+    assert!(!store.is_removed());
+    assert_eq!(get(cluster.store(other), "late").await.as_deref(), Some("1"));
+    assert_refused(store.member_remove(cluster.id(other)).await, Refusal::Unhealthy);
+    cluster.stop(stale).await;
+    assert_eq!(store.member_remove(id).await.map(|left| left.len()), Ok(2));
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_member_that_was_removed_while_away_learns_it() {
     let mut cluster = TestCluster::start(3, memory(), true).await;
     let away = cluster.follower().await;
