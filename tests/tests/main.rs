@@ -25,6 +25,7 @@ mod operations;
 mod own_authority;
 mod pod_network;
 mod pods;
+mod quorum;
 mod readme;
 mod rootless;
 mod runtimes;

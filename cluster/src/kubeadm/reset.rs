@@ -10,6 +10,7 @@ use super::host::Host;
 use super::phases;
 use super::phases::Phase;
 use super::process;
+use crate::server::State;
 
 pub const PHASES: &[Phase<Host>] = &[
     ("remove-etcd-member", "Leave the other servers, if this is one of several", leave),
@@ -66,21 +67,17 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
 }
 
 fn leave(host: &Host) -> anyhow::Result<()> {
-    if !host.data_dir.join("server.json").exists() {
+    // A member that vanishes still counts towards the others' quorum. They remove a stopped one too.
+    let hint = "cannot leave, and this store may be needed for a quorum or have the only copy of a write; --skip-phases=remove-etcd-member resets anyway";
+    let state = State::read(&host.data_dir).context(hint)?;
+    let is_needless = state.is_removed || state.has_no_vote || state.name.is_empty();
+    if is_needless || state.others.is_empty() && !process::is_running(host) {
         return Ok(());
     }
-    if !process::is_running(host) {
-        eprintln!(
-            "warning: this server does not run; if there are others, use `coracle server remove` on one"
-        );
-        return Ok(());
-    }
-    // A member that vanishes still counts towards the others' quorum.
-    let hint = "cannot leave; --skip-phases=remove-etcd-member resets anyway";
     let servers: Vec<Value> = serde_json::from_slice(
         &process::call(host, &["server", "list", "-o", "json"]).context(hint)?,
     )?;
-    if servers.len() > 1 {
+    if servers.len() > 1 && servers.iter().any(|server| server["name"] == state.name) {
         process::call(host, &["server", "leave"]).context(hint)?;
     }
     Ok(())

@@ -8,14 +8,12 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::https::{Credentials, Kubeconfig};
 use serde_json::{Value, json};
-use store::Embedded;
 
 use super::options::{Arguments, ClusterFlags, Command};
 use super::protocol::{Listed, call};
-use super::roster::Roster;
 use super::state::State;
-use super::{Server, member, witness};
-use crate::data_dir::{lock, or_default, store_path};
+use super::{Server, recovery, witness};
+use crate::data_dir::or_default;
 use crate::host::runtime;
 use crate::supervisor::Supervisor;
 use crate::up::directory::DataDir;
@@ -43,7 +41,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     State::update(data_dir.path(), |state| state.is_removed = true)?;
     let path = data_dir.path().display();
     tracing::warn!(
-        "this server was removed from its cluster; run `coracle clean --data-dir {path}` and delete the directory, which has the cluster's keys"
+        "this server was removed from its cluster; `coracle clean --data-dir {path}` cleans up the host. The directory has the cluster's keys, and may have the only copy of volumes or of writes: keep it safe"
     );
     Ok(())
 }
@@ -71,7 +69,10 @@ async fn perform(command: Command) -> anyhow::Result<()> {
             println!("{:#}", kubeconfig(&admin, &servers)?);
             Ok(())
         }
-        Command::Recover { data_dir } => recover(&or_default(data_dir)?).await,
+        Command::Recover { data_dir } => {
+            let data_dir = or_default(data_dir)?;
+            recovery::recover(&data_dir, &own_name(&data_dir)?).await
+        }
     }
 }
 
@@ -103,7 +104,15 @@ async fn list(cluster: &ClusterFlags) -> anyhow::Result<(Kubeconfig, Vec<Listed>
             Err(error) => failures.push(format!("{}: {error:#}", admin.server)),
         }
     }
-    bail!("cannot list the servers (one without a quorum closes its port): {}", failures.join("; "))
+    if cluster.kubeconfig.is_none()
+        && let Some(diagnosis) = recovery::diagnosis(&or_default(cluster.data_dir.clone())?).await
+    {
+        bail!(diagnosis);
+    }
+    bail!(
+        "cannot list the servers (one without a quorum closes its port; run this on a server, with its --data-dir, to learn more): {}",
+        failures.join("; ")
+    )
 }
 
 /// Another server does it, because a removed one cannot finish.
@@ -118,25 +127,6 @@ async fn remove(cluster: &ClusterFlags, name: &str) -> anyhow::Result<()> {
     let removed = call(&client, "DELETE", &format!("servers/{name}"), Vec::new()).await;
     removed.with_context(|| format!("cannot remove {name}"))?;
     println!("server {name} removed");
-    Ok(())
-}
-
-async fn recover(data_dir: &Path) -> anyhow::Result<()> {
-    let name = own_name(data_dir)?;
-    let _lock = lock(data_dir)?;
-    ensure!(
-        Embedded::exists_in(&store_path(data_dir)),
-        "{} has no store to recover",
-        data_dir.display()
-    );
-    let store = member::open_alone(data_dir, &name).await?;
-    let forgotten = Roster(store.clone()).keep_only(&name).await;
-    store.shutdown().await;
-    forgotten?;
-    State::update(data_dir, |state| (state.others, state.is_removed) = (Vec::new(), false))?;
-    println!(
-        "{name} is the only server now; start it, and join the others with empty data directories"
-    );
     Ok(())
 }
 

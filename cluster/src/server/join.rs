@@ -16,7 +16,7 @@ use super::token::Token;
 /// Time for the first server to come up, where all hosts start together.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(120);
 /// At least a second, because the id of a new member depends on the time in seconds.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Repeats `attempt` at one server after the other, until it succeeds or is refused.
 pub async fn retry<T>(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use store::{Config, Embedded, InitialMember, InitialState};
+use store::{Config, Embedded, InitialMember, InitialState, Member};
 
 use super::join;
 use super::protocol::Applicant;
@@ -15,7 +15,9 @@ use crate::data_dir::store_path;
 use crate::up::directory::DataDir;
 
 /// Servers that can join at the same time, abandoned attempts included.
-const MAX_LEARNERS: usize = 8;
+pub const MAX_LEARNERS: usize = 8;
+/// The store of a join that did not finish, kept until that happens again.
+const UNJOINED_STORE: &str = "store.unjoined";
 const PROMOTION_PAUSE: Duration = Duration::from_millis(100);
 /// Interval of the log's reminder that the start is waiting.
 const WAITING_NOTICE: Duration = Duration::from_secs(10);
@@ -30,6 +32,11 @@ pub async fn open(
 ) -> anyhow::Result<Arc<Embedded>> {
     config.cluster.max_learners = MAX_LEARNERS;
     let state = State::read(data_dir.path())?;
+    if state.has_no_vote && !contacts.is_empty() && Embedded::exists_in(&data_dir.store()) {
+        // Its member may be gone, or known under an address that was wrong.
+        set_aside(data_dir.path(), UNJOINED_STORE)?;
+        tokio::time::sleep(join::RETRY_PAUSE).await;
+    }
     let joins = !Embedded::exists_in(&data_dir.store()) && !contacts.is_empty();
     if joins || state.has_joined {
         // Also at later starts: a member that was killed before its first entry must not found a cluster.
@@ -49,7 +56,7 @@ pub async fn open(
     if !is_alone {
         ensure!(
             state.peer_url.is_empty() || urls.contains(&state.peer_url),
-            "the other servers know this one as {}: start it with that --advertise-address and --peer-port, or join with an empty --data-dir and --replace {}",
+            "the other servers know this one as {}: start it with that --advertise-address and --peer-port, or keep this directory and join with another --data-dir and --replace {}",
             state.peer_url,
             own.name
         );
@@ -72,7 +79,9 @@ async fn add(
 ) -> anyhow::Result<Arc<Embedded>> {
     if !Embedded::exists_in(&data_dir.store()) {
         let peers = join::apply(server, &data_dir.kubeconfig(), own).await?.peers;
-        State::update(data_dir.path(), |state| state.has_joined = true)?;
+        State::update(data_dir.path(), |state| {
+            (state.has_joined, state.has_no_vote) = (true, true)
+        })?;
         let others =
             peers.into_iter().map(|peer_urls| InitialMember { name: String::new(), peer_urls });
         config.cluster.initial.extend(others);
@@ -80,18 +89,40 @@ async fn add(
     Ok(Embedded::open(config).await?)
 }
 
-/// Returns once the member votes and has a quorum. Unbounded: other servers may start at any time.
-pub async fn become_voter(store: &Embedded) {
-    let voting = async {
+/// Renames the stopped store to `name`, in place of an earlier one. Only for a store whose writes the
+/// others have.
+pub fn set_aside(data_dir: &Path, name: &str) -> anyhow::Result<()> {
+    let former = data_dir.join(name);
+    // If that fails, so does the rename.
+    let _ = std::fs::remove_dir_all(&former);
+    std::fs::rename(store_path(data_dir), &former)
+        .with_context(|| format!("cannot move the store to {}", former.display()))
+}
+
+/// Returns once the member is part of its cluster, as a learner or a voter.
+pub async fn wait_until_known(store: &Embedded) {
+    with_notices(async {
         let _ = store.ready().wait_for(|is_ready| *is_ready).await;
+    })
+    .await;
+}
+
+/// Returns once the known member votes and has a quorum.
+pub async fn become_voter(store: &Embedded) {
+    with_notices(async {
         while store.is_learner() || !catch_up(store).await {
             if !store.is_learner() || store.member_promote(store.member_id()).await.is_err() {
                 tokio::time::sleep(PROMOTION_PAUSE).await;
             }
         }
-    };
-    let mut voting = std::pin::pin!(voting);
-    while tokio::time::timeout(WAITING_NOTICE, &mut voting).await.is_err() {
+    })
+    .await;
+}
+
+/// Unbounded: other servers may start at any time.
+async fn with_notices(waiting: impl Future<Output = ()>) {
+    let mut waiting = std::pin::pin!(waiting);
+    while tokio::time::timeout(WAITING_NOTICE, &mut waiting).await.is_err() {
         tracing::warn!(
             "waiting for a majority of the servers, which must reach this one's --peer-port; if they are lost for good, see `coracle server recover --help`"
         );
@@ -104,6 +135,18 @@ pub async fn hand_over(store: &Embedded, to: &[String]) {
         // A follower is refused at once; after a timeout the others elect a leader.
         let _ = tokio::time::timeout(HANDOVER_TIMEOUT, store.move_leader(next.id)).await;
     }
+}
+
+/// The id of the stopped member of a data directory, and the members that it knows.
+pub async fn read_members(data_dir: &Path, name: &str) -> anyhow::Result<(u64, Vec<Member>)> {
+    // Without certificates it reaches no peer, and as an existing member it founds no cluster.
+    let mut config =
+        Config { data_dir: Some(store_path(data_dir)), name: name.to_owned(), ..Config::default() };
+    config.cluster.state = InitialState::Existing;
+    config.cluster.initial = vec![InitialMember { name: name.to_owned(), peer_urls: Vec::new() }];
+    let store = Embedded::open(config).await.context("cannot open the store")?;
+    store.shutdown().await;
+    Ok((store.member_id(), store.logged_members()))
 }
 
 /// Opens the stopped member of a data directory as the only one.

@@ -10,6 +10,7 @@ use store::membership::Refusal;
 use store::{Embedded, Member};
 use tokio::sync::watch;
 
+use super::member::MAX_LEARNERS;
 use super::options::{node_name, server_url};
 use super::protocol::{Accepted, Applicant, Listed, refused};
 use super::roster::{Record, Roster};
@@ -33,6 +34,13 @@ struct Known {
     is_serving: bool,
 }
 
+impl Known {
+    /// True for a learner that never was a server: a join that is under way, or was given up.
+    fn is_attempt(&self) -> bool {
+        self.record.is_none() && self.member.as_ref().is_some_and(|member| member.is_learner)
+    }
+}
+
 impl Membership {
     pub async fn list(&self) -> anyhow::Result<Vec<Listed>> {
         let listed = |known: Known| {
@@ -54,12 +62,13 @@ impl Membership {
     pub async fn add(&self, applicant: &Applicant) -> anyhow::Result<Accepted> {
         check(&self.own, applicant).map_err(|reason| refused(400, reason))?;
         let known = self.known().await?;
-        if known.iter().all(|known| known.name != applicant.name) {
+        if known.iter().all(|known| known.name != applicant.name || known.is_attempt()) {
             self.check_node(applicant).await?;
         }
         for former in superseded(&known, applicant)? {
             self.remove_member(former).await?;
-            if former.name != applicant.name {
+            // The Node of an attempt's name, if there is one, is another host's.
+            if former.name != applicant.name && !former.is_attempt() {
                 self.forget(&former.name).await?;
             }
         }
@@ -184,7 +193,7 @@ fn check(own: &Applicant, applicant: &Applicant) -> Result<(), String> {
     Ok(())
 }
 
-/// The servers that make way: the one named, and the applicant's own former self.
+/// The servers that make way: the one named, the applicant's own former self, and attempts in its way.
 fn superseded<'a>(known: &'a [Known], applicant: &Applicant) -> anyhow::Result<Vec<&'a Known>> {
     let mut found = Vec::new();
     for server in known {
@@ -194,7 +203,9 @@ fn superseded<'a>(known: &'a [Known], applicant: &Applicant) -> anyhow::Result<V
             || peer_urls.any(|url| Some(url) == applicant.peer_url.as_ref());
         let has_name = *name == applicant.name;
         let never_voted = member.as_ref().is_some_and(|member| member.is_learner);
-        if applicant.replaces.as_ref() == Some(name) || has_address && (has_name || never_voted) {
+        let is_former_self =
+            has_address && (has_name || never_voted) || has_name && server.is_attempt();
+        if applicant.replaces.as_ref() == Some(name) || is_former_self {
             if *is_serving {
                 // No refusal: the lease of a server that was just lost is about to expire.
                 bail!(
@@ -211,6 +222,10 @@ fn superseded<'a>(known: &'a [Known], applicant: &Applicant) -> anyhow::Result<V
                 ),
             ));
         }
+    }
+    let learners = known.iter().flat_map(|known| &known.member).filter(|member| member.is_learner);
+    if learners.count() >= MAX_LEARNERS && !found.iter().any(|former| former.is_attempt()) {
+        found.extend(known.iter().find(|known| known.is_attempt()));
     }
     Ok(found)
 }
@@ -264,5 +279,34 @@ mod tests {
             };
             assert!(text.contains(outcome), "{name} at {host}: {text}");
         }
+    }
+
+    #[test]
+    fn abandoned_attempts_block_no_join() -> anyhow::Result<()> {
+        let attempt = |id: usize| Member {
+            id: id as u64,
+            name: format!("s{id}"),
+            is_learner: true,
+            ..Member::default()
+        };
+        for (attempts, name, expected) in [
+            (2, "new", ""),
+            (2, "s2", "s2"),
+            (MAX_LEARNERS, "new", "s1"),
+            (MAX_LEARNERS, "s2", "s2"),
+        ] {
+            let known = combine(Vec::new(), (1..=attempts).map(attempt).collect(), &[]);
+            let applicant = Applicant {
+                name: name.into(),
+                address: SocketAddr::from(([10, 0, 0, 9], 6443)),
+                peer_url: Some("https://10.0.0.9:2380".into()),
+                replaces: None,
+                flags: Default::default(),
+            };
+            let found = superseded(&known, &applicant)?;
+            let names: String = found.iter().map(|one| one.name.as_str()).collect();
+            assert_eq!(names, expected, "{name} after {attempts}");
+        }
+        Ok(())
     }
 }

@@ -27,7 +27,7 @@ pub async fn follow_address(
             ),
             Some(_) => tracing::error!(
                 "this host has the address {new} now, but the other servers know it as {first} and \
-                 cannot reach it: give it that address again, or join with an empty --data-dir and \
+                 cannot reach it: give it that address again, or join with another --data-dir and \
                  --replace {}",
                 record.name
             ),

@@ -48,7 +48,8 @@ pub enum Command {
     Kubeconfig(ClusterFlags),
     /// Make this stopped server the only one, after the majority is lost for good
     ///
-    /// Writes that had not reached it are lost. The others must not start again with their data.
+    /// It refuses while a quorum of the others is within reach. Writes that had not reached this server stay
+    /// only in the directories of the others: keep these, and join the others with new ones.
     Recover {
         /// Data directory of the server [default: that of `coracle server`]
         #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]

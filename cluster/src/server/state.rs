@@ -17,6 +17,9 @@ pub struct State {
     /// found an empty cluster that its agents would believe.
     pub others: Vec<String>,
     pub has_joined: bool,
+    /// True from a join until it asks for its vote, and after it was undone. The store then has nothing that
+    /// the others lack.
+    pub has_no_vote: bool,
     pub is_removed: bool,
 }
 

@@ -122,6 +122,7 @@ impl Life<'_> {
             kubeconfig: kubeconfig.clone(),
         };
         run_file.write(&data_dir.run_file())?;
+        role.ready();
         let announcement = Announcement {
             took: self.started.elapsed(),
             kubeconfig: kubeconfig_copy.as_ref().map_or(&kubeconfig, |copy| &copy.path),

@@ -36,6 +36,9 @@ pub trait Role {
         stage: &Stage,
     ) -> anyhow::Result<()>;
 
+    /// Called once nothing of the start can fail any more.
+    fn ready(&self) {}
+
     /// The text after `ready`, in place of the first steps for a new user.
     fn invitation(&self, _cluster: &ControlPlane) -> Option<String> {
         None

@@ -16,7 +16,7 @@ pub fn name(flags: &ServerFlags, data_dir: &Path) -> anyhow::Result<String> {
     let (state, path) = (State::read(data_dir)?, data_dir.display());
     ensure!(
         !state.is_removed,
-        "the server of {path} was removed from its cluster; join again with an empty --data-dir"
+        "the server of {path} was removed from its cluster; join again with another --data-dir"
     );
     match (&flags.node_name, state.name.as_str()) {
         (None, "") => node_name::recall(data_dir),
@@ -45,7 +45,7 @@ pub fn token(
     let is_only_server = has_founded && state.others.is_empty();
     ensure!(
         flags.server.is_none() || may_join(is_only_server, given.as_ref(), kept.as_ref()),
-        "{} has a cluster of its own: join with an empty --data-dir, or leave out --server",
+        "{} has a cluster of its own: join with another --data-dir, or leave out --server",
         data_dir.path().display()
     );
     if differs {

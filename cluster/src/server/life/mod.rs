@@ -1,10 +1,11 @@
 //! The steps that `up` takes for a server, in their order.
 
 mod identity;
+mod joining;
 mod opening;
 mod serving;
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use kubelet_lite::RuntimeKind;
 use store::Embedded;
 
 pub use self::identity::name;
+use self::joining::Join;
 use super::duties::Duties;
 use super::options::ServerFlags;
 use super::protocol::Applicant;
@@ -50,6 +52,7 @@ pub struct Server<'a> {
     token: Option<Token>,
     vip_interface: Option<u32>,
     member: OnceCell<Arc<Embedded>>,
+    join: Cell<Join>,
     duties: Duties,
     /// Tasks that draw clients and work to this server.
     presence: Stage,
@@ -79,6 +82,7 @@ impl<'a> Server<'a> {
             token,
             vip_interface,
             member,
+            join: Cell::new(Join::Complete),
             duties,
             presence,
             store_listeners,
@@ -158,14 +162,16 @@ impl<'a> Server<'a> {
     }
 
     pub fn is_removed(&self) -> bool {
-        self.duties.removed.is_cancelled()
-            || self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted()
+        let has_no_member =
+            self.member.get().is_some_and(|store| store.is_removed()) && !self.is_outvoted();
+        self.join.get() == Join::Complete && (self.duties.removed.is_cancelled() || has_no_member)
     }
 
     /// True if the other of two servers has gone on alone. A removal by command would be in the log.
     pub fn is_outvoted(&self) -> bool {
         let member = self.member.get().filter(|_| self.flags.witness.is_some());
-        member.is_some_and(|store| store.is_removed() && witness::pair_of(store).is_some())
+        self.join.get() != Join::Undone
+            && member.is_some_and(|store| store.is_removed() && witness::pair_of(store).is_some())
     }
 }
 
@@ -179,6 +185,7 @@ impl Role for Server<'_> {
     ) -> anyhow::Result<(Pki, ClusterStore)> {
         // The port stays closed until this server has a quorum.
         listeners.apiserver = None;
+        self.check_flags()?;
         signals.or_stop(self.fetch_keys()).await?;
         let pki = Pki::start(pki).await?;
         let store = signals
@@ -211,11 +218,8 @@ impl Role for Server<'_> {
             return Ok(options);
         };
         let range = known.cluster_cidr;
-        options.cluster_cidr = options.pod_ranges();
-        ensure!(
-            *options.cluster_cidr.get_or_insert(range) == range,
-            "this cluster's pods have {range}: leave out --cluster-cidr"
-        );
+        self.check_pod_ranges(known)?;
+        options.cluster_cidr = Some(range);
         if known.vip != self.flags.vip {
             tracing::warn!(
                 "server {} has another --vip; the address is only reliable if all have it",
@@ -236,6 +240,10 @@ impl Role for Server<'_> {
             );
         }
         Ok(options)
+    }
+
+    fn ready(&self) {
+        self.join.set(Join::Complete);
     }
 
     /// Names the tokens' files, because standard output often is a log.
@@ -266,10 +274,12 @@ impl Role for Server<'_> {
         if !others.is_empty() {
             tokio::time::sleep(DRAIN_DELAY).await;
         }
+        self.undo_join().await;
     }
 
     async fn close(&self) {
         self.presence.stop().await;
+        self.undo_join().await;
         if let Some(store) = self.member.get() {
             store.shutdown().await;
         }

@@ -52,7 +52,7 @@ impl Server<'_> {
         }
         let store = ClusterStore::Member(member.clone());
         tokio::select! {
-            () = member::become_voter(member) => Ok(store),
+            voted = self.become_voter(member) => voted.map(|()| store.clone()),
             failure = store.failed() => Err(failure),
         }
     }
@@ -64,7 +64,7 @@ impl Server<'_> {
             match (is_used, &self.flags.server) {
                 (false, None) => {}
                 (true, None) => bail!(
-                    "the etcd of --etcd-servers has a cluster already: join it with --server, --token and an empty --data-dir, or choose another --etcd-prefix"
+                    "the etcd of --etcd-servers has a cluster already: join it with --server, --token and another --data-dir, or choose another --etcd-prefix"
                 ),
                 (false, Some(server)) => {
                     bail!("--etcd-servers and --etcd-prefix are not those of {server}")

@@ -13,8 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::ledger::{Intent, Pair, Verdict};
 use super::wire::{Exchange, Request, TIMEOUT};
-use crate::data_dir::store_path;
-use crate::server::member::open_alone;
+use crate::server::member::{open_alone, set_aside};
 use crate::server::roster::catch_up;
 use crate::server::state::State;
 use crate::server::token::Token;
@@ -128,11 +127,7 @@ pub fn join_again(data_dir: &Path) -> anyhow::Result<()> {
     tracing::warn!("the other server has gone on alone; joining it again");
     // Without a store, a server that has joined never founds a cluster.
     State::update(data_dir, |state| state.has_joined = true)?;
-    let former = data_dir.join(FORMER_STORE);
-    // If that fails, so does the rename.
-    let _ = std::fs::remove_dir_all(&former);
-    std::fs::rename(store_path(data_dir), &former)
-        .with_context(|| format!("cannot move the store to {}", former.display()))?;
+    set_aside(data_dir, FORMER_STORE)?;
     Err(restart())
 }
 
