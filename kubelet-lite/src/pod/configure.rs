@@ -132,7 +132,7 @@ fn own_files(
         } else {
             hosts(pod, pod_ips, shared)
         };
-        if !fs::read_to_string(&path).is_ok_and(|known| known == text) {
+        if !crate::runtime::host::untrusted::holds(&path, text.as_bytes()) {
             fs::write(&path, text)?;
             fs::set_permissions(&path, fs::Permissions::from_mode(0o644))?;
         }

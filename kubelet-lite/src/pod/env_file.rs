@@ -2,16 +2,13 @@
 //!
 //! The file is the pod's, so it may be a link, a pipe or huge. Errors quote none of its content.
 
-use std::fs::File;
-use std::io::{self, Read};
-use std::os::fd::AsRawFd;
+use std::io;
 use std::path::Path;
-
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 
 use super::container_spec::FileKeyRef;
 use super::types::{Container, EnvVar, Pod};
 use crate::layout::Layout;
+use crate::runtime::host::untrusted;
 
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
@@ -52,17 +49,8 @@ fn value(layout: &Layout, pod: &Pod, wanted: &FileKeyRef) -> Result<Option<Strin
 }
 
 fn read(volume: &Path, path: &str) -> io::Result<String> {
-    let flags = OFlags::PATH | OFlags::CLOEXEC;
-    let found = openat2(File::open(volume)?, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)?;
-    let found = File::from(found);
-    let metadata = found.metadata()?;
-    if !metadata.is_file() || metadata.len() > MAX_FILE_BYTES {
-        return Err(io::Error::other(format!(
-            "not a regular file of up to {MAX_FILE_BYTES} bytes"
-        )));
-    }
-    let file = File::open(format!("/proc/self/fd/{}", found.as_raw_fd()))?;
-    io::read_to_string(file.take(MAX_FILE_BYTES))
+    let bytes = untrusted::read(volume, Path::new(path), MAX_FILE_BYTES)?;
+    io::read_to_string(bytes.as_slice())
 }
 
 /// The first value of `key`, empty if there is none; or the number of a malformed line before it.

@@ -38,7 +38,7 @@ pub fn allocate(pods: &Path, uid: &str, start: u32) -> io::Result<IdRange> {
         .find(|first| !taken.contains(first))
         .ok_or_else(|| io::Error::other(format!("all {RANGES} ranges of ids are in use")))?;
     let record = pods.join(uid).join(FILE);
-    file::replace(&record, first.to_string().as_bytes(), file::PUBLIC, Survives::ProcessCrash)?;
+    file::replace(&record, first.to_string().as_bytes(), file::PUBLIC, Survives::PowerLoss)?;
     Ok(IdRange { first })
 }
 

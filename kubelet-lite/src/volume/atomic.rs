@@ -14,6 +14,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt, symlink};
 use std::path::{Component, Path, PathBuf};
 
+use crate::runtime::host::untrusted;
+
 const DATA: &str = "..data";
 const NEW_DATA: &str = "..data_tmp";
 /// Attempts to find an unused directory name.
@@ -66,11 +68,17 @@ pub fn write(dir: &Path, payload: &Payload, group: Group, stamp: &str) -> io::Re
     }
     group.own_directory(dir)?;
     let fresh = make_directory(dir, stamp)?;
-    write_files(&dir.join(&fresh), payload, group)?;
     let next = dir.join(NEW_DATA);
-    base::file::optional(fs::remove_file(&next))?;
-    symlink(&fresh, &next)?;
-    fs::rename(&next, dir.join(DATA))?;
+    let switched = write_files(&dir.join(&fresh), payload, group).and_then(|()| {
+        base::file::optional(fs::remove_file(&next))?;
+        symlink(&fresh, &next)?;
+        fs::rename(&next, dir.join(DATA))
+    });
+    if switched.is_err() {
+        // On a full disk, each attempt would leave another half.
+        let _ = fs::remove_dir_all(dir.join(&fresh));
+    }
+    switched?;
     link_all(dir, payload)?;
     remove_stale(dir, payload, &fresh)?;
     Ok(true)
@@ -93,7 +101,7 @@ fn check_path(path: &str) -> io::Result<()> {
 fn holds(dir: &Path, payload: &Payload, group: Group) -> bool {
     let same = payload.iter().all(|(path, entry)| {
         let file = dir.join(path);
-        fs::read(&file).is_ok_and(|content| content == entry.content)
+        untrusted::holds(&file, &entry.content)
             && fs::metadata(&file)
                 .is_ok_and(|meta| meta.permissions().mode() & 0o7777 == group.file_mode(entry.mode))
     });

@@ -1,7 +1,6 @@
 //! Errors of network operations.
 
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
 
 /// A failed network operation and the object that it was for.
 #[derive(Debug, thiserror::Error)]
@@ -18,8 +17,6 @@ pub enum Error {
     ForeignTunnel { name: String, owner: String },
     #[error("no free address is left in {cidr}")]
     PoolExhausted { cidr: ipnet::Ipv4Net },
-    #[error("address file {path:?} is not readable as such: {source}")]
-    CorruptPool { path: PathBuf, source: serde_json::Error },
     #[error("address {address} belongs to {holder}")]
     AddressTaken { address: Ipv4Addr, holder: String },
     #[error(

@@ -2,7 +2,8 @@
 //!
 //! One process owns the file (the data directory's lock sees to that). The file is replaced by a
 //! rename, so a reader after a crash finds the state before or after an assignment, never between.
-//! It is not synced: what a power failure may lose are the addresses of pods that it ended too.
+//! It is not synced: what a power failure may lose are the addresses of pods that it ended too. So a
+//! file that is empty or torn counts as missing.
 //!
 //! Addresses go round: the next one after the last assigned is tried first, so that an address is
 //! reused as late as possible, and clients with an old one get an error, not another pod.
@@ -92,14 +93,21 @@ impl Ipam {
         self.retain(|other| other != holder)
     }
 
-    /// Releases the addresses of all other holders than the wanted ones.
+    /// Releases the addresses of all other holders than the wanted ones. They are free in this
+    /// process even if the file cannot be written, so that a full disk keeps no pod from going.
     pub fn retain(&mut self, wanted: impl Fn(&str) -> bool) -> Result<(), Error> {
-        let mut pool = self.pool.clone();
-        pool.holders.retain(|_, holder| wanted(holder));
-        if pool.holders.len() == self.pool.holders.len() {
+        let mut holders = self.pool.holders.clone();
+        holders.retain(|_, holder| wanted(holder));
+        self.restore(holders)
+    }
+
+    /// Takes the addresses that pods really have, whatever the file says and even if it cannot be written.
+    pub fn restore(&mut self, holders: BTreeMap<Ipv4Addr, String>) -> Result<(), Error> {
+        if holders == self.pool.holders {
             return Ok(());
         }
-        self.replace(pool)
+        self.pool.holders = holders;
+        write(&self.path, &self.pool)
     }
 
     /// The address that `holder` has.
@@ -140,8 +148,11 @@ pub fn gateway(cidr: Ipv4Net) -> Ipv4Addr {
 fn read(path: &Path) -> Result<Option<Pool>, Error> {
     let bytes =
         file::optional(fs::read(path)).map_err(Error::io("read", path.display().to_string()))?;
-    let pool = bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose();
-    pool.map_err(|source| Error::CorruptPool { path: path.to_owned(), source })
+    let pool = bytes.map(|bytes| serde_json::from_slice::<Pool>(&bytes)).transpose();
+    Ok(pool.unwrap_or_else(|error| {
+        tracing::warn!(path = %path.display(), %error, "the file of addresses starts anew");
+        None
+    }))
 }
 
 pub(crate) fn write(path: &Path, value: &impl Serialize) -> Result<(), Error> {
@@ -205,16 +216,27 @@ mod tests {
     }
 
     #[test]
-    fn another_range_starts_afresh_and_garbage_is_named() {
+    fn another_range_or_a_torn_file_starts_afresh() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         open(dir.path(), "10.0.0.0/24").assign("a").unwrap();
         assert_eq!(open(dir.path(), "10.1.0.0/24").of("a"), None);
 
-        fs::write(dir.path().join("ipam.json"), b"{").unwrap();
-        let error = Ipam::open(
-            dir.path().join("ipam.json"),
-            "10.0.0.0/24".parse().expect("a literal network"),
-        );
-        assert!(matches!(error, Err(Error::CorruptPool { .. })));
+        for torn in ["", "{", "\0\0\0"] {
+            fs::write(dir.path().join("ipam.json"), torn).unwrap();
+            let mut ipam = open(dir.path(), "10.0.0.0/24");
+            ipam.restore([(Ipv4Addr::new(10, 0, 0, 2), "adopted".to_owned())].into()).unwrap();
+            assert_eq!(ipam.assign("new").unwrap(), Ipv4Addr::new(10, 0, 0, 3));
+        }
+    }
+
+    #[test]
+    fn a_failed_write_assigns_nothing_but_releases() {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let mut ipam = open(dir.path(), "10.0.0.0/24");
+        ipam.assign("a").unwrap();
+        dir.close().unwrap();
+        assert!(ipam.assign("b").is_err() && ipam.release("a").is_err());
+        assert_eq!((ipam.of("a"), ipam.of("b")), (None, None));
+        ipam.release("a").unwrap();
     }
 }

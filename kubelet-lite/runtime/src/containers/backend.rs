@@ -178,8 +178,14 @@ impl Runtime for Containers {
             let partial = target.with_extension("partial");
             remove_tree(&partial)?;
             std::fs::create_dir_all(&partial).map_err(failed(COPY))?;
-            store.copy_tree(&record, &partial).map_err(failed(COPY))?;
-            std::fs::rename(partial, target).map_err(failed(COPY))
+            let copied = store.copy_tree(&record, &partial).map_err(failed(COPY)).and_then(|()| {
+                let synced = image::sync_tree(&partial);
+                synced.and_then(|()| std::fs::rename(&partial, target)).map_err(failed(COPY))
+            });
+            if copied.is_err() {
+                let _ = remove_tree(&partial); // The first error is the one to report.
+            }
+            copied
         })
         .await
     }
@@ -213,7 +219,6 @@ impl Runtime for Containers {
                 return Ok(None);
             };
             let record = record?;
-            store.unpack(&record)?;
             describe(&store, record).map(Some).map_err(|error| image::Error::InvalidDocument {
                 what: reference.to_string(),
                 reason: error.to_string(),

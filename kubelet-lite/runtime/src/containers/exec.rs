@@ -15,6 +15,8 @@ use runtime_contract::{Error, ExecOutput};
 const EXEC: &str = "exec";
 /// Longest output that is kept, in bytes; the rest is dropped.
 const OUTPUT_LIMIT: u64 = 16 * 1024 * 1024;
+/// Pause between two cuts of a running command's output.
+const TRIM_INTERVAL: Duration = Duration::from_millis(100);
 /// Exit code of a command that could not be executed, as in a shell.
 const NOT_FOUND: i32 = 126;
 
@@ -46,7 +48,11 @@ impl Containers {
             Err(error) => return Err(failed(EXEC)(error)),
         }
         let exited = |state: &mut PodState| state.execs.get(&exec).copied().flatten();
-        let Some(exit_code) = pod.wait_for(timeout, exited).await else {
+        let exit_code = tokio::select! {
+            exit_code = pod.wait_for(timeout, exited) => exit_code,
+            () = keep_trimmed([&running.stdout, &running.stderr]) => None,
+        };
+        let Some(exit_code) = exit_code else {
             let seconds = timeout.as_secs_f64();
             return Err(failed(EXEC)(format!("command {command:?} timed out after {seconds} s")));
         };
@@ -93,9 +99,46 @@ impl Drop for Running {
     }
 }
 
+/// Frees the disk of output beyond the limit while the command writes on. Never ends.
+async fn keep_trimmed(paths: [&Path; 2]) {
+    loop {
+        tokio::time::sleep(TRIM_INTERVAL).await;
+        for path in paths {
+            if tokio::fs::metadata(path).await.is_ok_and(|file| file.len() > OUTPUT_LIMIT)
+                && let Ok(file) = tokio::fs::OpenOptions::new().write(true).open(path).await
+            {
+                let _ = file.set_len(OUTPUT_LIMIT).await; // The next round tries again.
+            }
+        }
+    }
+}
+
 fn read(path: &Path) -> Result<Vec<u8>, Error> {
     let mut bytes = vec![];
     let file = File::open(path).map_err(failed(EXEC))?;
     file.take(OUTPUT_LIMIT).read_to_end(&mut bytes).map_err(failed(EXEC))?;
     Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn output_beyond_the_limit_leaves_the_disk() {
+        let directory = tempfile::tempdir().unwrap();
+        let (short, long) = (directory.path().join("short"), directory.path().join("long"));
+        std::fs::write(&short, "ok").unwrap();
+        File::create(&long).unwrap().set_len(2 * OUTPUT_LIMIT).unwrap();
+        let trimmed = async {
+            while long.metadata().unwrap().len() != OUTPUT_LIMIT {
+                tokio::time::sleep(TRIM_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = keep_trimmed([&short, &long]) => panic!("it never ends"),
+            done = tokio::time::timeout(Duration::from_secs(60), trimmed) => done.unwrap(),
+        }
+        assert_eq!(read(&short).unwrap(), b"ok");
+    }
 }

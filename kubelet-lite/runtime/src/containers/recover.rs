@@ -1,7 +1,7 @@
 //! Recovery at start: adopts pods that still run, reports those that have exited, and removes what was
 //! never finished or has no record.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -158,7 +158,7 @@ async fn discard(directory: &SandboxDirectory) {
 async fn remove_leftovers(containers: &Arc<Containers>) -> Result<(), OpenError> {
     let (mut cgroups, mut namespaces, mut links) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
-    let (mut holders, mut users) = (BTreeSet::new(), BTreeSet::new());
+    let (mut holders, mut users) = (BTreeMap::new(), BTreeSet::new());
     for pod in containers.all_pods() {
         let state = pod.state();
         let record = &state.record;
@@ -168,12 +168,17 @@ async fn remove_leftovers(containers: &Arc<Containers>) -> Result<(), OpenError>
         }
         cgroups.extend(record.cgroup.rsplit('/').next().map(str::to_owned));
         if let Some(network) = &record.network {
-            holders.insert(record.id.clone());
+            if network.cni.is_none() {
+                holders.insert(network.address, record.id.clone());
+            }
             namespaces.insert(network.netns.clone());
             links.insert(network.veth.clone());
         }
     }
-    containers.ipam().retain(|holder| holders.contains(holder))?;
+    // A full disk must not stop the start: the addresses are right in memory.
+    if let Err(error) = containers.ipam().restore(holders) {
+        tracing::warn!(%error, "addresses of pods not recorded");
+    }
     containers.store.retain_users(|user| users.contains(user))?;
     let found = network::leftovers(&containers.names).await?;
     let bridge = containers.names.bridge();

@@ -1,13 +1,11 @@
 //! User and groups of a container's process, from the pod and the image's `/etc/passwd`.
 
-use std::fs::File;
-use std::io::{self, Read};
 use std::path::Path;
 
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
+use runtime_contract::host::untrusted;
 
-/// Longest part of `/etc/passwd` that is read, in bytes: the file is the image's, and not trusted.
-const FILE_LIMIT: u64 = 1 << 20;
+/// Largest `/etc/passwd` or `/etc/group` that is read, in bytes.
+const FILE_LIMIT: u64 = 4 << 20;
 
 /// The image's `/etc/passwd` and `/etc/group`, empty where it has none.
 #[derive(Clone, Debug, Default)]
@@ -48,17 +46,10 @@ pub(crate) enum UserError {
 impl Accounts {
     /// Reads the files below `rootfs`, resolving links within it.
     pub(crate) fn read(rootfs: &Path) -> Self {
-        let text = |path: &str| -> io::Result<String> {
-            let flags = OFlags::DIRECTORY | OFlags::PATH | OFlags::CLOEXEC;
-            let root = openat(CWD, rootfs, flags, Mode::empty())?;
-            let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
-            let file = openat2(root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)?;
-            io::read_to_string(File::from(file).take(FILE_LIMIT))
-        };
         let read = |path: &str| {
-            let text = base::file::optional(text(path))
+            let bytes = base::file::optional(untrusted::read(rootfs, Path::new(path), FILE_LIMIT))
                 .inspect_err(|error| tracing::warn!(path, %error, "file of an image not read"));
-            text.ok().flatten().unwrap_or_default()
+            String::from_utf8_lossy(&bytes.ok().flatten().unwrap_or_default()).into_owned()
         };
         Self { passwd: read("etc/passwd"), group: read("etc/group") }
     }

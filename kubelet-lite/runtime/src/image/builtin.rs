@@ -7,6 +7,7 @@ use super::config::{
     ConfigFile, ImageConfig, Manifest, OCI_CONFIG, OCI_LAYER, OCI_MANIFEST, RootFs,
 };
 use super::error::Error;
+use super::index::ImageRecord;
 use super::platform::architecture;
 use super::staging::{Staged, Staging};
 use super::store::Store;
@@ -23,8 +24,16 @@ const PASSWD: &[u8] =
     b"root:x:0:0:root:/:/\nhello:x:1000:1000:hello:/:/\nnobody:x:65534:65534:nobody:/:/\n";
 const GROUP: &[u8] = b"root:x:0:\nhello:x:1000:\nnobody:x:65534:\n";
 
+/// False if the image is outdated, or if a power cut has left a blob shorter than it was written.
+pub(super) fn is_usable(store: &Store, image: &ImageRecord) -> bool {
+    let blobs = image.layers.iter().map(|layer| &layer.blob).chain([&image.id, &image.manifest]);
+    let sizes = blobs.map(|digest| Some(store.blob_path(digest).ok()?.metadata().ok()?.len()));
+    sizes.sum::<Option<u64>>() == Some(image.size_bytes)
+        && store.config(image).is_ok_and(|config| !is_outdated(&config))
+}
+
 /// True for the image of a release whose program had no tools.
-pub(super) fn is_outdated(config: &ImageConfig) -> bool {
+fn is_outdated(config: &ImageConfig) -> bool {
     config.entrypoint == ["/hello"] && config.env == ["PATH=/"]
 }
 

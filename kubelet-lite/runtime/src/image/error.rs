@@ -9,7 +9,9 @@ use runtime_contract::ReferenceError;
 pub enum Error {
     #[error("{operation} {path:?}: {source}")]
     Io { operation: &'static str, path: PathBuf, source: io::Error },
-    #[error("image index {path:?} is damaged: {reason}")]
+    #[error(
+        "image index {path:?} is damaged: {reason}; remove it, then import or pull the images again"
+    )]
     CorruptIndex { path: PathBuf, reason: String },
     #[error("no image is called {reference:?}")]
     NotFound { reference: String },
@@ -49,6 +51,11 @@ impl Error {
     ) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::Io { operation, path, source }
+    }
+
+    pub(super) fn is_disk_full(&self) -> bool {
+        let full = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded];
+        matches!(self, Self::Io { source, .. } if full.contains(&source.kind()))
     }
 
     /// True if the registry may answer otherwise to other credentials.

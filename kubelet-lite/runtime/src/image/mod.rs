@@ -6,13 +6,15 @@
 //! index.json             references → manifest, config, layers; replaced by a rename
 //! blobs/sha256/<hex>     manifests, configs and layers as they came
 //! layers/<hex>/fs        one unpacked layer, named by its ChainID; deletions as overlayfs marks them
+//! layers/<hex>/synced    the mark that `fs` is on disk; without it `fs` is checked before its use
+//! layers/<hex>/replaced  a damaged `fs`, until no container uses the layer
 //! layers/<hex>/users/    one empty file per root file system that is mounted over it
 //! downloads/<hex>        a blob of a pull that is not complete; `.part` while it is fetched
 //! tmp/<pid>.<n>/         other content that is not complete
 //! lock                   held while the index changes or content is removed
 //! ```
 //!
-//! Nothing appears under its final name before it is complete and its digest verified. What a crash
+//! Nothing appears under its final name before it is complete, verified and on disk. What a crash
 //! leaves in `tmp/` the next change removes.
 //!
 //! A layer is unpacked once for all images that have it over the same layers. The alternative, a flat
@@ -26,11 +28,13 @@ mod error;
 mod export;
 mod index;
 mod layer;
+mod limits;
 mod platform;
 mod pull;
 mod registry;
 mod staging;
 mod store;
+mod tree;
 
 pub use archive::Progress;
 pub use builtin::{HELLO, HELLO_REFERENCE};
@@ -42,3 +46,4 @@ pub use pull::pull;
 pub use registry::Credentials;
 pub use runtime_contract::{Reference, ReferenceError};
 pub use store::Store;
+pub(crate) use tree::sync as sync_tree;

@@ -6,6 +6,7 @@ use super::archive::INDEX_DEPTH;
 use super::config::{ConfigFile, Descriptor, Document, Index, Manifest, OCI_MANIFEST, parse};
 use super::error::Error;
 use super::index::ImageRecord;
+use super::limits::{Documents, check_document, check_layers};
 use super::platform::{Machine, candidates};
 use super::registry::{Credentials, Registry, download};
 use super::staging::{Staged, Staging};
@@ -15,10 +16,11 @@ use runtime_contract::Reference;
 /// Blobs that are fetched at the same time, as containerd does.
 const PARALLEL_DOWNLOADS: usize = 3;
 
-/// Pulls an image for this machine and unpacks nothing yet. Writes files: to be called where a thread
+/// Pulls an image for this machine and unpacks it. Writes files: to be called where a thread
 /// may block.
 ///
-/// A failed pull keeps the blobs that it has, complete or not, for the next one.
+/// A failed pull keeps the blobs that it has, complete or not, for the next one, unless the disk is
+/// full or the image cannot be unpacked.
 ///
 /// Requests go by https; to a registry on this machine by http if it has no https.
 pub async fn pull(
@@ -51,24 +53,32 @@ impl Pull<'_> {
         let (descriptor, named_digest) = self.manifest().await?;
         let bytes = self.staging.read(&descriptor.digest)?;
         let manifest: Manifest = parse(&bytes, &descriptor.digest)?;
+        check_layers(manifest.layers.len(), &descriptor.digest)?;
+        check_document(manifest.config.size, &manifest.config.digest)?;
         let mut blobs: Vec<&Descriptor> = vec![&manifest.config];
         for layer in &manifest.layers {
             if !blobs.iter().any(|blob| blob.digest == layer.digest) {
                 blobs.push(layer);
             }
         }
-        futures::stream::iter(blobs.into_iter().map(|blob| self.blob(blob)))
+        let downloaded = futures::stream::iter(blobs.into_iter().map(|blob| self.blob(blob)))
             .buffer_unordered(PARALLEL_DOWNLOADS)
             .try_collect::<()>()
-            .await?;
-        self.staging.sync()?;
+            .await;
+        let store = self.store;
+        if downloaded.as_ref().is_err_and(Error::is_disk_full) {
+            discard_downloads(store, &manifest);
+        }
+        downloaded?;
         // With a digest the tag beside it is for humans: the registry may have moved it since.
         let names = match (self.reference.tag(), self.reference.digest()) {
             (Some(_), None) => vec![self.reference.to_string()],
             _ => vec![],
         };
         let digests = vec![self.reference.at(&named_digest).to_string()];
-        let mut images = self.staging.commit(&[Staged { manifest: descriptor, names, digests }])?;
+        let staged = [Staged { manifest: descriptor, names, digests }];
+        let installed = self.staging.install(&staged, |_, _| ());
+        let mut images = installed.inspect_err(|_| discard_downloads(store, &manifest))?;
         Ok(images.pop().expect("one image was committed"))
     }
 
@@ -114,8 +124,10 @@ impl Pull<'_> {
             open.extend(best_last.map(|entry| (entry, depth)));
         };
         add(&mut open, &index, INDEX_DEPTH);
+        let mut documents = Documents::default();
         while let Some((entry, depth)) = open.pop() {
             let (bytes, _) = self.registry.manifest(&entry.digest).await?;
+            documents.charge(&bytes, &entry.digest)?;
             match Document::parse(&bytes, &entry.digest)? {
                 Document::Index(_) if depth == 0 => {
                     return Err(Error::InvalidDocument {
@@ -137,11 +149,21 @@ impl Pull<'_> {
 
     /// Looks into the configuration of an image whose index tells no platform.
     async fn is_for(&self, machine: Machine, manifest: &Manifest) -> Result<bool, Error> {
+        check_document(manifest.config.size, &manifest.config.digest)?;
         self.blob(&manifest.config).await?;
         let bytes = self.staging.read(&manifest.config.digest)?;
         let Ok(config) = parse::<ConfigFile>(&bytes, &manifest.config.digest) else {
             return Ok(false); // An artifact, such as a signature or a list of components.
         };
         Ok(config.platform().is_none_or(|platform| platform.rank(machine).is_some()))
+    }
+}
+
+/// Gives the room back at once. Best effort: old downloads are removed anyway.
+fn discard_downloads(store: &Store, manifest: &Manifest) {
+    let blobs = manifest.layers.iter().chain([&manifest.config]);
+    for path in blobs.filter_map(|blob| store.download_path(&blob.digest).ok()) {
+        let _ = std::fs::remove_file(path.with_extension("part"));
+        let _ = std::fs::remove_file(path);
     }
 }

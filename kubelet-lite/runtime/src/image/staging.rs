@@ -4,12 +4,14 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use base::file;
 use serde::Serialize;
 
 use super::config::{ConfigFile, Descriptor, Manifest, parse};
 use super::digest;
 use super::error::Error;
 use super::index::{ImageRecord, Layer};
+use super::limits::{check_layers, read_document};
 use super::store::{Store, children};
 
 /// An image whose content is staged, and the names it is to get.
@@ -82,8 +84,19 @@ impl<'store> Staging<'store> {
     }
 
     pub(super) fn read(&self, digest: &str) -> Result<Vec<u8>, Error> {
-        let path = self.locate(digest)?;
-        fs::read(&path).map_err(Error::io("read", path))
+        read_document(self.open(digest)?, digest)
+    }
+
+    /// Looks in the order in which content moves, so that another pull's commit hides nothing.
+    pub(super) fn open(&self, digest: &str) -> Result<File, Error> {
+        let staged = self.path.join("blobs").join(digest::hex_of(digest)?);
+        for path in [staged, self.store.download_path(digest)?] {
+            let opened = file::optional(File::open(&path)).map_err(Error::io("open", &path))?;
+            if let Some(opened) = opened {
+                return Ok(opened);
+            }
+        }
+        self.store.open_blob(digest)
     }
 
     fn locate(&self, digest: &str) -> Result<PathBuf, Error> {
@@ -96,9 +109,34 @@ impl<'store> Staging<'store> {
         })
     }
 
-    /// Writes the content to disk before an index names it. The built-in image does without: it can
-    /// be made again.
-    pub(super) fn sync(&self) -> Result<(), Error> {
+    /// Unpacks the images and then commits them, so that an image whose layers are refused or do not
+    /// fit gets no name. `progress` gets the numbers of an image's layers that are done and in all.
+    pub(super) fn install(
+        self,
+        images: &[Staged],
+        mut progress: impl FnMut(usize, usize),
+    ) -> Result<Vec<ImageRecord>, Error> {
+        let store = self.store;
+        let user = self.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let unpacked = images.iter().try_for_each(|image| {
+            let image = self.record(image)?;
+            store.hold(&image, &user)?;
+            let open = |digest: &str| self.open(digest);
+            store.unpack_with(&image, &open, |done| progress(done, image.layers.len()))
+        });
+        let installed = unpacked.and_then(|()| self.commit(images));
+        let tidied = store.release(&user).and_then(|()| match installed.is_ok() {
+            true => Ok(()),
+            false => store.remove_unused(),
+        });
+        if let Err(error) = tidied {
+            tracing::warn!(%error, "unused content of images stays");
+        }
+        installed
+    }
+
+    /// Writes the content to disk before an index names it.
+    fn sync(&self) -> Result<(), Error> {
         children(&self.path.join("blobs"))?.iter().try_for_each(|blob| {
             File::open(blob).and_then(|file| file.sync_all()).map_err(Error::io("sync", blob))
         })
@@ -106,6 +144,7 @@ impl<'store> Staging<'store> {
 
     /// Moves the content into the store and names the images. A tag that another image had moves.
     pub(super) fn commit(self, images: &[Staged]) -> Result<Vec<ImageRecord>, Error> {
+        self.sync()?;
         let lock = self.store.lock()?;
         let records: Vec<ImageRecord> =
             images.iter().map(|image| self.record(image)).collect::<Result<_, _>>()?;
@@ -117,6 +156,9 @@ impl<'store> Staging<'store> {
         for blob in children(&self.path.join("blobs"))? {
             let name = blob.file_name().expect("a listed file has a name");
             fs::rename(&blob, blobs.join(name)).map_err(Error::io("move", &blob))?;
+        }
+        for directory in [blobs.as_path(), file::parent(&blobs)] {
+            file::sync_directory(directory).map_err(Error::io("sync", directory))?;
         }
         let mut index = self.store.read_index()?;
         let merged = records.into_iter().map(|record| index.add(record)).collect();
@@ -141,6 +183,7 @@ impl<'store> Staging<'store> {
         let descriptor = &image.manifest;
         let manifest: Manifest = parse(&self.read(&descriptor.digest)?, &descriptor.digest)?;
         let config: ConfigFile = parse(&self.read(&manifest.config.digest)?, "image config")?;
+        check_layers(manifest.layers.len(), &descriptor.digest)?;
         let diff_ids = &config.rootfs.diff_ids;
         if diff_ids.len() != manifest.layers.len() {
             return Err(Error::InvalidDocument {
@@ -152,7 +195,7 @@ impl<'store> Staging<'store> {
                 ),
             });
         }
-        let mut size_bytes = descriptor.size + manifest.config.size;
+        let mut size_bytes = descriptor.size.saturating_add(manifest.config.size);
         let mut layers = vec![];
         for (layer, diff_id) in manifest.layers.iter().zip(diff_ids) {
             if !self.has(&layer.digest)? {
@@ -162,7 +205,7 @@ impl<'store> Staging<'store> {
                 });
             }
             digest::hex_of(diff_id)?;
-            size_bytes += layer.size;
+            size_bytes = size_bytes.saturating_add(layer.size);
             layers.push(Layer { blob: layer.digest.clone(), diff_id: diff_id.clone() });
         }
         Ok(ImageRecord {

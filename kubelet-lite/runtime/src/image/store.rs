@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,16 @@ use super::digest::{chain_ids, hex_of};
 use super::error::Error;
 use super::index::{ImageIndex, ImageRecord, Layer, Query};
 use super::staging::Staging;
-use super::{HELLO_REFERENCE, builtin, layer};
+use super::{HELLO_REFERENCE, builtin, layer, tree};
 
 /// Downloads that nothing was added to for so long are removed.
 const DOWNLOAD_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
+/// Beside a layer's tree: the mark that it is on disk, and a damaged tree that containers may still use.
+const SYNCED: &str = "synced";
+const REPLACED: &str = "replaced";
+
+/// Opens a blob by its digest.
+type Blobs<'a> = &'a dyn Fn(&str) -> Result<File, Error>;
 
 /// A directory of images. Cheap to clone; all work is blocking file IO.
 #[derive(Clone, Debug)]
@@ -50,13 +56,7 @@ impl Store {
     ) -> Result<Vec<ImageRecord>, Error> {
         let staging = Staging::begin(self)?;
         let staged = archive::read(&staging, path, &mut progress)?;
-        staging.sync()?;
-        let images = staging.commit(&staged)?;
-        for image in &images {
-            let layers = image.layers.len();
-            self.unpack_with(image, |done| progress(Progress::Unpacking { done, layers }))?;
-        }
-        Ok(images)
+        staging.install(&staged, |done, layers| progress(Progress::Unpacking { done, layers }))
     }
 
     /// Finds an image by any name, digest or id, complete or shortened as the command line has it.
@@ -66,7 +66,7 @@ impl Store {
         let query = Query::parse(name)?;
         let find = |index: ImageIndex| index.images.into_iter().find(|image| query.matches(image));
         if let Some(image) = find(self.read_index()?)
-            && !(query.is_name(HELLO_REFERENCE) && builtin::is_outdated(&self.config(&image)?))
+            && (!query.is_name(HELLO_REFERENCE) || builtin::is_usable(self, &image))
         {
             return Ok(Some(image));
         }
@@ -104,21 +104,39 @@ impl Store {
     /// Empty where overlayfs is refused, so that the mount is too: the container then gets a copy of
     /// the image ([`Store::copy_tree`]).
     pub fn acquire(&self, image: &ImageRecord, user: &str) -> Result<Vec<PathBuf>, Error> {
-        let lock = self.lock()?;
+        self.hold(image, user)?;
+        let error = match self.unpack_layers(image, &|digest| self.open_blob(digest), |_| ()) {
+            Ok(unpacked) => return Ok(unpacked),
+            Err(error) => error,
+        };
+        let mut trees = vec![];
+        for chain_id in chain_of(image).iter().rev() {
+            trees.push(self.layer_dir(chain_id)?.join("fs"));
+        }
+        match error {
+            // No room for the check must not stop what ran before an upgrade.
+            error if trees.iter().all(|tree| tree.exists()) => {
+                tracing::warn!(image = image.id, %error, "layers are used without a check");
+                Ok(trees)
+            }
+            Error::OverlayRefused(errno) => {
+                tracing::debug!(%errno, "layers are not unpacked");
+                Ok(vec![])
+            }
+            error => Err(error),
+        }
+    }
+
+    /// Keeps the image's layers from being removed until [`Store::release`].
+    pub(super) fn hold(&self, image: &ImageRecord, user: &str) -> Result<(), Error> {
+        let _lock = self.lock()?;
         for chain_id in chain_of(image) {
             let users = self.layer_dir(&chain_id)?.join("users");
             fs::create_dir_all(&users).map_err(Error::io("create", &users))?;
             let mark = users.join(user);
             File::create(&mark).map_err(Error::io("create", &mark))?;
         }
-        drop(lock);
-        match self.unpack_layers(image, |_| ()) {
-            Err(Error::OverlayRefused(errno)) => {
-                tracing::debug!(%errno, "layers are not unpacked");
-                Ok(vec![])
-            }
-            other => other,
-        }
+        Ok(())
     }
 
     /// Releases the layers that `user` holds. Idempotent.
@@ -142,14 +160,20 @@ impl Store {
     /// Unpacks the layers that are not unpacked yet. Where overlayfs is refused, their digests are
     /// checked alone.
     pub fn unpack(&self, image: &ImageRecord) -> Result<(), Error> {
-        self.unpack_with(image, |_| ())
+        self.unpack_with(image, &|digest| self.open_blob(digest), |_| ())
     }
 
-    fn unpack_with(&self, image: &ImageRecord, progress: impl FnMut(usize)) -> Result<(), Error> {
-        match self.unpack_layers(image, progress) {
-            Err(Error::OverlayRefused(_)) => image.layers.iter().try_for_each(|layer| {
-                check_diff_id(layer, &layer::diff_id(self.open_blob(&layer.blob)?)?)
-            }),
+    pub(super) fn unpack_with(
+        &self,
+        image: &ImageRecord,
+        blobs: Blobs<'_>,
+        progress: impl FnMut(usize),
+    ) -> Result<(), Error> {
+        match self.unpack_layers(image, blobs, progress) {
+            Err(Error::OverlayRefused(_)) => image
+                .layers
+                .iter()
+                .try_for_each(|layer| check_diff_id(layer, &layer::diff_id(blobs(&layer.blob)?)?)),
             other => other.map(drop),
         }
     }
@@ -167,12 +191,13 @@ impl Store {
     fn unpack_layers(
         &self,
         image: &ImageRecord,
+        blobs: Blobs<'_>,
         mut progress: impl FnMut(usize),
     ) -> Result<Vec<PathBuf>, Error> {
         let mut unpacked = vec![];
         for (done, (layer, chain_id)) in image.layers.iter().zip(chain_of(image)).enumerate() {
             progress(done);
-            unpacked.insert(0, self.unpack_layer(layer, &chain_id, &unpacked)?);
+            unpacked.insert(0, self.unpack_layer(layer, blobs, &chain_id, &unpacked)?);
         }
         progress(image.layers.len());
         Ok(unpacked)
@@ -180,21 +205,25 @@ impl Store {
 
     /// The directory of one layer, unpacked once over those `below`, the topmost first. Two processes
     /// at it at once both succeed.
+    ///
+    /// A tree without the mark may have lost content to a power cut, so it is compared with a new one.
     fn unpack_layer(
         &self,
         layer: &Layer,
+        blobs: Blobs<'_>,
         chain_id: &str,
         below: &[PathBuf],
     ) -> Result<PathBuf, Error> {
         let dir = self.layer_dir(chain_id)?;
         let target = dir.join("fs");
-        if target.exists() {
+        let is_complete = || dir.join(SYNCED).exists() && target.exists();
+        if is_complete() {
             return Ok(target);
         }
         let staging = Staging::begin(self)?;
         let upper = staging.path().join("fs");
         fs::create_dir(&upper).map_err(Error::io("create", &upper))?;
-        let blob = self.open_blob(&layer.blob)?;
+        let blob = blobs(&layer.blob)?;
         let diff_id = match below {
             [] => layer::unpack(blob, &upper)?,
             below => layer::with_merged(below, &upper, staging.path(), |merged| {
@@ -202,15 +231,19 @@ impl Store {
             })?,
         };
         check_diff_id(layer, &diff_id)?;
-        fs::create_dir_all(&dir).map_err(Error::io("create", &dir))?;
-        match fs::rename(&upper, &target) {
-            Err(_) if target.exists() => Ok(target), // Another was faster.
-            Err(error) => Err(Error::io("create", target)(error)),
-            Ok(()) => Ok(target),
+        let is_intact = target.exists() && tree::has_all(&target, &upper).unwrap_or(false);
+        let kept = if is_intact { &target } else { &upper };
+        tree::sync(kept).map_err(Error::io("sync", kept))?;
+        let _lock = self.lock()?;
+        // Another may have been faster.
+        if !is_complete() {
+            let fresh = (!is_intact).then_some(upper.as_path());
+            complete_layer(&dir, fresh).map_err(Error::io("create", &target))?;
         }
+        Ok(target)
     }
 
-    fn open_blob(&self, digest: &str) -> Result<File, Error> {
+    pub(super) fn open_blob(&self, digest: &str) -> Result<File, Error> {
         let path = self.blob_path(digest)?;
         match File::open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Err(Error::MissingBlob {
@@ -241,6 +274,10 @@ impl Store {
     pub(super) fn read_index(&self) -> Result<ImageIndex, Error> {
         let path = self.root.join("index.json");
         match fs::read(&path) {
+            Ok(bytes) if bytes.iter().all(|byte| *byte == 0) => {
+                tracing::warn!(path = %path.display(), "the image index is empty and starts anew");
+                Ok(ImageIndex::default())
+            }
             Ok(bytes) => serde_json::from_slice(&bytes)
                 .map_err(|error| Error::CorruptIndex { path, reason: error.to_string() }),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(ImageIndex::default()),
@@ -261,6 +298,11 @@ impl Store {
         let file = File::create(&path).map_err(Error::io("create", &path))?;
         file.lock().map_err(Error::io("lock", path))?;
         Ok(Lock { _file: file })
+    }
+
+    pub(super) fn remove_unused(&self) -> Result<(), Error> {
+        let lock = self.lock()?;
+        self.sweep(&self.read_index()?, &lock)
     }
 
     /// Removes content that no image has and no container holds, abandoned downloads, and temporary
@@ -287,9 +329,16 @@ impl Store {
             }
         }
         for layer in children(&self.root.join("layers"))? {
-            if !is_in(&layers, &layer) && children(&layer.join("users"))?.is_empty() {
-                fs::remove_dir_all(&layer).map_err(Error::io("remove", layer))?;
+            if !children(&layer.join("users"))?.is_empty() {
+                continue;
             }
+            let removed = match is_in(&layers, &layer) {
+                true => file::optional(fs::remove_dir_all(layer.join(REPLACED))).map(drop),
+                // The mark goes first: half a tree must not pass for a whole one.
+                false => file::remove(&layer.join(SYNCED), Survives::PowerLoss)
+                    .and_then(|()| fs::remove_dir_all(&layer)),
+            };
+            removed.map_err(Error::io("remove", layer))?;
         }
         for download in children(&self.root.join("downloads"))? {
             if age(&download).is_some_and(|age| age > DOWNLOAD_LIFETIME) {
@@ -307,6 +356,21 @@ impl Store {
 
 pub(super) struct Lock {
     _file: File,
+}
+
+/// Puts a synced tree in place, unless the one that is there stays, and marks the layer.
+fn complete_layer(dir: &Path, fresh: Option<&Path>) -> io::Result<()> {
+    fs::create_dir_all(dir)?;
+    if let Some(fresh) = fresh {
+        let (target, replaced) = (dir.join("fs"), dir.join(REPLACED));
+        if target.exists() {
+            file::optional(fs::remove_dir_all(&replaced))?;
+            fs::rename(&target, replaced)?;
+        }
+        file::rename(fresh, &target, Survives::PowerLoss)?;
+    }
+    // A lost mark costs one comparison.
+    File::create(dir.join(SYNCED)).map(drop)
 }
 
 /// The ChainIDs of the image's layers, from the bottom up.

@@ -4,4 +4,5 @@ pub mod dbus;
 pub mod disk;
 pub mod mounts;
 pub mod rotation;
+pub mod untrusted;
 pub mod user_namespace;

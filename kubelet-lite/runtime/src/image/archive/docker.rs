@@ -1,7 +1,6 @@
 //! Images in the output of `docker save`.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
@@ -11,6 +10,7 @@ use crate::image::config::{
     ConfigFile, Descriptor, Manifest, OCI_CONFIG, OCI_LAYER, OCI_MANIFEST, parse,
 };
 use crate::image::error::Error;
+use crate::image::limits::{Documents, check_layers};
 use crate::image::platform::Machine;
 use crate::image::staging::{Staged, Staging};
 
@@ -34,9 +34,11 @@ impl Archive {
         let mut layers: BTreeMap<PathBuf, Descriptor> = BTreeMap::new();
         let mut foreign = vec![];
         let machine = Machine::this();
+        let mut documents = Documents::default();
         for image in images {
-            let config_path = self.file(Path::new(&image.config))?;
-            let bytes = fs::read(&config_path).map_err(Error::io("read", &config_path))?;
+            check_layers(image.layers.len(), &image.config)?;
+            let bytes = self.read_document(Path::new(&image.config))?;
+            documents.charge(&bytes, &image.config)?;
             let config: ConfigFile = parse(&bytes, &image.config)?;
             if let Some(platform) = config.platform()
                 && platform.architecture != machine.architecture

@@ -9,7 +9,8 @@ use super::Progress;
 use crate::image::config::{Descriptor, parse};
 use crate::image::digest::{self, hex_of};
 use crate::image::error::Error;
-use crate::image::layer::{decompress, relative};
+use crate::image::layer::{decompress, relative, walk};
+use crate::image::limits::{MAX_ARCHIVE_LINKS, read_document};
 use crate::image::platform::Machine;
 use crate::image::staging::{Staged, Staging};
 use runtime_contract::Reference;
@@ -67,15 +68,13 @@ fn extract(
     let file = File::open(path).map_err(Error::io("open", path))?;
     let position = file.try_clone().map_err(Error::io("open", path))?;
     let reader = decompress(file).map_err(Error::io("read", path))?;
-    let mut tar = tar::Archive::new(reader);
-    let not_tar =
-        |error: io::Error| Error::NotAnArchive { path: path.to_owned(), reason: error.to_string() };
-    for entry in tar.entries().map_err(not_tar)? {
-        let mut entry = entry.map_err(not_tar)?;
-        archive.extract_entry(&mut entry)?;
+    let not_tar = |reason: String| Error::NotAnArchive { path: path.to_owned(), reason };
+    walk(reader, &not_tar, |entry, _| {
+        archive.extract_entry(entry)?;
         let done = io::Seek::stream_position(&mut &position).unwrap_or(total);
         progress(Progress::Reading { done, total });
-    }
+        Ok(())
+    })?;
     Ok(archive)
 }
 
@@ -95,6 +94,9 @@ impl Archive {
             };
             let target = join_within(base, &target)
                 .ok_or_else(|| bad(format!("link {raw:?} leads out of it")))?;
+            if self.links.len() == MAX_ARCHIVE_LINKS {
+                return Err(bad(format!("it is over the limit of {MAX_ARCHIVE_LINKS} links")));
+            }
             self.links.insert(path, target);
         } else if kind.is_file() {
             let target = self.directory.join(&path);
@@ -158,9 +160,16 @@ impl Archive {
     }
 
     pub(super) fn document<T: serde::de::DeserializeOwned>(&self, path: &Path) -> Result<T, Error> {
+        parse(&self.read_document(path)?, &self.name_of(path))
+    }
+
+    pub(super) fn read_document(&self, path: &Path) -> Result<Vec<u8>, Error> {
         let file = self.file(path)?;
-        let bytes = fs::read(&file).map_err(Error::io("read", &file))?;
-        parse(&bytes, &format!("{} in {}", path.display(), self.origin.display()))
+        read_document(File::open(&file).map_err(Error::io("read", &file))?, &self.name_of(path))
+    }
+
+    fn name_of(&self, path: &Path) -> String {
+        format!("{} in {}", path.display(), self.origin.display())
     }
 
     /// Stages a file and checks its digest if it is known.

@@ -5,6 +5,7 @@ use std::path::Path;
 use super::files::Archive;
 use crate::image::config::{ConfigFile, Descriptor, Document, Index, Manifest, parse};
 use crate::image::error::Error;
+use crate::image::limits::{Documents, MAX_NAME_BYTES, check_layers};
 use crate::image::platform::Machine;
 use crate::image::staging::{Staged, Staging};
 use runtime_contract::Reference;
@@ -34,6 +35,7 @@ struct Search {
     found: Vec<Found>,
     /// Platforms of other machines.
     foreign: Vec<String>,
+    documents: Documents,
 }
 
 impl Search {
@@ -61,7 +63,12 @@ impl Archive {
     pub(super) fn read_layout(&self, staging: &Staging<'_>) -> Result<Vec<Staged>, Error> {
         let index: Index = self.document(Path::new("index.json"))?;
         let docker_names = self.docker_names()?;
-        let mut search = Search { machine: Machine::this(), found: vec![], foreign: vec![] };
+        let mut search = Search {
+            machine: Machine::this(),
+            found: vec![],
+            foreign: vec![],
+            documents: Documents::default(),
+        };
         self.search(staging, &index, &mut search, &Parent::default(), INDEX_DEPTH)?;
         if search.found.is_empty() {
             return Err(self.no_such_platform(&search.foreign));
@@ -69,6 +76,7 @@ impl Archive {
         let mut staged = vec![];
         for (manifest, names) in search.best() {
             let document: Manifest = parse(&staging.read(&manifest.digest)?, &manifest.digest)?;
+            check_layers(document.layers.len(), &manifest.digest)?;
             for content in document.layers.iter().chain([&document.config]) {
                 self.add_blob(staging, content)?;
             }
@@ -101,6 +109,10 @@ impl Archive {
     ) -> Result<(), Error> {
         for descriptor in &index.manifests {
             let own = [FULL_NAME, REF_NAME].iter().find_map(|key| descriptor.annotations.get(*key));
+            if own.is_some_and(|name| name.len() > MAX_NAME_BYTES) {
+                let reason = format!("a name is over the limit of {MAX_NAME_BYTES} bytes");
+                return Err(self.no_archive(&reason));
+            }
             let names: Vec<String> = parent.names.iter().chain(own).cloned().collect();
             let told = descriptor.platform.clone().filter(|platform| platform.is_told());
             let mut rank = 0;
@@ -112,7 +124,9 @@ impl Archive {
                 rank = known;
             }
             self.add_blob(staging, descriptor)?;
-            match Document::parse(&staging.read(&descriptor.digest)?, &descriptor.digest)? {
+            let bytes = staging.read(&descriptor.digest)?;
+            search.documents.charge(&bytes, &descriptor.digest)?;
+            match Document::parse(&bytes, &descriptor.digest)? {
                 Document::Index(nested) => {
                     let Some(depth) = depth.checked_sub(1) else {
                         return Err(self.no_archive("its indexes are nested too deeply"));
@@ -124,6 +138,7 @@ impl Archive {
                 Document::Manifest(manifest) if told.is_none() => {
                     self.add_blob(staging, &manifest.config)?;
                     let config = staging.read(&manifest.config.digest)?;
+                    search.documents.charge(&config, &manifest.config.digest)?;
                     let config: ConfigFile = parse(&config, "image config")?;
                     if let Some(platform) = config.platform() {
                         let Some(known) = platform.rank(search.machine) else {

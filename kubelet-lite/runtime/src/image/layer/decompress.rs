@@ -6,6 +6,8 @@ use std::io::{self, BufRead, BufReader, Read, Seek};
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
+use crate::image::limits::MAX_ZSTD_WINDOW;
+
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 /// Skippable zstd frames begin with 0x184D2A50 to 0x184D2A5F, little-endian.
@@ -20,7 +22,11 @@ pub(in crate::image) fn decompress(mut file: File) -> io::Result<Box<dyn Read>> 
     let is_zstd = magic == ZSTD || magic.get(1..) == Some(&ZSTD_SKIPPABLE);
     Ok(match magic.starts_with(&GZIP) {
         true => Box::new(flate2::bufread::MultiGzDecoder::new(reader)),
-        false if is_zstd => Box::new(Zstd { source: reader, frame: FrameDecoder::new() }),
+        false if is_zstd => {
+            let mut frame = FrameDecoder::new();
+            frame.set_max_window_size(MAX_ZSTD_WINDOW);
+            Box::new(Zstd { source: reader, frame })
+        }
         false => Box::new(reader),
     })
 }
@@ -94,6 +100,15 @@ mod tests {
         assert_eq!(read(&stream.concat()).unwrap(), [&long[..], b"end"].concat());
         let cut = frame(&long);
         assert!(read(&cut[..cut.len() - 1]).is_err(), "a stream that was cut is no whole one");
+    }
+
+    #[test]
+    fn a_zstd_window_is_bounded() {
+        // A window of 2^(10 + exponent) bytes, and one empty block.
+        let frame = |exponent: u8| [&ZSTD[..], &[0, exponent << 3, 1, 0, 0]].concat();
+        assert_eq!(read(&frame(10)).unwrap(), b"");
+        let error = read(&frame(18)).unwrap_err().to_string();
+        assert!(error.contains(&MAX_ZSTD_WINDOW.to_string()), "{error}");
     }
 
     #[test]

@@ -4,11 +4,13 @@ mod decompress;
 mod entry;
 mod overlay;
 mod pax;
+mod walk;
 mod writer;
 
 pub(super) use decompress::decompress;
 pub(super) use entry::relative;
 pub(super) use overlay::with_merged;
+pub(super) use walk::walk;
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -18,7 +20,7 @@ use sha2::{Digest, Sha256};
 
 use super::digest;
 use super::error::Error;
-use pax::Recorder;
+use super::limits::MAX_UNPACKED_BYTES;
 use writer::Writer;
 
 /// Unpacks a layer into `target`, which holds the layers below already, and returns its diffID.
@@ -27,32 +29,24 @@ use writer::Writer;
 pub fn unpack(blob: File, target: &Path) -> Result<String, Error> {
     let invalid =
         |reason: String| Error::InvalidLayer { layer: target.display().to_string(), reason };
-    let recorder = Recorder::default();
-    let mut tar = tar::Archive::new(recorder.record(Hashing::new(open(blob).map_err(&invalid)?)));
+    let layer = Hashing::new(open(blob).map_err(&invalid)?);
     let mut writer = Writer::open(target).map_err(Error::io("open", target))?;
-    let entries = tar.entries().map_err(|error| invalid(error.to_string()))?;
-    for entry in entries {
-        let mut entry = entry.map_err(|error| invalid(format!("cannot be read: {error}")))?;
-        let xattrs = recorder.xattrs(entry.raw_header_position()).map_err(&invalid)?;
-        if let Some(parsed) = entry::parse(&mut entry, xattrs).map_err(&invalid)? {
-            let path = parsed.path.clone();
-            writer
-                .write(parsed, &mut entry)
-                .map_err(|error| invalid(format!("{path:?}: {error}")))?;
-        }
-        io::copy(&mut entry, &mut io::sink()).map_err(|error| invalid(error.to_string()))?;
-        recorder.resume();
-    }
+    let rest = walk(layer, &invalid, |entry, xattrs| {
+        let Some(parsed) = entry::parse(entry, xattrs).map_err(&invalid)? else {
+            return Ok(());
+        };
+        let path = parsed.path.clone();
+        writer.write(parsed, entry).map_err(|error| invalid(format!("{path:?}: {error}")))
+    })?;
     writer.finish();
-    let rest = tar.into_inner().into_inner();
     rest.digest().map_err(|error| invalid(error.to_string()))
 }
 
-/// Reads a layer for its diffID alone.
+/// Reads a layer for its diffID alone, within the same limits.
 pub(super) fn diff_id(blob: File) -> Result<String, Error> {
     let invalid = |reason: String| Error::InvalidLayer { layer: "archive".to_owned(), reason };
     let layer = Hashing::new(open(blob).map_err(&invalid)?);
-    layer.digest().map_err(|error| invalid(error.to_string()))
+    walk(layer, &invalid, |_, _| Ok(()))?.digest().map_err(|error| invalid(error.to_string()))
 }
 
 fn open(blob: File) -> Result<Box<dyn Read>, String> {
@@ -63,11 +57,13 @@ fn open(blob: File) -> Result<Box<dyn Read>, String> {
 struct Hashing<R> {
     inner: R,
     hash: Sha256,
+    /// Also counts headers and padding, which are in no entry's size.
+    length: u64,
 }
 
 impl<R: Read> Hashing<R> {
     fn new(inner: R) -> Self {
-        Self { inner, hash: Sha256::new() }
+        Self { inner, hash: Sha256::new(), length: 0 }
     }
 
     /// Reads to the end, since archives have padding behind their last entry.
@@ -80,6 +76,11 @@ impl<R: Read> Hashing<R> {
 impl<R: Read> Read for Hashing<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.inner.read(buffer)?;
+        self.length += read as u64;
+        if self.length > MAX_UNPACKED_BYTES {
+            let limit = MAX_UNPACKED_BYTES >> 30;
+            return Err(io::Error::other(format!("it is over the limit of {limit} GiB")));
+        }
         self.hash.update(&buffer[..read]);
         Ok(read)
     }

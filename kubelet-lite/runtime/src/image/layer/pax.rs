@@ -2,11 +2,13 @@
 //!
 //! The `tar` crate splits these headers at line breaks, but values may hold some: a file capability
 //! is binary. So the headers are recorded on their way to the crate and read here by the length that
-//! each record states.
+//! each record states. The crate keeps headers of any size in memory, so this is also where they end.
 
 use std::cell::RefCell;
 use std::io::{self, Read};
 use std::rc::Rc;
+
+use crate::image::limits::MAX_HEADER_BYTES;
 
 const BLOCK: usize = 512;
 const PAX_HEADER: u8 = b'x';
@@ -30,7 +32,7 @@ struct Headers {
     is_paused: bool,
 }
 
-pub(super) struct Recorded<R> {
+pub(in crate::image) struct Recorded<R> {
     inner: R,
     recorder: Recorder,
 }
@@ -91,6 +93,11 @@ impl<R: Read> Read for Recorded<R> {
         let mut headers = self.recorder.0.borrow_mut();
         match headers.is_paused {
             true => headers.start += read as u64,
+            false if headers.bytes.len() + read > MAX_HEADER_BYTES => {
+                let limit = MAX_HEADER_BYTES >> 20;
+                let reason = format!("the headers of an entry are over the limit of {limit} MiB");
+                return Err(io::Error::other(reason));
+            }
             false => headers.bytes.extend_from_slice(&buffer[..read]),
         }
         Ok(read)

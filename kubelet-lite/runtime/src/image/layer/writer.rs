@@ -9,12 +9,14 @@
 
 use std::collections::HashSet;
 use std::fs::File;
+use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Read};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use super::entry::{Entry, Kind};
+use crate::image::limits::{MAX_ENTRIES, MAX_PATH_DEPTH};
 use runtime_contract::host::user_namespace::Ids;
 use rustix::fs::{
     AtFlags, CWD, FileType, Gid, Mode, OFlags, ResolveFlags, Timespec, Timestamps, Uid, XattrFlags,
@@ -26,16 +28,22 @@ use rustix::io::Errno;
 /// Mode of directories for which no layer has an entry.
 const IMPLIED_MODE: u32 = 0o755;
 const CAPABILITY: &str = "security.capability";
+/// Memory for directories whose times are still to be set. Beyond it they are set early, and the few
+/// that get further entries keep the time of the unpacking.
+const DIRECTORY_BYTES: usize = 32 << 20;
 
 /// Writes the entries of one layer.
 pub(super) struct Writer {
     root: OwnedFd,
     /// False without root's rights: then files belong to the user, and devices are left out.
     privileged: bool,
-    /// Paths of this layer, which its own deletions leave alone.
-    written: HashSet<PathBuf>,
+    /// Paths of this layer, which its own deletions leave alone. They are hashed with a secret key,
+    /// so that long paths take no more memory than short ones.
+    written: HashSet<u64>,
+    hasher: RandomState,
     /// Times of directories, set at the end because writing into them changes them.
     directories: Vec<(PathBuf, i64)>,
+    directory_bytes: usize,
 }
 
 impl Writer {
@@ -50,7 +58,9 @@ impl Writer {
             root,
             privileged: rustix::process::geteuid().is_root() && Ids::users().is_complete(),
             written: HashSet::new(),
+            hasher: RandomState::new(),
             directories: vec![],
+            directory_bytes: 0,
         })
     }
 
@@ -75,9 +85,12 @@ impl Writer {
         }
         if entry.kind == Kind::Directory {
             self.directories.push((entry.path.clone(), entry.mtime));
+            self.directory_bytes += size_of::<(PathBuf, i64)>() + entry.path.as_os_str().len();
+            if self.directory_bytes > DIRECTORY_BYTES {
+                self.finish();
+            }
         }
-        self.note(&entry.path);
-        Ok(())
+        self.note(&entry.path)
     }
 
     fn make(
@@ -178,7 +191,7 @@ impl Writer {
     }
 
     fn remove_lower(&self, parent: &OwnedFd, name: &Path, path: &Path) -> io::Result<()> {
-        if !self.written.contains(path) {
+        if !self.written.contains(&self.hasher.hash_one(path)) {
             return remove(parent, name);
         }
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
@@ -192,11 +205,15 @@ impl Writer {
     }
 
     /// Records a path and the directories above it as this layer's.
-    fn note(&mut self, path: &Path) {
+    fn note(&mut self, path: &Path) -> io::Result<()> {
         for ancestor in path.ancestors() {
-            if !self.written.insert(ancestor.to_owned()) {
+            if !self.written.insert(self.hasher.hash_one(ancestor)) {
                 break;
             }
+        }
+        match self.written.len() > MAX_ENTRIES {
+            true => Err(io::Error::other(format!("over the limit of {MAX_ENTRIES} entries"))),
+            false => Ok(()),
         }
     }
 
@@ -241,7 +258,8 @@ impl Writer {
     }
 
     pub(super) fn finish(&mut self) {
-        for (path, mtime) in self.directories.drain(..).rev().collect::<Vec<_>>() {
+        self.directory_bytes = 0;
+        for (path, mtime) in std::mem::take(&mut self.directories).into_iter().rev() {
             let Some(name) = path.file_name() else {
                 continue;
             };
@@ -269,6 +287,12 @@ fn make_directory(parent: &OwnedFd, name: &Path) -> io::Result<()> {
 
 /// With the mode of implied directories, whatever the process's umask.
 fn create_directory(parent: &OwnedFd, name: &Path) -> io::Result<()> {
+    // Through links a short path leads to any depth. The second half is for the path of the root.
+    let real = std::fs::read_link(format!("/proc/self/fd/{}", parent.as_raw_fd()))?;
+    if real.components().count() > 2 * MAX_PATH_DEPTH {
+        let reason = format!("over the limit of {MAX_PATH_DEPTH} nested directories");
+        return Err(io::Error::other(reason));
+    }
     let mode = Mode::from_raw_mode(IMPLIED_MODE);
     mkdirat(parent, name, mode)?;
     Ok(chmodat(parent, name, mode, AtFlags::empty())?)

@@ -2,6 +2,7 @@
 //! but loopback.
 
 mod archives;
+mod faults;
 mod layers;
 mod pulls;
 mod registry;

@@ -1,0 +1,58 @@
+//! Files that a pod or an image controls: each may be a link, a pipe, a device or huge.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::os::fd::AsRawFd;
+use std::path::Path;
+
+use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
+
+/// Reads a regular file of up to `limit` bytes, and resolves links within `root`. Blocking.
+pub fn read(root: &Path, path: &Path, limit: u64) -> io::Result<Vec<u8>> {
+    // Only looked at until its type is known: to open a device can have effects.
+    let flags = OFlags::PATH | OFlags::CLOEXEC;
+    let root = openat(CWD, root, flags | OFlags::DIRECTORY, Mode::empty())?;
+    let found = File::from(openat2(root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)?);
+    let metadata = found.metadata()?;
+    if !metadata.is_file() || metadata.len() > limit {
+        return Err(io::Error::other(format!("not a regular file of up to {limit} bytes")));
+    }
+    let mut bytes = Vec::new();
+    let file = File::open(format!("/proc/self/fd/{}", found.as_raw_fd()))?;
+    file.take(limit).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+/// True if `path` is a regular file with exactly this content. Blocking.
+pub fn holds(path: &Path, content: &[u8]) -> bool {
+    let (Some(directory), Some(name)) = (path.parent(), path.file_name()) else {
+        return false;
+    };
+    read(directory, Path::new(name), content.len() as u64).is_ok_and(|found| found == content)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use rustix::fs::{FileType, mknodat};
+
+    use super::*;
+
+    #[test]
+    fn only_small_regular_files_within_the_root_are_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path();
+        std::fs::write(root.join("file"), "four").unwrap();
+        symlink("/file", root.join("link")).unwrap();
+        mknodat(CWD, root.join("pipe"), FileType::Fifo, Mode::RUSR, 0).unwrap();
+        File::create(root.join("huge")).unwrap().set_len(1 << 30).unwrap();
+        assert_eq!(read(root, Path::new("link"), 4).unwrap(), b"four");
+        for name in ["pipe", "huge", "."] {
+            let error = read(root, Path::new(name), 4).unwrap_err();
+            assert_eq!(error.to_string(), "not a regular file of up to 4 bytes", "{name}");
+        }
+        assert!(holds(&root.join("file"), b"four"));
+        assert!(!holds(&root.join("file"), b"fou") && !holds(&root.join("pipe"), b""));
+    }
+}
