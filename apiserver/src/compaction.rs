@@ -3,6 +3,9 @@
 //! All apiservers of a cluster share one key whose version counts the rounds. The server that
 //! writes the next round compacts to the revision that the previous round recorded; the others only
 //! read the new state. So history covers between one and two intervals.
+//!
+//! A store without space refuses that key too. It is compacted to its newest revision instead, as soon as
+//! it refuses a write.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +15,7 @@ use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, PutRequest, RangeRequest, RequestOp,
     ResponseOp, Store, Txn,
 };
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 /// The shared key, with upstream's name and contents.
@@ -19,6 +23,9 @@ pub const KEY: &[u8] = b"compact_rev_key";
 
 /// Time between rounds, as upstream.
 pub const INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// Least time between compactions of a full store, each of which takes a little space in its log.
+const FULL_PAUSE: Duration = Duration::from_secs(2);
 
 /// The revision in the shared key's value, to which the store is compacted; 0 for none.
 pub fn revision_of(value: &[u8]) -> i64 {
@@ -34,21 +41,53 @@ struct Round {
     revision: i64,
 }
 
-/// Compacts once in each `interval`; never if it is zero.
-pub async fn run(store: Arc<dyn Store>, interval: Duration, cancel: CancellationToken) {
+/// Compacts once in each `interval`, and when `full` is notified; never if the interval is zero.
+pub async fn run(
+    store: Arc<dyn Store>,
+    interval: Duration,
+    full: Arc<Notify>,
+    cancel: CancellationToken,
+) {
     if interval.is_zero() {
         return;
     }
-    let mut round = Round::default();
+    let (mut round, mut emptied) = (Round::default(), 0);
     loop {
-        tokio::select! {
+        let stepped = tokio::select! {
             () = cancel.cancelled() => return,
-            () = tokio::time::sleep(interval) => {}
+            () = full.notified() => Err(store_contract::Error::NoSpace),
+            () = tokio::time::sleep(interval) => step(&*store, round).await,
+        };
+        let outcome = match stepped {
+            Err(store_contract::Error::NoSpace) => {
+                let outcome = drop_history(&*store, emptied).await;
+                cancel.run_until_cancelled(tokio::time::sleep(FULL_PAUSE)).await;
+                outcome.map(|revision| emptied = revision)
+            }
+            stepped => stepped.map(|next| round = next),
+        };
+        if let Err(error) = outcome {
+            tracing::warn!(%error, "the store's history was not compacted");
         }
-        match step(&*store, round).await {
-            Ok(next) => round = next,
-            Err(error) => tracing::warn!(%error, "the store's history was not compacted"),
-        }
+    }
+}
+
+/// Compacts to the newest revision, unless that is `emptied` still, and returns it. Needs no space.
+async fn drop_history(store: &dyn Store, emptied: i64) -> Result<i64, store_contract::Error> {
+    let read = RangeRequest { range: KeyRange::single(KEY), ..RangeRequest::default() };
+    let revision = store.range(read).await?.header.revision;
+    if revision != emptied {
+        compact(store, revision).await?;
+        tracing::info!(revision, "the store is full, so its history was dropped");
+    }
+    Ok(revision)
+}
+
+/// Another server may have compacted further already.
+async fn compact(store: &dyn Store, revision: i64) -> Result<(), store_contract::Error> {
+    match store.compact(revision).await {
+        Ok(_) | Err(store_contract::Error::Compacted { .. }) => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
@@ -73,10 +112,7 @@ async fn step(store: &dyn Store, round: Round) -> Result<Round, store_contract::
     let revision = answer.header.revision;
     if answer.succeeded {
         if round.revision > 0 {
-            match store.compact(round.revision).await {
-                Ok(_) | Err(store_contract::Error::Compacted { .. }) => {}
-                Err(error) => return Err(error),
-            }
+            compact(store, round.revision).await?;
         }
         return Ok(Round { version: round.version + 1, revision });
     }

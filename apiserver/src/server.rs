@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
 use crate::background::Background;
-use crate::bootstrap::{self, BootstrapError, Existing, Peers};
+use crate::bootstrap::{self, BootstrapError, Existing, Peers, StartWrites};
 use crate::cache::ReflectorError;
 use crate::chain::handle;
 use crate::compaction;
@@ -88,8 +88,8 @@ impl ApiServer {
         let stopping = CancellationToken::new();
         let tasks = Background::default();
         tasks.spawn(registry.reflector.clone().run(watcher, stopping.clone()));
-        let compaction = config.compaction_interval;
-        tasks.spawn(compaction::run(config.store.clone(), compaction, stopping.clone()));
+        let (interval, full) = (config.compaction_interval, registry.storage.full.clone());
+        tasks.spawn(compaction::run(config.store.clone(), interval, full, stopping.clone()));
         let gate = Gate {
             authentication: Arc::new(config.access.authentication),
             audit: config.access.audit.map(Arc::new),
@@ -120,10 +120,15 @@ impl ApiServer {
         let endpoints = if config.shares_store { Existing::Keep } else { Existing::Replace };
         let server = Self { state, tasks, peers };
         let (registry, stopping) = (&server.state.registry, server.state.stopping.clone());
-        tokio::try_join!(
-            bootstrap::reconcile_roles(registry, &*config.store, config.access.default_roles),
-            bootstrap::run(registry, config.advertise, &network, endpoints),
-        )?;
+        let writes = StartWrites {
+            peers: server.peers.clone(),
+            roles: config.access.default_roles,
+            network: network.clone(),
+            endpoints,
+        };
+        if !writes.attempt().await? {
+            server.tasks.spawn(stopping.clone().run_until_cancelled_owned(writes.catch_up()));
+        }
         let own = server.peers.own.subscribe();
         let keep = bootstrap::keep(registry.clone(), own, endpoints, network, stopping.clone());
         server.tasks.spawn(keep);

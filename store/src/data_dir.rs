@@ -9,6 +9,7 @@
 //!  wal.synced     how far the log is synced
 //!  member         keeps etcd from starting here: it would need a directory of this name, and begin
 //!                 an empty cluster in it
+//!  reserve.0, .1  empty space that the log gets when the disk is full
 //!  sled/          applied state, disposable
 //!  restoring/     a restore in progress, or an interrupted one
 //! ```
@@ -22,7 +23,7 @@ use rustix::fs::FlockOperation;
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
-use crate::disk::{Disk, OsDisk, sync_above};
+use crate::disk::{Disk, OsDisk, is_out_of_space, sync_above};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
 
@@ -123,6 +124,15 @@ impl DataDir {
     /// True if `path` is a member's data directory already.
     pub fn is_known(path: &Path) -> bool {
         path.join(MEMBER).exists()
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// The files that hold space for the log.
+    pub fn reserve(&self) -> [PathBuf; 2] {
+        ["reserve.0", "reserve.1"].map(|name| self.path.join(name))
     }
 
     pub fn wal(&self) -> PathBuf {
@@ -297,10 +307,11 @@ fn lock(dir: &Path) -> Result<File, OpenError> {
         }
         Err(error) => return Err(io_error("lock", &path)(error)),
     }
-    file.set_len(0)
-        .and_then(|()| writeln!(file, "{}", std::process::id()))
-        .map_err(io_error("write", &path))?;
-    Ok(file)
+    match file.set_len(0).and_then(|()| writeln!(file, "{}", std::process::id())) {
+        Err(error) if !is_out_of_space(&error) => Err(io_error("write", &path)(error)),
+        // A member starts on a full disk, without its pid in the file.
+        Ok(()) | Err(_) => Ok(file),
+    }
 }
 
 /// Locks a file of a data directory; false if another process keeps it. A process that was killed a moment

@@ -55,6 +55,16 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         sync_directory(dir)
     }
+
+    /// Bytes that can still be written in `dir`; `None` if that is unknown.
+    fn available(&self, _dir: &Path) -> Option<u64> {
+        None
+    }
+}
+
+/// True if the file system, or the user's share of it, is full.
+pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 /// A file open for writing.
@@ -92,6 +102,12 @@ impl Disk for OsDisk {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         std::fs::remove_file(path)
+    }
+
+    fn available(&self, dir: &Path) -> Option<u64> {
+        // A file system without a size tells zeros.
+        let about = rustix::fs::statvfs(dir).ok().filter(|about| about.f_blocks > 0)?;
+        Some(about.f_bavail.saturating_mul(about.f_frsize))
     }
 }
 

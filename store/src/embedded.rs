@@ -28,7 +28,7 @@ use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
 use crate::histogram::Histogram;
-use crate::maintenance::Proposals;
+use crate::maintenance::{Proposals, Reserve};
 use crate::peer::{Forwarder, Links};
 use crate::published::Published;
 use crate::raft::log::LogStore;
@@ -94,6 +94,8 @@ pub(crate) struct OnDisk {
     pub(crate) dir: DataDir,
     pub(crate) snapshots: SnapshotDir,
     pub(crate) wal: Wal,
+    /// `None` on a disk that does not tell its space.
+    reserve: Option<Arc<Reserve>>,
     /// The writer of the write-behind database; unset if the database cannot be opened.
     pub(crate) write_behind: OnceLock<BackgroundWriter>,
 }

@@ -8,6 +8,7 @@ mod objects;
 mod peers;
 mod roles;
 mod run;
+mod start;
 mod write;
 
 pub use addresses::other_ranges;
@@ -15,6 +16,6 @@ pub use api_services::{keep as keep_api_services, report_availability};
 pub use authentication::publish as publish_authentication;
 pub use flow_schemas::keep as keep_flow_schemas;
 pub use peers::Peers;
-pub use roles::reconcile as reconcile_roles;
-pub use run::{BootstrapError, keep, run};
+pub use run::{BootstrapError, keep};
+pub use start::StartWrites;
 pub use write::Existing;

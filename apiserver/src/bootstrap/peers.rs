@@ -42,13 +42,35 @@ impl Peers {
     pub async fn run(self, stop: CancellationToken) {
         let mut lease = None;
         while let Some(outcome) = stop.run_until_cancelled(self.follow(&mut lease)).await {
-            let Err(error) = outcome else { continue };
-            tracing::warn!(%error, "cannot keep this server in the endpoints of the Service kubernetes");
+            let outcome = match outcome {
+                Ok(()) => continue,
+                Err(store_contract::Error::NoSpace) => {
+                    stop.run_until_cancelled(self.serve_unlisted()).await.unwrap_or(Ok(()))
+                }
+                Err(error) => Err(error),
+            };
+            if let Err(error) = outcome {
+                tracing::warn!(%error, "cannot keep this server in the endpoints of the Service kubernetes");
+            }
             stop.run_until_cancelled(tokio::time::sleep(RETRY_PAUSE)).await;
         }
         if let Some(lease) = lease {
             let _ = tokio::time::timeout(LEAVE_TIMEOUT, self.store.lease_revoke(lease)).await;
         }
+    }
+
+    /// Counts this apiserver as serving although a full store has refused its key, so that its start ends.
+    async fn serve_unlisted(&self) -> Result<(), store_contract::Error> {
+        let own = *self.own.borrow();
+        let range = KeyRange::prefix(PREFIX);
+        let list = RangeRequest { range, keys_only: true, ..RangeRequest::default() };
+        let keys = self.store.range(list).await?.kvs;
+        let listed = keys.iter().filter_map(|kv| address_of(&kv.key, own.port()));
+        let all: Vec<_> = listed.filter(|other| *other != own).chain([own]).collect();
+        if *self.serving.borrow() != all {
+            self.serving.send_replace(all);
+        }
+        Ok(())
     }
 
     /// Returns when this apiserver has another address. The key of the former one expires.

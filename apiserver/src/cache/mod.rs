@@ -23,6 +23,8 @@ mod reflector;
 mod resource_cache;
 mod ring;
 pub mod table_row;
+#[cfg(test)]
+mod watch_test;
 mod watchers;
 
 pub use change::{Change, ChangeType, frame};

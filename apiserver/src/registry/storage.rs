@@ -8,6 +8,7 @@ use store_contract::{
     Compare, CompareResult, CompareTarget, DeleteRangeRequest, KeyRange, KeyValue, PutRequest,
     RangeRequest, RequestOp, ResponseOp, Store, Txn,
 };
+use tokio::sync::Notify;
 
 /// A key outside of the registry; ranging over it returns only the revision.
 const REVISION_PROBE: &[u8] = b"compact_rev_key";
@@ -54,11 +55,13 @@ pub enum Committed {
 #[derive(Clone)]
 pub struct Storage {
     store: Arc<dyn Store>,
+    /// Notified when the store has refused a write for lack of space.
+    pub full: Arc<Notify>,
 }
 
 impl Storage {
     pub fn new(store: Arc<dyn Store>) -> Self {
-        Self { store }
+        Self { store, full: Arc::default() }
     }
 
     /// Reads one key (linearizable).
@@ -106,7 +109,11 @@ impl Storage {
         companions: Vec<Companion>,
     ) -> Result<Committed, store_contract::Error> {
         let claims: Vec<Bytes> = commit.claims.iter().map(|(key, _)| key.clone()).collect();
-        let answer = self.store.txn(transaction(commit, companions)).await?;
+        let answer = self.store.txn(transaction(commit, companions)).await;
+        if matches!(answer, Err(store_contract::Error::NoSpace)) {
+            self.full.notify_one();
+        }
+        let answer = answer?;
         if answer.succeeded {
             return Ok(Committed::At(answer.header.revision));
         }
@@ -179,7 +186,14 @@ pub fn refused(error: store_contract::Error) -> Status {
             Status::new(504, resources::status::Reason::Timeout, format!("Timeout: {error}"))
                 .retry_after(1)
         }
-        E::NoSpace => Status::new(507, resources::status::Reason::Unknown, error.to_string()),
+        E::NoSpace => Status::new(
+            507,
+            resources::status::Reason::Unknown,
+            format!(
+                "{error}: the cluster is read-only, because a server's disk or the store's quota is \
+                 full; free disk space or delete objects, and it goes on by itself"
+            ),
+        ),
         E::Stopped | E::TooManyRequests => Status::unavailable(error.to_string()).retry_after(1),
         E::EmptyKey
         | E::KeyNotFound

@@ -14,6 +14,7 @@ mod deletion;
 mod dry_run;
 mod encodings;
 mod extensions;
+mod full_store;
 mod jobs;
 mod listener;
 mod lists;

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Arc;
+use std::time::Duration;
 
 use store::remote::Remote;
-use store::{PutRequest, Store};
+use store::{DeleteRangeRequest, KeyRange, PutRequest, Store};
 
 use super::document;
 use super::hosts::Hosts;
@@ -13,12 +13,14 @@ use super::load::contents;
 use crate::member::{Member, until};
 
 const FULL: &str = "The disk or the quota is full";
-/// Room for little more than the log's first segment.
+/// Room for the reserve and a few segments of the log.
 const SMALL: &str = "size=100m";
 const LARGE: &str = "size=600m";
 const VALUE_BYTES: usize = 1 << 20;
 /// More values than fit on the small disk.
 const TRIES: usize = 400;
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A tmpfs mounted at a path. Unmounted when dropped.
 struct Disk(PathBuf);
@@ -36,6 +38,13 @@ impl Disk {
         Self(place)
     }
 
+    /// Takes the last byte, as another program would.
+    fn take_the_rest(&self) {
+        let mut filler = std::fs::File::create(self.0.join("filler")).expect("made");
+        let error = std::io::copy(&mut std::io::repeat(1), &mut filler).expect_err("it has an end");
+        assert_eq!(error.kind(), std::io::ErrorKind::StorageFull);
+    }
+
     fn make_room(&self) {
         assert!(run("mount", &["-o", &format!("remount,{LARGE}")], &self.0));
     }
@@ -47,56 +56,79 @@ impl Drop for Disk {
     }
 }
 
-/// Puts large values until one is refused or `done`; returns the number acknowledged.
-async fn fill(store: &Arc<Remote>, mut done: impl FnMut() -> bool) -> usize {
+fn put(key: &str, bytes: usize) -> PutRequest {
+    PutRequest { key: key.to_owned().into(), value: vec![1; bytes].into(), ..PutRequest::default() }
+}
+
+/// Puts large values until one is refused for lack of space; returns the number acknowledged.
+async fn fill(store: &Remote) -> usize {
     for number in 0..TRIES {
-        let (key, value) = (format!("{number:03}").into(), vec![1; VALUE_BYTES].into());
-        let put = PutRequest { key, value, ..PutRequest::default() };
-        if done() || store.put(put).await.is_err() {
+        if let Err(error) = store.put(put(&format!("{number:03}"), VALUE_BYTES)).await {
+            assert_eq!(error, store::Error::NoSpace);
             return number;
         }
     }
     panic!("the disk never was full");
 }
 
-/// Waits until the member has exited, and checks that it names the full disk.
-fn wait_disk_full(member: &mut Member, hosts: &Hosts) {
-    let status = until("the end of the member", || member.ended());
-    let log = member.log();
-    assert_eq!(status.code(), Some(1), "{log}");
-    assert!(log.contains("No space left on device"), "{log}");
-    assert!(log.contains(&hosts.data('a').display().to_string()), "{log}");
+/// Deletes the first value and compacts, which a full disk allows.
+async fn delete_and_compact(store: &Remote) {
+    let first = DeleteRangeRequest { range: KeyRange::single("000"), prev_kv: false };
+    let deleted = store.delete_range(first).await.expect("a delete needs no space");
+    assert_eq!(deleted.deleted, 1);
+    store.compact(deleted.header.revision).await.expect("a compaction needs no space");
+}
+
+/// Waits until a put is accepted.
+async fn put_when_there_is_room(store: &Remote) {
+    let putting = async {
+        while let Err(error) = store.put(put("after", 1)).await {
+            assert_eq!(error, store::Error::NoSpace);
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, putting).await.expect("the alarm clears");
+}
+
+/// Waits until the member has named its full disk.
+fn wait_disk_full(member: &Member, hosts: &Hosts) {
+    let line = format!("the disk of {} is full", hosts.data('a').display());
+    until("the report of the full disk", || member.log().contains(&line).then_some(()));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_full_disk_stops_a_member_and_loses_nothing() {
+async fn a_member_on_a_full_disk_is_read_only_and_starts_again() {
     let hosts = Hosts::new();
     let disk = Disk::small(hosts.data('a'));
     let first = document::first_start();
     let (before, after) = first.split_once(",b=").expect("it has others");
     let (_, after) = after.split_once(' ').expect("more follows");
     let mut members = hosts.start_all(&['a'], &format!("{before} {after}"));
-    let acknowledged = fill(&hosts.connect('a').await, || false).await;
-    wait_disk_full(&mut members[0], &hosts);
-    disk.make_room();
+    let acknowledged = fill(&*hosts.connect('a').await).await;
+    wait_disk_full(&members[0], &hosts);
+    assert_eq!(members[0].ended(), None, "{}", members[0].log());
+    members[0].end("-KILL");
+    disk.take_the_rest();
     let _again = hosts.start_all(&['a'], &document::command(FULL, "coracle store"));
-    let (_, there) = contents(&*hosts.connect('a').await, 0).await;
-    // One more may have been written without an answer.
-    assert!([acknowledged, acknowledged + 1].contains(&there.len()), "{acknowledged}");
+    let store = hosts.connect('a').await;
+    assert_eq!(contents(&store, 0).await.1.len(), acknowledged);
+    delete_and_compact(&store).await;
+    disk.make_room();
+    put_when_there_is_room(&store).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_whose_disk_is_full_stops_and_the_others_go_on() {
+async fn one_full_disk_makes_all_members_read_only_until_there_is_room() {
     let hosts = Hosts::new();
     let disk = Disk::small(hosts.data('a'));
     let mut members = hosts.start_all(&['a', 'b', 'c'], &document::first_start());
     let store = hosts.connect('b').await;
-    let acknowledged = fill(&store, || members[0].ended().is_some()).await;
-    wait_disk_full(&mut members[0], &hosts);
-    let put = PutRequest { key: "after".into(), value: "1".into(), ..PutRequest::default() };
-    store.put(put).await.expect("the others go on");
+    let acknowledged = fill(&store).await;
+    wait_disk_full(&members[0], &hosts);
+    delete_and_compact(&store).await;
     disk.make_room();
-    let _again = hosts.start_all(&['a'], &document::command(FULL, "coracle store"));
+    put_when_there_is_room(&store).await;
+    assert_eq!(members[0].ended(), None, "{}", members[0].log());
     let (_, there) = contents(&*hosts.connect('a').await, 0).await;
-    assert!(there.len() > acknowledged && there.contains_key("after"), "{acknowledged}");
+    assert!(there.len() == acknowledged && there.contains_key("after"), "{acknowledged}");
 }

@@ -17,8 +17,9 @@ use crate::auth::Tokens;
 use crate::auto_traits::Checked;
 use crate::config::Config;
 use crate::data_dir::DataDir;
+use crate::disk::Disk;
 use crate::lease::{self, Lessor};
-use crate::maintenance::{self, Proposals};
+use crate::maintenance::{self, Proposals, Reserve};
 use crate::membership::{self, Plan};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
@@ -82,6 +83,9 @@ impl Embedded {
         let machine = match &disk {
             None => StateMachine::in_memory(identity, Arc::clone(&published)),
             Some(disk) => {
+                if let Some(reserve) = &disk.reserve {
+                    published.space.keep_reserve(Arc::clone(reserve), known);
+                }
                 let home = disk.snapshots.clone();
                 let start = start::prepare(disk, &log, &published, config.write_behind)?;
                 if config.cluster.force_new {
@@ -158,8 +162,13 @@ fn open_files(
     choose: impl FnOnce() -> Identity,
 ) -> Result<(LogStore, OnDisk), OpenError> {
     let dir = DataDir::open(&*config.disk, path, config.wal_dir.as_deref(), choose)?;
+    let reserve = Reserve::open(&config.disk, &dir, config.wal_segment_bytes).map(Arc::new);
+    let log_disk: Arc<dyn Disk> = match reserve.clone() {
+        Some(reserve) => reserve,
+        None => config.disk.clone(),
+    };
     let options = wal::Options {
-        disk: Arc::clone(&config.disk),
+        disk: log_disk,
         segment_bytes: config.wal_segment_bytes,
         fsync: config.fsync,
         mark: dir.wal_mark(),
@@ -168,7 +177,7 @@ fn open_files(
     let recovered = wal::recover(&dir.wal(), options)?;
     let log = LogStore::recovered(recovered.log, recovered.wal.clone());
     let snapshots = SnapshotDir::on(Arc::clone(&config.disk), dir.snapshots());
-    Ok((log, OnDisk { dir, snapshots, wal: recovered.wal, write_behind: OnceLock::new() }))
+    Ok((log, OnDisk { dir, snapshots, wal: recovered.wal, reserve, write_behind: OnceLock::new() }))
 }
 
 async fn force_new(

@@ -20,6 +20,10 @@ impl Embedded {
         while self.sweep_step().await? {
             tokio::task::yield_now().await;
         }
+        let space = &self.published.space;
+        if space.reserve().is_some_and(|reserve| !reserve.fits_snapshot(space.in_use())) {
+            return Err(Error::NoSpace);
+        }
         let target = self.published.applied_index();
         for _ in 0..SNAPSHOT_ATTEMPTS {
             let triggered = self.raft.trigger().snapshot().await;

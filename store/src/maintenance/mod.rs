@@ -11,12 +11,14 @@ mod checks;
 mod compactor;
 mod consistency;
 mod defragment;
+mod full_disk;
 mod hashes;
 mod measures;
 mod proposals;
 pub(crate) mod quota;
 mod quota_check;
 mod reclaim;
+mod reserve;
 mod settings;
 mod space;
 mod stalled_disk;
@@ -27,11 +29,14 @@ pub use settings::*;
 
 pub(crate) use measures::Measures;
 pub(crate) use proposals::Proposals;
+pub(crate) use reserve::Reserve;
 pub(crate) use space::Space;
 pub(crate) use stalled_disk::disk_stalls;
 pub(crate) use start::start;
 
 #[cfg(test)]
 mod cluster_test;
+#[cfg(test)]
+mod full_disk_test;
 #[cfg(test)]
 mod maintenance_test;

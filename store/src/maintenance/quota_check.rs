@@ -2,6 +2,7 @@
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tokio::sync::watch;
 
 use super::quota;
 use crate::Error;
@@ -16,22 +17,32 @@ impl Embedded {
         space.in_use().max(space.snapshot_bytes())
     }
 
-    /// Refuses commands that an alarm or the quota forbids. Raises the NOSPACE alarm if the quota
-    /// is exceeded.
+    /// True while the NOSPACE alarm of any member is raised.
+    pub fn out_of_space(&self) -> watch::Receiver<bool> {
+        self.published.space.alarmed.subscribe()
+    }
+
+    /// True if the quota or the disk has no room for a command of `cost`.
+    fn lacks_room(&self, cost: u64) -> bool {
+        quota::exceeds(self.config.maintenance.quota(), self.used_bytes(), cost)
+            || (cost > 0 && self.published.space.is_disk_full())
+    }
+
+    /// Refuses commands that an alarm, the quota or a full disk forbids. Raises the NOSPACE alarm
+    /// for the last two.
     pub(crate) async fn check_quota(&self, command: &Command) -> Result<(), Error> {
         quota::permit(&self.published.state.load().side.alarms, command)?;
-        let cost = quota::cost(command);
-        if !quota::exceeds(self.config.maintenance.quota(), self.used_bytes(), cost) {
+        if !self.lacks_room(quota::cost(command)) {
             return Ok(());
         }
         self.raise_no_space().await;
         Err(Error::NoSpace)
     }
 
-    /// Raises the alarm if what this member applied has used up its quota. As in etcd, a member
-    /// with a smaller quota than the one that took the write raises its own alarm.
+    /// Raises the alarm if what this member applied has used up its quota or its disk. As in etcd,
+    /// a member with a smaller quota than the one that took the write raises its own alarm.
     pub(super) async fn raise_if_full(&self) {
-        if quota::exceeds(self.config.maintenance.quota(), self.used_bytes(), 1) {
+        if self.lacks_room(1) {
             self.raise_no_space().await;
         }
     }
@@ -48,7 +59,15 @@ impl Embedded {
                 return;
             }
             let (used, quota) = (self.used_bytes(), self.config.maintenance.quota());
-            tracing::warn!(used, quota, "the quota is used up; raising the NOSPACE alarm");
+            match self.disk.as_ref().filter(|_| self.published.space.is_disk_full()) {
+                Some(disk) => tracing::warn!(
+                    "the disk of {} is full; raising the NOSPACE alarm until there is room",
+                    disk.dir.path().display()
+                ),
+                None => {
+                    tracing::warn!(used, quota, "the quota is used up; raising the NOSPACE alarm")
+                }
+            }
             if let Err(error) = self.propose(Command::Alarm { raise: true, alarm }).await {
                 tracing::warn!(%error, "the NOSPACE alarm is not raised yet");
             }

@@ -3,7 +3,7 @@
 //! ```text
 //!  compaction ──► superseded values freed, a step at a time between writes
 //!             ──► a snapshot, if that halves what is on disk: the log before it is purged
-//!             ──► alarm taken back, if enough of the quota is free
+//!             ──► alarm taken back, if enough of the quota and of the disk is free
 //! ```
 //!
 //! Each step holds the state machine for less than a millisecond; a snapshot is written beside it
@@ -130,8 +130,9 @@ impl Embedded {
         let gone = |id| leads && membership.get_node(&id).is_none();
         let me = self.published.identity.member_id;
         let (quota, used) = (self.config.maintenance.quota(), self.used_bytes());
-        let full = self.published.space.was_full();
-        for alarm in quota::to_clear(&state.side.alarms, me, quota, used, full, gone) {
+        let space = &self.published.space;
+        let was_full = space.was_full() && !space.is_disk_full();
+        for alarm in quota::to_clear(&state.side.alarms, me, quota, used, was_full, gone) {
             tracing::info!(used, quota, member = alarm.member_id, "there is space again");
             self.propose(Command::Alarm { raise: false, alarm }).await?;
         }

@@ -6,12 +6,13 @@
 //! until [`super::reclaim`] writes a new snapshot. The write-behind database does not count: it is
 //! disposable, and rebuilt when it is mostly holes.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use tokio::sync::{Mutex, Notify};
+use tokio::sync::{Mutex, Notify, watch};
 
+use super::reserve::Reserve;
 use super::settings::Settings;
 use crate::alarm::AlarmKind;
 use crate::mvcc::State;
@@ -21,13 +22,17 @@ use crate::mvcc::State;
 pub struct Space {
     /// Set once, before the member serves requests.
     settings: OnceLock<Settings>,
+    /// Unset for a member in memory, and on a disk that does not tell its space.
+    reserve: OnceLock<Arc<Reserve>>,
+    /// True while any member's NOSPACE alarm is raised.
+    pub(super) alarmed: watch::Sender<bool>,
     in_use: AtomicU64,
     snapshot_bytes: AtomicU64,
     /// The last compact revision.
     compacted: AtomicI64,
     /// Notified when there may be space to reclaim.
     pub(super) changed: Notify,
-    /// True once the quota was exceeded, as far as this process knows.
+    /// True once the quota or the disk was full, as far as this process knows.
     was_full: AtomicBool,
     /// Number of stalls of the log's disk.
     stalls: AtomicU64,
@@ -39,6 +44,23 @@ impl Space {
     pub(super) fn configure(&self, settings: &Settings) {
         // Settings are set once: a member starts once.
         let _ = self.settings.set(settings.clone());
+    }
+
+    /// Sets the reserve, before anything is applied. `is_restart` is false at a member's first start.
+    pub(crate) fn keep_reserve(&self, reserve: Arc<Reserve>, is_restart: bool) {
+        // The disk was full before, and the alarm may be in a part of the log that is applied later.
+        if is_restart && !reserve.is_whole() {
+            self.note_full();
+        }
+        self.reserve.get_or_init(|| reserve);
+    }
+
+    pub(crate) fn reserve(&self) -> Option<&Arc<Reserve>> {
+        self.reserve.get()
+    }
+
+    pub(super) fn is_disk_full(&self) -> bool {
+        self.reserve().is_some_and(|reserve| reserve.is_full())
     }
 
     /// `--snapshot-count`, if set.
@@ -60,12 +82,18 @@ impl Space {
     pub fn observe(&self, state: &State) {
         let before = self.in_use.swap(state.size(), Ordering::Relaxed);
         let compacted = self.compacted.swap(state.compacted, Ordering::Relaxed) != state.compacted;
-        let alarms = &state.side.alarms;
+        let alarmed = state.side.alarms.any(AlarmKind::NoSpace);
+        if *self.alarmed.borrow() != alarmed {
+            self.alarmed.send_replace(alarmed);
+        }
+        if let Some(reserve) = self.reserve() {
+            reserve.written.notify_one();
+        }
         let full = self.settings.get().and_then(Settings::quota).is_some_and(|quota| {
             // Once: when the quota is passed.
             before < quota && state.size() >= quota
         });
-        if compacted || full || (!alarms.is_empty() && alarms.any(AlarmKind::NoSpace)) {
+        if compacted || full || alarmed || self.is_disk_full() {
             self.changed.notify_one();
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::{auto_compaction, checks, reclaim, stalled_disk};
+use super::{auto_compaction, checks, full_disk, reclaim, stalled_disk};
 use crate::alarm::{Alarm, AlarmKind};
 use crate::embedded::Embedded;
 
@@ -16,10 +16,11 @@ pub(crate) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     space.configure(&store.config.maintenance);
     let (member_id, state) = (store.published.identity.member_id, store.published.state.load());
     if state.side.alarms.has(Alarm { kind: AlarmKind::NoSpace, member_id }) {
-        // Raised before this process started: most likely because of the quota.
+        // Raised before this process started: most likely for lack of space.
         space.note_full();
     }
     reclaim::start(store, tasks, stop);
+    full_disk::start(store, tasks, stop);
     auto_compaction::start(store, tasks, stop);
     checks::start(store, tasks, stop);
     stalled_disk::start(store, tasks, stop);

@@ -16,6 +16,8 @@ use openraft::{EntryPayload, OptionalSend};
 use super::types::*;
 use crate::auth;
 use crate::command::{Command, Envelope};
+use crate::disk::is_out_of_space;
+use crate::maintenance::Reserve;
 use crate::meters;
 use crate::mvcc::{Applied, Changes, Identity, Machine, State};
 use crate::published::Published;
@@ -355,7 +357,13 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             state: self.machine.state().clone(),
             snapshots: self.snapshots.clone(),
             kept: Arc::clone(&self.snapshot),
+            may_wait_for: None,
         }
+    }
+
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder> {
+        let may_wait_for = self.published.space.reserve().filter(|_| !force).cloned();
+        Some(Builder { may_wait_for, ..self.get_snapshot_builder().await })
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, image: Image) -> io::Result<()> {
@@ -391,13 +399,32 @@ pub struct Builder {
     state: State,
     snapshots: Option<SnapshotDir>,
     kept: Arc<Mutex<Option<Kept>>>,
+    /// The disk's reserve, if the snapshot may be put off for lack of space.
+    may_wait_for: Option<Arc<Reserve>>,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for Builder {
     type SnapshotData = Image;
 
-    /// Returns when the snapshot is durable, because Raft purges its log then.
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<TypeConfig, Image>> {
+        let Some(reserve) = self.may_wait_for.clone() else { return self.write().await };
+        let bytes = self.state.size();
+        if reserve.fits_snapshot(bytes) {
+            match self.write().await {
+                Err(error) if is_out_of_space(&error) => {}
+                written => return written,
+            }
+        }
+        tracing::warn!(bytes, "the disk has no room for a snapshot; the log is kept instead");
+        // An error would stop Raft. It ignores a snapshot that covers no entry, and purges nothing.
+        let (meta, snapshot) = (SnapshotMeta::default(), Image::Memory(Box::default()));
+        Ok(SnapshotOf::<TypeConfig, Image> { meta, snapshot })
+    }
+}
+
+impl Builder {
+    /// Returns when the snapshot is durable, because Raft purges its log then.
+    async fn write(&mut self) -> io::Result<SnapshotOf<TypeConfig, Image>> {
         let image = match self.snapshots.clone() {
             None => Image::Memory(Box::new(self.state.clone())),
             Some(snapshots) => {
