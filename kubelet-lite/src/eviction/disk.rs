@@ -7,7 +7,7 @@ use crate::checkpoint::blocking;
 use crate::layout::Layout;
 use crate::pod::types::Pod;
 use crate::runtime::host::disk::usage;
-use crate::runtime::{ContainerState, Error, Runtime};
+use crate::runtime::{ContainerState, Runtime};
 
 /// Bytes by name.
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub struct PodUsage {
 }
 
 impl PodUsage {
-    pub async fn measure(layout: &Layout, runtime: &dyn Runtime, pod: &Pod) -> Result<Self, Error> {
+    pub async fn measure(layout: &Layout, runtime: &dyn Runtime, pod: &Pod) -> Self {
         let walk = async |path: PathBuf| blocking(move || usage(&path)).await;
         let mut found = Self::default();
         for volume in &pod.spec.volumes {
@@ -29,14 +29,18 @@ impl PodUsage {
                     .insert(volume.name.clone(), walk(layout.volume(pod.uid(), volume)).await);
             }
         }
-        let (_, mut containers) = runtime.pod(pod.uid()).await?;
+        // Volumes count against their limits even while the runtime does not answer.
+        let (_, mut containers) = runtime.pod(pod.uid()).await.unwrap_or_else(|error| {
+            tracing::warn!(pod = pod.key(), %error, "containers not measured");
+            Default::default()
+        });
         containers.retain(|container| container.state == ContainerState::Running);
         for container in containers {
             let layer = runtime.writable_layer_bytes(&container.id).await.unwrap_or(0);
             let logs = walk(layout.pod_logs(pod).join(&container.name)).await;
             found.containers.insert(container.name, layer + logs);
         }
-        Ok(found)
+        found
     }
 
     pub fn total(&self) -> u64 {

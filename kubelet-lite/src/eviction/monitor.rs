@@ -103,7 +103,7 @@ async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> Result<u64, Error>
             };
             blocking(read).await
         }
-        Signal::Disk => PodUsage::measure(&shared.layout, &*runtime, pod).await?.total(),
+        Signal::Disk => PodUsage::measure(&shared.layout, &*runtime, pod).await.total(),
         Signal::Inodes | Signal::Pids => 0,
     })
 }
@@ -116,10 +116,8 @@ async fn enforce_limits(shared: &Shared) {
                 continue;
             }
             let usage = PodUsage::measure(&shared.layout, &*shared.config.runtime, &pod).await;
-            match usage.map(|usage| limits::exceeded(&pod, &usage)) {
-                Ok(Some(message)) => handle.disrupt(Disruption::at_once(REASON, message)),
-                Ok(None) => {}
-                Err(error) => tracing::warn!(pod = pod.key(), %error, "pod not measured"),
+            if let Some(message) = limits::exceeded(&pod, &usage) {
+                handle.disrupt(Disruption::at_once(REASON, message));
             }
         }
     }

@@ -16,17 +16,15 @@ use crate::eviction::disk::PodUsage;
 use crate::kubelet::NodeHandle;
 use crate::node::usage::{PodSample, Sample};
 use crate::pod::time::{NANOS_PER_SECOND, Time};
-use crate::runtime::{Error, Usage};
+use crate::runtime::Usage;
 
 /// Least time between the two samples that give the summary's rates.
 const WINDOW: Duration = Duration::from_millis(500);
 
 async fn sample(node: &NodeHandle) -> Result<Sample, Refusal> {
-    Sample::take(node.runtime.clone()).await.map_err(unmeasured)
-}
-
-fn unmeasured(error: Error) -> Refusal {
-    (StatusCode::INTERNAL_SERVER_ERROR, error.to_string())
+    Sample::take(node.runtime.clone())
+        .await
+        .map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
 }
 
 pub(super) async fn summary(
@@ -44,18 +42,13 @@ pub(super) async fn summary(
     let mut summary = summarize(&node.name, &before, &now);
     let skips_disk = uri.query().is_some_and(|query| query.contains("only_cpu_and_memory=true"));
     if let Some(disk) = node.provider.disk(&node.layout).filter(|_| !skips_disk) {
-        add_disk_usage(node, disk, &now, &mut summary).await.map_err(unmeasured)?;
+        add_disk_usage(node, disk, &now, &mut summary).await;
     }
     Ok(Json(summary))
 }
 
 /// The figures by which pods are evicted.
-async fn add_disk_usage(
-    node: &NodeHandle,
-    disk: &Path,
-    sample: &Sample,
-    summary: &mut Value,
-) -> Result<(), Error> {
+async fn add_disk_usage(node: &NodeHandle, disk: &Path, sample: &Sample, summary: &mut Value) {
     let time = Time::from_nanos(sample.time);
     if let Some(disk) = Signal::Disk.measure(disk) {
         summary["node"]["fs"] =
@@ -63,13 +56,12 @@ async fn add_disk_usage(
     }
     for (index, PodSample { sandbox, .. }) in sample.pods.iter().enumerate() {
         let Some(handle) = node.pods.get(&sandbox.uid) else { continue };
-        let usage = PodUsage::measure(&node.layout, &*node.runtime, &handle.pod()).await?;
+        let usage = PodUsage::measure(&node.layout, &*node.runtime, &handle.pod()).await;
         let volume = |(name, bytes)| json!({"time": time, "name": name, "usedBytes": bytes});
         summary["pods"][index]["volume"] = usage.volumes.iter().map(volume).collect();
         summary["pods"][index]["ephemeral-storage"] =
             json!({"time": time, "usedBytes": usage.total()});
     }
-    Ok(())
 }
 
 fn summarize(name: &str, before: &Sample, now: &Sample) -> Value {

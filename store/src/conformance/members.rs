@@ -31,7 +31,15 @@ pub async fn every_header_names_the_member(store: &dyn Store) {
 pub async fn the_index_grows_with_writes(store: &dyn Store) {
     let before = store.status().await.expect("status is returned");
     put(store, "a", "").await;
-    let after = store.status().await.expect("status is returned");
+    let mut after = store.status().await.expect("status is returned");
+    // etcd answers a write before it counts it as applied.
+    for _ in 0..1000 {
+        if after.raft_applied_index > before.raft_applied_index {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        after = store.status().await.expect("status is returned");
+    }
     assert!(after.raft_applied_index > before.raft_applied_index);
     assert!(after.raft_index >= after.raft_applied_index);
     assert_eq!(after.header.revision, 2);

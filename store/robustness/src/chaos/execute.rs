@@ -105,7 +105,8 @@ async fn chaos(arguments: &Arguments, binary: Binary, kept: &Path) -> anyhow::Re
     let logs = cluster.logs();
     drop(cluster);
     tracing::info!("judging the history");
-    let lines = shared.recorder.finish()?;
+    let lines = shared.recorder.lines();
+    let failure = failure.or(shared.recorder.finish().err().map(|error| error.to_string()));
     Ok(Report {
         seed,
         members,
