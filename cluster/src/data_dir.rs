@@ -11,6 +11,8 @@ use certs::cluster::{LeafSpec, Place};
 pub use lifecycle::data_dir::exists as is_data_dir;
 use rustix::fs::{FlockOperation, flock};
 
+use crate::reserve;
+
 /// File that marks a data directory of Coracle and names its layout.
 pub(crate) const FORMAT_FILE: &str = lifecycle::data_dir::FORMAT;
 const FORMAT: &str = "coracle data directory, layout 1\n";
@@ -130,10 +132,17 @@ pub fn lock(path: &Path) -> anyhow::Result<File> {
             holder.trim()
         );
     }
-    file.set_len(0)
-        .and_then(|()| file.rewind())
-        .and_then(|()| writeln!(file, "{}", std::process::id()))
-        .with_context(|| format!("cannot write {}", lock_path.display()))?;
+    let written = reserve::spend_on(path, || {
+        file.set_len(0)
+            .and_then(|()| file.rewind())
+            .and_then(|()| writeln!(file, "{}", std::process::id()))
+            .with_context(|| format!("cannot write {}", lock_path.display()))
+    });
+    match written {
+        // The lock holds without the pid.
+        Err(error) if reserve::is_disk_full(&error) => tracing::warn!("{error:#}"),
+        written => written?,
+    }
     Ok(file)
 }
 

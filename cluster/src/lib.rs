@@ -17,6 +17,7 @@ pub mod kubeadm;
 pub mod logging;
 mod node;
 pub mod node_name;
+mod reserve;
 pub mod server;
 mod supervisor;
 mod tls;

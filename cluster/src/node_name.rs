@@ -7,6 +7,7 @@ use anyhow::ensure;
 use certs::x509::Certificate;
 
 use crate::data_dir::store_path;
+use crate::reserve;
 
 pub const FILE: &str = lifecycle::data_dir::NODE_NAME;
 
@@ -65,7 +66,7 @@ pub fn certified_name(certificate: &Certificate) -> Option<String> {
 pub fn remember(data_dir: &Path, name: &str) -> anyhow::Result<()> {
     let path = data_dir.join(FILE);
     if !base::textfile::read(&path).is_ok_and(|kept| kept.trim() == name) {
-        certs::write_public(&path, name.as_bytes())?;
+        reserve::spend_on(data_dir, || Ok(certs::write_public(&path, name.as_bytes())?))?;
     }
     Ok(())
 }

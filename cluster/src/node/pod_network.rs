@@ -255,7 +255,9 @@ impl PodNetwork {
     }
 
     fn write(&self, runtime_dir: &Path) -> anyhow::Result<()> {
-        Ok(certs::write_public(&runtime_dir.join(FILE), &serde_json::to_vec_pretty(self)?)?)
+        let (path, text) = (runtime_dir.join(FILE), serde_json::to_vec_pretty(self)?);
+        let data_dir = base::file::parent(runtime_dir);
+        crate::reserve::spend_on(data_dir, || Ok(certs::write_public(&path, &text)?))
     }
 }
 

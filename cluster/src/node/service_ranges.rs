@@ -39,7 +39,8 @@ pub fn read(data_dir: &Path) -> anyhow::Result<Option<ServiceRanges>> {
 }
 
 pub fn write(data_dir: &Path, ranges: ServiceRanges) -> anyhow::Result<()> {
-    Ok(certs::write_public(&data_dir.join(FILE), format!("{ranges}\n").as_bytes())?)
+    let (path, text) = (data_dir.join(FILE), format!("{ranges}\n"));
+    crate::reserve::spend_on(data_dir, || Ok(certs::write_public(&path, text.as_bytes())?))
 }
 
 /// The IPv4 range of a cluster that has started.

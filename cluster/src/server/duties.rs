@@ -101,7 +101,7 @@ pub async fn label_node(
     loop {
         match admin.request_text(nodes.patch(name, &Default::default(), &patch)?).await {
             Err(kube::Error::Api(status))
-                if status.code != 422 && begun.elapsed() < REGISTRATION_TIMEOUT =>
+                if !matches!(status.code, 422 | 507) && begun.elapsed() < REGISTRATION_TIMEOUT =>
             {
                 tokio::time::sleep(REGISTRATION_PAUSE).await;
             }

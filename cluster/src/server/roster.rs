@@ -57,8 +57,14 @@ impl Roster {
             .await?)
     }
 
+    /// Writes nothing if the record is there already, which a store without space would refuse.
     pub async fn put(&self, record: &Record) -> anyhow::Result<()> {
         let (key, value) = (format!("{PREFIX}{}", record.name), serde_json::to_vec(record)?);
+        let stored = RangeRequest { range: KeyRange::single(key.clone()), ..Default::default() };
+        let stored = self.0.range(stored).await?.kvs;
+        if stored.first().is_some_and(|kv| kv.value[..] == value[..]) {
+            return Ok(());
+        }
         self.0
             .put(PutRequest { key: key.into(), value: value.into(), ..Default::default() })
             .await?;

@@ -43,7 +43,8 @@ impl State {
         let mut new = old.clone();
         change(&mut new);
         if new != old {
-            certs::write_public(&data_dir.join(FILE), &serde_json::to_vec_pretty(&new)?)?;
+            let (path, text) = (data_dir.join(FILE), serde_json::to_vec_pretty(&new)?);
+            crate::reserve::spend_on(data_dir, || Ok(certs::write_public(&path, &text)?))?;
         }
         Ok(())
     }

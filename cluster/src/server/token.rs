@@ -88,7 +88,8 @@ impl Token {
             Certificate::all_from_pem(authorities)?.pop().context("there is no authority")?;
         let text = format!("{}{PIN}{}\n", self.secret, pin_of(&newest));
         if std::fs::read_to_string(path).ok().as_ref() != Some(&text) {
-            certs::write_private(path, text.as_bytes())?;
+            let write = || anyhow::Ok(certs::write_private(path, text.as_bytes())?);
+            crate::reserve::spend_on(base::file::parent(path), write)?;
         }
         Ok(())
     }

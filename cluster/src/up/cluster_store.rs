@@ -42,6 +42,22 @@ impl ClusterStore {
         }
     }
 
+    /// True while the alarm for a lack of space is raised. An external store does not tell.
+    pub fn is_read_only(&self) -> bool {
+        let Self::Member(store) = self else { return false };
+        *store.out_of_space().borrow()
+    }
+
+    /// Waits until [`Self::is_read_only`].
+    pub async fn until_read_only(&self) {
+        let Self::Member(store) = self else { return std::future::pending().await };
+        let mut alarm = store.out_of_space();
+        let is_gone = alarm.wait_for(|raised| *raised).await.is_err();
+        if is_gone {
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// Waits until the store fails for good. An external one can always come back.
     pub async fn failed(&self) -> anyhow::Error {
         let Self::Member(store) = self else { return std::future::pending().await };

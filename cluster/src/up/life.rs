@@ -14,13 +14,13 @@ use super::pki::Pki;
 use super::role::Role;
 use super::run_file::RunFile;
 use super::services::Services;
-use super::{Options, ready, relocation};
+use super::{Options, ready, relocation, space};
 use crate::host::signals::{Signals, StopSignal};
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::{runtime, watch};
 use crate::node::pod_network;
-use crate::node_name;
-use crate::supervisor::Supervisor;
+use crate::supervisor::{Stage, Supervisor};
+use crate::{node_name, reserve};
 
 /// The end of a cluster that did not wait for its parts.
 #[derive(Debug, thiserror::Error)]
@@ -57,6 +57,8 @@ struct Running {
     nodes: Nodes,
     services: Services,
     maintenance: Maintenance,
+    /// Writes of the start that wait for space.
+    put_off: Stage,
     urls: Urls,
     notes: Vec<String>,
     kubeconfig_copy: Option<KubeconfigCopy>,
@@ -88,7 +90,8 @@ impl Life<'_> {
         let (Pki { rotation, status, tls }, store) =
             role.open(pki, &mut listeners, signals).await?;
         node_name::remember(data_dir.path(), &options.host.name)?;
-        relocation::claim_volumes(options, data_dir, &store).await?;
+        let put_off = supervisor.stage();
+        let claimed = relocation::claim_volumes(&put_off, options, data_dir, &store).await?;
 
         let Listeners { apiserver, port, urls, kubelet, insecure, etcd, mut notes } = listeners;
         let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd };
@@ -97,7 +100,7 @@ impl Life<'_> {
                 .await?;
 
         let options = &signals.or_stop(role.node_options(&cluster)).await?;
-        let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls).await?;
+        let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls, &claimed).await?;
         if nodes.run_containers() {
             services.attach(&data_dir.runtime(), &cluster, &tls).await;
         }
@@ -105,13 +108,14 @@ impl Life<'_> {
         notes.extend(maintenance.examine_host(options, data_dir, &nodes));
         signals.or_stop(role.serve(options, &cluster, &nodes, &tls, &maintenance.stage)).await?;
         maintenance.start(&cluster, data_dir, rotation, tls);
-        Ok(Running { cluster, nodes, services, maintenance, urls, notes, kubeconfig_copy })
+        Ok(Running { cluster, nodes, services, maintenance, put_off, urls, notes, kubeconfig_copy })
     }
 
     /// Announces the cluster once it is ready, and returns when it is to stop.
     async fn serve(&self, running: &mut Running, signals: &mut Signals) -> anyhow::Result<()> {
         let Self { role, options, data_dir, .. } = *self;
-        let Running { cluster, nodes, services, urls, notes, kubeconfig_copy, .. } = running;
+        let Running { cluster, nodes, services, put_off, urls, notes, kubeconfig_copy, .. } =
+            running;
         signals.or_stop(ready::wait(options, cluster, nodes)).await?;
         let kubeconfig = data_dir.kubeconfig();
         let run_file = RunFile {
@@ -121,7 +125,15 @@ impl Life<'_> {
             peer: urls.peer.clone(),
             kubeconfig: kubeconfig.clone(),
         };
-        run_file.write(&data_dir.run_file())?;
+        let with = (run_file, data_dir.run_file());
+        space::now_or_later(put_off, "run-file", with, |(run_file, path)| async move {
+            run_file.write(&path)
+        })
+        .await?;
+        if !self.is_temporary() {
+            reserve::refill(data_dir.path());
+        }
+        notes.extend(cluster.store.is_read_only().then(|| space::READ_ONLY.to_owned()));
         role.ready();
         let announcement = Announcement {
             took: self.started.elapsed(),
@@ -142,7 +154,9 @@ impl Life<'_> {
     }
 
     async fn stop(&self, running: Running) {
-        let Running { cluster, nodes, services, maintenance, kubeconfig_copy, .. } = running;
+        let Running { cluster, nodes, services, maintenance, put_off, kubeconfig_copy, .. } =
+            running;
+        put_off.stop().await;
         maintenance.stage.stop().await;
         self.role.withdraw().await;
         if self.role.keeps_pods() {

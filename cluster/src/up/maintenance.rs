@@ -75,7 +75,7 @@ impl Maintenance {
         tls: Arc<Tls>,
     ) {
         api_address::follow(&self.stage, cluster, &data_dir.runtime(), self.events.clone());
-        super::space::follow(&self.stage, cluster, self.events.clone());
+        super::space::follow(&self.stage, cluster, data_dir.path(), self.events.clone());
         self.stage.part("certificates", tls, async |tls, stop| {
             stop.run_until_cancelled(tls.follow()).await
         });

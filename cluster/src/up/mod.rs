@@ -22,7 +22,7 @@ mod rotation;
 mod run_file;
 pub(crate) mod service_ranges;
 mod services;
-mod space;
+pub(crate) mod space;
 pub(crate) mod tls;
 pub(crate) mod workloads;
 

@@ -9,6 +9,7 @@ use kubelet_lite::runtime::Runtime;
 use kubelet_lite::{Kubelet, KubeletServer, RuntimeKind, volume};
 use network::node_netns;
 use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
@@ -30,12 +31,14 @@ pub struct Nodes {
 }
 
 impl Nodes {
+    /// The kubelets wait for `volumes_claimed`, or their pods would use the volumes at a former place.
     pub async fn start(
         options: &Options,
         data_dir: &DataDir,
         cluster: &ControlPlane,
         listener: TcpListener,
         tls: &Tls,
+        volumes_claimed: &CancellationToken,
     ) -> anyhow::Result<Self> {
         let plans = plan(options, data_dir).await?;
         if node_netns::is_separate() {
@@ -62,7 +65,12 @@ impl Nodes {
             let handle = kubelet.handle();
             layouts.push(handle.layout.clone());
             handles.push(handle);
-            kubelets.part("kubelet", kubelet, Kubelet::run);
+            let with = (kubelet, volumes_claimed.clone());
+            kubelets.part("kubelet", with, |(kubelet, claimed), stop| async move {
+                if stop.run_until_cancelled(claimed.cancelled()).await.is_some() {
+                    kubelet.run(stop).await;
+                }
+            });
         }
         super::overlay::start(&kubelets, options, cluster, &plans, &data_dir.runtime());
         let server = cluster.supervisor.stage();

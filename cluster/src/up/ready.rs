@@ -15,7 +15,8 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 /// Longer than any start on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Waits until the default namespace accepts pods and every node is Ready.
+/// Waits until the default namespace accepts pods and every node is Ready, or until the store is read-only
+/// and neither can change.
 pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
     // Both depend on controllers, which can only connect once the cluster is announced.
     if options.workloads.no_controller_manager {
@@ -26,7 +27,7 @@ pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> a
     let api_nodes: Api<Node> = Api::all(client);
     let ready = async {
         loop {
-            if is_ready(&accounts, &api_nodes, nodes).await {
+            if cluster.store.is_read_only() || is_ready(&accounts, &api_nodes, nodes).await {
                 return;
             }
             tokio::time::sleep(CHECK_INTERVAL).await;

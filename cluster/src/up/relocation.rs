@@ -6,35 +6,68 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use tokio_util::sync::CancellationToken;
 
-use super::Options;
 use super::cluster_store::ClusterStore;
 use super::directory::DataDir;
+use super::{Options, space};
+use crate::supervisor::Stage;
 
-/// Binds the volumes in the data directory to its path and its node, before any component reads them.
+/// Binds the volumes in the data directory to its path and its node. The token is cancelled once that is
+/// done: at once, unless a store without space leaves it to a job in `stage`.
 pub async fn claim_volumes(
+    stage: &Stage,
     options: &Options,
     data_dir: &DataDir,
     store: &ClusterStore,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<CancellationToken> {
     let volumes = data_dir.path().join("volumes");
     let names = children(&volumes).filter_map(|path| Some(path.file_name()?.to_str()?.to_owned()));
-    let names: Vec<String> = names.collect();
-    if names.is_empty() {
-        return Ok(());
+    let claim = Claim {
+        names: names.collect(),
+        data_dir: data_dir.path().to_owned(),
+        kubelet: data_dir.kubelet(),
+        node: options.host.name.clone(),
+        // A server may have an empty directory left from an attempt at a volume that another has provisioned.
+        takes_over: !options.host.is_server,
+        store: store.clone(),
+        done: CancellationToken::new(),
+    };
+    let done = claim.done.clone();
+    if claim.names.is_empty() {
+        done.cancel();
+    } else {
+        space::now_or_later(stage, "relocation", claim, Claim::perform).await?;
     }
-    relink(&data_dir.kubelet(), &volumes).context("cannot update the pods' links to volumes")?;
-    // A server may have an empty directory left from an attempt at a volume that another has provisioned.
-    let takes_over = !options.host.is_server;
-    let place =
-        lifecycle::Place { data_dir: data_dir.path(), node: &options.host.name, takes_over };
-    let placed = lifecycle::place_volumes(&*store.shared(), place, &names)
-        .await
-        .context("cannot update the volumes of the class standard")?;
-    for name in placed.moved {
-        tracing::info!("PersistentVolume {name} is in {} now", volumes.display());
+    Ok(done)
+}
+
+#[derive(Clone)]
+struct Claim {
+    names: Vec<String>,
+    data_dir: PathBuf,
+    kubelet: PathBuf,
+    node: String,
+    takes_over: bool,
+    store: ClusterStore,
+    done: CancellationToken,
+}
+
+impl Claim {
+    async fn perform(self) -> anyhow::Result<()> {
+        let Self { names, data_dir, kubelet, node, takes_over, store, done } = self;
+        let (volumes, store) = (data_dir.join("volumes"), store.shared());
+        relink(&kubelet, &volumes).context("cannot update the pods' links to volumes")?;
+        let place = lifecycle::Place { data_dir: &data_dir, node: &node, takes_over };
+        let placed = lifecycle::place_volumes(&*store, place, &names)
+            .await
+            .context("cannot update the volumes of the class standard")?;
+        for name in placed.moved {
+            tracing::info!("PersistentVolume {name} is in {} now", volumes.display());
+        }
+        done.cancel();
+        Ok(())
     }
-    Ok(())
 }
 
 /// Pods have links to their claims' volumes. In a copy of the directory they would lead into the original.

@@ -23,6 +23,7 @@ use tokio::sync::watch;
 
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::watch::HostWatch;
+use crate::reserve;
 
 /// Polling interval. A check reads the modification times of two directories.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -176,6 +177,13 @@ fn subject() -> ObjectReference {
 /// One round. `current` is the PKI that the running cluster uses, with the node's present address; none
 /// at the start.
 fn run_round(
+    config: &PkiConfig,
+    current: Option<(&ClusterPki, IpAddr)>,
+) -> anyhow::Result<(Round, Vec<Stamp>)> {
+    reserve::spend_on(base::file::parent(&config.pki), || attempt_round(config, current))
+}
+
+fn attempt_round(
     config: &PkiConfig,
     current: Option<(&ClusterPki, IpAddr)>,
 ) -> anyhow::Result<(Round, Vec<Stamp>)> {

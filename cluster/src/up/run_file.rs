@@ -18,7 +18,7 @@ pub struct RunFile {
 impl RunFile {
     /// Writes the file atomically.
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
-        certs::write_public(path, &serde_json::to_vec(self)?)?;
-        Ok(())
+        let text = serde_json::to_vec(self)?;
+        crate::reserve::spend_on(base::file::parent(path), || Ok(certs::write_public(path, &text)?))
     }
 }

@@ -31,8 +31,13 @@ impl Options {
 
 /// A claim that comes first gets the class afterwards.
 pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: CancellationToken) {
-    if let Some(Err(error)) = stop.run_until_cancelled(volumes.install_class(&admin)).await {
+    while let Some(Err(error)) = stop.run_until_cancelled(volumes.install_class(&admin)).await {
+        if error.status().is_some_and(|status| status.code == 507) {
+            stop.run_until_cancelled(tokio::time::sleep(super::space::RETRY_PAUSE)).await;
+            continue;
+        }
         let error = base::error::chain(&error);
         tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");
+        break;
     }
 }

@@ -4,8 +4,10 @@ use std::net::SocketAddr;
 
 use anyhow::Context;
 use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 use super::Server;
+use super::joining::Join;
 use crate::node::pod_network::PodNetwork;
 use crate::server::duties::{label_node, provisioner};
 use crate::server::listener::Listener;
@@ -19,6 +21,7 @@ use crate::up::Options;
 use crate::up::control_plane::ControlPlane;
 use crate::up::leading::{lead, whenever};
 use crate::up::nodes::Nodes;
+use crate::up::space::now_or_later;
 use crate::up::tls::Tls;
 
 impl Server<'_> {
@@ -44,7 +47,10 @@ impl Server<'_> {
             dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
             has_volumes: volumes.is_some(),
         };
-        tokio::try_join!(roster.put(&record), self.create_agent_token(cluster))?;
+        let (listed, ()) = tokio::try_join!(
+            self.put_record(cluster, &roster, &record),
+            self.create_agent_token(cluster)
+        )?;
         let (store, serving) = (self.member.get().cloned(), peers.serving());
         self.listen(
             cluster,
@@ -65,9 +71,14 @@ impl Server<'_> {
             roster,
             peers.serving(),
             self.data_dir.path().to_owned(),
+            listed,
         );
-        tasks.part("roster", with, |(duties, own, roster, serving, data_dir), stop| {
-            stop.run_until_cancelled_owned(duties.run(own, roster, serving, data_dir))
+        tasks.part("roster", with, |(duties, own, roster, serving, data_dir, listed), stop| {
+            stop.run_until_cancelled_owned(async move {
+                // A record that is still to be written would pass for a deleted one.
+                listed.cancelled().await;
+                duties.run(own, roster, serving, data_dir).await;
+            })
         });
         tasks.part("endpoints", peers, apiserver::Peers::run);
         if let Some(volumes) = volumes {
@@ -78,12 +89,62 @@ impl Server<'_> {
         }
         self.offer_vip(cluster);
         if nodes.names().next().is_some() {
-            label_node(cluster.admin(), self.name(), &options.host.labels).await?;
+            self.label(cluster, &options.host.labels).await?;
         }
         let host = cluster.host.clone();
         let present = || SocketAddr::new(host.borrow().address, cluster.port);
         serving.wait_for(|all| all.contains(&record.address) || all.contains(&present())).await?;
         Ok(())
+    }
+
+    /// The token is cancelled once the roster has a record of this server, which may be an outdated one.
+    async fn put_record(
+        &self,
+        cluster: &ControlPlane,
+        roster: &Roster,
+        record: &Record,
+    ) -> anyhow::Result<CancellationToken> {
+        let listed = CancellationToken::new();
+        if self.join.get() != Join::Complete {
+            // A join does not wait for space: it fails, and is undone.
+            roster.put(record).await.context("cannot enter the list of servers")?;
+        }
+        let with = (roster.clone(), record.clone(), cluster.host.clone(), listed.clone());
+        now_or_later(
+            &self.presence,
+            "record",
+            with,
+            |(roster, mut record, host, listed)| async move {
+                record.address.set_ip(host.borrow().address);
+                roster.put(&record).await.context("cannot enter the list of servers")?;
+                listed.cancel();
+                anyhow::Ok(())
+            },
+        )
+        .await?;
+        if !listed.is_cancelled() && roster.list().await?.iter().any(|old| old.name == record.name)
+        {
+            listed.cancel();
+        }
+        Ok(listed)
+    }
+
+    async fn label(
+        &self,
+        cluster: &ControlPlane,
+        labels: &[(String, String)],
+    ) -> anyhow::Result<()> {
+        let with =
+            (cluster.admin(), cluster.store.clone(), self.name().to_owned(), labels.to_vec());
+        now_or_later(&self.presence, "labels", with, |(admin, store, name, labels)| async move {
+            // The kubelet cannot register a missing Node meanwhile, so there is nothing to wait for.
+            tokio::select! {
+                biased;
+                () = store.until_read_only() => Err(anyhow::Error::new(store::Error::NoSpace)),
+                labeled = label_node(admin, &name, &labels) => labeled,
+            }
+        })
+        .await
     }
 
     /// Only once, so that a deleted token stays deleted.
@@ -93,14 +154,24 @@ impl Server<'_> {
             Ok(former) => former.secret == token.secret,
             Err(_) => self.flags.server.is_some() && self.token.is_some(),
         };
-        if let Some(bootstrap) = token.bootstrap().filter(|_| !is_created) {
-            let secret = bootstrap.to_secret(None, &[], Some("The servers' file agent-token"));
-            match crate::token::secret::create(&cluster.admin(), &secret).await {
-                Err(kube::Error::Api(status)) if status.code == 409 => {}
-                created => created.context("cannot create the token of agents")?,
+        let secret = token
+            .bootstrap()
+            .filter(|_| !is_created)
+            .map(|bootstrap| bootstrap.to_secret(None, &[], Some("The servers' file agent-token")));
+        let authorities = base::textfile::read(&self.data_dir.pki().join("ca.crt"))?;
+        let file = (self.data_dir.path().join(AGENT_FILE), token, authorities);
+        let with = (cluster.admin(), secret, file);
+        now_or_later(&self.presence, "agent-token", with, |(admin, secret, file)| async move {
+            if let Some(secret) = secret {
+                match crate::token::secret::create(&admin, &secret).await {
+                    Err(kube::Error::Api(status)) if status.code == 409 => {}
+                    created => created.context("cannot create the token of agents")?,
+                }
             }
-        }
-        self.write_token(AGENT_FILE, &token)
+            let (path, token, authorities) = file;
+            token.write(&path, &authorities)
+        })
+        .await
     }
 
     async fn listen(

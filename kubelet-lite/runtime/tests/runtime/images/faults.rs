@@ -1,7 +1,10 @@
 //! Images over the limits, full disks, and what power cuts leave.
 
 use std::fs;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::process::Command;
 
 use container_runtime::image::{HELLO_REFERENCE, Store};
 use nix::mount::{MsFlags, mount};
@@ -156,6 +159,65 @@ fn the_built_in_image_is_made_again_from_empty_files() {
     }
 }
 
+/// Makes the mounts of this thread end with it.
+fn isolate_mounts() {
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNS).unwrap();
+    let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
+    mount(None::<&str>, "/", None::<&str>, private, None::<&str>).unwrap();
+}
+
+/// Unmounts the ext4 at `disk` without writing what it has in memory.
+fn cut_power(disk: &Path) {
+    const EXT4_IOC_SHUTDOWN: u32 = 0x8004_587D;
+    const NO_LOG_FLUSH: u32 = 2;
+    // Any sync commits the journal, as the store's do all the time: names last, and contents need not.
+    fs::File::create(disk.join("other")).unwrap().sync_all().unwrap();
+    let (directory, flags) = (fs::File::open(disk).unwrap(), NO_LOG_FLUSH);
+    // SAFETY: the descriptor is open, and the request reads one u32.
+    let result = unsafe {
+        nix::libc::ioctl(directory.as_raw_fd(), EXT4_IOC_SHUTDOWN as _, &raw const flags)
+    };
+    nix::errno::Errno::result(result).unwrap();
+    drop(directory);
+    nix::mount::umount(disk).unwrap();
+}
+
+#[test]
+fn an_imported_image_survives_a_power_cut() {
+    let test = TestStore::new();
+    let archive = test.file("web.tar", &archive_of(&two_layers().0));
+    let (device, disk) =
+        (test.directory.path().join("disk.img"), test.directory.path().join("disk"));
+    fs::create_dir(&disk).unwrap();
+    fs::File::create(&device).unwrap().set_len(64 << 20).unwrap();
+    tests::run(Command::new("/usr/sbin/mkfs.ext4").arg("-qF").arg(&device), "").ok();
+    let on_own_disk = || {
+        isolate_mounts();
+        let power_on = || {
+            let mut command = Command::new("mount");
+            tests::run(command.args(["-o", "loop"]).arg(&device).arg(&disk), "").ok();
+            Store::open(disk.join("images")).unwrap()
+        };
+        let imported = power_on().import(&archive, |_| ()).unwrap();
+        fs::write(disk.join("unsynced"), "lost").unwrap();
+        cut_power(&disk);
+
+        let store = power_on();
+        let unsynced = fs::read(disk.join("unsynced")).unwrap_or_default();
+        assert!(unsynced.is_empty(), "the cut has lost nothing");
+        // Before a use of the image, which would mend its layers.
+        let layers = fs::read_dir(disk.join("images/layers")).unwrap();
+        let motds =
+            layers.filter_map(|layer| fs::read(layer.unwrap().path().join("fs/etc/motd")).ok());
+        assert_eq!(motds.collect::<Vec<_>>(), [b"hello".to_vec()]);
+        assert_eq!(store.list().unwrap(), imported);
+        store.config(&imported[0]).unwrap();
+        let trees = store.acquire(&imported[0], "pod").unwrap();
+        assert_eq!(fs::read(trees[0].join("etc/motd")).unwrap(), b"hello");
+    };
+    std::thread::scope(|scope| scope.spawn(on_own_disk).join().unwrap());
+}
+
 #[test]
 fn a_full_disk_fails_one_import_and_leaves_nothing() {
     let test = TestStore::new();
@@ -163,10 +225,7 @@ fn a_full_disk_fails_one_import_and_leaves_nothing() {
     let zeros = vec![0; 2 << 20];
     let large = archive_of(&[tar(&[("zeros", Some(zeros.as_slice()))])]);
     let on_small_disk = || {
-        // The mount ends with this thread.
-        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNS).unwrap();
-        let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
-        mount(None::<&str>, "/", None::<&str>, private, None::<&str>).unwrap();
+        isolate_mounts();
         mount(Some("small"), &root, Some("tmpfs"), MsFlags::empty(), Some("size=1m")).unwrap();
         let store = Store::open(&root).unwrap();
         let error = store.import(&test.file("large.tar", &large), |_| ()).unwrap_err();

@@ -1,0 +1,113 @@
+//! Clusters whose disk another program fills. Needs root.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::process::Command;
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+use tests::{Follow, coracle, eventually, isolate_network, isolate_run, kubectl, run, until};
+
+/// Takes the last block of the disk.
+fn fill(filler: &Path) {
+    let mut file = File::options().create(true).append(true).open(filler).expect("opened");
+    let error = io::copy(&mut io::repeat(1), &mut file).expect_err("the disk has an end");
+    assert_eq!(error.kind(), ErrorKind::StorageFull);
+}
+
+/// Returns the process, and whether it has announced a read-only cluster.
+fn start(role: &str, data_dir: &Path, port: u16) -> (Follow, bool) {
+    let mut command = coracle();
+    command.args([role, "--runtime=hollow", "--secure-port"]).arg(port.to_string());
+    command.arg("--data-dir").arg(data_dir);
+    let process = Follow::start(command);
+    let mut is_read_only = false;
+    loop {
+        let line = process.next_line().expect("the cluster starts");
+        is_read_only |= line.starts_with("note: the cluster is read-only");
+        if line.starts_with("Ctrl-C") {
+            return (process, is_read_only);
+        }
+    }
+}
+
+fn stop(process: Follow, data_dir: &Path) {
+    let run_file = data_dir.join("run.json");
+    let text = fs::read(&run_file).expect("a running cluster");
+    let running: serde_json::Value = serde_json::from_slice(&text).expect("JSON");
+    let pid = running["pid"].as_i64().expect("a pid").try_into().expect("pids are small");
+    kill(Pid::from_raw(pid), Signal::SIGTERM).expect("our own child");
+    while process.next_line().is_some() {}
+    assert!(!run_file.exists(), "it has not stopped in order");
+}
+
+fn outlasts_a_full_disk(role: &str) {
+    isolate_network();
+    isolate_run();
+    let (disk, cache) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
+    let mount = ["-t", "tmpfs", "-o", "size=256m", "small"];
+    run(Command::new("mount").args(mount).arg(disk.path()), "").ok();
+    let (data_dir, filler) = (disk.path().join("data"), disk.path().join("filler"));
+    let ask = |line: &str| {
+        let args: Vec<&str> = line.split_whitespace().collect();
+        run(&mut kubectl(&data_dir.join("admin.kubeconfig"), cache.path(), &args), "")
+    };
+    let assert_refused = |error: String| {
+        for part in ["507 Insufficient Storage", "the cluster is read-only", "free disk space"] {
+            assert!(error.contains(part), "{error}");
+        }
+    };
+
+    let (process, is_read_only) = start(role, &data_dir, 7001);
+    assert!(!is_read_only);
+    for name in ["first", "second", "kept"] {
+        ask(&format!("create configmap {name}")).ok();
+    }
+    fill(&filler);
+    let mut number = 0;
+    assert_refused(until("a refusal", || {
+        number += 1;
+        let answer = ask(&format!("create configmap probe-{number} -v=6"));
+        if answer.succeeded() { Err(answer.stdout) } else { Ok(answer.stderr) }
+    }));
+    ask("delete configmap first").ok();
+    stop(process, &data_dir);
+
+    // Also what the cluster has freed. Another port changes the kubeconfig and a server's record.
+    fill(&filler);
+    let (process, is_read_only) = start(role, &data_dir, 7002);
+    assert!(is_read_only);
+    assert_refused(ask("create configmap refused -v=6").err());
+    ask("delete configmap second").ok();
+    let left = ask("get configmap first second kept --ignore-not-found -o name").ok();
+    assert_eq!(left.trim(), "configmap/kept");
+
+    fs::remove_file(&filler).expect("removed");
+    eventually("a write", || ask("create deployment web --image=coracle/hello:1").succeeded());
+    eventually("a ready Deployment", || {
+        ask("get deployment web -o jsonpath={.status.readyReplicas}").ok() == "1"
+    });
+    eventually("the event", || {
+        ask("get events -A -o jsonpath={.items[*].reason}").ok().contains("StoreWasFull")
+    });
+    if role == "server" {
+        eventually("the server's new record", || {
+            let mut list = coracle();
+            list.args(["server", "list", "--output=json", "--data-dir"]).arg(&data_dir);
+            run(&mut list, "").ok().contains(":7002")
+        });
+    }
+    stop(process, &data_dir);
+    run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
+}
+
+#[test]
+fn up_is_read_only_on_a_full_disk_starts_there_and_goes_on() {
+    outlasts_a_full_disk("up");
+}
+
+#[test]
+fn a_server_is_read_only_on_a_full_disk_starts_there_and_goes_on() {
+    outlasts_a_full_disk("server");
+}
