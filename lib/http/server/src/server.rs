@@ -30,6 +30,8 @@ use crate::upgrade::Upgrades;
 
 /// Concurrent handshakes per listener. Each costs some 50 KB and a signature.
 const MAX_HANDSHAKES: usize = 256;
+/// Size of an HTTP/2 request's head. hyper's 16 KiB are too few for long selectors and tokens with many groups.
+const MAX_HEAD_BYTES: u32 = 64 << 10;
 /// Pause after a failed accept (out of file descriptors), so that the loop does not spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
@@ -227,6 +229,7 @@ impl<F> Server<F> {
         http2
             .timer(TokioTimer::new())
             .max_concurrent_streams(self.limits.max_streams)
+            .max_header_list_size(MAX_HEAD_BYTES)
             .initial_connection_window_size(self.limits.connection_window)
             .max_pending_accept_reset_streams(self.limits.early_resets());
         if let Some(Keepalive { interval, timeout }) = self.limits.keepalive {
