@@ -52,6 +52,9 @@ fn requests_past_each_limit_are_refused_in_bounded_memory() {
         expect(&proxy, &write, 201, "");
     }
 
+    let selector = vec!["label!=value"; 3000].join(",");
+    cluster.kubectl(&["get", "pods", "--selector", &selector]).ok();
+
     let peak = peak_kib(&cluster);
     assert!(peak < MAX_PEAK_KIB, "the cluster took {peak} KiB");
 }

@@ -263,10 +263,11 @@ fn choose(
             Some(NetConf::vxlan(network))
         }
         // Only a configuration tells a daemon the cluster's ranges.
-        Role::Daemon { .. } => in_force
-            .0
-            .as_ref()
-            .map(|kept| NetConf { network6: kept.network6, ..NetConf::vxlan(kept.network) }),
+        Role::Daemon { .. } => in_force.0.as_ref().map(|kept| {
+            let mut default = NetConf::vxlan(kept.network);
+            default.network6 = kept.network6;
+            default
+        }),
     };
     in_force.update(KEY, read.unwrap_or_else(|| default.ok_or_else(missing)), problems)
 }
