@@ -3,7 +3,7 @@
 
 use std::process::{Command, Output};
 
-/// Seeds in a test. `.ci/run` runs more.
+/// Seeds in a test, few because an unoptimized build is slow. `.ci/run` runs more.
 const SEEDS: &str = "3";
 const SEEDS_RUN_TWICE: &str = "1";
 /// Seeds within which each bug must be found.
