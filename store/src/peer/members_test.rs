@@ -228,6 +228,7 @@ async fn force_new_cluster_continues_with_one_member() {
     cluster.stop_all().await;
 }
 
+/// The paused clock also stands still, and the test with it, if the refused leader retries without a pause.
 #[tokio::test(start_paused = true)]
 async fn a_member_that_is_forced_to_go_on_alone_ends_no_majority() {
     let mut cluster = TestCluster::start(3, memory(), true).await;

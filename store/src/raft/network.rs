@@ -121,7 +121,12 @@ impl Client {
         let opening = link.peer.append(link.caller, ReceiverStream::new(receiver).boxed());
         match tokio::time::timeout(self.timeout, opening).await {
             Ok(Ok(responses)) => Ok(Session { requests, responses: Mutex::new(responses) }),
-            Ok(Err(status)) => Err(self.failure(&status)),
+            Ok(Err(status)) => {
+                let failure = self.failure(&status);
+                // openraft pauses within its stream of requests, which is not read without a session.
+                tokio::time::sleep(BACKOFF_FIRST).await;
+                Err(failure)
+            }
             Err(_) => Err(self.timeout(RPCTypes::AppendEntries)),
         }
     }
