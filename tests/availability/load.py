@@ -1,13 +1,13 @@
 """Writers, readers and watchers of ConfigMaps, and their history in the format of `robustness check`."""
 
-import base64
 import bisect
 import http.client
 import itertools
 import json
-import ssl
 import threading
 import time
+
+from lab import tls_of
 
 PATH = "/api/v1/namespaces/default/configmaps"
 SELECTED = f"{PATH}?labelSelector=load"
@@ -16,17 +16,6 @@ TIMEOUT = 1
 SETUP_TIMEOUT = 60
 PAUSE = 0.03
 FAILURES = (OSError, ValueError, http.client.HTTPException)
-
-
-def tls_of(kubeconfig):
-    config = json.loads(kubeconfig.read_text())
-    pair = kubeconfig.with_suffix(".pem")
-    pair.write_bytes(b"".join(map(base64.b64decode, config["users"][0]["user"].values())))
-    authority = base64.b64decode(config["clusters"][0]["cluster"]["certificate-authority-data"])
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(cadata=authority.decode())
-    context.load_cert_chain(pair)
-    return context
 
 
 def version(of):

@@ -74,11 +74,16 @@ class Host(Namespace):
     def __init__(self, lab: Lab, name: str, number: int, *, local: bool = False) -> None:
         super().__init__(f"/proc/self/fd/{lab.switch.file.fileno()}" if local else None)
         self.lab, self.name, self.address = lab, name, f"{NETWORK}.{number}"
-        link, self._prefix = "lan", []
+        self._prefix = [] if local else ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', name]
         if not local:
-            link, self._prefix = "eth0", ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"', name]
-            path = f"/proc/{os.getpid()}/fd/{self.file.fileno()}"
-            lab.switch.ip(f"link add name {name} master lan up type veth peer name eth0 netns {path}")
+            self._plug_in()
+        self._configure("lan" if local else "eth0")
+
+    def _plug_in(self, options: str = "") -> None:
+        path = f"/proc/{os.getpid()}/fd/{self.file.fileno()}"
+        self.lab.switch.ip(f"link add name {self.name} master lan up type veth peer name eth0 {options} netns {path}")
+
+    def _configure(self, link: str) -> None:
         self.ip("link set lo up", f"link set {link} up", f"address add {self.address}/24 dev {link}")
         self.ip(f"route add default via {NETWORK}.254")
 
@@ -96,6 +101,14 @@ class Host(Namespace):
     def remove_pods(self, coracle: Path, data: Path) -> None:
         """Removes the pods and cgroups that outlive a node's process. A node that never started is no error."""
         self.run(coracle, "clean", "--data-dir", data, check=False)
+
+    def reset_network(self) -> None:
+        """As after a boot, the host has its addresses, and no other interface, route or rule."""
+        hardware = self.ip("link show eth0").split("link/ether ")[1].split()[0]
+        self.lab.switch.ip(f"link delete {self.name}")
+        self.file = Namespace().file
+        self._plug_in(f"address {hardware}")
+        self._configure("eth0")
 
     def cut(self) -> None:
         """Packets vanish, and the link stays up."""

@@ -1,0 +1,105 @@
+"""A host with a server or an agent, its own disk and its own wall clock."""
+
+import contextlib
+import json
+import signal
+from pathlib import Path
+
+from lab import Host, Lab, run, until
+from lab.commands import Process
+from lab.namespace import kill_all
+
+from .disk import Disk, mounts_below
+
+CGROUPS = Path("/sys/fs/cgroup")
+
+
+class Node(Host):
+    process: Process
+
+    def __init__(self, lab: Lab, name: str, number: int, binary: Path, clock_library: Path) -> None:
+        super().__init__(lab, name, number)
+        self.binary, self.disk, self._shift = binary, Disk(lab.work / name), lab.work / f"{name}.shift"
+        self.data = self.disk.path / "data"
+        self._environment = [f"LD_PRELOAD={clock_library}", f"CLOCK_SHIFT={self._shift}"]
+        self._arguments: tuple[str, ...] = ()
+        # The node's id in the names of its cgroups, namespaces and interfaces.
+        self._tag = ""
+        lab.callback(self.switch_off)
+        self.disk.mount()
+
+    def start(self, *arguments: str) -> None:
+        """Without arguments, as the last time."""
+        self._arguments = arguments or self._arguments
+        self.process = self.launch("env", *self._environment, self.binary, *self._arguments, f"--data-dir={self.data}")
+
+    def await_start(self) -> None:
+        self.process.says("ready in|is registered")
+
+    def ctl(self, *arguments: str) -> str:
+        return self.run(self.binary, "ctl", f"--cluster-dir={self.data}", *arguments)
+
+    def shift_clock(self, seconds: int) -> None:
+        new = self._shift.with_suffix(".new")
+        new.symlink_to(str(seconds))
+        new.replace(self._shift)
+
+    def tag(self) -> str:
+        with contextlib.suppress(OSError, ValueError):  # The node has no network yet.
+            self._tag = self._tag or json.loads((self.data / "runtime/network.json").read_text())["cluster_id"]
+        return self._tag or "none"
+
+    def switch_off(self) -> None:
+        """Takes away all that a host has in memory, without the help of the program under test."""
+        if self.name in self.lab.processes:
+            self.process.stop(signal.SIGKILL)
+        kill_all(self._pod_processes)
+        for namespace in self._pod_namespaces():
+            run("umount", "--lazy", namespace, check=False)
+            namespace.unlink()
+        until("the removal of cgroups", self._remove_cgroups, lambda left: not left)
+        Path(f"/run/coracle/clusters/{self.tag()}.json").unlink(missing_ok=True)
+        self.disk.unmount()
+
+    def _pod_processes(self) -> list[str]:
+        found, group = [], f"/coracle-{self.tag()}/"
+        for process in Path("/proc").glob("[0-9]*"):
+            with contextlib.suppress(OSError):  # It has ended.
+                words = (process / "cmdline").read_text(errors="replace").split("\0")
+                is_shim = words[1:2] == ["shim"] and any(f"{self.data}/" in word for word in words)
+                if words[0] and (is_shim or group in (process / "cgroup").read_text()):
+                    found.append(process.name)
+        return found
+
+    def _pod_namespaces(self) -> list[Path]:
+        return list(Path("/run/netns").glob(f"cora-{self.tag()}-*"))
+
+    def _cgroups(self) -> list[Path]:
+        """Those of v2, or of each hierarchy of v1."""
+        return [*CGROUPS.glob(f"coracle-{self.tag()}"), *CGROUPS.glob(f"*/coracle-{self.tag()}")]
+
+    def _remove_cgroups(self) -> list[Path]:
+        for top in self._cgroups():
+            for group in sorted(top.glob("**"), reverse=True):
+                group.rmdir()
+        return self._cgroups()
+
+    def _links(self) -> list[str]:
+        return [
+            link["ifname"] for link in json.loads(self.run("ip -json link")) if link["ifname"] not in ("lo", "eth0")
+        ]
+
+    def traces_of_pods(self) -> list[str]:
+        found = [f"process {one}" for one in self._pod_processes()]
+        found += [f"network namespace {one}" for one in self._pod_namespaces()]
+        found += [f"mount {one}" for one in mounts_below(self.data)]
+        found += [f"link {one}" for one in self._links() if one.startswith(f"cv{self.tag()}-")]
+        found += [f"cgroup {one}" for top in self._cgroups() for one in top.glob("**/*pod*/")]
+        patterns = ("kubelet/pods/*", "pods/*", "runtime/sandboxes/*", "volumes/*")
+        return found + [f"file {one}" for pattern in patterns for one in self.data.glob(pattern)]
+
+    def traces(self) -> list[str]:
+        """Those of the node too."""
+        found = [f"link {one}" for one in self._links()] + [f"cgroup {one}" for one in self._cgroups()]
+        found += [f"rules in {one}" for one in self.run("nft list tables").splitlines()]
+        return self.traces_of_pods() + found

@@ -1,0 +1,216 @@
+"""One run: load, faults, quiet, and the checks."""
+
+import itertools
+import signal
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import UTC, datetime
+from functools import partial
+
+from lab import Failure, until
+
+from . import checks
+from .api import NAMESPACE
+from .cluster import SAVED, Cluster
+from .faults import inflict
+from .informer import SUBJECTS, Informer
+from .loops import Loops
+from .probe import Pod, Probe, steady_pods
+from .schedule import Fault, Kind
+from .workload import Workload, install
+from .writes import BATCH, Writer, burst
+
+# The promised times, in seconds. docs/chaos.md states them.
+RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
+# Seconds between two steps of the load.
+WRITE_PAUSE, PROBE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 0.2, 6, 15, 0.5
+# Lines of one violation that are shown.
+SHOWN = 8
+
+
+def say(text: str) -> None:
+    """With the time, as in the logs."""
+    print(f"{datetime.now(UTC):%H:%M:%S} {text}", flush=True)
+
+
+def brief(found: list[str]) -> str:
+    more = [f"and {len(found) - SHOWN} more"] if len(found) > SHOWN else []
+    return "".join(f"\n    {line}" for line in found[:SHOWN] + more)
+
+
+class Trial:
+    def __init__(self, cluster: Cluster, seed: int, inflicted: list[Fault], violations: list[str]) -> None:
+        """Appends to the two lists, so that the caller has them however the run ends."""
+        self.cluster, self.inflicted, self.violations = cluster, inflicted, violations
+        self.load, self.observers, self.workload, self.bursts = Loops(), Loops(), Workload(), itertools.count()
+        for loops in (self.load, self.observers):
+            cluster.lab.callback(loops.done.set)
+        service = install(cluster.api())
+        self.expect("the workload starts", self.unsettled, CONVERGENCE)
+        self.pods = steady_pods(cluster.api())
+        self.pod_probes = {name: Probe(node, self.pods[name].address) for name, node in cluster.nodes.items()}
+        self.service_probes = {name: Probe(node, service) for name, node in cluster.nodes.items()}
+        self.writers = [Writer(server.name, cluster.api(server), seed) for server in cluster.servers]
+        addresses = {server.name: server.address for server in cluster.servers}
+        places = [*({name: address} for name, address in addresses.items()), addresses]
+        self.informers = [Informer(*subject, place, cluster.tls, seed) for subject in SUBJECTS for place in places]
+
+    def run(self, faults: list[Fault], duration: int) -> None:
+        begun = time.monotonic()
+        self.start_load()
+        for fault in faults:
+            # After a slow recovery the faults come late, but none is left out.
+            time.sleep(max(1, begun + fault.at - time.monotonic()))
+            self.suffer(fault)
+        time.sleep(max(0, begun + duration - time.monotonic()))
+        self.load.stop()
+        self.expect("the cluster converges", self.unsettled, CONVERGENCE)
+        self.expect("the Service answers every request", self.unanswered, RECOVERY)
+        self.check_serving((begun, time.monotonic()))
+        self.check_writes()
+        self.check_informers()
+        self.observers.done.set()
+        self.check_load()
+        if not self.violations:  # The objects may explain them.
+            self.check_hosts()
+
+    def start_load(self) -> None:
+        for informer in self.informers:
+            self.observers.add(informer.step, WATCH_PAUSE)
+        for probe in [*self.pod_probes.values(), *self.service_probes.values()]:
+            self.observers.add(probe.step, PROBE_PAUSE)
+        for writer in self.writers:
+            self.load.add(writer.step, WRITE_PAUSE)
+        self.load.add(partial(self.workload.advance, self.cluster.api()), WORKLOAD_PAUSE)
+        self.load.add(self.burst, BURST_PAUSE)
+
+    def burst(self) -> list[str]:
+        number = next(self.bursts)
+        server = self.cluster.servers[number % len(self.cluster.servers)]
+        burst(self.cluster.api(server), server, f"burst-{number}")
+        return []
+
+    def expect(self, promise: str, look: Callable[[], list[str]], seconds: int) -> None:
+        """Waits until `look` finds nothing wrong. A node that ends by itself fails the run."""
+        begun, running = time.monotonic(), [node.process for node in self.cluster.nodes.values()]
+        until(promise, lambda: brief(look()), lambda found: not found, running, pause=1, timeout=seconds)
+        say(f"  {promise}: after {time.monotonic() - begun:.0f} s")
+
+    def report(self, promise: str, found: list[str]) -> None:
+        if found:
+            self.violations.append(f"{promise}:{brief(found)}")
+
+    def suffer(self, fault: Fault) -> None:
+        nodes = [self.cluster.find(name) for name in fault.hosts]
+        fault, begun = replace(fault, hosts=tuple(node.name for node in nodes)), time.monotonic()
+        self.inflicted.append(fault)
+        say(str(fault))
+        inflict(fault, nodes)
+        rebooted = fault.hosts if fault.kind in (Kind.POWER_CUT, Kind.BLACKOUT) else ()
+        self.expect("the cluster recovers", partial(self.unrecovered, rebooted), RECOVERY)
+        for name in rebooted:
+            self.pod_probes[name].excused.append((begun, time.monotonic()))
+        for name in fault.hosts if fault.kind is Kind.PARTITION else rebooted:
+            self.service_probes[name].excused.append((begun, time.monotonic()))
+
+    def unrecovered(self, rebooted: tuple[str, ...]) -> list[str]:
+        """Every server takes a write, and every host reaches its pod and the Service. Only a boot restarts a pod."""
+        for server in self.cluster.servers:
+            patch = {"metadata": {"annotations": {"written": str(time.monotonic())}}}
+            self.cluster.api(server).call("PATCH", "namespaces", f"/{NAMESPACE}", patch)
+        pods: dict[str, Pod] = steady_pods(self.cluster.api())
+        found = []
+        for name, former in self.pods.items():
+            if name not in pods or (pods[name].container != former.container) != (name in rebooted):
+                found.append(f"the pod on {name} was {former}, and is {pods.get(name, 'not ready')}")
+                continue
+            self.pod_probes[name].address = pods[name].address
+            probes = (self.pod_probes[name], self.service_probes[name])
+            found += [f"{name} gets no answer from {probe.address}" for probe in probes if not probe.step()]
+        if not found:
+            self.pods = pods
+        return found
+
+    def unsettled(self) -> list[str]:
+        api = self.cluster.api()
+        self.workload.tend(api)
+        world = {resource: api.items(resource) for resource in SAVED if resource != "events"}
+        return checks.unsettled(world, list(self.cluster.nodes))
+
+    def unanswered(self) -> list[str]:
+        """Thirty requests miss one bad endpoint of seven once in a hundred times."""
+        probes = self.service_probes.items()
+        return [f"a request of {name} failed" for name, probe in probes if not all(probe.step() for _ in range(30))]
+
+    def check_serving(self, during: checks.Span) -> None:
+        offset = time.time() - time.monotonic()
+        for probes, limit in ((self.pod_probes, POD_OUTAGE), (self.service_probes, SERVICE_OUTAGE)):
+            found = [
+                f"{name} had no answer from {probe.address} for {end - begin:.1f} s"
+                f" from {datetime.fromtimestamp(begin + offset, UTC):%H:%M:%S}"
+                for name, probe in probes.items()
+                for begin, end in checks.outages(list(probe.answers), during, probe.excused, limit)
+            ]
+            self.report("pods keep serving", found)
+        pods = steady_pods(self.cluster.api())
+        self.report("pods keep running", [f"{self.pods} became {pods}"] if pods != self.pods else [])
+
+    def check_writes(self) -> None:
+        history = {name: writes for writer in self.writers for name, writes in writer.history.items()}
+        for server in self.cluster.servers:
+            objects = self.cluster.api(server).items("configmaps", "labelSelector=recorded")
+            stored = {one["metadata"]["name"]: one["data"]["value"] for one in objects}
+            self.report(f"no acknowledged write is lost at {server.name}", checks.lost_writes(history, stored))
+
+    def check_informers(self) -> None:
+        """A fault makes informers list again, which mends their views. So a last burst comes after all faults."""
+        try:
+            self.expect("informers have caught up", self.stale_views, INFORMER_LAG)
+            self.expect("a last burst is written", self.burst, RECOVERY)
+            self.expect("every informer's view equals a fresh list", self.stale_views, INFORMER_LAG)
+        except Failure as failure:
+            self.violations.append(str(failure))
+        self.report("events fit", [f"{one.name} {line}" for one in self.informers for line in one.violations])
+
+    def stale_views(self) -> list[str]:
+        api, found = self.cluster.api(), []
+        fresh = {subject: checks.view_of(api.items(*subject)) for subject in SUBJECTS}
+        for one in self.informers:
+            if wrong := checks.differences(one.view(), fresh[one.resource, one.selector]):
+                found.append(f"{one.name} {wrong[0]} ({len(wrong)} differences)")
+        return found
+
+    def check_load(self) -> None:
+        """A run in which nothing happened proves nothing."""
+        histories = [itertools.chain(*writer.history.values()) for writer in self.writers]
+        counts = [list(informer.events.values()) for informer in self.informers]
+        done = {
+            "acknowledged writes": sum(write.acknowledged for history in histories for write in history),
+            "rollouts": self.workload.rollouts,
+            "Jobs": len(self.workload.completed),
+            "claims": sum(name.startswith("claim") for name in self.workload.completed),
+            "answers of the Service": sum(len(probe.answers) for probe in self.service_probes.values()),
+            "lists": sum(informer.lists for informer in self.informers),
+            "events": sum(map(sum, counts)),
+            "revisions above a batch": max(sum(count > BATCH for count in one) for one in counts),
+        }
+        say(", ".join(f"{count} {what}" for what, count in done.items()))
+        idle = [f"no {what}" for what, count in done.items() if not count]
+        self.report("the load runs", idle + self.load.crashes + self.observers.crashes)
+
+    def check_hosts(self) -> None:
+        api, nodes = self.cluster.api(), self.cluster.nodes.values()
+        api.call("DELETE", "namespaces", f"/{NAMESPACE}")
+
+        def left() -> list[str]:
+            found = [f"{node.name} has {trace}" for node in nodes for trace in node.traces_of_pods()]
+            names = [one["metadata"]["name"] for one in api.items("namespaces")]
+            return found + ["the namespace is still there"] * (NAMESPACE in names)
+
+        self.expect("deleted pods leave nothing on the hosts", left, CONVERGENCE)
+        for node in reversed(nodes):
+            status = node.process.stop(signal.SIGTERM, RECOVERY)
+            self.report("nodes stop in order", [f"{node.name} ended with status {status}"] if status else [])
+            node.remove_pods(node.binary, node.data)
+            self.report(f"`clean` leaves nothing on {node.name}", node.traces())

@@ -1,0 +1,56 @@
+"""Writes whose outcome is recorded, and bursts of changes."""
+
+import json
+import random
+
+from .api import ERRORS, NAMESPACE, Api, Refusal
+from .checks import Object, Write
+from .node import Node
+
+# Changes that a watch takes from the server's cache at once: BATCH_CHANGES in apiserver/src/cache/ring.rs.
+BATCH = 64
+BURST_EVENTS, BURST_MAPS = 100, 16
+
+
+def _metadata(name: str, purpose: str, number: int) -> Object:
+    return {"metadata": {"name": name, "labels": {purpose: "", "side": ("left", "right")[number % 2]}}}
+
+
+class Writer:
+    """Creates ConfigMaps at one server, moves each into or out of the informers' selector, and deletes some."""
+
+    def __init__(self, name: str, api: Api, seed: int) -> None:
+        self._name, self._api, self._dice = name, api, random.Random(f"{seed} {name}")
+        self.history: dict[str, list[Write]] = {}
+
+    def step(self) -> None:
+        """An object gets no write after one that failed, since that one may still take effect."""
+        number = len(self.history)
+        name = f"{self._name}-{number}"
+        writes = self.history[name] = []
+        plan = [("POST", "", "created"), ("PUT", f"/{name}", "updated"), ("DELETE", f"/{name}", None)]
+        for turn, (method, rest, value) in enumerate(plan[: self._dice.randint(1, len(plan))]):
+            body = _metadata(name, "recorded", number + turn) | {"data": {"value": value}}
+            try:
+                self._api.call(method, "configmaps", rest, body if value else None)
+            except ERRORS as error:
+                if not (isinstance(error, Refusal) and error.code < 500):
+                    writes.append(Write(value, acknowledged=False))
+                return
+            writes.append(Write(value, acknowledged=True))
+
+
+def burst(api: Api, node: Node, name: str) -> None:
+    """Many changes in a row, and then more than a batch in one revision.
+
+    Only the end of a lease makes such a revision. That of Events lasts an hour, so it is revoked instead.
+    """
+    for number in range(BURST_MAPS):
+        api.call("POST", "configmaps", body=_metadata(f"{name}-{number}", "burst", number))
+    api.call("DELETE", "configmaps", "?labelSelector=burst")
+    about = {"involvedObject": {"kind": "Service", "namespace": NAMESPACE, "name": "web"}, "reason": "Burst"}
+    for number in range(BURST_EVENTS):
+        api.call("POST", "events", body=_metadata(f"{name}-{number}", "burst", number) | about)
+    stored = json.loads(node.ctl("get", "--prefix", f"/registry/events/{NAMESPACE}/{name}-", "-w", "json"))
+    for lease in {pair["lease"] for pair in stored.get("kvs", [])}:
+        node.ctl("lease", "revoke", f"{lease:x}")
