@@ -94,8 +94,9 @@ class Node(Host):
         found += [f"network namespace {one}" for one in self._pod_namespaces()]
         found += [f"mount {one}" for one in mounts_below(self.data)]
         found += [f"link {one}" for one in self._links() if one.startswith(f"cv{self.tag()}-")]
-        found += [f"cgroup {one}" for top in self._cgroups() for one in top.glob("**/*pod*/")]
-        patterns = ("kubelet/pods/*", "pods/*", "runtime/sandboxes/*", "volumes/*")
+        found += [f"cgroup {one}" for top in self._cgroups() for one in top.glob("*/")]
+        found += [f"address {one}" for one in json.loads((self.data / "runtime/ipam.json").read_text())["holders"]]
+        patterns = ("kubelet/pods/*", "kubelet/logs/pods/*", "pods/*", "logs/pods/*", "runtime/sandboxes/*", "volumes/*")
         return found + [f"file {one}" for pattern in patterns for one in self.data.glob(pattern)]
 
     def traces(self) -> list[str]:
