@@ -91,7 +91,7 @@ class Node(Host):
 
     def traces_of_pods(self) -> list[str]:
         found = [f"process {one}" for one in self._pod_processes()]
-        found += [f"network namespace {one}" for one in self._pod_namespaces()]
+        found += [f"namespace {one}" for one in self._pod_namespaces()]
         found += [f"mount {one}" for one in mounts_below(self.data)]
         found += [f"link {one}" for one in self._links() if one.startswith(f"cv{self.tag()}-")]
         found += [f"cgroup {one}" for top in self._cgroups() for one in top.glob("*/")]

@@ -25,6 +25,8 @@ from .writes import BATCH, Writer, burst
 RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
 # Seconds between two steps of the load.
 WRITE_PAUSE, PROBE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 0.2, 6, 15, 0.5
+# What every running pod has on its host.
+TRACES = {"process", "namespace", "mount", "link", "cgroup", "address", "file"}
 # Lines of one violation that are shown.
 SHOWN = 8
 
@@ -201,6 +203,9 @@ class Trial:
 
     def check_hosts(self) -> None:
         api, nodes = self.cluster.api(), self.cluster.nodes.values()
+        for node in nodes:  # A search for names that have changed would find nothing, and pass.
+            unseen = TRACES - {trace.split()[0] for trace in node.traces_of_pods()}
+            self.report(f"the search finds the traces of running pods on {node.name}", sorted(unseen))
         api.call("DELETE", "namespaces", f"/{NAMESPACE}")
 
         def left() -> list[str]:
