@@ -104,6 +104,18 @@ impl LocalVolumes {
     async fn create_directory(&self, path: &Path) -> io::Result<()> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(path).await?;
         fs::set_permissions(path, Permissions::from_mode(0o777)).await?;
+        self.sync_names().await
+    }
+
+    /// A directory that came back after a power cut would have no volume, and would stay for ever.
+    async fn remove_directory(&self, path: &Path) -> io::Result<()> {
+        match fs::remove_dir_all(path).await {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => self.sync_names().await,
+        }
+    }
+
+    async fn sync_names(&self) -> io::Result<()> {
         let parent = self.directory.clone();
         tokio::task::spawn_blocking(move || base::file::sync_directory(&parent)).await?
     }
@@ -201,7 +213,7 @@ impl Remover {
             api.warning(volume, "VolumeFailedDelete", &message);
             return Ok(());
         }
-        match fs::remove_dir_all(&path).await {
+        match self.0.remove_directory(&path).await {
             Err(source) if source.kind() != io::ErrorKind::NotFound => {
                 let error = Error::Directory { verb: "remove", path, source };
                 api.warning(volume, "VolumeFailedDelete", &error.message());
