@@ -21,7 +21,7 @@ from .schedule import Fault, Kind
 from .workload import Workload, install
 from .writes import BATCH, Writer, burst
 
-# The promised times, in seconds. docs/chaos.md states them.
+# The promised times, in seconds. docs/design/chaos.md states them.
 RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
 # Seconds between two steps of the load.
 WRITE_PAUSE, PROBE_PAUSE, WORKLOAD_PAUSE, BURST_PAUSE, WATCH_PAUSE = 0.4, 0.2, 6, 15, 0.5

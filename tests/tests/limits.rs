@@ -1,4 +1,4 @@
-//! Requests past the limits of docs/limits.md: each is refused, and the cluster goes on in bounded memory.
+//! Requests past the limits of docs/reference/limits.md: each is refused, and the cluster goes on in bounded memory.
 
 mod connections;
 

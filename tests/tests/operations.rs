@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/operations.md` that need one host.
+//! Runs the commands of `docs/how-to/operations.md` that need one host.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::json;
 use tests::{Answer, Cluster, Up, built, eventually, isolate_network, require_tool, run};
 
-const PAGE: &str = include_str!("../../docs/operations.md");
+const PAGE: &str = include_str!("../../docs/how-to/operations.md");
 
 /// The first block of commands below a heading.
 fn commands(title: &str) -> Vec<&'static str> {

@@ -53,7 +53,7 @@ pub async fn run(node: Overlay, stop: CancellationToken) {
 fn calico_note(has_net_conf: bool, uses_cni: bool) -> Option<String> {
     let cause = match (has_net_conf, uses_cni) {
         (false, false) => format!(
-            "it has no {KEY}. Start the node with --cni-conf-dir to use Calico's own plug-in, or see docs/calico.md for the built-in BGP"
+            "it has no {KEY}. Start the node with --cni-conf-dir to use Calico's own plug-in, or see docs/how-to/calico.md for the built-in BGP"
         ),
         (true, true) => "with --cni-conf-dir, plug-ins make the pod network".to_owned(),
         (true, false) | (false, true) => return None,

@@ -1,6 +1,6 @@
-//! Reads the commands out of `docs/store.md`.
+//! Reads the commands out of `docs/how-to/store.md`.
 
-const DOCUMENT: &str = include_str!("../../../docs/store.md");
+const DOCUMENT: &str = include_str!("../../../docs/how-to/store.md");
 
 /// Placeholder in the document for the addresses and certificates of the member.
 const ETC: &str = "…";

@@ -1,4 +1,4 @@
-//! Runs the procedures of `docs/store.md` with the commands read from that page.
+//! Runs the procedures of `docs/how-to/store.md` with the commands read from that page.
 
 mod backup;
 mod disk;
