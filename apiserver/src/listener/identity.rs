@@ -27,8 +27,7 @@ pub fn identity_of(certificate: &CertificateDer<'_>) -> Option<Identity> {
         .collect();
     groups.push("system:authenticated".to_owned());
     let identity = Identity { user: user.to_owned(), groups, ..Identity::default() };
-    let fingerprint: String =
-        fingerprint.as_ref().iter().map(|byte| format!("{byte:02x}")).collect();
+    let fingerprint = data_encoding::HEXLOWER.encode(fingerprint.as_ref());
     Some(identity.with(CREDENTIAL_ID, format!("X509SHA256={fingerprint}")))
 }
 

@@ -45,7 +45,7 @@ fn summary(body: &[u8]) -> String {
     let mut text = match body.first() {
         None => return "<empty>".to_owned(),
         Some(b'{') => String::from_utf8_lossy(shown).into_owned(),
-        Some(_) => shown.iter().map(|byte| format!("{byte:02x}")).collect(),
+        Some(_) => data_encoding::HEXLOWER.encode(shown),
     };
     if shown.len() < body.len() {
         text.push_str(" ...");

@@ -101,7 +101,13 @@ impl Token {
     }
 
     pub fn random() -> Self {
-        Self { secret: format!("server-{}", hex(&rand::random::<[u8; 20]>())), pin: None }
+        Self {
+            secret: format!(
+                "server-{}",
+                data_encoding::HEXLOWER.encode(&rand::random::<[u8; 20]>())
+            ),
+            pin: None,
+        }
     }
 
     /// A random server token that expires after `ttl`, unless that is zero.
@@ -179,7 +185,7 @@ impl Token {
     }
 
     pub fn sign(&self, purpose: &str, text: &str) -> String {
-        hex(self.mac(purpose, text).as_ref())
+        data_encoding::HEXLOWER.encode(self.mac(purpose, text).as_ref())
     }
 
     pub fn has_signed(&self, purpose: &str, text: &str, signature: &str) -> bool {
@@ -207,11 +213,8 @@ pub fn is_same(one: &str, other: &str) -> bool {
 
 /// As kubeadm's `--discovery-token-ca-cert-hash`.
 pub fn pin_of(authority: &Certificate) -> String {
-    hex(digest::digest(&digest::SHA256, authority.public_key_der()).as_ref())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER
+        .encode(digest::digest(&digest::SHA256, authority.public_key_der()).as_ref())
 }
 
 #[cfg(test)]

@@ -45,9 +45,13 @@ pub(super) async fn serve(
     }
     let wanted = uri.path().strip_prefix("/logs").unwrap_or_default();
     let wanted = percent_decode_str(wanted).decode_utf8_lossy().into_owned();
-    // One answer for all failures: it must not tell which files exist outside.
     let found = blocking(move || open(&root, wanted.trim_start_matches('/'))).await;
-    Ok(match found.map_err(|_| (StatusCode::NOT_FOUND, "404 page not found\n".to_owned()))? {
+    // One answer for all failures: it must not tell which files exist outside.
+    let not_found = |error| {
+        tracing::info!(%error, path = uri.path(), "a file of the host's logs is not served");
+        (StatusCode::NOT_FOUND, "404 page not found\n".to_owned())
+    };
+    Ok(match found.map_err(not_found)? {
         Found::File(file, length) => {
             let content = ReaderStream::new(tokio::fs::File::from_std(file).take(length));
             let headers = [

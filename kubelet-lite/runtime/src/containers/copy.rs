@@ -91,8 +91,11 @@ fn extended_attributes(from: &Path, to: &Path) {
     let length = llistxattr(from, names.as_mut_slice()).unwrap_or(0);
     for name in names[..length].split(|byte| *byte == 0).filter(|name| !name.is_empty()) {
         let mut value = vec![0_u8; XATTR_BYTES];
-        if let Ok(length) = lgetxattr(from, name, value.as_mut_slice()) {
-            let _ = lsetxattr(to, name, &value[..length], XattrFlags::empty());
+        let copied = lgetxattr(from, name, value.as_mut_slice())
+            .and_then(|length| lsetxattr(to, name, &value[..length], XattrFlags::empty()));
+        if let Err(error) = copied {
+            let name = String::from_utf8_lossy(name);
+            tracing::debug!(%error, path = ?to, ?name, "an extended attribute is not copied");
         }
     }
 }

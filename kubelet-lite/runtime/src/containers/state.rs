@@ -141,5 +141,5 @@ pub(crate) fn now() -> i64 {
 /// Id for a sandbox or a container: 64 random hex digits.
 pub(crate) fn random_id() -> String {
     let bytes: [u8; 32] = rand::random();
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    data_encoding::HEXLOWER.encode(&bytes)
 }

@@ -35,7 +35,7 @@ pub fn pod(part: &Part, node: &str) -> Value {
         },
     });
     let digest = Sha256::digest(pod.to_string());
-    let hash: String = digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    let hash = data_encoding::HEXLOWER.encode(&digest[..16]);
     pod["metadata"]["annotations"] = json!({MIRROR: hash, "kubernetes.io/config.hash": hash});
     pod
 }

@@ -46,7 +46,11 @@ impl NamedSecrets {
                 cache.synced().await;
             }
         };
-        let _ = tokio::time::timeout(SYNC_TIMEOUT, synced).await;
+        if tokio::time::timeout(SYNC_TIMEOUT, synced).await.is_err() {
+            tracing::warn!(
+                "the Secret of an Ingress's users is not read yet; its paths refuse all"
+            );
+        }
     }
 
     pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<Secret>> {
