@@ -8,6 +8,7 @@ pub mod alone;
 mod api;
 mod built_in;
 pub mod clean;
+pub mod cluster_file;
 pub mod data_dir;
 pub mod doctor;
 pub mod exit;
