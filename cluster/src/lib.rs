@@ -17,6 +17,7 @@ mod flags;
 pub mod host;
 pub mod image;
 pub mod kubeadm;
+pub mod local_registry;
 pub mod logging;
 mod node;
 pub mod node_name;

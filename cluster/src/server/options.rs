@@ -108,6 +108,7 @@ impl ServerFlags {
             ("--memory", up.memory),
             ("--nodes", up.nodes > 1),
             ("--no-etcd-listener", up.no_etcd_listener),
+            ("--registry", up.local_registry.registry),
         ];
         if let Some((flag, _)) = of_one_host.iter().find(|(_, is_given)| *is_given) {
             return Err(Usage(format!("{flag} is for a cluster of one process: use `coracle up`")));

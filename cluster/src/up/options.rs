@@ -71,6 +71,8 @@ pub struct Options {
     #[command(flatten)]
     pub services: super::services::ServiceOptions,
     #[command(flatten)]
+    pub local_registry: crate::local_registry::LocalRegistryOptions,
+    #[command(flatten)]
     pub metrics: crate::built_in::ports::MetricsOptions,
     #[command(flatten)]
     pub service_ranges: super::service_ranges::RangeOption,
@@ -199,6 +201,7 @@ impl Options {
             ("--insecure-port", Some(self.insecure.insecure_port)),
             ("--client-port", self.client_port),
             ("--peer-port", self.peer_port),
+            ("--registry-port", self.local_registry.registry_port),
         ];
         for (at, (name, port)) in ports.iter().enumerate() {
             for (other, taken) in &ports[..at] {
