@@ -1,0 +1,9 @@
+//! The verdict on a user's configuration file, the same for every reader.
+//!
+//! A setting is honoured, or is upstream's default and passes silently, or is tuning without effect here and is listed
+//! in one warning, or is refused. A reader goes through the whole file before it fails, so that one attempt tells
+//! every refusal.
+
+mod collector;
+
+pub use collector::{Findings, Ignored, Refusals};
