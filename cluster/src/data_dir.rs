@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use base::file::{self, Survives};
 use certs::cluster::{LeafSpec, Place};
-pub use lifecycle::data_dir::exists as is_data_dir;
+pub use lifecycle::data_dir::{default_path as default_data_dir, exists as is_data_dir};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::reserve;
@@ -72,18 +72,6 @@ pub fn runtime_path(path: &Path) -> PathBuf {
 /// Directory of the images in the data directory `path`.
 pub fn images_path(path: &Path) -> PathBuf {
     runtime_path(path).join("images")
-}
-
-/// `/var/lib/coracle` for root, `$XDG_DATA_HOME/coracle` otherwise.
-pub fn default_data_dir() -> anyhow::Result<PathBuf> {
-    if rustix::process::geteuid().is_root() {
-        return Ok(PathBuf::from("/var/lib/coracle"));
-    }
-    let base = std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).or_else(|| {
-        std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".local").join("share"))
-    });
-    let base = base.context("neither XDG_DATA_HOME nor HOME is set; name one with --data-dir")?;
-    Ok(base.join("coracle"))
 }
 
 /// The directory of `--data-dir`, or else the default one.

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use serde::Deserialize;
@@ -26,6 +26,18 @@ pub struct Running {
     pub pid: u32,
     pub apiserver: String,
     pub client: Option<String>,
+}
+
+/// `/var/lib/coracle` for root, `$XDG_DATA_HOME/coracle` otherwise.
+pub fn default_path() -> anyhow::Result<PathBuf> {
+    if nix::unistd::geteuid().is_root() {
+        return Ok(PathBuf::from("/var/lib/coracle"));
+    }
+    let base = std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).or_else(|| {
+        std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".local").join("share"))
+    });
+    let base = base.context("neither XDG_DATA_HOME nor HOME is set; name one with --data-dir")?;
+    Ok(base.join("coracle"))
 }
 
 pub fn exists(path: &Path) -> bool {

@@ -5,6 +5,7 @@
 //! clusters that an earlier release runs. The code is sequential; network calls block.
 
 mod backup;
+pub mod choice;
 mod cluster;
 mod command;
 mod command_line;
@@ -14,8 +15,9 @@ mod files;
 mod install;
 mod instance;
 pub mod kubernetes;
-mod output;
+pub mod output;
 pub mod process;
+pub mod progress;
 mod repository;
 mod restore;
 pub mod systemd;

@@ -1,6 +1,34 @@
-//! Tables, sizes and time stamps for people.
+//! The flag for the output format, and tables, sizes and time stamps for people.
 
 use jiff::Timestamp;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Format {
+    #[default]
+    #[value(alias = "table")]
+    Text,
+    Json,
+}
+
+// Every listing flattens this. A doc comment here would become the help of the commands.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub struct OutputFlag {
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", value_enum, default_value_t)]
+    pub output: Format,
+}
+
+impl OutputFlag {
+    pub fn is_json(self) -> bool {
+        self.output == Format::Json
+    }
+}
+
+/// Prints indented JSON.
+pub fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
+    println!("{}", serde_json::to_string_pretty(value)?);
+    Ok(())
+}
 
 /// Prints columns as kubectl does.
 pub fn table(header: &[&str], rows: Vec<Vec<String>>) {

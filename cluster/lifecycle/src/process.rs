@@ -13,7 +13,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, setsid};
 
 use crate::files::{self, cannot};
-use crate::{data_dir, wait};
+use crate::{choice, data_dir, wait};
 
 /// Time for a server to load a large store, or to get it from the others.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(180);
@@ -50,6 +50,8 @@ pub(crate) fn output(command: &mut Command) -> anyhow::Result<String> {
     let output = command.output().with_context(cannot("run", &program))?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
+        let lines = message.lines().filter(|line| !line.starts_with(choice::ANNOUNCEMENT));
+        let message = lines.collect::<Vec<_>>().join("\n");
         match message.trim().trim_start_matches("error: ").trim_start_matches("Error: ") {
             "" => bail!("{} ended with {}", program.display(), output.status),
             message => bail!("{message}"),

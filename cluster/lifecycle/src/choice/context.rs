@@ -1,0 +1,64 @@
+//! The target of kubectl's current context.
+//!
+//! The client's reader does not serve here: it takes one file, and refuses users that it cannot act as.
+
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use super::flags::variable;
+use crate::files;
+use crate::kubernetes::{elements, text};
+
+pub(super) struct Context {
+    server: String,
+    /// PEM.
+    authorities: String,
+}
+
+/// The files that kubectl reads.
+pub(super) fn kubeconfigs() -> Vec<PathBuf> {
+    match variable("KUBECONFIG") {
+        Some(list) => std::env::split_paths(&list).collect(),
+        None => std::env::home_dir().map(|home| home.join(".kube/config")).into_iter().collect(),
+    }
+}
+
+impl Context {
+    /// Merges as kubectl does: the first file that has an entry wins. Files that cannot be read name no
+    /// cluster; kubectl reports them.
+    pub(super) fn current(paths: &[PathBuf]) -> Option<Self> {
+        let read = |path: &PathBuf| -> Option<Value> {
+            serde_saphyr::from_str(&base::textfile::read(path).ok()?).ok()
+        };
+        // A pipe can be read only once, and is not meant for this.
+        let regular = paths.iter().filter(|path| path.is_file());
+        let configs: Vec<_> = regular.filter_map(|path| Some((path, read(path)?))).collect();
+        let entry = |list: &str, name: &str| {
+            configs.iter().find_map(|(path, config)| {
+                let entry = elements(&config[list]).iter().find(|entry| entry["name"] == name)?;
+                Some((*path, entry))
+            })
+        };
+        let mut names = configs.iter().map(|(_, config)| text(config, "/current-context"));
+        let (_, context) = entry("contexts", names.find(|name| !name.is_empty())?)?;
+        let (path, cluster) = entry("clusters", text(context, "/context/cluster"))?;
+        let authorities = match text(cluster, "/cluster/certificate-authority-data") {
+            "" => {
+                let file = text(cluster, "/cluster/certificate-authority");
+                base::textfile::read(&files::parent(path).join(file)).ok()?
+            }
+            data => certs::kubeconfig::decode_pem("the authority", data).ok()?,
+        };
+        let server = text(cluster, "/cluster/server").trim_end_matches('/');
+        Some(Self { server: server.replace("//localhost:", "//127.0.0.1:"), authorities })
+    }
+
+    /// One authority in common is enough: during a rotation a copy has fewer than the original.
+    pub(super) fn matches(&self, other: &Self) -> bool {
+        let certificates = self.authorities.split("-----END CERTIFICATE-----").map(str::trim);
+        let mut certificates = certificates.filter(|certificate| !certificate.is_empty());
+        self.server == other.server
+            && certificates.any(|certificate| other.authorities.contains(certificate))
+    }
+}

@@ -1,0 +1,193 @@
+//! The flags and variables that name a cluster.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use anyhow::{anyhow, bail, ensure};
+
+use super::local::{LocalCluster, Places, parse_name, unnamed};
+use super::rule::{self, Chosen, Facts, Intent, Reason, State};
+use crate::files;
+
+pub const CLUSTER_VARIABLE: &str = "CORACLE_CLUSTER";
+pub const DATA_DIR_VARIABLE: &str = "CORACLE_DATA_DIR";
+/// Start of the line that tells the choice.
+pub const ANNOUNCEMENT: &str = "using ";
+
+// The variables are not clap's, for which one of them would conflict with the other's flag. A doc comment
+// here would become the help of the commands.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ClusterChoice {
+    /// Name of the cluster [default: $CORACLE_CLUSTER, else that of `coracle up` if it runs, else that
+    /// of kubectl's current context]
+    #[arg(long, global = true, value_name = "NAME", value_parser = parse_name)]
+    pub cluster: Option<String>,
+    /// Data directory of the cluster, in place of its name [default: $CORACLE_DATA_DIR]
+    #[arg(long, global = true, value_name = "DIR", conflicts_with = "cluster")]
+    pub data_dir: Option<PathBuf>,
+}
+
+impl ClusterChoice {
+    /// Takes a name that is given as an argument, as in `coracle down NAME`.
+    pub fn with_name(&self, name: Option<&str>) -> anyhow::Result<Self> {
+        let Some(name) = name else { return Ok(self.clone()) };
+        ensure!(!self.is_given(), "the cluster is named twice; leave out {name} or the flag");
+        Ok(Self { cluster: Some(name.to_owned()), data_dir: None })
+    }
+
+    /// True if one of the flags is given.
+    pub fn is_given(&self) -> bool {
+        self.cluster.is_some() || self.data_dir.is_some()
+    }
+
+    /// Chooses a cluster that exists, running or not, and tells the choice on standard error.
+    pub fn existing(&self, intent: Intent) -> anyhow::Result<LocalCluster> {
+        let chosen = self.decide(intent)?;
+        chosen.require()?;
+        Ok(chosen.announce())
+    }
+
+    /// Chooses without a word. The directory need not exist, but a name other than `coracle` must.
+    pub fn decide(&self, intent: Intent) -> anyhow::Result<Chosen> {
+        let Some((cluster, reason)) = self.explicit()? else {
+            return rule::decide(survey(&Places::of_user()?)?, intent);
+        };
+        Ok(Chosen { cluster, reason, warning: None })
+    }
+
+    /// The cluster that the flags name, or else the variables.
+    pub fn explicit(&self) -> anyhow::Result<Option<(LocalCluster, Reason)>> {
+        let (name, path) = (variable(CLUSTER_VARIABLE), variable(DATA_DIR_VARIABLE));
+        self.among(Places::of_user().ok().as_ref(), name, path)
+    }
+
+    /// `name` and `path` are the variables. A service without a home directory has no `places`.
+    fn among(
+        &self,
+        places: Option<&Places>,
+        name: Option<OsString>,
+        path: Option<OsString>,
+    ) -> anyhow::Result<Option<(LocalCluster, Reason)>> {
+        let by_name = |name: &str| match places {
+            Some(places) => find(places, name),
+            None => Err(anyhow!("without HOME no cluster has a name; use --data-dir")),
+        };
+        let by_path = |path: PathBuf| match places {
+            Some(places) => places.at(&path),
+            None => Ok(unnamed(std::path::absolute(path)?)),
+        };
+        match (&self.cluster, &self.data_dir) {
+            (Some(_), Some(_)) => bail!("--cluster and --data-dir exclude each other; use one"),
+            (Some(name), None) => return Ok(Some((by_name(name)?, Reason::CommandLine))),
+            (None, Some(path)) => return Ok(Some((by_path(path.clone())?, Reason::CommandLine))),
+            (None, None) => {}
+        }
+        let named = name.map(|name| by_name(&name.to_string_lossy())).transpose();
+        let named = named.map_err(|error| error.context(format!("${CLUSTER_VARIABLE}")))?;
+        Ok(match (named, path.map(|path| by_path(path.into())).transpose()?) {
+            (Some(named), Some(placed)) if named != placed => bail!(
+                "${CLUSTER_VARIABLE} names {named}, and ${DATA_DIR_VARIABLE} {placed}; unset one, or \
+                 choose with --cluster or --data-dir"
+            ),
+            (Some(named), _) => Some((named, Reason::Variable(CLUSTER_VARIABLE))),
+            (None, placed) => placed.map(|placed| (placed, Reason::Variable(DATA_DIR_VARIABLE))),
+        })
+    }
+}
+
+impl Chosen {
+    /// Refuses a directory without a cluster.
+    pub fn require(&self) -> anyhow::Result<()> {
+        // Names the cause if the directory is another user's.
+        files::names(&self.cluster.data_dir)?;
+        if self.cluster.exists() {
+            return Ok(());
+        }
+        let hint = Places::of_user().and_then(|places| hint(&places));
+        let hint = hint.unwrap_or_else(|_| "name its directory with --data-dir".to_owned());
+        bail!("{} has no cluster; {hint}", self.cluster.data_dir.display())
+    }
+
+    /// Tells the choice, and the warning if there is one, on standard error.
+    pub fn announce(self) -> LocalCluster {
+        eprintln!("{ANNOUNCEMENT}{} ({})", self.cluster, self.reason);
+        if let Some(warning) = self.warning {
+            eprintln!("warning: {warning}");
+        }
+        self.cluster
+    }
+}
+
+/// An empty variable counts as unset.
+pub(super) fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !value.is_empty())
+}
+
+fn find(places: &Places, name: &str) -> anyhow::Result<LocalCluster> {
+    let cluster = places.named(&parse_name(name).map_err(anyhow::Error::msg)?);
+    if cluster == places.of_up() || places.list()?.contains(&cluster) {
+        return Ok(cluster);
+    }
+    bail!("there is no cluster {name}; {}", hint(places)?)
+}
+
+fn hint(places: &Places) -> anyhow::Result<String> {
+    let names: Vec<String> = places.list()?.into_iter().filter_map(|known| known.name).collect();
+    Ok(match names.join(", ").as_str() {
+        "" => "start one with `coracle up -d`, or name its directory with --data-dir".to_owned(),
+        names => format!("name one with --cluster ({names}), or its directory with --data-dir"),
+    })
+}
+
+fn survey(places: &Places) -> anyhow::Result<Facts> {
+    let up = places.of_up();
+    let state_of_up = match (up.is_running(), up.exists()) {
+        (true, _) => State::Running,
+        (false, true) => State::Stopped,
+        (false, false) => State::Absent,
+    };
+    let running = places.list()?.into_iter().find(|other| *other != up && other.is_running());
+    Ok(Facts { up, state_of_up, context: places.of_current_context()?, running })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flag_beats_both_variables() -> anyhow::Result<()> {
+        let root = tempfile::tempdir()?;
+        let places =
+            Places { default_data_dir: "/none/up".into(), clusters_dir: root.path().to_owned() };
+        std::fs::create_dir(root.path().join("dev"))?;
+        std::fs::write(root.path().join("dev/cluster.json"), "{}")?;
+        // --cluster, --data-dir, and their variables; a part of the outcome.
+        for (given, expected) in [
+            ([None, None, None, None], "nothing"),
+            ([Some("dev"), None, Some("typo"), Some("/none/x")], "cluster dev in"),
+            ([None, Some("/none/x"), Some("dev"), Some("/none/y")], "the cluster in /none/x"),
+            ([None, Some("/none/up"), None, None], "cluster coracle in"),
+            ([None, None, Some("dev"), None], "by $CORACLE_CLUSTER"),
+            ([None, None, None, Some("/none/x")], "by $CORACLE_DATA_DIR"),
+            ([None, None, Some("coracle"), Some("/none/up")], "cluster coracle in /none/up, named"),
+            ([None, None, Some("dev"), Some("/none/x")], "unset one"),
+            ([Some("dev"), Some("/none/x"), None, None], "exclude each other"),
+            ([Some("typo"), None, None, None], "no cluster typo; name one with --cluster (dev)"),
+            ([None, None, Some("../dev"), None], "$CORACLE_CLUSTER: a name has"),
+        ] {
+            let [cluster, data_dir, name, path] = given;
+            let flags = ClusterChoice {
+                cluster: cluster.map(str::to_owned),
+                data_dir: data_dir.map(PathBuf::from),
+            };
+            let (name, path) = (name.map(OsString::from), path.map(OsString::from));
+            let outcome = match flags.among(Some(&places), name, path) {
+                Ok(Some((cluster, reason))) => format!("{cluster}, {reason}"),
+                Ok(None) => "nothing".to_owned(),
+                Err(error) => format!("{error:#}"),
+            };
+            assert!(outcome.contains(expected), "{given:?}: {outcome}");
+        }
+        Ok(())
+    }
+}
