@@ -15,6 +15,7 @@ mod files;
 mod install;
 mod instance;
 pub mod kubernetes;
+pub mod nodes;
 pub mod output;
 pub mod process;
 pub mod progress;

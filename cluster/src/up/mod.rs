@@ -14,6 +14,7 @@ pub(crate) mod leading;
 pub(crate) mod life;
 pub(crate) mod listeners;
 mod maintenance;
+pub mod node_flags;
 pub(crate) mod nodes;
 pub(crate) mod options;
 mod overlay;

@@ -38,6 +38,8 @@ pub struct Options {
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
     #[command(flatten)]
+    pub per_node: super::node_flags::NodeFlags,
+    #[command(flatten)]
     pub containers: crate::node::runtime::RuntimeOptions,
     /// Addresses of all pods: an IPv4 range, and for dual stack an IPv6 range after a comma
     /// [default: 10.244.0.0/16, or the next that is free here]
@@ -167,6 +169,7 @@ impl Options {
         self.admission.chosen()?;
         self.access.audit.check()?;
         self.containers.check(self.runtime)?;
+        self.per_node.check(self.nodes)?;
         if self.nodes > 1
             && matches!(
                 self.containers.kind(self.runtime),
