@@ -1,5 +1,6 @@
 //! Parsers of values that several commands' flags have.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -17,6 +18,28 @@ pub fn duration(text: &str) -> Result<Duration, &'static str> {
 
 pub fn duration_or_zero(text: &str) -> Result<Duration, &'static str> {
     base::duration::parse(text).or(Err("a duration such as 5m or 90s is expected"))
+}
+
+/// `30000-32767`, or as upstream `30000+2767`.
+pub fn port_range(text: &str) -> Result<RangeInclusive<u16>, String> {
+    let parsed = match (text.split_once('-'), text.split_once('+')) {
+        (Some((first, last)), _) => first.parse().ok().zip(last.parse().ok()),
+        (None, Some((first, more))) => first
+            .parse()
+            .ok()
+            .and_then(|first: u16| Some((first, first.checked_add(more.parse().ok()?)?))),
+        (None, None) => None,
+    };
+    match parsed {
+        Some((first, last)) if 0 < first && first <= last => Ok(first..=last),
+        _ => Err("a range of ports such as 30000-32767 is expected".to_owned()),
+    }
+}
+
+/// The parts of `NAME=VALUE`, as k3s takes a flag for one of its parts: dashes may precede, and a name alone is true.
+pub fn name_and_value(text: &str) -> (&str, &str) {
+    let text = text.trim().trim_start_matches('-');
+    text.split_once('=').unwrap_or((text, "true"))
 }
 
 /// Parses a group of flags as a command that has no others.

@@ -145,7 +145,11 @@ impl Trial<'_> {
                 "kubectl get nodes -o wide  # the address has to be this host's, and port 10250 open",
             ),
         });
-        let probes = probes(text(&service, "/spec/clusterIP"));
+        // Without the Service, the probe tells that there is no DNS.
+        let dns =
+            api.get(&format!("{NAMESPACES}/kube-system/services/kube-dns")).unwrap_or_default();
+        let probes =
+            probes(text(&service, "/spec/clusterIP"), crate::node::dns_service::domain(&dns));
         self.create("client", probes.iter().map(Probe::container).collect())?;
         let has_ended = |pod: &Value| matches!(text(pod, "/status/phase"), "Succeeded" | "Failed");
         let client = self.wait_for(&format!("{base}/pods/client"), has_ended)?;
@@ -209,12 +213,12 @@ fn container(name: &str, command: &[&str]) -> Value {
     })
 }
 
-fn probes(service: &str) -> [Probe; 3] {
+fn probes(service: &str, domain: &str) -> [Probe; 3] {
     [
         Probe {
             check: "dns",
             action: "resolve the name of a Service",
-            command: format!("nslookup kubernetes.default.svc.{}.", dns::addon::DOMAIN),
+            command: format!("nslookup {}", quoted(&format!("kubernetes.default.svc.{domain}."))),
             fix: "kubectl -n kube-system describe configmap coredns",
         },
         Probe {

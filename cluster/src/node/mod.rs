@@ -1,5 +1,6 @@
 //! The pieces of a node that `up` shares with a kubelet that runs alone: runtime, pod network and Services.
 
+pub mod dns_service;
 pub mod exposure;
 pub mod hardening;
 pub mod ignored;
@@ -9,6 +10,7 @@ pub mod overlay;
 pub mod plan;
 pub mod pod_network;
 pub mod preset;
+pub mod proxy_arguments;
 pub mod registries;
 pub mod runtime;
 pub mod service_ranges;

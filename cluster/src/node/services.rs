@@ -10,6 +10,7 @@ use proxy::{Embedding, Notices, load_balancer, policy};
 use tokio_util::sync::CancellationToken;
 
 use super::pod_network::PodNetwork;
+use super::proxy_arguments::ProxyArguments;
 use crate::built_in::service_proxy::ProxyPorts;
 use crate::supervisor::Stage;
 
@@ -20,6 +21,7 @@ pub const SERVICE_CIDR: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 96, 0, 0
 pub struct Ways {
     pub notices: Notices,
     pub embedding: Embedding,
+    pub arguments: ProxyArguments,
 }
 
 impl Ways {
@@ -43,18 +45,20 @@ impl Ways {
 
     /// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
     async fn serve(self, client: Client, ports: ProxyPorts, stop: CancellationToken) -> Option<()> {
-        let Self { notices, embedding } = self;
+        let Self { notices, embedding, arguments } = self;
         let config_map =
             stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await?;
         let cluster = stop.run_until_cancelled(embedding.with_service_ranges(&client)).await?;
         add_route(&cluster).await;
-        let (config, pages) = (config_map.subscribe(), proxy::Pages::default());
+        let (config, overriding) = arguments.over(config_map.subscribe());
+        let pages = proxy::Pages::default();
         let serving = ports.serve(pages.clone(), config.clone(), stop.clone());
         let options = proxy::Options { client, notices, config, embedding: Some(cluster) };
         tokio::join!(
             proxy::run_with_pages(options, pages, stop.clone()),
             stop.run_until_cancelled(config_map.follow()),
-            serving
+            serving,
+            stop.run_until_cancelled(overriding)
         )
         .1
     }
@@ -67,9 +71,11 @@ pub fn start_on_joined_node(
     node: &str,
     runtime_dir: &Path,
     ports: ProxyPorts,
+    arguments: ProxyArguments,
 ) {
     let Some(embedding) = embedding(runtime_dir) else { return };
-    let ways = Ways { notices: Notices::start(client.clone(), node, stage.token()), embedding };
+    let notices = Notices::start(client.clone(), node, stage.token());
+    let ways = Ways { notices, embedding, arguments };
     ways.start_announcer(stage, client.clone());
     ways.start_policies(stage, client.clone());
     ways.start_proxy(stage, client, ports);

@@ -58,7 +58,7 @@ pub struct ControlPlane {
     pub host: HostWatch,
     /// Port of the API on that address.
     pub port: u16,
-    /// Address of the Service `kube-dns`.
+    /// Address of the Service `kube-dns`, unless `--cluster-dns` chooses another.
     pub dns_address: Ipv4Addr,
     /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
     pub ready: CancellationToken,
@@ -83,7 +83,7 @@ impl ControlPlane {
     ) -> anyhow::Result<Self> {
         let Sockets { node_address, host, port, apiserver: listener, insecure, etcd } = sockets;
         let prefix = &options.etcd.etcd_prefix;
-        let config = apiserver::Config {
+        let mut config = apiserver::Config {
             plugins: options.admission.chosen()?,
             access: options.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
@@ -100,6 +100,8 @@ impl ControlPlane {
                 SocketAddr::new(node_address, port),
             )
         };
+        options.parts.tune_api(&mut config);
+        let scheduling = options.parts.scheduler()?;
         let apiserver = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
         options.service_ranges.confirm(data_dir.path(), &apiserver)?;
         let connector = client::connector(apiserver.router());
@@ -108,7 +110,10 @@ impl ControlPlane {
         let cluster_cidr = watch::Sender::default();
         let (ready, is_real) = (CancellationToken::new(), !options.is_simulated());
         let mut measured = Vec::new();
-        let mut start = |kind: &'static Kind, port: u16, metrics: Registry, work: Work| {
+        let mut start = |kind: &'static Kind,
+                         port: (Option<IpAddr>, u16),
+                         metrics: Registry,
+                         work: Work| {
             let (component, work) = Component::new(kind, port, metrics, work);
             let name = kind.part;
             measured.push(component);
@@ -126,6 +131,7 @@ impl ControlPlane {
             if let Some(threshold) = options.workloads.terminated_pod_gc_threshold {
                 controllers.timings.terminated_pod_threshold = threshold;
             }
+            options.parts.tune_controllers(&mut controllers)?;
             controllers.root_ca = Some(pki.roots);
             controllers.signing = Some(controller_manager::Signing {
                 authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
@@ -145,7 +151,8 @@ impl ControlPlane {
             };
             let work: Work =
                 Arc::new(move |stop| Box::pin(control(controllers.clone(), beside.clone(), stop)));
-            start(&CONTROLLERS, CONTROLLERS_PORT, metrics, work);
+            let address = options.parts.controller_manager_bind_address;
+            start(&CONTROLLERS, (address, CONTROLLERS_PORT), metrics, work);
         }
         if !options.workloads.no_scheduler {
             let (connector, mut metrics) = (connector.clone(), Registry::default());
@@ -153,9 +160,17 @@ impl ControlPlane {
             let work: Work = Arc::new(move |stop| {
                 let mut config = scheduler::Config::new(connector.clone());
                 config.metrics.clone_from(&series);
+                config.profiles.clone_from(&scheduling.profiles);
+                config.extenders.clone_from(&scheduling.extenders);
+                config.percentage_of_nodes_to_score = scheduling.percentage_of_nodes_to_score;
                 Box::pin(scheduler::run(config, stop))
             });
-            start(&SCHEDULER, SCHEDULER_PORT, metrics, work);
+            start(
+                &SCHEDULER,
+                (options.parts.scheduler_bind_address, SCHEDULER_PORT),
+                metrics,
+                work,
+            );
         }
 
         let listeners = supervisor.stage();

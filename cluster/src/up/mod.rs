@@ -19,6 +19,7 @@ pub(crate) mod nodes;
 pub(crate) mod options;
 mod overlay;
 mod part_ports;
+mod parts;
 pub(crate) mod pki;
 mod ready;
 mod relocation;

@@ -64,12 +64,8 @@ impl Nodes {
                 _ => data_dir.kubelet().join(&plan.name),
             };
             let mut config = plan.kubelet(cluster.connector.clone(), root, &cluster.host, port);
-            config.cluster_dns = super::cluster_dns::start(
-                &kubelets,
-                cluster,
-                plan,
-                options.host.dns_replicas.clone(),
-            );
+            config.cluster_dns = super::cluster_dns::start(&kubelets, options, cluster, plan).await;
+            options.parts.kubelet.apply(&mut config);
             config.local_volumes = options.local_volumes(data_dir).map(|own| own.directory);
             if plan.is_real {
                 config.built_in = Some(Arc::new(cluster.board.clone()));

@@ -71,6 +71,8 @@ pub struct Options {
     #[command(flatten)]
     pub workloads: super::workloads::Workloads,
     #[command(flatten)]
+    pub parts: super::parts::PartOptions,
+    #[command(flatten)]
     pub services: super::services::ServiceOptions,
     #[command(flatten)]
     pub local_registry: crate::local_registry::LocalRegistryOptions,
@@ -168,6 +170,7 @@ impl Options {
     pub fn check(&self) -> Result<(), Usage> {
         self.admission.chosen()?;
         self.access.audit.check()?;
+        self.parts.check()?;
         self.containers.check(self.runtime)?;
         self.per_node.check(self.nodes)?;
         if self.nodes > 1

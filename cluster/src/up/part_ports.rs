@@ -1,5 +1,6 @@
 //! The metrics ports of the control plane's parts, at upstream's numbers.
 
+use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 use apiserver::ClientAddress;
@@ -31,13 +32,20 @@ pub type StorePages = Arc<OnceLock<Router>>;
 #[derive(Clone)]
 pub struct Component {
     kind: &'static Kind,
+    /// The address of the port, if a flag chooses it.
+    address: Option<IpAddr>,
     port: u16,
     pages: Arc<ComponentPages>,
 }
 
 impl Component {
     /// Also returns `work` in a form that tells the metrics while it runs.
-    pub fn new(kind: &'static Kind, port: u16, mut metrics: Registry, work: Work) -> (Self, Work) {
+    pub fn new(
+        kind: &'static Kind,
+        (address, port): (Option<IpAddr>, u16),
+        mut metrics: Registry,
+        work: Work,
+    ) -> (Self, Work) {
         let leading = register_leading(&mut metrics, kind.part);
         let work: Work = Arc::new(move |stop| {
             let (leading, working) = (leading.clone(), work(stop));
@@ -47,7 +55,7 @@ impl Component {
                 leading.set(0);
             })
         });
-        (Self { kind, port, pages: Arc::new(ComponentPages::new(metrics)) }, work)
+        (Self { kind, address, port, pages: Arc::new(ComponentPages::new(metrics)) }, work)
     }
 }
 
@@ -97,6 +105,7 @@ async fn serve_component(
     ),
     stop: CancellationToken,
 ) {
+    let exposure = component.address.map(|address| exposure.open_at(address)).unwrap_or(exposure);
     let bound = exposure.bind(component.port).await;
     let ports = Vec::from_iter(bound.as_ref().map(|bound| Port::tcp("https", bound.port)));
     board.report(component.kind, Report { ports, ..Report::default() });

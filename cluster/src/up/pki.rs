@@ -60,11 +60,14 @@ fn settings(options: &Options) -> Settings {
     let span = |lifetime: std::time::Duration| {
         time::Duration::seconds(i64::try_from(lifetime.as_secs()).unwrap_or(i64::MAX))
     };
+    let domain = options.parts.kubelet.cluster_domain.as_ref();
+    let domain = domain.filter(|domain| *domain != dns::addon::DOMAIN);
+    let in_domain = domain.map(|domain| format!("kubernetes.default.svc.{domain}"));
     Settings {
         key_algorithm: options.key_algorithm,
         leaf_lifetime: span(options.cert_lifetime),
         authority_lifetime: span(options.ca_lifetime),
-        api_names: options.host.api_names.clone(),
+        api_names: options.host.api_names.iter().cloned().chain(in_domain).collect(),
         shares_authorities: options.host.is_server,
         ..Settings::default()
     }

@@ -29,6 +29,8 @@ pub struct ServiceOptions {
     /// Leave Services to another proxy, such as a stock kube-proxy
     #[arg(long)]
     no_proxy: bool,
+    #[command(flatten)]
+    proxy: crate::node::proxy_arguments::ProxyArguments,
     /// Free addresses of this host's network for LoadBalancer Services: CIDRs or FIRST-LAST, IPv4 or IPv6,
     /// separated by commas
     #[arg(long, value_name = "RANGES")]
@@ -116,7 +118,8 @@ impl Services {
             .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let tasks = &self.tasks;
         let notices = Notices::start(client.clone(), &cluster.name, tasks.token());
-        let ways = Ways { notices: notices.clone(), embedding: embedding.clone() };
+        let arguments = self.options.proxy.clone();
+        let ways = Ways { notices: notices.clone(), embedding: embedding.clone(), arguments };
         let add_ons =
             unserved::AddOns { has_ingress: listeners.is_some(), has_pool: pool.is_some() };
         let with = (controller.clone(), notices.clone());

@@ -13,7 +13,7 @@ use crate::api::admission_plugins::AdmissionPlugins;
 use crate::api::etcd::EtcdOptions;
 use crate::api::insecure_port::InsecurePort;
 use crate::exit::Usage;
-use crate::flags::{duration, duration_or_zero};
+use crate::flags::{duration, duration_or_zero, port_range};
 use crate::host::address::advertised_address;
 use crate::tls::{cipher_suite, pair, tls_version};
 
@@ -137,22 +137,6 @@ impl Options {
 
     pub fn kubelet_client_pair(&self) -> Option<PairFiles> {
         pair(&self.kubelet_client_certificate, &self.kubelet_client_key)
-    }
-}
-
-/// `30000-32767`, or as upstream `30000+2767`.
-fn port_range(text: &str) -> Result<RangeInclusive<u16>, String> {
-    let parsed = match (text.split_once('-'), text.split_once('+')) {
-        (Some((first, last)), _) => first.parse().ok().zip(last.parse().ok()),
-        (None, Some((first, more))) => first
-            .parse()
-            .ok()
-            .and_then(|first: u16| Some((first, first.checked_add(more.parse().ok()?)?))),
-        (None, None) => None,
-    };
-    match parsed {
-        Some((first, last)) if 0 < first && first <= last => Ok(first..=last),
-        _ => Err("a range of ports such as 30000-32767 is expected".to_owned()),
     }
 }
 

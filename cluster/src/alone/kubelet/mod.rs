@@ -1,6 +1,7 @@
 //! `coracle kubelet`, also under the name `kubelet`: a node that joins an existing cluster and renews its
 //! own certificates.
 
+mod common;
 mod config_file;
 mod network;
 mod options;
@@ -13,6 +14,8 @@ use clap::Parser;
 
 use crate::logging::LogOptions;
 
+pub use self::common::CommonOptions;
+pub use self::config_file::arguments as arguments_of_file;
 pub use self::network::ranges;
 pub use self::options::{Options, label, taint};
 pub use self::run::{Joining, run, run_joining};

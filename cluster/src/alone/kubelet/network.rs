@@ -5,14 +5,16 @@ use std::time::Duration;
 use client::light::Node;
 use controller_manager::{CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION, PodRanges};
 use ipnet::Ipv4Net;
-use kube::api::{GetParams, ListParams, PostParams, Request};
+use kube::api::{ListParams, PostParams, Request};
 use kube::{Api, Client};
+use kubelet_lite::ClusterDns;
 use network::cidr::overlaps;
 use pod_network::kubernetes::{ipv6_range_of, range_of};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::Options;
+use crate::node::dns_service;
 use crate::node::pod_network::{AssignedRanges, PodNetwork};
 
 /// Time for the controller manager to assign a range. One that assigns none must not keep the node out.
@@ -98,40 +100,48 @@ pub async fn is_own(client: &Client, name: &str, ranges: &str) -> bool {
     timeout(REQUEST_TIMEOUT, check).await == Ok(Some(true))
 }
 
-/// The address of the Service `kube-dns`, if this host can use it. It is remembered for a start at which
+/// The DNS behind the Service `kube-dns`, if this host can use it. It is remembered for a start at which
 /// the API is away.
 pub async fn cluster_dns(
     client: &Client,
     name: &str,
     options: &Options,
     own: &PodNetwork,
-) -> Option<std::net::IpAddr> {
+) -> Option<ClusterDns> {
     let path = options.root_dir.join("cluster-dns");
-    let address = match timeout(REQUEST_TIMEOUT, dns_address(client, name, own)).await {
-        Ok(Ok(address)) => address,
-        Ok(Err(kube::Error::Api(status))) if matches!(status.code, 403 | 404) => String::new(),
-        Ok(Err(_)) | Err(_) => return base::textfile::read(&path).ok()?.parse().ok(),
+    let found = match timeout(REQUEST_TIMEOUT, reachable_dns(client, name, own)).await {
+        Ok(Ok(found)) => found,
+        Ok(Err(kube::Error::Api(status))) if matches!(status.code, 403 | 404) => None,
+        Ok(Err(_)) | Err(_) => {
+            let kept = base::textfile::read(&path).ok()?;
+            let (address, domain) =
+                kept.split_once(' ').unwrap_or((kept.as_str(), dns::addon::DOMAIN));
+            return Some(ClusterDns { address: address.parse().ok()?, domain: domain.to_owned() });
+        }
     };
-    if let Err(error) = certs::write_public(&path, address.as_bytes()) {
+    let kept = match &found {
+        Some(ClusterDns { address, domain }) if domain == dns::addon::DOMAIN => address.to_string(),
+        Some(ClusterDns { address, domain }) => format!("{address} {domain}"),
+        None => String::new(),
+    };
+    if let Err(error) = certs::write_public(&path, kept.as_bytes()) {
         tracing::warn!(%error, "the address of the cluster's DNS is not remembered");
     }
-    address.parse().ok()
+    found
 }
 
-/// Empty for a node whose range keeps it off the pod network: its pods go on with the host's resolvers.
-async fn dns_address(client: &Client, name: &str, own: &PodNetwork) -> kube::Result<String> {
-    let request = Request::new("/api/v1/namespaces/kube-system/services")
-        .get("kube-dns", &GetParams::default());
-    let service: Value = client.request(request.map_err(kube::Error::BuildRequest)?).await?;
+/// `None` for a node whose range keeps it off the pod network: its pods go on with the host's resolvers.
+async fn reachable_dns(
+    client: &Client,
+    name: &str,
+    own: &PodNetwork,
+) -> kube::Result<Option<ClusterDns>> {
+    let service = dns_service::get(client).await?;
     let mut nodes = Api::<Node>::all(client.clone()).list(&ListParams::default()).await?.items;
     nodes.retain(|node| node.metadata.name.as_deref() != Some(name));
     let meets =
         |range: Ipv4Net| nodes.iter().filter_map(range_of).any(|other| overlaps(&other, &range));
     let is_local = service["metadata"]["annotations"][dns::addon::HOST_LOCAL_ANNOTATION] == "true";
     let is_reachable = !is_local && meets(own.cluster_cidr) && !meets(own.pod_cidr);
-    Ok(service["spec"]["clusterIP"]
-        .as_str()
-        .filter(|_| is_reachable)
-        .unwrap_or_default()
-        .to_owned())
+    Ok(dns_service::settings(&service).filter(|_| is_reachable))
 }

@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use certs::PairFiles;
 use clap::ArgAction;
 use ipnet::Ipv4Net;
+use kubelet_lite::RuntimeKind;
 use kubelet_lite::certificate::Paths;
-use kubelet_lite::{ClusterDns, RuntimeKind};
 use serde_json::{Value, json};
 
 use crate::exit::Usage;
@@ -55,21 +55,6 @@ pub struct Options {
     pub pod_cidr: Option<Ipv4Net>,
     #[command(flatten)]
     pub network: crate::node::overlay::NetworkOptions,
-    /// Greatest number of pods on the node
-    #[arg(long, value_name = "N")]
-    pub max_pods: Option<u32>,
-    /// Address of the cluster's DNS server [default: that of the Service kube-system/kube-dns]
-    #[arg(long, value_name = "IP")]
-    pub cluster_dns: Option<IpAddr>,
-    /// DNS domain of the cluster, for --cluster-dns
-    #[arg(long, value_name = "NAME", default_value = "cluster.local")]
-    pub cluster_domain: String,
-    /// Resolver configuration that pods inherit [default: the host's]
-    #[arg(long, value_name = "FILE", value_parser = existing)]
-    pub resolv_conf: Option<PathBuf>,
-    /// Manifest, or directory of manifests, of static pods
-    #[arg(long, value_name = "PATH", value_parser = absolute)]
-    pub pod_manifest_path: Option<PathBuf>,
     /// Labels to register the node with: a=b,c=d
     #[arg(long, value_name = "LABELS", value_delimiter = ',', value_parser = label)]
     pub node_labels: Vec<(String, String)>,
@@ -103,7 +88,9 @@ pub struct Options {
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
     pub healthz_bind_address: IpAddr,
     #[command(flatten)]
-    pub resources: super::resources::ResourceOptions,
+    pub common: super::CommonOptions,
+    #[command(flatten)]
+    pub proxy: crate::node::proxy_arguments::ProxyArguments,
     #[command(flatten)]
     pub metrics: crate::built_in::ports::MetricsOptions,
 }
@@ -117,7 +104,7 @@ impl Options {
                 "--runtime none starts no node: use auto, containers or hollow".to_owned(),
             ));
         }
-        self.resources.check()?;
+        self.common.resources.check()?;
         // `translate` has replaced it, unless options precede the command.
         if self.config.is_some() {
             return Err(Usage("with --config, put all options after the command".to_owned()));
@@ -150,23 +137,13 @@ impl Options {
         crate::tls::pair(&self.tls_cert_file, &self.tls_private_key_file)
     }
 
-    pub fn dns(&self, of_cluster: Option<IpAddr>) -> Option<ClusterDns> {
-        let address = self.cluster_dns.or(of_cluster)?;
-        Some(ClusterDns { address, domain: self.cluster_domain.clone() })
-    }
-
     pub fn labels(&self) -> BTreeMap<String, String> {
         self.node_labels.iter().cloned().collect()
     }
 }
 
-fn existing(path: &str) -> std::io::Result<PathBuf> {
-    std::fs::metadata(path)?;
-    std::path::absolute(path)
-}
-
 /// Makes a path absolute: it is written into the kubeconfig, which would resolve it differently.
-fn absolute(text: &str) -> Result<PathBuf, String> {
+pub(super) fn absolute(text: &str) -> Result<PathBuf, String> {
     std::path::absolute(text).map_err(|error| error.to_string())
 }
 

@@ -11,8 +11,6 @@ use objects::quantity::Quantity;
 
 use crate::exit::Usage;
 
-/// Most disk that a node keeps free by default.
-const MIN_FREE_DISK_BYTES: u64 = 2 << 30;
 const SYSTEM_BUS: &str = "/run/dbus/system_bus_socket";
 
 #[derive(Clone, Debug, clap::Args)]
@@ -38,9 +36,9 @@ pub struct ResourceOptions {
     /// Margins above the thresholds at which evictions end: nodefs.available=1Gi
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = margin)]
     eviction_minimum_reclaim: Vec<(Signal, Amount)>,
-    /// Time for which a pressure condition outlasts its cause
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration)]
-    eviction_pressure_transition_period: Duration,
+    /// Time for which a pressure condition outlasts its cause [default: 5m, or 30s within `up` and a server]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    eviction_pressure_transition_period: Option<Duration>,
     /// Time by which a shutdown of the host is delayed to end the pods; needs systemd-logind
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration)]
     shutdown_grace_period: Duration,
@@ -66,9 +64,10 @@ impl ResourceOptions {
         Err(Usage(fault.to_owned()))
     }
 
+    /// The policy of eviction that `config` has gives the defaults.
     pub fn apply(&self, config: &mut KubeletConfig) {
         config.reserved = self.reserved(&config.capacity);
-        config.eviction = self.eviction(&config.capacity);
+        config.eviction = self.eviction(config.eviction.clone());
         config.shutdown = self.shutdown();
     }
 
@@ -91,12 +90,11 @@ impl ResourceOptions {
         }
     }
 
-    fn eviction(&self, capacity: &Capacity) -> eviction::Policy {
-        let mut policy = eviction::Policy {
-            transition_period: self.eviction_pressure_transition_period,
-            max_pod_grace_seconds: self.eviction_max_pod_grace_period,
-            ..eviction::Policy::keeping_free(capacity.ephemeral_storage_bytes, MIN_FREE_DISK_BYTES)
-        };
+    fn eviction(&self, mut policy: eviction::Policy) -> eviction::Policy {
+        if let Some(period) = self.eviction_pressure_transition_period {
+            policy.transition_period = period;
+        }
+        policy.max_pod_grace_seconds = self.eviction_max_pod_grace_period;
         if !self.eviction_hard.is_empty() {
             policy.thresholds.clone_from(&self.eviction_hard);
         }
@@ -183,13 +181,14 @@ mod tests {
         let line = "kubelet --kubeconfig=k --system-reserved=cpu=1,memory=1 --kube-reserved=memory=20 \
             --eviction-hard=memory.available<30% --shutdown-grace-period=30s \
             --shutdown-grace-period-critical-pods=10s";
-        let options = Cli::try_parse_from(line.split(' ')).expect("accepted").options.resources;
+        let options =
+            Cli::try_parse_from(line.split(' ')).expect("accepted").options.common.resources;
         let capacity = Capacity { memory_bytes: 1000, ..Capacity::default() };
         assert_eq!(
             options.reserved(&capacity),
             Capacity { milli_cpu: 1000, memory_bytes: 321, ..capacity }
         );
-        assert_eq!(options.eviction(&capacity).thresholds.len(), 1);
+        assert_eq!(options.eviction(eviction::Policy::keeping_free(0, 0)).thresholds.len(), 1);
         assert_eq!(
             options.shutdown().expect("a policy").stages,
             [(0, 20), (CRITICAL_PRIORITY, 10)].into()

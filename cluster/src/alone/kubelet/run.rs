@@ -6,6 +6,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use certs::PairFiles;
@@ -15,7 +16,7 @@ use kubelet_lite::certificate::{
     CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join, keep_binding,
 };
 use kubelet_lite::node::host::HostState;
-use kubelet_lite::{Kubelet, KubeletConfig, Nodes, RuntimeKind, StaticPods};
+use kubelet_lite::{ClusterDns, Kubelet, KubeletConfig, Nodes, RuntimeKind, eviction};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -37,6 +38,10 @@ use crate::supervisor::{Stage, Supervisor};
 
 /// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
 const HOLLOW_NODES: u32 = 1 << 14;
+/// Most disk that a node keeps free by default.
+const MIN_FREE_DISK_BYTES: u64 = 2 << 30;
+/// Upstream's default.
+const PRESSURE_TRANSITION_PERIOD: Duration = Duration::from_secs(300);
 
 /// An agent's token, which stays in memory.
 #[derive(Default)]
@@ -74,9 +79,6 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
         SocketAddr::new(options.healthz_bind_address, options.healthz_port),
     )
     .await?;
-    if let Some(path) = options.pod_manifest_path.as_ref().filter(|path| !path.exists()) {
-        tracing::warn!("no static pods until {} exists", path.display());
-    }
     let paths = options.paths();
     let joined = tokio::select! {
         joined = join(&paths, &name, joining.token.as_deref()) => joined?,
@@ -112,7 +114,10 @@ impl Node<'_> {
         let port = listener.local_addr()?.port();
         let runs_containers = plan.is_real;
         let mut config = self.config(plan, client.clone(), port);
-        self.options.resources.apply(&mut config);
+        let disk = config.capacity.ephemeral_storage_bytes;
+        config.eviction = eviction::Policy::keeping_free(disk, MIN_FREE_DISK_BYTES);
+        config.eviction.transition_period = PRESSURE_TRANSITION_PERIOD;
+        self.options.common.apply(&mut config);
         let logs = &self.options.containers.logs;
         if runs_containers {
             let (place, note) = logs.open(&self.options.root_dir.join("runtime"))?;
@@ -125,7 +130,7 @@ impl Node<'_> {
             true => super::network::is_own(&client, &self.name, &config.pod_cidr).await,
             false => self.options.pod_cidr.is_some(),
         };
-        config.cluster_dns = self.options.dns(match runs_containers {
+        config.cluster_dns = self.options.common.dns(match runs_containers {
             true => self.join_network(tasks, &client).await?,
             false => None,
         });
@@ -141,6 +146,7 @@ impl Node<'_> {
                 &self.name,
                 &runtime,
                 ProxyPorts { board: self.board.clone(), exposure },
+                self.options.proxy.clone(),
             );
         }
         if runs_containers {
@@ -203,9 +209,6 @@ impl Node<'_> {
         let root = self.options.root_dir.clone();
         let mut config = plan.kubelet(connector, root, &self.host, port);
         config.policy = self.options.containers.policy();
-        config.resolv_conf = self.options.resolv_conf.clone();
-        config.static_pods =
-            self.options.pod_manifest_path.clone().map(|path| StaticPods { path, admit });
         let requested = Store::server(&self.paths.certificates).current_path();
         let requested = self.options.rotate_server_certificates.then_some(requested);
         config.certificates.server = self.options.tls_cert_file.clone().or(requested);
@@ -215,9 +218,6 @@ impl Node<'_> {
             .ok()
             .filter(|_| !self.options.no_local_volumes);
         config.taints = self.options.register_with_taints.clone();
-        if let Some(pods) = self.options.max_pods {
-            config.capacity.pods = pods;
-        }
         config
     }
 
@@ -252,8 +252,12 @@ impl Node<'_> {
         }
     }
 
-    /// Starts the network to other hosts. Returns the address of the cluster's DNS.
-    async fn join_network(&self, tasks: &Stage, client: &Client) -> anyhow::Result<Option<IpAddr>> {
+    /// Starts the network to other hosts. Returns the cluster's DNS.
+    async fn join_network(
+        &self,
+        tasks: &Stage,
+        client: &Client,
+    ) -> anyhow::Result<Option<ClusterDns>> {
         let Some(own) = PodNetwork::read(&self.options.root_dir.join("runtime"))? else {
             return Ok(None);
         };
@@ -321,16 +325,6 @@ impl Node<'_> {
         tasks.vital("kubelet-listener", |stop| serving.with_requested(pair, issued, stop));
         Ok(())
     }
-}
-
-/// Defaults and validates a static pod as the API would.
-fn admit(pod: &mut serde_json::Value) -> Result<(), String> {
-    let rows = ::resources::resource::builtin();
-    let row = rows.into_iter().find(|row| row.kind == "Pod").expect("the table has pods");
-    row.strategy.default(pod);
-    let faults = objects::validation::metadata::validate(pod, true, row.name_check);
-    let first = faults.into_iter().chain(row.validate(pod)).next();
-    first.map_or(Ok(()), |fault| Err(fault.to_string()))
 }
 
 /// Waits until `flag` is true. Returns false if cancelled before.

@@ -5,5 +5,5 @@ mod configuration;
 mod objects;
 mod run;
 
-pub use objects::HOST_LOCAL_ANNOTATION;
+pub use objects::{DOMAIN_ANNOTATION, HOST_LOCAL_ANNOTATION};
 pub use run::{Config, DOMAIN, Replicas, State, run};

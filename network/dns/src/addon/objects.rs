@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::Config;
+use super::{Config, DOMAIN};
 use crate::plugin::kubernetes::object::SERVICE_LABEL;
 
 pub const NAMESPACE: &str = "kube-system";
@@ -17,6 +17,8 @@ pub const CUSTOM_NAME: &str = "coredns-custom";
 pub const SERVICE_NAME: &str = "kube-dns";
 /// Tells nodes that join whether their pods can use the Service.
 pub const HOST_LOCAL_ANNOTATION: &str = "coracle.io/host-local";
+/// Tells nodes the cluster's domain.
+pub const DOMAIN_ANNOTATION: &str = "coracle.io/cluster-domain";
 pub const KEY: &str = "Corefile";
 /// kubeadm's, without `health` and `ready`: nothing probes them, and they would take ports 8080 and 8181
 /// from other programs of the host.
@@ -41,8 +43,13 @@ impl Endpoints {
     }
 }
 
-pub fn config_map() -> Value {
-    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": CONFIG_MAP_NAME}, "data": {KEY: COREFILE}})
+/// The default Corefile of a cluster.
+pub fn corefile(config: &Config) -> String {
+    COREFILE.replace(DOMAIN, &config.domain)
+}
+
+pub fn config_map(config: &Config) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": CONFIG_MAP_NAME}, "data": {KEY: corefile(config)}})
 }
 
 pub fn service(config: &Config) -> Value {
@@ -60,6 +67,7 @@ pub fn service(config: &Config) -> Value {
                 "prometheus.io/port": "9153",
                 "prometheus.io/scrape": "true",
                 HOST_LOCAL_ANNOTATION: config.is_host_local.to_string(),
+                DOMAIN_ANNOTATION: config.domain,
             },
         },
         "spec": {"clusterIP": config.service_address, "ports": ports(Some(53), Some(9153))},

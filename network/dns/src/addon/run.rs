@@ -14,15 +14,13 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use super::configuration::Configuration;
-use super::objects::{
-    self, CONFIG_MAP_NAME, COREFILE, CUSTOM_NAME, Endpoints, KEY, NAMESPACE, SERVICE_NAME,
-};
+use super::objects::{self, CONFIG_MAP_NAME, CUSTOM_NAME, Endpoints, KEY, NAMESPACE, SERVICE_NAME};
 use crate::files::Files;
 use crate::plugin::kubernetes::object::{Named, Service, Slice};
 use crate::plugin::kubernetes::{Cluster, Clusters};
 use crate::server::{Environment, OpenSocket, Page, Server};
 
-/// The zone of the default Corefile.
+/// The default domain of a cluster.
 pub const DOMAIN: &str = "cluster.local";
 /// Time for the first lists, after which the log tells what is awaited.
 const SYNC_NOTICE: Duration = Duration::from_secs(20);
@@ -41,6 +39,8 @@ pub struct Config {
     /// Address to listen on.
     pub address: Ipv4Addr,
     pub service_address: Ipv4Addr,
+    /// The zone of the Corefile that is made if there is none.
+    pub domain: String,
     /// True if other hosts cannot reach `address`, as without root.
     pub is_host_local: bool,
     pub open_socket: OpenSocket,
@@ -188,7 +188,9 @@ impl Addon {
             }
         }
         if self.server.port().is_none()
-            && let Err(fault) = self.server.load(COREFILE, &Files::ConfigMap(Arc::default()))
+            && let Err(fault) = self
+                .server
+                .load(&objects::corefile(&self.config), &Files::ConfigMap(Arc::default()))
         {
             tracing::error!("the cluster has no DNS: {KEY}:{fault}");
         }
@@ -197,7 +199,7 @@ impl Addon {
     async fn ensure_config_map(&self) -> kube::Result<()> {
         match self.config_maps.find(NAMESPACE, CONFIG_MAP_NAME) {
             Some(_) => Ok(()),
-            None => self.write::<ConfigMap>("POST", &objects::config_map()).await,
+            None => self.write::<ConfigMap>("POST", &objects::config_map(&self.config)).await,
         }
     }
 

@@ -1,0 +1,75 @@
+//! `--kube-proxy-arg`: flags of kube-proxy for the built-in proxy, which win over its ConfigMap.
+
+use proxy::config::{Config, FIELDS};
+use tokio::sync::watch;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ProxyArguments {
+    /// A flag of `coracle proxy` for the built-in proxy, which wins over the ConfigMap kube-proxy; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", value_parser = setting, allow_hyphen_values = true, conflicts_with = "no_proxy")]
+    kube_proxy_arg: Vec<(usize, String)>,
+}
+
+impl ProxyArguments {
+    /// `source` with the flags applied, and the task that keeps it so.
+    pub fn over(
+        self,
+        mut source: watch::Receiver<Config>,
+    ) -> (watch::Receiver<Config>, impl Future<Output = ()>) {
+        let first = self.applied(source.borrow_and_update().clone());
+        let (sender, receiver) = watch::channel(first);
+        let following = async move {
+            while source.changed().await.is_ok() {
+                let config = source.borrow_and_update().clone();
+                sender.send_replace(self.applied(config));
+            }
+        };
+        (receiver, following)
+    }
+
+    fn applied(&self, mut config: Config) -> Config {
+        for (at, value) in &self.kube_proxy_arg {
+            (FIELDS[*at].set)(&mut config, value).expect("`setting` has tried the value");
+        }
+        config
+    }
+}
+
+/// An index into [`FIELDS`], and a value that the field accepts.
+fn setting(text: &str) -> Result<(usize, String), String> {
+    let (name, value) = crate::flags::name_and_value(text);
+    if matches!(name, "kubeconfig" | "hostname-override" | "config") {
+        return Err(format!(
+            "{name} cannot be honoured: the proxy is a part of its node, and reads the ConfigMap kube-proxy; leave it out"
+        ));
+    }
+    let at = FIELDS.iter().position(|field| field.flags.contains(&name));
+    let at =
+        at.ok_or_else(|| format!("the proxy has no flag {name}; see `coracle proxy --help`"))?;
+    (FIELDS[at].set)(&mut Config::default(), value)?;
+    Ok((at, value.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use proxy::config::Mode;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn flags_win_over_every_version_of_the_config_map() {
+        let flags = ["proxy-mode=ipvs", "--masquerade-all"];
+        let kube_proxy_arg = flags.iter().map(|flag| setting(flag).expect("accepted")).collect();
+        let (config_map, source) = watch::channel(Config::default());
+        let (config, following) = ProxyArguments { kube_proxy_arg }.over(source);
+        assert!(config.borrow().masquerade_all);
+        config_map.send_replace(Config { masquerade_bit: 3, ..Config::default() });
+        drop(config_map);
+        following.await;
+        let last = config.borrow().clone();
+        assert_eq!((last.mode, last.masquerade_bit), (Mode::Ipvs, 3));
+        for refused in ["proxy-mode=sideways", "kubeconfig=/k", "sideways=1"] {
+            assert!(setting(refused).is_err(), "{refused}");
+        }
+    }
+}
