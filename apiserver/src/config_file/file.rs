@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use findings::{Findings, LetterCase};
 use objects::decode::{Format, decode};
 use objects::fields::text;
 use serde::de::DeserializeOwned;
@@ -51,24 +52,36 @@ pub fn document(source: &str, group: &str, kind: &str) -> Result<Value, String> 
     Ok(object)
 }
 
-/// The error names the field.
+/// The error names each unknown or mistyped field.
 pub fn typed<T: DeserializeOwned>(fields: Value) -> Result<T, String> {
-    serde_path_to_error::deserialize(fields).map_err(|error| error.to_string())
+    let mut findings = Findings::default();
+    let read = findings.typed(&fields, LetterCase::Exact);
+    accepted(findings)?;
+    Ok(read.expect("only a refusal leaves nothing"))
+}
+
+/// These files have no settings without effect.
+fn accepted(findings: Findings) -> Result<(), String> {
+    findings.finish().map(drop).map_err(|refusals| refusals.to_string())
 }
 
 pub fn require(holds: bool, otherwise: &str) -> Result<(), String> {
     if holds { Ok(()) } else { Err(otherwise.to_owned()) }
 }
 
-/// Converts the items of a list; an error is prefixed with `field[index].`.
+/// Converts the items of a list; the error has the fault of each item, after `field[index]`.
 pub fn each<T, U>(
     field: &str,
     items: Vec<T>,
     mut convert: impl FnMut(T) -> Result<U, String>,
 ) -> Result<Vec<U>, String> {
-    let mut converted = Vec::new();
+    let (mut converted, mut findings) = (Vec::new(), Findings::default());
     for (at, item) in items.into_iter().enumerate() {
-        converted.push(convert(item).map_err(|error| format!("{field}[{at}].{error}"))?);
+        match convert(item) {
+            Ok(item) => converted.push(item),
+            Err(list) if list.contains("\n  ") => findings.refuse(format!("{field}[{at}]"), list),
+            Err(fault) => findings.refuse("", format!("{field}[{at}].{fault}")),
+        }
     }
-    Ok(converted)
+    accepted(findings).map(|()| converted)
 }

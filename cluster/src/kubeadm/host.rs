@@ -94,12 +94,17 @@ impl Host {
             ));
         }
         let ignored = texts(&config.node, "nodeRegistration.ignorePreflightErrors");
+        let mut fatal = Vec::new();
         for (check, failure) in failures {
             let is_ignored =
                 ignored.iter().any(|name| *name == "all" || name.eq_ignore_ascii_case(&check));
-            ensure!(is_ignored, "{failure} (--ignore-preflight-errors={check} goes on)");
-            eprintln!("warning: {failure}");
+            if is_ignored {
+                eprintln!("warning: {failure}");
+            } else {
+                fatal.push(format!("{failure} (--ignore-preflight-errors={check} goes on)"));
+            }
         }
+        ensure!(fatal.is_empty(), "{}", fatal.join("\n"));
         Ok(())
     }
 

@@ -14,6 +14,7 @@ mod objects;
 mod phases;
 mod process;
 mod reset;
+mod server_check;
 mod translate;
 
 pub use self::config::yaml;

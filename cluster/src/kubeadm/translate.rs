@@ -71,7 +71,13 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     } else {
         crate::alone::kubelet::translate(line).context(KUBELET_FLAGS)?
     };
-    let Err(error) = Cli::try_parse_from(line) else { return Ok(words) };
+    let error = match Cli::try_parse_from(line).map(|cli| cli.command) {
+        Ok(Command::Server(all)) => {
+            return super::server_check::check(*all, &flags.0).map(|()| words);
+        }
+        Ok(Command::Agent(_)) => return Ok(words),
+        Err(error) => error,
+    };
     let error = error.to_string();
     let reason = error.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
     let is_named =

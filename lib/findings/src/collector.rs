@@ -110,6 +110,7 @@ impl Display for Refusals {
         }
         for (field, reason) in all.iter().take(MAX_LISTED) {
             let colon = if field.is_empty() { "" } else { ": " };
+            let reason = if all.len() > 1 { reason.replace('\n', indent) } else { reason.clone() };
             write!(f, "{indent}{field}{colon}{reason}")?;
         }
         match all.len().saturating_sub(MAX_LISTED) {

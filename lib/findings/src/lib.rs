@@ -5,5 +5,9 @@
 //! every refusal.
 
 mod collector;
+mod typed;
+mod unread;
 
 pub use collector::{Findings, Ignored, Refusals};
+pub use typed::LetterCase;
+pub use unread::{Unread, as_flag};

@@ -1,11 +1,13 @@
-//! flannel's `net-conf.json`.
+//! flannel's `net-conf.json`. flannel reads it with Go's `encoding/json`, so names match in any letter case.
 
 use std::net::Ipv4Addr;
 use std::num::{NonZeroU16, NonZeroU32};
 
+use findings::{Findings, Ignored, LetterCase, Unread, as_flag};
 use ipnet::{Ipv4Net, Ipv6Net};
 use network::overlay::{Vxlan, wireguard};
 use serde::Deserialize;
+use serde_json::Value;
 
 use crate::Error;
 use crate::bgp::{Peering, Router};
@@ -36,6 +38,7 @@ pub struct NetConf {
     subnet_len: Option<u8>,
     subnet_min: Option<Ipv4Addr>,
     subnet_max: Option<Ipv4Addr>,
+    ignored: Ignored,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +76,14 @@ struct Document {
     /// In flannel's manifest. The rules have the same effect either way.
     #[serde(rename = "EnableNFTables")]
     _nftables: Option<bool>,
+    #[serde(default, rename = "EnableIPv4")]
+    has_ipv4: Value,
+    #[serde(default, rename = "IPv6SubnetLen")]
+    subnet6_len: Value,
+    #[serde(default, rename = "IPv6SubnetMin")]
+    subnet6_min: Value,
+    #[serde(default, rename = "IPv6SubnetMax")]
+    subnet6_max: Value,
     #[serde(default)]
     backend: BackendDocument,
 }
@@ -84,7 +95,8 @@ struct BackendDocument {
     kind: Option<String>,
     #[serde(rename = "VNI")]
     vni: Option<u32>,
-    port: Option<NonZeroU16>,
+    /// 0 stands for the default.
+    port: Option<u16>,
     direct_routing: Option<bool>,
     #[serde(rename = "ASN")]
     asn: Option<NonZeroU32>,
@@ -99,6 +111,57 @@ struct BackendDocument {
     persistent_keepalive_interval: Option<u16>,
     #[serde(rename = "MTU")]
     mtu: Option<u32>,
+    #[serde(default, rename = "GBP")]
+    group_policy: Value,
+    #[serde(default)]
+    learning: Value,
+    #[serde(default)]
+    mac_prefix: Value,
+    #[serde(default)]
+    name: Value,
+    #[serde(default)]
+    mode: Value,
+    #[serde(default)]
+    listen_port_v6: Value,
+}
+
+impl Document {
+    fn judge_unread(&self, findings: &mut Findings) {
+        const RANGES: &str =
+            "each node has the /64 that belongs to its IPv4 range, or that of its Node";
+        const DEVICE: &str = "one WireGuard device carries both families";
+        let backend = &self.backend;
+        for (row, value) in [
+            (Unread::behaviour("EnableIPv4", "true", "pods always have IPv4"), &self.has_ipv4),
+            (Unread::behaviour("IPv6SubnetLen", "64 0", RANGES), &self.subnet6_len),
+            (Unread::behaviour("IPv6SubnetMin", "", RANGES), &self.subnet6_min),
+            (Unread::behaviour("IPv6SubnetMax", "", RANGES), &self.subnet6_max),
+            (
+                Unread::behaviour("Backend.GBP", "false", "packets carry no group policy"),
+                &backend.group_policy,
+            ),
+            (Unread::tuning("Backend.Learning", "false"), &backend.learning),
+            // These two are for Windows.
+            (Unread::tuning("Backend.MacPrefix", "0E-2A"), &backend.mac_prefix),
+            (Unread::tuning("Backend.Name", ""), &backend.name),
+            (Unread::behaviour("Backend.Mode", "separate auto ipv4", DEVICE), &backend.mode),
+            (Unread::tuning("Backend.ListenPortV6", "51821 0"), &backend.listen_port_v6),
+        ] {
+            row.judge(row.path, &as_flag(value), findings);
+        }
+    }
+
+    /// k3s writes `::/0` for none.
+    fn network6(&self, findings: &mut Findings) -> Option<Ipv6Net> {
+        match (self.has_ipv6.unwrap_or(false), self.network6.filter(|range| range.prefix_len() > 0))
+        {
+            (true, Some(range)) => return Some(range.trunc()),
+            (true, None) => findings.refuse("EnableIPv6", "give an IPv6Network too"),
+            (false, Some(_)) => findings.ignore("IPv6Network (without EnableIPv6)"),
+            (false, None) => {}
+        }
+        None
+    }
 }
 
 impl NetConf {
@@ -113,42 +176,41 @@ impl NetConf {
             subnet_len: None,
             subnet_min: None,
             subnet_max: None,
+            ignored: Ignored::default(),
         }
     }
 
     pub fn parse(text: &str) -> Result<Self, String> {
-        let mut json = serde_json::Deserializer::from_str(text);
-        let Document {
-            network,
-            subnet_len,
-            subnet_min,
-            subnet_max,
-            backend,
-            has_ipv6,
-            network6,
-            ..
-        } = serde_path_to_error::deserialize(&mut json).map_err(|error| error.to_string())?;
-        json.end().map_err(|error| error.to_string())?;
-        if has_ipv6.unwrap_or(false) != network6.is_some() {
-            return Err("give both \"EnableIPv6\": true and an IPv6Network, or neither".to_owned());
-        }
-        let (network, mtu) = (network.trunc(), backend.mtu);
+        let json: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let mut findings = Findings::default();
+        let document = findings.typed::<Document>(&json, LetterCase::Any);
+        let conf = document.and_then(|document| Self::of(document, &mut findings));
+        let ignored = findings.finish().map_err(|refusals| refusals.to_string())?;
+        Ok(Self { ignored, ..conf.expect("only a refusal leaves no configuration") })
+    }
+
+    fn of(mut document: Document, findings: &mut Findings) -> Option<Self> {
+        document.judge_unread(findings);
+        let network6 = document.network6(findings);
+        let backend = &mut document.backend;
+        backend.kind = backend.kind.as_deref().map(str::to_lowercase);
+        backend.check_fields(findings);
+        let (mtu, chosen) = (backend.mtu, findings.check("", backend.choose()));
         let conf = Self {
-            network,
-            backend: backend.check()?,
-            network6: network6.map(|range| range.trunc()),
-            peering: backend.peering()?,
+            network6,
+            peering: findings.check("", document.backend.peering()).unwrap_or_default(),
             mtu,
-            subnet_len,
-            subnet_min,
-            subnet_max,
+            subnet_len: document.subnet_len.filter(|length| *length > 0),
+            subnet_min: document.subnet_min,
+            subnet_max: document.subnet_max,
+            ..Self::vxlan(document.network.trunc())
         };
-        if !(network.prefix_len() + 1..=MAX_SUBNET_LEN).contains(&conf.subnet_len()) {
-            return Err(format!(
-                "Network {network} must hold two ranges of SubnetLen, which is {MAX_SUBNET_LEN} at most"
-            ));
+        if !(conf.network.prefix_len() + 1..=MAX_SUBNET_LEN).contains(&conf.subnet_len()) {
+            let reason =
+                format!("must hold two ranges of SubnetLen, which is {MAX_SUBNET_LEN} at most");
+            findings.refuse("Network", format!("{} {reason}", conf.network));
         }
-        Ok(conf)
+        Some(Self { backend: chosen?, ..conf })
     }
 
     /// For a node whose range the controller manager has chosen.
@@ -190,16 +252,18 @@ impl NetConf {
 }
 
 impl BackendDocument {
-    fn check(&self) -> Result<Backend, String> {
+    fn kind(&self) -> &str {
+        self.kind.as_deref().unwrap_or("udp")
+    }
+
+    fn check_fields(&self, findings: &mut Findings) {
         if self.mtu.is_some_and(|mtu| !MTUS.contains(&mtu)) {
-            return Err(format!("Backend.MTU must be in {MTUS:?}"));
+            findings.refuse("Backend.MTU", format!("it must be in {MTUS:?}"));
         }
-        let (port, vni) = (self.port.map(NonZeroU16::get), self.vni.unwrap_or(VXLAN.vni));
-        let kind = self.kind.as_deref().unwrap_or("udp");
         for (field, is_given, kinds) in [
             ("VNI", self.vni.is_some(), &["vxlan"][..]),
             ("DirectRouting", self.direct_routing.is_some(), &["vxlan"]),
-            ("Port", port.is_some(), &["vxlan", "udp"]),
+            ("Port", self.port.is_some(), &["vxlan", "udp"]),
             ("ASN", self.asn.is_some(), &["bgp", "calico"]),
             ("Peers", !self.peers.is_empty(), &["bgp", "calico"]),
             ("Peers[].Import", self.peers.iter().any(|peer| !peer.import.is_empty()), &["calico"]),
@@ -213,11 +277,19 @@ impl BackendDocument {
                 &["wireguard"],
             ),
         ] {
-            if is_given && !kinds.contains(&kind) {
-                return Err(format!("Backend.{field} is for {} only", kinds.join(" and ")));
+            let path = format!("Backend.{field}");
+            match field {
+                _ if !is_given || kinds.contains(&self.kind()) => {}
+                // They are left over when people change the Type, and flannel passes over them.
+                "VNI" | "DirectRouting" | "Port" => findings.ignore(path),
+                _ => findings.refuse(path, format!("it is for {} only", kinds.join(" and "))),
             }
         }
-        match kind {
+    }
+
+    fn choose(&self) -> Result<Backend, String> {
+        let (port, vni) = (self.port.filter(|port| *port != 0), self.vni.unwrap_or(VXLAN.vni));
+        match self.kind() {
             "vxlan" if vni > MAX_VNI => Err(format!("Backend.VNI is {MAX_VNI} at most")),
             "vxlan" => Ok(Backend::Vxlan {
                 vxlan: Vxlan { vni, port: port.unwrap_or(VXLAN.port) },
@@ -302,7 +374,14 @@ impl InForce {
             _ => Ok(conf),
         });
         match (read, self.0.clone()) {
-            (Ok(conf), _) => Ok(self.0.insert(conf).clone()),
+            (Ok(conf), kept) => {
+                if let Some(warning) = conf.ignored.warning()
+                    && kept.is_none_or(|kept| kept.ignored != conf.ignored)
+                {
+                    tracing::warn!("{origin}: {warning}");
+                }
+                Ok(self.0.insert(conf).clone())
+            }
             (Err(reason), Some(kept)) => {
                 problems
                     .push(format!("{origin}: {reason}; {} stays in force", kept.backend.name()));
@@ -332,6 +411,20 @@ mod tests {
     }
 
     #[test]
+    fn a_file_is_read_as_flannel_reads_it() {
+        let k3s = r#", "EnableIPv4": true, "EnableIPv6": false, "IPv6Network": "::/0""#;
+        let conf = parse(&format!(
+            r#"{k3s}, "backend": {{"type": "VXLAN", "Directrouting": true, "Port": 0}}"#
+        ));
+        let conf = conf.expect("valid");
+        assert_eq!(conf.backend, Backend::Vxlan { vxlan: VXLAN, direct_routing: true });
+        assert_eq!((conf.network6, conf.ignored.warning()), (None, None));
+        let conf =
+            parse(r#", "Backend": {"Type": "host-gw", "VNI": 1, "Port": 8472}"#).expect("valid");
+        assert!(conf.ignored.warning().is_some_and(|text| text.ends_with("VNI, Backend.Port")));
+    }
+
+    #[test]
     fn faults_name_their_field() {
         for (rest, part) in [
             (",", "line 1"),
@@ -342,9 +435,9 @@ mod tests {
             (r#", "Backend": {"Type": "wireguard", "PSK": "short"}"#, "Backend.PSK"),
             (r#", "Backend": {"Type": "calico", "NodeToNodeMesh": false}"#, "Backend.Peers"),
             (r#", "Backend": {"Type": "bgp", "RouteReflectors": ["a"]}"#, "for calico only"),
-            (r#", "Backend": {"Type": "vxlan", "Port": 0}"#, "Backend.Port"),
+            (r#", "Backend": {"Type": "vxlan", "Port": -1}"#, "Backend.Port"),
             (r#", "Backend": {"Type": "vxlan", "MTU": 9}"#, "Backend.MTU"),
-            (r#", "Backend": {"Type": "udp", "VNI": 2}"#, "for vxlan only"),
+            (r#", "Colour": 1, "Backend": {"Type": "ipip", "GBP": true}"#, "3 settings"),
             ("", "must contain this node's range"),
         ] {
             let subnet = "10.9.0.0/24".parse().expect("a range");

@@ -12,6 +12,7 @@ fn parse(profile: Value) -> Result<Configuration, String> {
         "kind": "KubeSchedulerConfiguration",
         "profiles": [profile],
     }))
+    .map_err(|refusals| refusals.to_string())
 }
 
 #[test]
@@ -45,15 +46,49 @@ fn what_cannot_be_honoured_is_named() {
             json!({"pluginConfig": [{"name": "PodTopologySpread", "args": {"defaultConstraints": [{}]}}]}),
             "defaultingType",
         ),
-        (json!({"plugins": {"bind": {}}}), "profiles[0].plugins.bind"),
+        (json!({"plugins": {"bond": {}}}), "profiles[0].plugins.bond"),
         (json!({"plugins": {"score": {"enabled": [{"name": "Mine"}]}}}), "Mine"),
         (json!({"plugins": {"multiPoint": {"disabled": [{"name": "*"}]}}}), "PrioritySort"),
         (
-            json!({"pluginConfig": [{"name": "NodeAffinity", "args": {"addedAffinity": {}}}]}),
+            json!({"pluginConfig": [{"name": "NodeAffinity", "args": {"addedAffinity": {"a": 1}}}]}),
             "addedAffinity",
         ),
+        (json!({"plugins": {"bind": {"disabled": [{"name": "*"}]}}}), "DefaultBinder"),
+        (json!({"Plugins": {}, "schedulerName": 1, "plugins": {"bond": {}}}), "3 settings"),
     ] {
         let error = parse(profile).unwrap_err();
         assert!(error.contains(named), "{error}");
     }
+}
+
+#[test]
+fn upstreams_defaults_pass_silently_and_tuning_is_listed() {
+    let weights = json!([{"name": "cpu", "weight": 1}, {"name": "memory", "weight": 1}]);
+    let mut file = json!({
+        "apiVersion": "kubescheduler.config.k8s.io/v1",
+        "kind": "KubeSchedulerConfiguration",
+        "clientConnection": {"burst": 100, "qps": 50, "kubeconfig": ""},
+        "enableProfiling": true,
+        "leaderElection": {"resourceLock": "leases"},
+        "parallelism": 16,
+        "profiles": [{
+            "pluginConfig": [
+                {"name": "VolumeBinding", "args": {"bindTimeoutSeconds": 600}},
+                {"name": "InterPodAffinity", "args": {"hardPodAffinityWeight": 1}},
+                {"name": "NodeResourcesBalancedAllocation", "args": {"resources": weights}},
+            ],
+            "plugins": {
+                "bind": {},
+                "queueSort": {},
+                "multiPoint": {"enabled": [{"name": "VolumeRestrictions", "weight": 0}]},
+            },
+        }],
+    });
+    let read = Configuration::from_value(file.clone()).unwrap();
+    assert_eq!((read.ignored.warning(), read.client_connection.kubeconfig), (None, None));
+    file["parallelism"] = json!(4);
+    file["profiles"][0]["pluginConfig"][0]["args"]["bindTimeoutSeconds"] = json!(5);
+    let warning = Configuration::from_value(file).unwrap().ignored.warning().unwrap();
+    let list = "parallelism, profiles[0].pluginConfig[0].args.bindTimeoutSeconds";
+    assert!(warning.ends_with(list), "{warning}");
 }

@@ -52,7 +52,7 @@ fn serve() -> String {
 fn parse(extenders: Value) -> Result<Configuration, String> {
     Configuration::from_value(
         json!({"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration", "extenders": extenders}),
-    )
+    ).map_err(|refusals| refusals.to_string())
 }
 
 #[tokio::test]

@@ -27,6 +27,7 @@ const FIXED: &[Fixed] = &[
     ("enable-aggregator-routing", &["true"], "a Service is always called at its endpoints"),
     ("enable-bootstrap-token-auth", &["true"], "bootstrap tokens are always accepted"),
     ("enable-garbage-collector", &["true"], "it belongs to the controller manager here"),
+    ("endpoint-reconciler-type", &["lease"], "servers keep their endpoints by leases"),
     ("event-ttl", &["1h", "60m", "1h0m0s"], "events are kept for an hour"),
     (
         "kubelet-preferred-address-types",
@@ -69,7 +70,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("emulated-version", NOTHING),
     ("emulation-forward-compatible", NOTHING),
     ("enable-logs-handler", NOTHING),
-    ("endpoint-reconciler-type", NOTHING),
     ("etcd-count-metric-poll-period", METRICS),
     ("etcd-db-metric-poll-interval", METRICS),
     ("etcd-healthcheck-timeout", NOTHING),

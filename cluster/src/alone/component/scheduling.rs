@@ -54,8 +54,11 @@ pub fn read_configuration(path: Option<&Path>) -> anyhow::Result<Configuration> 
         objects::decode::Format::Yaml,
         base::textfile::read(path)?.as_bytes(),
     );
-    let parsed = decoded
-        .map_err(|error| error.to_string())
-        .and_then(|decoded| Configuration::from_value(decoded.object));
-    Ok(parsed.map_err(|fault| Usage(format!("--config {}: {fault}", path.display())))?)
+    let refused = |fault: String| Usage(format!("--config {}: {fault}", path.display()));
+    let document = decoded.map_err(|error| refused(error.to_string()))?.object;
+    let read = Configuration::from_value(document).map_err(|all| refused(all.to_string()))?;
+    if let Some(warning) = read.ignored.warning() {
+        tracing::warn!("--config {}: {warning}", path.display());
+    }
+    Ok(read)
 }

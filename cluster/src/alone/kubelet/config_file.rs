@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use anyhow::ensure;
+use findings::{Findings, Unread};
 use objects::decode::{Format, decode};
 use objects::fields::text;
 use serde_json::Value;
@@ -11,47 +13,75 @@ use super::settings::Setting;
 const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
 const KIND: &str = "KubeletConfiguration";
 
-/// The arguments for all settings whose flags are not `given`.
-pub fn arguments(file: &Path, given: &[String]) -> Result<Vec<String>, String> {
-    let content = base::textfile::read(file).map_err(|error| error.to_string())?;
-    let object =
-        decode(Format::Yaml, content.as_bytes()).map_err(|error| error.to_string())?.object;
-    if (text(&object, "apiVersion"), text(&object, "kind")) != (API_VERSION, KIND) {
-        return Err(format!("`apiVersion: {API_VERSION}` and `kind: {KIND}` are expected"));
-    }
+/// Keys of the maps of eviction and of reservations that count for nothing. Images lie on the node's file system.
+const UNREAD_KEYS: [Unread; 5] = [
+    Unread::tuning("containerfs.available", ""),
+    Unread::tuning("containerfs.inodesFree", ""),
+    Unread::tuning("imagefs.available", "15%"),
+    Unread::tuning("imagefs.inodesFree", "5%"),
+    Unread::tuning("pid", ""),
+];
+
+pub fn read(file: &Path) -> anyhow::Result<Value> {
+    let object = decode(Format::Yaml, base::textfile::read(file)?.as_bytes())?.object;
+    ensure!(
+        (text(&object, "apiVersion"), text(&object, "kind")) == (API_VERSION, KIND),
+        "`apiVersion: {API_VERSION}` and `kind: {KIND}` are expected"
+    );
+    Ok(object)
+}
+
+/// The arguments for all settings whose flags are not `given`. Relative paths begin beside `file`.
+pub fn arguments(
+    document: &Value,
+    file: &Path,
+    given: &[String],
+    findings: &mut Findings,
+) -> Vec<String> {
     let (mut found, mut arguments) = (Vec::new(), Vec::new());
-    collect("", &object, &mut found)?;
+    collect("", document, &mut found, findings);
     found.retain(|(setting, _)| given.iter().all(|flag| flag != setting.flag));
     for (setting, value) in found {
         let field = setting.field;
         let is_path = field.ends_with("File") || matches!(field, "staticPodPath" | "resolvConf");
-        let value = match flag_value(field, value).as_str() {
+        let value = match flag_value(field, &without_unread_keys(field, value, findings)).as_str() {
             "" if field == "resolvConf" => "/dev/null".to_owned(),
             // Go writes what is not set in this way.
             "" | "0s" => continue,
             path if is_path => file.with_file_name(path).to_string_lossy().into_owned(),
             other => other.to_owned(),
         };
-        arguments.extend(setting.argument(&value).map_err(|fault| format!("{field} {fault}"))?);
+        arguments.extend(setting.argument(field, &value, findings));
     }
-    Ok(arguments)
+    arguments
 }
 
 fn collect<'a>(
     prefix: &str,
     object: &'a Value,
     found: &mut Vec<(Setting, &'a Value)>,
-) -> Result<(), String> {
+    findings: &mut Findings,
+) {
     for (key, value) in object.as_object().into_iter().flatten() {
         let path = format!("{prefix}{key}");
         match Setting::all().find(|setting| setting.field == path) {
-            _ if value.is_null() || path == "apiVersion" || path == "kind" => {}
+            _ if value.is_null() || matches!(path.as_str(), "apiVersion" | "kind" | "metadata") => {
+            }
             Some(setting) => found.push((setting, value)),
-            None if value.is_object() => collect(&format!("{path}."), value, found)?,
-            None => return Err(format!("{path} is unknown or not supported: leave it out")),
+            None if value.is_object() => collect(&format!("{path}."), value, found, findings),
+            None => findings.unknown(&path, Setting::all().map(|setting| setting.field)),
         }
     }
-    Ok(())
+}
+
+fn without_unread_keys(field: &str, value: &Value, findings: &mut Findings) -> Value {
+    let mut value = value.clone();
+    for row in UNREAD_KEYS {
+        if let Some(entry) = value.as_object_mut().and_then(|entries| entries.remove(row.path)) {
+            row.judge(&format!("{field}.{}", row.path), &flag_value(field, &entry), findings);
+        }
+    }
+    value
 }
 
 fn flag_value(field: &str, value: &Value) -> String {

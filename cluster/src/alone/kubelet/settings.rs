@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::CommandFactory;
 use clap::error::ErrorKind;
+use findings::{Findings, Unread};
 
 use super::{Cli, config_file};
 use crate::exit::Usage;
@@ -13,56 +14,69 @@ use crate::exit::Usage;
 pub struct Setting {
     pub field: &'static str,
     pub flag: &'static str,
-    accepted: Vec<&'static str>,
+    /// `None` if this program has the flag.
+    unread: Option<Unread>,
 }
 
 impl Setting {
     pub fn all() -> impl Iterator<Item = Self> {
         include_str!("settings.txt").lines().filter(|line| !line.starts_with('#')).filter_map(
             |line| {
-                let mut words = line.split_whitespace();
-                Some(Self { field: words.next()?, flag: words.next()?, accepted: words.collect() })
+                let mut columns = line.split('|').map(str::trim);
+                let (field, flag) = columns.next()?.split_once(' ')?;
+                let unread = columns.next().map(|usual| match columns.next() {
+                    Some(reason) => Unread::behaviour(field, usual, reason),
+                    None => Unread::tuning(field, usual),
+                });
+                Some(Self { field, flag: flag.trim(), unread })
             },
         )
     }
 
-    fn has_flag(&self) -> bool {
-        Cli::command().get_arguments().any(|argument| argument.get_long() == Some(self.flag))
-    }
-
-    /// The argument that sets the value, if one is needed. The error continues the setting's name.
-    pub fn argument(&self, value: &str) -> Result<Option<String>, String> {
-        if !self.has_flag() {
-            return match &self.accepted[..] {
-                [] => Err("is not supported: leave it out".to_owned()),
-                all if all.contains(&value) => Ok(None),
-                all => Err(format!(
-                    "is not supported with {value:?}: use {} or leave it out",
-                    all.join(", ")
-                )),
-            };
+    /// The argument that sets the value, if one is needed. `name` is the field or flag as the user has it.
+    pub fn argument(&self, name: &str, value: &str, findings: &mut Findings) -> Option<String> {
+        if let Some(unread) = self.unread {
+            match self.field {
+                "featureGates" => findings.feature_gates(name, value),
+                _ => unread.judge(name, value, findings),
+            }
+            return None;
         }
         let argument = format!("--{}={value}", self.flag);
         match Cli::command().try_get_matches_from(["kubelet", &argument]) {
             Err(error)
                 if matches!(error.kind(), ErrorKind::ValueValidation | ErrorKind::InvalidValue) =>
             {
-                Err(error
-                    .to_string()
-                    .lines()
-                    .next()
-                    .unwrap_or_default()
-                    .replacen("error:", "has an", 1))
+                findings.refuse(name, without_flag(&error.to_string()));
+                None
             }
-            _ => Ok(Some(argument)),
+            _ => Some(argument),
         }
     }
 }
 
+/// The first paragraph of clap's refusal of a value, without the name of the flag.
+fn without_flag(message: &str) -> String {
+    let message = message.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
+    let (value, rest) = message.split_once(" for '--").unwrap_or((message, ""));
+    let advice = rest.split_once('\'').unwrap_or_default().1;
+    format!("{value}{}", advice.replace("\n  ", " "))
+}
+
 /// Checks and drops the flags that this program lacks, and replaces `--config` by the file's settings.
-/// As upstream, a flag wins over the file.
+/// As upstream, a flag wins over the file. The warning goes to standard error: the log has not started yet.
 pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
+    let (kept, warning) = settle(arguments)?;
+    if let Some(warning) = warning {
+        eprintln!("warning: {warning}");
+    }
+    Ok(kept)
+}
+
+/// The arguments for clap, and the warning.
+fn settle(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Option<String>), Usage> {
     let (mut kept, mut file, mut given) = (Vec::new(), None, Vec::new());
+    let mut findings = Findings::default();
     let mut arguments = arguments.into_iter().peekable();
     while let Some(argument) = arguments.next() {
         let text = argument.to_string_lossy().into_owned();
@@ -70,16 +84,17 @@ pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
         let (name, inline) =
             flag.split_once('=').map_or((flag, None), |(name, value)| (name, Some(value)));
         let mut value = || {
-            let next = || arguments.next_if(|next| !next.as_encoded_bytes().starts_with(b"-"));
+            let next = || arguments.next_if(|next| !is_flag(&next.to_string_lossy()));
             inline.map(OsString::from).or_else(next)
         };
         given.push(name.to_owned());
         if name == "config" {
             file = Some(PathBuf::from(value().ok_or(Usage("--config needs a file".to_owned()))?));
-        } else if let Some(setting) = Setting::all().find(|one| one.flag == name && !one.has_flag())
+        } else if let Some(setting) =
+            Setting::all().find(|one| one.flag == name && one.unread.is_some())
         {
-            let checked = setting.argument(&value().unwrap_or("true".into()).to_string_lossy());
-            checked.map_err(|fault| Usage(format!("--{name} {fault}")))?;
+            let value = value().unwrap_or("true".into());
+            setting.argument(&format!("--{name}"), &value.to_string_lossy(), &mut findings);
         } else {
             let runtime = inline.or(arguments.peek().and_then(|next| next.to_str()));
             if name == "runtime" && matches!(runtime, Some("containers" | "hollow")) {
@@ -89,12 +104,21 @@ pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
             kept.push(argument);
         }
     }
+    let origin = file.as_ref().map(|file| format!("--config {}: ", file.display()));
+    let origin = origin.unwrap_or_default();
     if let Some(file) = file {
-        let read = config_file::arguments(&file, &given);
-        let read = read.map_err(|fault| Usage(format!("--config {}: {fault}", file.display())))?;
+        let document =
+            config_file::read(&file).map_err(|fault| Usage(format!("{origin}{fault:#}")))?;
+        let read = config_file::arguments(&document, &file, &given, &mut findings);
         kept.extend(read.into_iter().map(OsString::from));
     }
-    Ok(kept)
+    let ignored = findings.finish().map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
+    Ok((kept, ignored.warning().map(|warning| format!("{origin}{warning}"))))
+}
+
+/// A negative number is a value.
+fn is_flag(argument: &str) -> bool {
+    argument.starts_with('-') && argument.parse::<i64>().is_err()
 }
 
 #[cfg(test)]
@@ -133,11 +157,11 @@ mod tests {
                 Ok("--streaming-connection-idle-timeout=5m --tls-min-version=VersionTLS13"),
             ),
             ("", "tlsCipherSuites: [TLS_AES_128_GCM_SHA256, TLS_X]", Err("value 'TLS_X'")),
-            ("", "readOnlyPort: 10255", Err("readOnlyPort is not supported")),
-            ("--anonymous-auth", "", Err("--anonymous-auth is not supported with \"true\"")),
-            ("", "authorization: {mode: AlwaysAllow}", Err("authorization.mode is not supported")),
-            ("", "maxPod: 1", Err("maxPod is unknown")),
-            ("", "evictionHard: {memory: 1}", Err("evictionHard has an invalid value")),
+            ("", "readOnlyPort: 10255", Err("readOnlyPort: there is no port")),
+            ("--anonymous-auth", "", Err("--anonymous-auth: every client")),
+            ("", "authorization: {mode: AlwaysAllow}", Err("leave it out, or use Webhook")),
+            ("", "maxPod: 1", Err("maxPod: unknown field; write maxPods")),
+            ("", "evictionHard: {memory: 1}", Err("evictionHard: invalid value")),
             ("", "port: [", Err("config.yaml")),
         ] {
             std::fs::write(&file, format!("{HEAD}{content}")).expect("written");
@@ -154,6 +178,51 @@ mod tests {
                     assert!(wanted.is_err_and(|part| error.contains(part)), "{error}")
                 }
             }
+        }
+    }
+
+    fn outcome(content: &str) -> Result<(Vec<OsString>, Option<String>), Usage> {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(file.path(), format!("{HEAD}{content}")).expect("written");
+        settle(vec!["--config".into(), file.path().into()])
+    }
+
+    #[test]
+    fn the_table_tells_which_flags_this_program_has() {
+        let command = Cli::command();
+        for Setting { field, flag, unread } in Setting::all() {
+            let has_flag = command.get_arguments().any(|own| own.get_long() == Some(flag));
+            assert_eq!(has_flag, unread.is_none(), "{field}");
+        }
+    }
+
+    #[test]
+    fn upstreams_defaults_pass_silently() {
+        let (words, warning) = outcome(
+            "authentication: {webhook: {enabled: true, cacheTTL: 2m0s}, x509: {}}\n\
+             authorization: {webhook: {cacheAuthorizedTTL: 5m0s, cacheUnauthorizedTTL: 30s}}\n\
+             cgroupsPerQOS: true\nenforceNodeAllocatable: [pods]\nfailCgroupV1: true\n\
+             featureGates: {RotateKubeletServerCertificate: true}\nmaxOpenFiles: 1000000\n\
+             oomScoreAdj: -999\nserializeImagePulls: true\nmemoryThrottlingFactor: 0.9\n\
+             evictionHard: {imagefs.available: 15%, nodefs.available: 10%}",
+        )
+        .expect("accepted");
+        assert_eq!(words, ["--eviction-hard=nodefs.available<10%"]);
+        assert_eq!(warning, None);
+    }
+
+    #[test]
+    fn tuning_is_one_warning_and_refusals_come_at_once() {
+        let tuning =
+            "containerLogMaxFiles: 3\nfileCheckFrequency: 40s\nkubeReserved: {cpu: 1, pid: 9}";
+        let (words, warning) = outcome(tuning).expect("accepted");
+        assert_eq!(words, ["--kube-reserved=cpu=1"]);
+        let list = "containerLogMaxFiles, fileCheckFrequency, kubeReserved.pid";
+        assert!(warning.as_ref().is_some_and(|text| text.ends_with(list)), "{warning:?}");
+        let Usage(refusals) =
+            outcome("MaxPods: 1\ncgroupDriver: x\ncpuManagerPolicy: static").expect_err("refused");
+        for part in ["3 settings", "write maxPods", "cgroupfs, systemd", "or use none"] {
+            assert!(refusals.contains(part), "{refusals}");
         }
     }
 }

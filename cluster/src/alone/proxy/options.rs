@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use anyhow::Context;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgMatches, Command};
+use findings::Findings;
 use proxy::config::{Config, FIELDS};
 
 /// Flags of kube-proxy that cannot be honoured, with the way out.
@@ -51,7 +52,9 @@ pub struct Options {
 struct Fields(Vec<(usize, String)>);
 
 impl Options {
-    pub fn load(&self) -> anyhow::Result<Config> {
+    /// The configuration, and the warning about the file.
+    pub fn load(&self) -> anyhow::Result<(Config, Option<String>)> {
+        let mut warning = None;
         let mut config = Config {
             healthz: Some(([0, 0, 0, 0], 10256).into()),
             metrics: Some(([127, 0, 0, 1], 10249).into()),
@@ -59,12 +62,15 @@ impl Options {
         };
         if let Some(path) = &self.config {
             let text = base::textfile::read(path).context("--config")?;
-            config = config.with_document(&text).with_context(|| path.display().to_string())?;
+            let mut findings = Findings::default();
+            config = config.with_document(&text, &mut findings);
+            let ignored = findings.finish().with_context(|| path.display().to_string())?;
+            warning = ignored.warning().map(|warning| format!("{}: {warning}", path.display()));
         }
         for (at, value) in &self.fields.0 {
             (FIELDS[*at].set)(&mut config, value).map_err(anyhow::Error::msg)?;
         }
-        Ok(config)
+        Ok((config, warning))
     }
 }
 

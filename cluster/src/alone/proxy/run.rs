@@ -20,7 +20,8 @@ use crate::supervisor::Supervisor;
 const RELOAD_PERIOD: Duration = Duration::from_secs(2);
 
 pub fn run(options: &Options) -> anyhow::Result<()> {
-    let config = options.load()?;
+    let (config, warning) = options.load()?;
+    warning.iter().for_each(|warning| tracing::warn!("{warning}"));
     let is_privileged = capabilities(None)?.effective.contains(CapabilitySet::NET_ADMIN);
     if !is_privileged && (options.cleanup || config.mode != Mode::Userspace) {
         bail!(
@@ -31,10 +32,10 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     if options.cleanup {
         return Ok(proxy::remove_all(config.ipvs.excluded)?);
     }
-    crate::host::runtime::serve(serve(options, config))
+    crate::host::runtime::serve(serve(options, config, warning))
 }
 
-async fn serve(options: &Options, config: Config) -> anyhow::Result<()> {
+async fn serve(options: &Options, config: Config, warning: Option<String>) -> anyhow::Result<()> {
     let mut signals = Signals::install()?;
     let Some(kubeconfig) = &config.kubeconfig else {
         bail!(Usage("give --kubeconfig, or clientConnection.kubeconfig in --config".to_owned()));
@@ -51,30 +52,37 @@ async fn serve(options: &Options, config: Config) -> anyhow::Result<()> {
     });
     tokio::select! {
         outcome = supervisor.run(&mut signals, "the rules stay", tasks.stop()) => outcome,
-        never = reload(options, current), if options.config.is_some() => match never {},
+        never = reload(options, current, warning), if options.config.is_some() => match never {},
     }
 }
 
-async fn reload(options: &Options, current: watch::Sender<Config>) -> std::convert::Infallible {
-    let mut reported = None;
+/// `reported` is the warning about the file that the log has already.
+async fn reload(
+    options: &Options,
+    current: watch::Sender<Config>,
+    mut reported: Option<String>,
+) -> std::convert::Infallible {
+    const KEPT: &str = "the former configuration stays in force";
     loop {
         tokio::time::sleep(RELOAD_PERIOD).await;
         let old = current.borrow().clone();
-        let fault = match options.load() {
-            Err(error) => Some(format!("{error:#}")),
-            Ok(new) if (&new.node_name, &new.kubeconfig) != (&old.node_name, &old.kubeconfig) => {
-                Some("another node name or kubeconfig needs a restart".to_owned())
+        let warning = match options.load() {
+            Err(error) => Some(format!("{KEPT}: {error:#}")),
+            Ok((new, _))
+                if (&new.node_name, &new.kubeconfig) != (&old.node_name, &old.kubeconfig) =>
+            {
+                Some(format!("{KEPT}: another node name or kubeconfig needs a restart"))
             }
-            Ok(new) => {
+            Ok((new, warning)) => {
                 if new != old {
                     current.send_replace(new);
                 }
-                None
+                warning
             }
         };
-        if let Some(fault) = fault.as_ref().filter(|_| fault != reported) {
-            tracing::warn!("the former configuration stays in force: {fault}");
+        if let Some(warning) = warning.as_ref().filter(|_| warning != reported) {
+            tracing::warn!("{warning}");
         }
-        reported = fault;
+        reported = warning;
     }
 }

@@ -6,7 +6,6 @@ use anyhow::Context;
 use serde_json::{Value, json};
 
 use super::{Configuration, Role, documents, set, yaml};
-use crate::kubeadm::translate;
 use crate::token::secret::{DEFAULT_GROUP, USAGES};
 
 #[derive(Debug, clap::Subcommand)]
@@ -48,7 +47,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
             print!("{}", render(&all));
         }
         Command::Validate { config } => {
-            translate::command(&Configuration::read(&config, None)?.checked()?, &[])?;
+            Configuration::read(&config, None)?.validate()?;
             println!("ok");
         }
         Command::Migrate { old_config, new_config } => {

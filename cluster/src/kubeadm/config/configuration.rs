@@ -4,12 +4,13 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
-use objects::fields::{at, flag, has, items, number, text, text_or};
-use serde_json::{Value, json};
+use anyhow::{Context, ensure};
+use findings::Findings;
+use objects::fields::{at, items, number, text, text_or};
+use serde_json::Value;
 
 use super::values::{DEFAULT_PORT, host_and_port, url};
-use super::{defaults, documents, fields, set, texts};
+use super::{defaults, file, placeholders, texts};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
@@ -42,6 +43,8 @@ pub struct Configuration {
     pub kubelet: Value,
     /// Null without a KubeProxyConfiguration.
     pub proxy: Value,
+    /// Findings of the reading of the file, which [`Self::checked`] completes and tells.
+    pub findings: Findings,
 }
 
 impl Configuration {
@@ -52,6 +55,7 @@ impl Configuration {
             cluster: defaults::cluster(),
             kubelet: defaults::kubelet(),
             proxy: Value::Null,
+            findings: Findings::default(),
         }
     }
 
@@ -61,7 +65,8 @@ impl Configuration {
     }
 
     pub fn parse(source: &str, role: Option<Role>) -> anyhow::Result<Self> {
-        let all = documents(source)?;
+        let mut findings = Findings::default();
+        let all = file::sound_parts(source, &mut findings)?;
         let joins = all.iter().any(|document| document["kind"] == Role::Join.kind());
         let only_joins = joins && all.len() == 1;
         let mut config =
@@ -75,51 +80,14 @@ impl Configuration {
                 ("KubeletConfiguration", Role::Init) => &mut config.kubelet,
                 ("KubeProxyConfiguration", Role::Init) => &mut config.proxy,
                 (kind, _) => {
-                    eprintln!("warning: {kind} is not for this command");
+                    findings.ignore(format!("{kind} (it is not for this command)"));
                     continue;
                 }
             };
             *target = objects::patch::merge(target, document);
         }
-        Ok(config)
-    }
-
-    /// Refuses what cannot be honoured, and prints warnings.
-    pub fn checked(mut self) -> anyhow::Result<Self> {
-        for warning in fields::check_values(&[&self.node, &self.cluster])? {
-            eprintln!("warning: {warning}");
-        }
-        if has(&self.cluster, "etcd.external") {
-            ensure!(
-                self.has_external_etcd(),
-                "ClusterConfiguration.etcd.external.endpoints: at least one is needed"
-            );
-        }
-        if self.kubelet != defaults::kubelet() {
-            eprintln!(
-                "warning: the KubeletConfiguration is for workers; the nodes of servers do not read it"
-            );
-        }
-        if !has(&self.kubelet, "clusterDNS") {
-            self.kubelet["clusterDNS"] = json!([self.dns_address()?]);
-        }
-        self.cluster["kubernetesVersion"] = defaults::cluster()["kubernetesVersion"].take();
-        match self.role {
-            Role::Init => self.take_proxy_phase(),
-            Role::Join => check_discovery(&self.node["discovery"])?,
-        }
-        Ok(self)
-    }
-
-    /// The proxy is no phase here, but a setting that joining nodes follow.
-    fn take_proxy_phase(&mut self) {
-        let skipped = texts(&self.node, "skipPhases").into_iter();
-        let (proxy, others): (Vec<&str>, Vec<&str>) =
-            skipped.partition(|phase| *phase == "addon/kube-proxy");
-        if !proxy.is_empty() {
-            set(&mut self.cluster, "proxy.disabled", true.into());
-            self.node["skipPhases"] = json!(others);
-        }
+        placeholders::remove(&mut config.node, &mut findings);
+        Ok(Self { findings, ..config })
     }
 
     pub fn service_ranges(&self) -> anyhow::Result<apiserver::ServiceRanges> {
@@ -128,7 +96,7 @@ impl Configuration {
     }
 
     /// The tenth address of the IPv4 Service range.
-    fn dns_address(&self) -> anyhow::Result<Ipv4Addr> {
+    pub(super) fn dns_address(&self) -> anyhow::Result<Ipv4Addr> {
         let range = self
             .service_ranges()?
             .v4()
@@ -188,25 +156,4 @@ impl Configuration {
             .or_else(|_| of(&defaults::node(self.role)))
             .expect("a timeout with a default")
     }
-}
-
-fn check_discovery(discovery: &Value) -> anyhow::Result<()> {
-    let by_token = &discovery["bootstrapToken"];
-    if !text(discovery, "file.kubeConfigPath").is_empty() {
-        ensure!(
-            by_token.is_null(),
-            "--discovery-file names the server and its authority: leave out HOST:PORT and the discovery token"
-        );
-    } else if text(by_token, "token").is_empty() || text(by_token, "apiServerEndpoint").is_empty() {
-        bail!(
-            "HOST:PORT and --token are needed, or --discovery-file; `token create --print-join-command` on a server prints them"
-        );
-    } else if items(by_token, "caCertHashes").is_empty()
-        && !flag(by_token, "unsafeSkipCAVerification")
-    {
-        bail!(
-            "--discovery-token-ca-cert-hash is needed, or --discovery-token-unsafe-skip-ca-verification"
-        );
-    }
-    Ok(())
 }

@@ -1,13 +1,11 @@
 //! The fields of v1beta4: their types, and which of them can be honoured.
 
-use std::collections::BTreeSet;
-
-use anyhow::{anyhow, bail, ensure};
+use findings::{Findings, Unread, as_flag};
 use objects::fields::text;
 use serde_json::{Value, json};
 
 use super::migrate::COMPONENTS;
-use super::values;
+use super::{CLIENT_CA_FILE, values};
 
 #[derive(Clone, Copy)]
 enum Field {
@@ -18,7 +16,7 @@ enum Field {
     Text(fn(&str) -> Result<(), String>),
     /// A text that must have this value, and the reason.
     Fixed(&'static str, &'static str),
-    /// A setting of something that does not happen here, such as pulling images. A warning says so.
+    /// A setting of something that does not happen here, such as pulling images, with kubeadm's default.
     Moot(&'static str),
     Refused(&'static str),
 }
@@ -33,10 +31,11 @@ const DURATION: Field = Text(values::duration);
 const TOKEN: Field = Text(values::token);
 const KEY: Field = Text(values::certificate_key);
 const FILE: Field = Text(values::absolute_path);
-const IMAGE: Field = Moot("no images are pulled for the control plane");
+const IMAGE: Field = Moot("");
 const NO_PODS: Field = Refused("the control plane is one process, not static pods");
 const FLAGS: Field = List(&Object(&[("name", TEXT), ("value", TEXT)]));
-const VOLUMES: Field = Moot("the server reads the host's files, so flags must name those");
+/// The server reads the host's files, so flags must name those.
+const VOLUMES: Field = Moot("");
 const COMPONENT: Field =
     Object(&[("extraArgs", FLAGS), ("extraEnvs", NO_PODS), ("extraVolumes", VOLUMES)]);
 const ENDPOINT: Field = Object(&[("advertiseAddress", Text(values::address)), ("bindPort", Port)]);
@@ -45,8 +44,8 @@ const OWN_STORE: Field = Refused("the built-in store takes no settings; use etcd
 const REGISTRATION: Field = Object(&[
     ("criSocket", TEXT),
     ("ignorePreflightErrors", TEXTS),
-    ("imagePullPolicy", IMAGE),
-    ("imagePullSerial", IMAGE),
+    ("imagePullPolicy", Moot("IfNotPresent")),
+    ("imagePullSerial", Moot("true")),
     ("kubeletExtraArgs", FLAGS),
     ("name", Text(values::node_name)),
     (
@@ -55,15 +54,14 @@ const REGISTRATION: Field = Object(&[
     ),
 ]);
 
-const NO_STEP: Field = Moot("there is no such step");
 const TIMEOUTS: Field = Object(&[
     ("controlPlaneComponentHealthCheck", DURATION),
     ("discovery", DURATION),
-    ("etcdAPICall", NO_STEP),
-    ("kubeletHealthCheck", NO_STEP),
+    ("etcdAPICall", Moot("2m")),
+    ("kubeletHealthCheck", Moot("4m")),
     ("kubernetesAPICall", DURATION),
     ("tlsBootstrap", DURATION),
-    ("upgradeManifests", NO_STEP),
+    ("upgradeManifests", Moot("5m")),
 ]);
 
 const BOOTSTRAP_TOKEN: Field = Object(&[
@@ -95,7 +93,7 @@ const BY_TOKEN: Field = Object(&[
 const BY_FILE: Field = Object(&[("kubeConfigPath", Text(values::local_file))]);
 
 const JOIN: Fields = &[
-    ("caCertPath", Moot("the authority is kept in the data directory")),
+    ("caCertPath", Moot(CLIENT_CA_FILE)),
     ("controlPlane", Object(&[("certificateKey", KEY), ("localAPIEndpoint", ENDPOINT)])),
     (
         "discovery",
@@ -109,7 +107,7 @@ const JOIN: Fields = &[
 ];
 
 const LOCAL_ETCD: Field = Object(&[
-    ("dataDir", Moot("the store is in the data directory, which --data-dir chooses")),
+    ("dataDir", Moot("/var/lib/etcd")),
     ("extraArgs", OWN_STORE),
     ("extraEnvs", OWN_STORE),
     ("imageRepository", IMAGE),
@@ -121,7 +119,7 @@ const EXTERNAL_ETCD: Field = Object(&[
     ("caFile", FILE),
     ("certFile", FILE),
     ("endpoints", TEXTS),
-    ("httpEndpoints", Moot("etcd is asked by gRPC alone")),
+    ("httpEndpoints", Moot("")),
     ("keyFile", FILE),
 ]);
 const API_SERVER: Field = Object(&[
@@ -137,8 +135,8 @@ const DNS: Field = Object(&[
 ]);
 const NETWORKING: Field = Object(&[
     ("dnsDomain", Fixed("cluster.local", "a server has this one domain")),
-    ("podSubnet", TEXT),
-    ("serviceSubnet", TEXT),
+    ("podSubnet", Text(values::ranges)),
+    ("serviceSubnet", Text(values::service_ranges)),
 ]);
 
 const CLUSTER: Fields = &[
@@ -160,81 +158,107 @@ const CLUSTER: Fields = &[
     ("scheduler", COMPONENT),
 ];
 
-type Visit<'a> = dyn FnMut(&str, Field, &Value) + 'a;
-
-/// Fails for the first unknown field or wrong type.
-pub fn check_types(document: &Value) -> anyhow::Result<()> {
-    walk_document(document, &mut |_, _, _| {})
+/// The subject of a walk through a document.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Check {
+    /// Unknown fields and wrong types.
+    Types,
+    /// Values that cannot be honoured or have no effect, in a document whose types are right.
+    Values,
 }
 
-/// Fails with all values that cannot be honoured. Returns warnings.
-pub fn check_values(documents: &[&Value]) -> anyhow::Result<BTreeSet<String>> {
-    let (mut errors, mut warnings) = (Vec::new(), BTreeSet::new());
-    let unset = [json!(""), json!({}), json!([]), json!(false)];
-    let mut visit = |path: &str, field, value: &Value| match field {
-        _ if unset.contains(value) && !path.ends_with(']') => {}
-        Text(check) => {
-            errors.extend(check(text(value, "")).err().map(|error| format!("{path}: {error}")))
-        }
-        Fixed(only, reason) if value != only => {
-            errors.push(format!("{path}: only {only} is supported; {reason}"))
-        }
-        Moot(reason) => _ = warnings.insert(format!("{path} does not apply: {reason}")),
-        Refused(reason) => errors.push(format!("{path}: remove it: {reason}")),
-        Object(_) | List(_) | Switch | Port | Fixed(..) => {}
-    };
-    documents.iter().try_for_each(|document| walk_document(document, &mut visit))?;
-    ensure!(errors.is_empty(), "{}", errors.join("\n"));
-    Ok(warnings)
-}
-
-fn walk_document(document: &Value, visit: &mut Visit<'_>) -> anyhow::Result<()> {
-    let kind = text(document, "kind");
-    let fields = match kind {
+/// Removes the fields that it refuses, so that later checks can go on without them.
+pub fn check(document: &mut Value, check: Check, findings: &mut Findings) {
+    let kind = text(document, "kind").to_owned();
+    let fields = match kind.as_str() {
         "InitConfiguration" => INIT,
         "JoinConfiguration" => JOIN,
         "ClusterConfiguration" => CLUSTER,
-        // Their programs check them.
-        _ if COMPONENTS.iter().any(|(name, _)| *name == kind) => return Ok(()),
-        _ => bail!(
-            "the kind {kind} is not supported, only Init-, Join-, Cluster-, Kubelet- and KubeProxyConfiguration"
-        ),
+        // The readers of their programs check them.
+        _ if COMPONENTS.iter().any(|(name, _)| *name == kind) => return,
+        _ => {
+            let kinds = "Init-, Join-, Cluster-, Kubelet- and KubeProxyConfiguration";
+            return findings.refuse("", format!("the kind {kind} is not supported, only {kinds}"));
+        }
     };
-    let body = objects::patch::merge(
-        document,
-        &json!({"apiVersion": null, "kind": null, "metadata": null}),
-    );
-    walk(kind, Object(fields), &body, visit)
+    Walk { check, findings }.keeps(&kind, Object(fields), document);
 }
 
-fn walk(path: &str, field: Field, value: &Value, visit: &mut Visit<'_>) -> anyhow::Result<()> {
-    let expected = |what: &str| anyhow!("{path}: {what} is expected");
-    match field {
-        Object(known) => {
-            let given = value.as_object().ok_or_else(|| expected("an object"))?;
-            for (name, value) in given.iter().filter(|(_, value)| !value.is_null()) {
-                let Some((_, field)) = known.iter().find(|(known, _)| known == name) else {
-                    let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-                    bail!("{path}.{name} is unknown; v1beta4 has {}", names.join(", "));
-                };
-                walk(&format!("{path}.{name}"), *field, value, visit)?;
-            }
+struct Walk<'a> {
+    check: Check,
+    findings: &'a mut Findings,
+}
+
+impl Walk<'_> {
+    /// False if the value is refused.
+    fn keeps(&mut self, path: &str, field: Field, value: &mut Value) -> bool {
+        let fault = match self.check {
+            Check::Types => expected_type(field, value).map(|what| format!("{what} is expected")),
+            Check::Values => self.judge(path, field, value),
+        };
+        if let Some(fault) = fault {
+            self.findings.refuse(path, fault);
+            return false;
         }
-        List(item) => {
-            for (index, value) in
-                value.as_array().ok_or_else(|| expected("a list"))?.iter().enumerate()
-            {
-                walk(&format!("{path}[{index}]"), *item, value, visit)?;
+        match (field, value) {
+            (Object(known), Value::Object(given)) => {
+                given.retain(|name, value| self.keeps_entry(path, known, name, value));
             }
+            (List(item), Value::Array(items)) => {
+                for (index, value) in items.iter_mut().enumerate() {
+                    // The others keep their numbers.
+                    if !self.keeps(&format!("{path}[{index}]"), *item, value) {
+                        *value = Value::Null;
+                    }
+                }
+            }
+            _ => {}
         }
-        Switch => ensure!(value.is_boolean(), expected("true or false")),
-        Port => ensure!(
-            value.as_u64().is_some_and(|port| port <= u64::from(u16::MAX)),
-            expected("a port")
-        ),
-        Text(_) | Fixed(..) => ensure!(value.is_string(), expected("a text in quotes")),
-        Moot(_) | Refused(_) => {}
+        true
     }
-    visit(path, field, value);
-    Ok(())
+
+    fn keeps_entry(&mut self, path: &str, known: Fields, name: &str, value: &mut Value) -> bool {
+        let is_head = !path.contains('.') && matches!(name, "apiVersion" | "kind" | "metadata");
+        if is_head || value.is_null() {
+            return true;
+        }
+        let path = format!("{path}.{name}");
+        let Some((_, field)) = known.iter().find(|(known, _)| *known == name) else {
+            let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
+            self.findings.refuse(path, format!("unknown field; v1beta4 has {}", names.join(", ")));
+            return false;
+        };
+        self.keeps(&path, *field, value)
+    }
+
+    /// The reason for refusing a value.
+    fn judge(&mut self, path: &str, field: Field, value: &Value) -> Option<String> {
+        let unset = [json!(""), json!({}), json!([]), json!(false)];
+        match field {
+            _ if value.is_null() || unset.contains(value) && !path.ends_with(']') => None,
+            Text(check) => check(text(value, "")).err(),
+            Fixed(only, reason) if value != only => {
+                Some(format!("only {only} is supported; {reason}"))
+            }
+            Moot(usual) => {
+                Unread::tuning("", usual).judge(path, &as_flag(value), self.findings);
+                None
+            }
+            Refused(reason) => Some(format!("remove it: {reason}")),
+            Object(_) | List(_) | Switch | Port | Fixed(..) => None,
+        }
+    }
+}
+
+/// `None` if the value has the field's type.
+fn expected_type(field: Field, value: &Value) -> Option<&'static str> {
+    let (fits, what) = match field {
+        Object(_) => (value.is_object(), "an object"),
+        List(_) => (value.is_array(), "a list"),
+        Switch => (value.is_boolean(), "true or false"),
+        Port => (value.as_u64().is_some_and(|port| port <= u64::from(u16::MAX)), "a port"),
+        Text(_) | Fixed(..) => (value.is_string(), "a text in quotes"),
+        Moot(_) | Refused(_) => return None,
+    };
+    (!fits).then_some(what)
 }

@@ -1,16 +1,25 @@
 //! Files of several YAML documents.
 
 use anyhow::{Context, bail, ensure};
+use findings::Findings;
 use objects::decode::{Format, decode};
 use objects::fields::{items, text};
 use serde_json::{Value, json};
 
-use super::{fields, migrate};
+use super::fields::{self, Check};
+use super::migrate;
 
 pub const VERSION: &str = "kubeadm.k8s.io/v1beta4";
 
 /// The documents of a file in the current version. Their fields are known, and of the right type.
 pub fn documents(source: &str) -> anyhow::Result<Vec<Value>> {
+    let mut findings = Findings::default();
+    let all = sound_parts(source, &mut findings)?;
+    Ok(findings.finish().map(|_| all)?)
+}
+
+/// As [`documents`], but unknown and mistyped fields are noted and left out.
+pub fn sound_parts(source: &str, findings: &mut Findings) -> anyhow::Result<Vec<Value>> {
     let mut all: Vec<Value> = Vec::new();
     for (index, part) in split(source).iter().enumerate() {
         let parsed = parse(part).with_context(|| format!("document {}", index + 1))?;
@@ -22,7 +31,7 @@ pub fn documents(source: &str) -> anyhow::Result<Vec<Value>> {
     }
     ensure!(!all.is_empty(), "it is empty; `config print init-defaults` prints an example");
     migrate::move_timeout(&mut all);
-    all.iter().try_for_each(fields::check_types)?;
+    all.iter_mut().for_each(|document| fields::check(document, Check::Types, findings));
     Ok(all)
 }
 

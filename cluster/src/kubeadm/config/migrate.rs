@@ -142,7 +142,7 @@ pub fn move_timeout(documents: &mut Vec<Value>) {
 }
 
 /// Removes a field, and the objects that it leaves empty.
-fn take(document: &mut Value, path: &str) -> Value {
+pub fn take(document: &mut Value, path: &str) -> Value {
     let Some(fields) = document.as_object_mut() else { return Value::Null };
     let Some((first, rest)) = path.split_once('.') else {
         return fields.remove(path).unwrap_or_default();

@@ -64,8 +64,14 @@ fn printed_defaults_are_accepted() {
 #[test]
 fn errors_name_the_field() {
     for (line, part) in [
-        ("networking: {podSubnets: x}", "networking.podSubnets is unknown"),
+        ("networking: {podSubnets: x}", "networking.podSubnets: unknown field"),
         ("networking: {podSubnet: x}", "networking.podSubnet: "),
+        (
+            "networking: {podSubnet: 10.100.0.0/16}",
+            "podSubnet: it overlaps networking.serviceSubnet",
+        ),
+        ("networking: {serviceSubnet: 10.244.0.0/20}", "or set networking.podSubnet"),
+        ("caCertificateValidityPeriod: 1h", "caCertificateValidityPeriod: --ca-lifetime"),
         ("networking: []", "networking: an object"),
         ("networking: {dnsDomain: a.b}", "only cluster.local"),
         ("kubernetesVersion: v1.9.0", "kubernetesVersion: this binary"),
@@ -80,4 +86,31 @@ fn errors_name_the_field() {
         let found = outcome(&V1BETA3.replace("scheduler: {}", line));
         assert!(found.contains(part), "{line}: {found}");
     }
+}
+
+#[test]
+fn refusals_of_all_documents_come_at_once() {
+    let faults = "clusterNam: a\nnetworking: {dnsDomain: a.b, podSubnet: 10.96.0.0/16}\n\
+                  apiServerExtraArgs: {sideways: x}\n---\n\
+                  {apiVersion: kubeproxy.config.k8s.io/v1alpha1, kind: KubeProxyConfiguration, mode: x}";
+    let found = outcome(&V1BETA3.replace("scheduler: {}", faults));
+    for part in ["clusterNam", "dnsDomain", "podSubnet", "sideways", "KubeProxyConfiguration.mode"]
+    {
+        assert!(found.starts_with("5 settings") && found.contains(part), "{part}: {found}");
+    }
+}
+
+#[test]
+fn kubeadms_defaults_pass_and_its_placeholder_gives_way() {
+    let source = "{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, \
+        localAPIEndpoint: {advertiseAddress: 1.2.3.4}, timeouts: {etcdAPICall: 2m0s}, \
+        nodeRegistration: {imagePullPolicy: IfNotPresent, imagePullSerial: true}}\n---\n\
+        {apiVersion: kubeadm.k8s.io/v1beta4, kind: ClusterConfiguration, kubernetesVersion: 1.34.0, \
+        apiServer: {extraArgs: [{name: endpoint-reconciler-type, value: lease}]}}";
+    let command = outcome(source);
+    assert!(command.starts_with("server --") && !command.contains("=1.2.3.4"), "{command}");
+    let (mut config, mut findings) =
+        (Configuration::parse(source, None).unwrap(), Default::default());
+    super::fields::check(&mut config.node, super::fields::Check::Values, &mut findings);
+    assert_eq!(findings, findings::Findings::default());
 }

@@ -2,12 +2,15 @@
 
 use std::net::{IpAddr, SocketAddr};
 
+use ipnet::IpNet;
 use objects::validation::names;
 
 use crate::token::Token;
 use crate::token::secret::{GROUP_PREFIX, USAGES};
 
 pub const DEFAULT_PORT: u16 = 6443;
+/// Minor versions by which upstream lets a kubelet be older than the API.
+const MAX_VERSION_SKEW: u32 = 3;
 
 fn expect(holds: bool, what: &str) -> Result<(), String> {
     if holds { Ok(()) } else { Err(format!("{what} is expected")) }
@@ -72,18 +75,32 @@ pub fn usage(text: &str) -> Result<(), String> {
     expect(USAGES.contains(&text), &USAGES.join(" or "))
 }
 
-/// Any patch release of this binary's minor version.
-pub fn version(text: &str) -> Result<(), String> {
+pub fn ranges(text: &str) -> Result<(), String> {
+    let are_ranges = text.split(',').all(|range| range.trim().parse::<IpNet>().is_ok());
+    expect(are_ranges, "a range such as 10.244.0.0/16")
+}
+
+pub fn service_ranges(text: &str) -> Result<(), String> {
+    let ranges = text.parse::<apiserver::ServiceRanges>().map_err(|error| error.to_string())?;
+    expect(ranges.v4().is_some(), "an IPv4 range")
+}
+
+/// Minor versions by which a version is older than this binary's; `None` for a newer one or no version.
+pub fn age(version: &str) -> Option<u32> {
     let minor = |text: &str| {
-        text.trim_start_matches("stable-")
-            .trim_start_matches('v')
-            .split('.')
-            .take(2)
-            .collect::<Vec<_>>()
-            .join(".")
+        let numbers = text.trim_start_matches("stable-").trim_start_matches('v');
+        numbers.strip_prefix("1.")?.split('.').next()?.parse::<u32>().ok()
     };
-    let own = minor(apiserver::GIT_VERSION);
-    let fits = minor(text) == own || ["stable", "stable-1", "latest"].contains(&text);
+    match version {
+        "" | "stable" | "stable-1" | "latest" => Some(0),
+        _ => minor(apiserver::GIT_VERSION)?.checked_sub(minor(version)?),
+    }
+}
+
+/// `kubeadm config print` writes its own version, so those of the kubelets that may join are accepted.
+pub fn version(text: &str) -> Result<(), String> {
+    let fits = age(text).is_some_and(|age| age <= MAX_VERSION_SKEW);
+    let own = apiserver::GIT_VERSION;
     fits.then_some(())
         .ok_or_else(|| format!("this binary is Kubernetes {own}; leave the version out"))
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use base::error::chain;
+use findings::{Findings, LetterCase};
 use objects::view::nullable;
 use serde::{Deserialize, Deserializer, de};
 
@@ -115,17 +116,23 @@ fn parse(text: &str) -> Result<Vec<Provider>, String> {
     if let Some(duplicate) = duplicate {
         return Err(duplicate.to_string());
     }
-    let document: Document =
-        serde_path_to_error::deserialize(decoded.object).map_err(|error| error.to_string())?;
-    if document.kind != KIND || !is_version_of("kubelet.config.k8s.io/", &document.api_version) {
+    let mut findings = Findings::default();
+    let document = findings.typed::<Document>(&decoded.object, LetterCase::Exact);
+    if document.as_ref().is_some_and(|document| {
+        document.kind != KIND || !is_version_of("kubelet.config.k8s.io/", &document.api_version)
+    }) {
         return Err(format!("it must be a {KIND} of kubelet.config.k8s.io/v1"));
     }
-    for (number, provider) in document.providers.iter().enumerate() {
-        if let Some(fault) = provider.fault() {
-            return Err(format!("providers[{number}].{fault}"));
+    let providers = document.map(|document| document.providers).unwrap_or_default();
+    // Providers with faults are left out, and the others would have wrong numbers.
+    if !findings.has_refusals() {
+        for (number, provider) in providers.iter().enumerate() {
+            if let Some(fault) = provider.fault() {
+                findings.refuse("", format!("providers[{number}].{fault}"));
+            }
         }
     }
-    Ok(document.providers)
+    findings.finish().map(|_| providers).map_err(|refusals| refusals.to_string())
 }
 
 impl Provider {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base::error::chain;
 use certs::kubeconfig::{CurrentContext, User, decode_pem};
 use certs::{Authorities, ClientConfigFiles, LiveClient, Pair, PairFiles, Protocol, Trust};
+use findings::Findings;
 
 #[derive(Debug, thiserror::Error)]
 pub enum KubeconfigError {
@@ -68,23 +69,31 @@ impl Kubeconfig {
         let CurrentContext { cluster, user } = CurrentContext::parse(text)?;
         let directory = path.parent().unwrap_or(Path::new("."));
         let server = cluster.server.unwrap_or_default();
+        let mut findings = Findings::default();
         if !server.starts_with("https://") {
-            return Err(format!(
-                "the server {server:?} of its cluster does not begin with https://"
-            ));
+            findings.refuse(
+                "",
+                format!("the server {server:?} of its cluster does not begin with https://"),
+            );
         }
-        for (is_present, field) in [
-            (cluster.insecure_skip_tls_verify == Some(true), "insecure-skip-tls-verify"),
-            (cluster.proxy_url.is_some(), "proxy-url"),
-            (cluster.tls_server_name.is_some(), "tls-server-name"),
-            (user.username.is_some(), "username"),
-            (user.exec.is_some(), "exec"),
-            (user.auth_provider.is_some(), "auth-provider"),
+        const SECRET: &str = "give a client certificate or a token";
+        for (is_present, field, way_out) in [
+            (
+                cluster.insecure_skip_tls_verify == Some(true),
+                "insecure-skip-tls-verify",
+                "give the certificate-authority",
+            ),
+            (cluster.proxy_url.is_some(), "proxy-url", "name a server that this host reaches"),
+            (cluster.tls_server_name.is_some(), "tls-server-name", "use that name in server"),
+            (user.username.is_some(), "username", SECRET),
+            (user.exec.is_some(), "exec", SECRET),
+            (user.auth_provider.is_some(), "auth-provider", SECRET),
         ] {
             if is_present {
-                return Err(format!("{field} is not supported"));
+                findings.refuse("", format!("{field} is not supported: {way_out}"));
             }
         }
+        findings.finish().map(drop).map_err(|refusals| refusals.to_string())?;
         let authority = match (cluster.certificate_authority_data, cluster.certificate_authority) {
             (Some(data), _) => Authority::Inline(decode_pem("certificate-authority-data", &data)?),
             (None, Some(file)) => Authority::File(directory.join(file)),

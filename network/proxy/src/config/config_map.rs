@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use client::{Cache, light};
+use findings::{Findings, Ignored, Refusals};
 use serde_json::json;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::{Config, Invalid};
+use super::Config;
 use crate::Notices;
 use crate::objects::{ensure, waking};
 
@@ -52,7 +53,8 @@ impl ConfigMap {
         let changed = Arc::default();
         let cache = waking(Cache::start(api, own, stop.clone()), &changed);
         cache.synced().await;
-        let config = cache.list().pop().and_then(|object| read(&object).ok()).unwrap_or_default();
+        let first = cache.list().pop().and_then(|object| read(&object).ok());
+        let config = first.map(|(config, _)| config).unwrap_or_default();
         Self { cache, changed, notices, config: watch::Sender::new(config) }
     }
 
@@ -66,7 +68,12 @@ impl ConfigMap {
             self.changed.notified().await;
             let Some(object) = self.cache.list().pop() else { continue };
             match read(&object) {
-                Ok(config) => _ = self.config.send_replace(config),
+                Ok((config, ignored)) => {
+                    if let Some(warning) = ignored.warning() {
+                        tracing::warn!("ConfigMap kube-proxy: {warning}");
+                    }
+                    self.config.send_replace(config);
+                }
                 Err(error) => {
                     let message = format!("{KEY} is not applied: {error}");
                     self.notices.about(&*object, "InvalidConfiguration", message);
@@ -76,13 +83,8 @@ impl ConfigMap {
     }
 }
 
-fn read(object: &light::ConfigMap) -> Result<Config, Invalid> {
-    let config =
-        Config::default().with_document(object.data.get(KEY).map_or("", String::as_str))?;
-    // The process has its node and its way to the API already.
-    match (&config.node_name, &config.kubeconfig) {
-        (Some(_), _) => Err(Invalid::Unsupported("hostnameOverride".to_owned())),
-        (_, Some(_)) => Err(Invalid::Unsupported("clientConnection.kubeconfig".to_owned())),
-        (None, None) => Ok(config),
-    }
+fn read(object: &light::ConfigMap) -> Result<(Config, Ignored), Refusals> {
+    let mut findings = Findings::default();
+    let config = Config::of_nodes(object.data.get(KEY).map_or("", String::as_str), &mut findings);
+    Ok((config, findings.finish()?))
 }

@@ -1,5 +1,6 @@
 //! Reading of a KubeProxyConfiguration.
 
+use findings::{Findings, Unread, as_flag};
 use serde_json::Value;
 
 use super::{Config, FIELDS, Mode};
@@ -7,83 +8,105 @@ use super::{Config, FIELDS, Mode};
 const HEAD: [(&str, &str); 2] =
     [("apiVersion", "kubeproxy.config.k8s.io/v1alpha1"), ("kind", "KubeProxyConfiguration")];
 
-/// kube-proxy's other fields and sections. They pass if they are zero or have the value beside them, as in
-/// the file that kubeadm writes.
-const UNSUPPORTED: [(&str, &str); 13] = [
-    ("bindAddress", "0.0.0.0"),
-    ("bindAddressHardFail", ""),
-    ("clientConnection", ""),
-    ("configSyncPeriod", ""),
-    ("detectLocal", ""),
-    ("enableProfiling", ""),
-    ("featureGates", ""),
-    ("logging", "text"),
-    ("oomScoreAdj", ""),
-    ("portRange", ""),
-    ("showHiddenMetricsForVersion", ""),
-    ("windowsRunAsService", ""),
-    ("winkernel", ""),
+const BY_RANGE: &str = "pods are told by their range, which clusterCIDR names";
+
+/// kube-proxy's other fields. The file that kubeadm writes has zeros for the defaults.
+const UNREAD: &[Unread] = &[
+    // It only tells kube-proxy the node's address; nodePortAddresses limits the addresses that serve.
+    Unread::tuning("bindAddress", "0.0.0.0 ::"),
+    Unread::tuning("bindAddressHardFail", "false"),
+    Unread::tuning("clientConnection.acceptContentTypes", ""),
+    Unread::tuning("clientConnection.burst", "10 0"),
+    Unread::tuning(
+        "clientConnection.contentType",
+        "application/vnd.kubernetes.protobuf application/json",
+    ),
+    Unread::tuning("clientConnection.qps", "5 0"),
+    Unread::tuning("configSyncPeriod", "15m"),
+    Unread::behaviour("detectLocal.bridgeInterface", "", BY_RANGE),
+    Unread::behaviour("detectLocal.interfaceNamePrefix", "", BY_RANGE),
+    Unread::tuning("enableProfiling", "false"),
+    Unread::tuning("logging.flushFrequency", "5s 0 5000000000"),
+    Unread::behaviour("logging.format", "text", "--log-format chooses the format"),
+    Unread::tuning("logging.options.json.infoBufferSize", "0"),
+    Unread::tuning("logging.options.json.splitStream", "false"),
+    Unread::tuning("logging.options.text.infoBufferSize", "0"),
+    Unread::tuning("logging.options.text.splitStream", "false"),
+    Unread::tuning("logging.verbosity", "0 1 2"),
+    Unread::tuning("logging.vmodule", ""),
+    Unread::tuning("oomScoreAdj", "-999 0"),
+    Unread::tuning("portRange", ""),
+    Unread::tuning("showHiddenMetricsForVersion", ""),
+    Unread::tuning("udpIdleTimeout", "250ms"),
+    Unread::tuning("windowsRunAsService", "false"),
+    Unread::tuning("winkernel.enableDSR", "false"),
+    Unread::tuning("winkernel.forwardHealthCheckVip", "false"),
+    Unread::tuning("winkernel.networkName", ""),
+    Unread::tuning("winkernel.rootHnsEndpointName", ""),
+    Unread::tuning("winkernel.sourceVip", ""),
 ];
 
-#[derive(Debug, thiserror::Error)]
-pub enum Invalid {
-    #[error("{0}")]
-    Syntax(objects::decode::DecodeError),
-    #[error("{0} must be {1}")]
-    Head(&'static str, &'static str),
-    #[error("{path}: invalid value {value:?}: {advice}")]
-    Value { path: String, value: String, advice: &'static str },
-    #[error("{0} is not supported: remove it")]
-    Unsupported(String),
-    #[error("{0:?} is not a field of KubeProxyConfiguration")]
-    Unknown(String),
-}
+/// Fields for a process of its own: a node has its name and its way to the API already.
+const OF_PROCESS: [Unread; 2] = [
+    Unread::tuning("clientConnection.kubeconfig", "/var/lib/kube-proxy/kubeconfig.conf"),
+    Unread::behaviour("hostnameOverride", "", "all nodes read this document"),
+];
 
 impl Config {
     /// Sets the fields that a document has, in YAML or JSON.
-    pub fn with_document(mut self, text: &str) -> Result<Self, Invalid> {
-        let decoded = objects::decode::decode_first(text.as_bytes()).map_err(Invalid::Syntax)?;
-        let document = decoded.0.object;
+    pub fn with_document(self, text: &str, findings: &mut Findings) -> Self {
+        self.with_text(text, &[], findings)
+    }
+
+    /// The configuration of the proxies within nodes, from the text in their ConfigMap.
+    pub fn of_nodes(text: &str, findings: &mut Findings) -> Self {
+        Self::default().with_text(text, &OF_PROCESS, findings)
+    }
+
+    fn with_text(mut self, text: &str, unread: &[Unread], findings: &mut Findings) -> Self {
+        let decoded = objects::decode::decode_first(text.as_bytes());
+        let Some((decoded, _)) = findings.check("", decoded) else { return self };
+        let mut document = decoded.object;
         if let Some((field, value)) = HEAD.iter().find(|(field, value)| document[field] != *value) {
-            return Err(Invalid::Head(field, value));
+            findings.refuse(field, format!("{value} is expected"));
+            return self;
         }
+        findings.take_unread(&mut document, unread);
+        findings.take_unread(&mut document, UNREAD);
         // First, because it decides which sections count.
-        self.read("mode", &document["mode"])?;
+        self.read("mode", &document["mode"], findings);
         for (name, value) in document.as_object().into_iter().flatten() {
-            if HEAD.iter().all(|(field, _)| field != name) {
-                self.read(name, value)?;
+            match name.as_str() {
+                "apiVersion" | "kind" | "metadata" | "mode" => {}
+                "featureGates" => findings.feature_gates(name, &as_flag(value)),
+                _ => self.read(name, value, findings),
             }
         }
-        Ok(self)
+        self
     }
 
-    fn read(&mut self, path: &str, value: &Value) -> Result<(), Invalid> {
-        let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    fn read(&mut self, path: &str, value: &Value, findings: &mut Findings) {
         match value {
-            Value::Null => Ok(()),
+            Value::Null => {}
             Value::Object(fields) => {
-                fields.iter().try_for_each(|(name, one)| self.read(&format!("{path}.{name}"), one))
+                for (name, one) in fields {
+                    self.read(&format!("{path}.{name}"), one, findings);
+                }
             }
-            Value::Array(all) => {
-                self.set(path, all.iter().map(plain).collect::<Vec<_>>().join(","))
-            }
-            value => self.set(path, plain(value)),
+            value => self.set(path, &as_flag(value), findings),
         }
     }
 
-    fn set(&mut self, path: &str, value: String) -> Result<(), Invalid> {
+    fn set(&mut self, path: &str, value: &str, findings: &mut Findings) {
         let (section, name) = path.split_once('.').unwrap_or((path, ""));
         let of_mode = section.parse::<Mode>().ok();
         let is_shared = |known: &str| of_mode.is_some() && known.strip_prefix("*.") == Some(name);
         let Some(field) = FIELDS.iter().find(|one| one.path == path || is_shared(one.path)) else {
-            return match UNSUPPORTED.iter().find(|(known, _)| *known == section) {
-                Some((_, usual)) if ["", "0", "0s", "false", usual].contains(&&*value) => Ok(()),
-                Some(_) => Err(Invalid::Unsupported(path.to_owned())),
-                None => Err(Invalid::Unknown(path.to_owned())),
-            };
+            let known = FIELDS.iter().map(|one| one.path).chain(UNREAD.iter().map(|one| one.path));
+            return findings.unknown(path, known);
         };
         if value.is_empty() || value == "0s" {
-            return Ok(()); // Go's zero values stand for the default.
+            return; // Go's zero values stand for the default.
         }
         // As in kube-proxy, the mode ipvs takes its masquerading from the section iptables.
         let own = match self.mode {
@@ -92,8 +115,9 @@ impl Config {
         };
         let mut only_checked = Self::default();
         let applies = !is_shared(field.path) || of_mode == Some(own);
-        (field.set)(if applies { self } else { &mut only_checked }, &value)
-            .map_err(|advice| Invalid::Value { path: path.to_owned(), value, advice })
+        if let Err(advice) = (field.set)(if applies { self } else { &mut only_checked }, value) {
+            findings.refuse(path, format!("invalid value {value:?}: {advice}"));
+        }
     }
 }
 
@@ -101,9 +125,33 @@ impl Config {
 mod tests {
     use super::*;
 
-    fn read(fields: &str) -> Result<Config, Invalid> {
-        let head = HEAD.map(|(field, value)| format!("{field}: {value}\n")).concat();
-        Config::default().with_document(&(head + fields))
+    fn document(fields: &str) -> String {
+        HEAD.map(|(field, value)| format!("{field}: {value}\n")).concat() + fields
+    }
+
+    /// The configuration of a document that gets no warning.
+    fn read(fields: &str) -> Result<Config, findings::Refusals> {
+        let mut findings = Findings::default();
+        let config = Config::default().with_document(&document(fields), &mut findings);
+        assert_eq!(findings.finish()?.warning(), None);
+        Ok(config)
+    }
+
+    #[test]
+    fn upstreams_defaults_pass_silently() {
+        let defaults = "clientConnection: {burst: 10, contentType: application/vnd.kubernetes.protobuf, qps: 5}\n\
+                        configSyncPeriod: 15m0s\noomScoreAdj: -999\nlogging: {flushFrequency: 5s, format: text}";
+        assert_eq!(read(defaults).unwrap(), Config::default());
+    }
+
+    #[test]
+    fn nodes_follow_kubeadms_document_and_list_its_tuning() {
+        let text = "mode: ipvs\nclientConnection: {kubeconfig: /var/lib/kube-proxy/kubeconfig.conf, qps: 9}";
+        let mut findings = Findings::default();
+        let config = Config::of_nodes(&document(text), &mut findings);
+        assert_eq!(config, Config { mode: Mode::Ipvs, ..Config::default() });
+        let warning = findings.finish().unwrap().warning().unwrap();
+        assert!(warning.ends_with("here: clientConnection.qps"), "{warning}");
     }
 
     #[test]
@@ -130,12 +178,15 @@ mod tests {
             ("ipvs: {scheduler: x}", "ipvs.scheduler: invalid value"),
             ("ipvs: {syncPeriod: -1s}", "ipvs.syncPeriod: invalid value"),
             ("nodePortAddresses: [10.0.0.0/8, x]", "nodePortAddresses: invalid value"),
-            ("enableProfiling: true", "enableProfiling is not supported"),
-            ("mod: ipvs", "\"mod\" is not a field"),
+            ("detectLocal: {bridgeInterface: a}", "detectLocal.bridgeInterface: pods"),
+            ("mod: ipvs", "mod: unknown field; write mode"),
+            ("Mode: ipvs\nfeatureGates: {A: true}\nclusterCIDR: x", "3 settings are refused"),
         ] {
             let error = read(fields).unwrap_err().to_string();
             assert!(error.starts_with(message), "{error}");
         }
-        assert!(matches!(Config::default().with_document("mode: ipvs"), Err(Invalid::Head(..))));
+        let mut findings = Findings::default();
+        Config::of_nodes("mode: ipvs", &mut findings);
+        assert!(findings.finish().unwrap_err().to_string().starts_with("apiVersion: "));
     }
 }

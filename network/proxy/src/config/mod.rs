@@ -6,6 +6,5 @@ mod fields;
 mod values;
 
 pub use config_map::ConfigMap;
-pub use document::Invalid;
 pub use fields::{FIELDS, Field};
 pub use values::{Config, Ipvs, Mode};

@@ -1,43 +1,60 @@
-//! KubeSchedulerConfiguration. A field that this scheduler cannot honour is an error.
+//! The fields that take effect, and their checks.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use findings::{Findings, Ignored, LetterCase, Refusals, as_flag};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::unread;
 use crate::extender::Extender;
 use crate::framework::{DEFAULT_SCHEDULER, Plugin, Profile};
 use crate::plugins::{ScoringStrategy, SpreadDefaults, Weighted};
 
 const API_VERSION: &str = "kubescheduler.config.k8s.io/v1";
+const KIND: &str = "KubeSchedulerConfiguration";
 const ALL_POINTS: &str = "multiPoint";
-const POINTS: [&str; 9] = [
+const POINTS: [&str; 16] = [
     ALL_POINTS,
     "preEnqueue",
+    "queueSort",
     "preFilter",
     "filter",
     "postFilter",
     "preScore",
     "score",
     "reserve",
+    "permit",
     "preBind",
+    "bind",
+    "postBind",
+    "placementGenerate",
+    "placementScore",
+    "podGroupPostFilter",
 ];
 
-/// Plug-ins without which nothing is scheduled.
-const REQUIRED: [&str; 2] = ["PrioritySort", "DefaultBinder"];
+/// Plug-ins without which nothing is scheduled, with their points.
+const REQUIRED: [(&str, &str); 2] = [("queueSort", "PrioritySort"), ("bind", "DefaultBinder")];
+
+/// Upstream's plug-ins that have no counterpart of their own here.
+const UNREAD_PLUGINS: [&str; 2] = ["NodeDeclaredFeatures", "VolumeRestrictions"];
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Configuration {
-    api_version: String,
-    kind: String,
+    #[serde(rename = "apiVersion")]
+    _api_version: String,
+    #[serde(rename = "kind")]
+    _kind: String,
     pub client_connection: ClientConnection,
     pub leader_election: LeaderElection,
     pub percentage_of_nodes_to_score: u8,
     pub profiles: Vec<ProfileSettings>,
     pub extenders: Vec<Arc<Extender>>,
+    #[serde(skip)]
+    pub ignored: Ignored,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -62,6 +79,7 @@ pub struct LeaderElection {
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct ProfileSettings {
     scheduler_name: Option<String>,
+    percentage_of_nodes_to_score: Option<u8>,
     plugins: BTreeMap<String, PluginSet>,
     plugin_config: Vec<PluginConfig>,
 }
@@ -81,30 +99,59 @@ struct PluginConfig {
 }
 
 impl Configuration {
-    /// The error names the field.
-    pub fn from_value(value: Value) -> Result<Self, String> {
-        let all: Self = serde_json::from_value(value).map_err(|error| error.to_string())?;
-        if all.api_version != API_VERSION || all.kind != "KubeSchedulerConfiguration" {
-            return Err(format!(
-                "expected kind KubeSchedulerConfiguration and apiVersion {API_VERSION}"
-            ));
+    pub fn from_value(mut value: Value) -> Result<Self, Refusals> {
+        if value["apiVersion"] != API_VERSION || value["kind"] != KIND {
+            let expected = format!("`apiVersion: {API_VERSION}` and `kind: {KIND}` are expected");
+            return Err(Refusals::of("", expected));
         }
+        objects::object::drop_nulls(&mut value);
+        let mut findings = Findings::default();
+        findings.take_unread(&mut value, unread::FIELDS);
+        // Without a configuration there is a refusal.
+        let mut all: Self = findings.typed(&value, LetterCase::Exact).unwrap_or_default();
         if all.percentage_of_nodes_to_score > 100 {
-            return Err("percentageOfNodesToScore: expected 0 to 100".to_owned());
+            findings.refuse("percentageOfNodesToScore", "expected 0 to 100");
         }
         if all.extenders.iter().filter(|extender| extender.binds()).count() > 1 {
-            return Err("extenders: only one may have a bindVerb".to_owned());
+            findings.refuse("extenders", "only one may have a bindVerb");
         }
         for (index, profile) in all.profiles.iter().enumerate() {
+            let mut own = profile.check();
             if all.profiles[..index].iter().any(|other| other.name() == profile.name()) {
-                return Err(format!(
-                    "profiles[{index}].schedulerName: {:?} occurs twice",
-                    profile.name()
-                ));
+                own.refuse("schedulerName", format!("{:?} occurs twice", profile.name()));
             }
-            profile.check().map_err(|fault| format!("profiles[{index}].{fault}"))?;
+            findings.include(&format!("profiles[{index}]"), own);
         }
+        all.client_connection.kubeconfig.take_if(|path| path.as_os_str().is_empty());
+        all.ignored = findings.finish()?;
         Ok(all)
+    }
+}
+
+impl PluginConfig {
+    fn check(&self) -> Findings {
+        let mut findings = Findings::default();
+        if !self.args.is_object() {
+            findings.refuse("", "an object is expected");
+        }
+        for (key, value) in self.args.as_object().into_iter().flatten() {
+            match (self.name.as_str(), key.as_str()) {
+                (_, "apiVersion" | "kind")
+                | ("PodTopologySpread", "defaultingType" | "defaultConstraints") => {}
+                ("NodeResourcesFit", "scoringStrategy") => {
+                    let mut own = Findings::default();
+                    own.typed::<ScoringStrategy>(value, LetterCase::Exact);
+                    findings.include(key, own);
+                }
+                (name, key) => match unread::argument(name, key) {
+                    Some(row) => row.judge(key, &as_flag(value), &mut findings),
+                    None => {
+                        findings.refuse(key, format!("{name} has no such argument; leave it out"))
+                    }
+                },
+            }
+        }
+        findings
     }
 }
 
@@ -113,7 +160,20 @@ impl ProfileSettings {
         self.scheduler_name.as_deref().unwrap_or(DEFAULT_SCHEDULER)
     }
 
-    fn check(&self) -> Result<(), String> {
+    fn check(&self) -> Findings {
+        let mut findings = Findings::default();
+        if self.percentage_of_nodes_to_score.is_some_and(|percentage| percentage > 0) {
+            findings.ignore("percentageOfNodesToScore");
+        }
+        self.check_plugins(&mut findings);
+        for (index, config) in self.plugin_config.iter().enumerate() {
+            findings.include(&format!("pluginConfig[{index}].args"), config.check());
+        }
+        findings.check("pluginConfig", self.spread());
+        findings
+    }
+
+    fn check_plugins(&self, findings: &mut Findings) {
         let defaults = Profile::default_plugins();
         let mut known = vec![
             "SchedulingGates",
@@ -123,51 +183,37 @@ impl ProfileSettings {
             "NodeVolumeLimits",
             "DynamicResources",
         ];
-        known.extend(defaults.filter.iter().map(|plugin| plugin.name()).chain(REQUIRED));
+        known.extend(REQUIRED.map(|(_, name)| name).into_iter().chain(UNREAD_PLUGINS));
+        known.extend(defaults.filter.iter().map(|plugin| plugin.name()));
         known.extend(defaults.score.iter().map(|(plugin, _)| plugin.name()));
         known.sort_unstable();
         known.dedup();
         for (point, set) in &self.plugins {
+            let field = format!("plugins.{point}");
             if !POINTS.contains(&point.as_str()) {
-                return Err(format!("plugins.{point}: expected one of {}", POINTS.join(", ")));
+                findings.refuse(&field, format!("expected one of {}", POINTS.join(", ")));
             }
-            if let Some(plugin) =
-                set.enabled.iter().find(|plugin| !known.contains(&plugin.name.as_str()))
+            for plugin in set.enabled.iter().filter(|one| !known.contains(&one.name.as_str())) {
+                let reason =
+                    format!("there is no plug-in {:?}, only {}", plugin.name, known.join(", "));
+                findings.refuse(&field, reason);
+            }
+            for plugin in
+                set.disabled.iter().filter(|one| UNREAD_PLUGINS.contains(&one.name.as_str()))
             {
-                return Err(format!(
-                    "plugins.{point}: there is no plug-in {:?}, only {}",
-                    plugin.name,
-                    known.join(", ")
-                ));
+                findings.ignore(format!("{field}.disabled[{}]", plugin.name));
             }
         }
-        if let Some(name) =
-            REQUIRED.into_iter().find(|name| self.weight(ALL_POINTS, name, 1).is_none())
-        {
-            return Err(format!("plugins.multiPoint: {name} must be enabled"));
+        for (point, name) in REQUIRED {
+            if self.weight(point, name, 1).is_none() {
+                findings.refuse("plugins", format!("{name} must be enabled"));
+            }
         }
-        self.strategy()
-            .and(self.spread())
-            .map(drop)
-            .map_err(|fault| format!("pluginConfig: {fault}"))
     }
 
-    fn strategy(&self) -> Result<Option<ScoringStrategy>, String> {
-        let mut strategy = None;
-        for PluginConfig { name, args } in &self.plugin_config {
-            for (key, value) in args.as_object().ok_or("args must be an object")? {
-                match (name.as_str(), key.as_str()) {
-                    (_, "apiVersion" | "kind")
-                    | ("PodTopologySpread", "defaultingType" | "defaultConstraints") => {}
-                    ("NodeResourcesFit", "scoringStrategy") => {
-                        strategy = serde_json::from_value(value.clone())
-                            .map_err(|error| format!("{key}: {error}"))?
-                    }
-                    _ => return Err(format!("{key} of {name} is not supported; leave it out")),
-                }
-            }
-        }
-        Ok(strategy)
+    fn strategy(&self) -> Option<ScoringStrategy> {
+        let config = self.plugin_config.iter().rfind(|config| config.name == "NodeResourcesFit")?;
+        ScoringStrategy::deserialize(config.args.get("scoringStrategy")?).ok()
     }
 
     fn spread(&self) -> Result<SpreadDefaults, String> {
@@ -219,7 +265,7 @@ impl ProfileSettings {
         {
             *plugin = Arc::new(spread);
         }
-        let strategy = self.strategy().ok().flatten().map(Arc::new);
+        let strategy = self.strategy().map(Arc::new);
         profile.score.retain_mut(|(plugin, weight)| {
             if let Some(strategy) =
                 strategy.clone().filter(|strategy| strategy.name() == plugin.name())

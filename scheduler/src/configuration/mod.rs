@@ -1,0 +1,6 @@
+//! KubeSchedulerConfiguration.
+
+mod settings;
+mod unread;
+
+pub use settings::{ClientConnection, Configuration, LeaderElection, ProfileSettings};
