@@ -61,6 +61,11 @@ pub struct KubeletConfig {
     /// Directories of the Container Device Interface.
     pub cdi_directories: Vec<PathBuf>,
     pub clock: Clock,
+    /// True for a further node of a host. It keeps `node_ip`, and has no host network of its own.
+    pub is_neighbour: bool,
+    /// Those of all nodes that share their images. Without, the node has its own.
+    pub pull_records: Option<Arc<crate::pod::pull_records::PullRecords>>,
+    pub mounts: crate::volume::node_mounts::NodeMounts,
 }
 
 #[derive(Clone, Debug)]
@@ -97,7 +102,8 @@ impl KubeletConfig {
     }
 
     pub(crate) fn address(&self) -> IpAddr {
-        self.host.as_ref().map_or(self.node_ip, |host| host.borrow().address)
+        let host = self.host.as_ref().filter(|_| !self.is_neighbour);
+        host.map_or(self.node_ip, |host| host.borrow().address)
     }
 
     /// A node of this machine with upstream's defaults.
@@ -141,6 +147,9 @@ impl KubeletConfig {
             shutdown: None,
             cdi_directories: vec!["/etc/cdi".into(), "/var/run/cdi".into()],
             clock: system_clock(),
+            is_neighbour: false,
+            pull_records: None,
+            mounts: Default::default(),
         }
     }
 }

@@ -58,6 +58,11 @@ impl LogPlace {
         Self { owner: owner.to_owned(), ..Self::default() }
     }
 
+    /// The same place for a further node of the owner's process, which must not take others' pods for its own.
+    pub fn for_neighbour(&self, node: &str) -> Self {
+        Self { owner: format!("{}.{node}", self.owner), ..self.clone() }
+    }
+
     /// Makes `own` lead to a directory: the shared one if that can be had. Idempotent.
     pub fn provide(&self, own: &Path, writers: Writers) -> io::Result<()> {
         fs::create_dir_all(file::parent(own))?;
@@ -134,10 +139,7 @@ impl LogPlace {
 
     /// `None` unless `shared` is a directory of this owner.
     fn mark(&self, shared: &Path) -> Option<Mark> {
-        let text = fs::read_link(shared.join(MARK)).ok()?;
-        let (owner, links) = text.to_str()?.split_once(':')?;
-        let links = (!links.is_empty()).then(|| PathBuf::from(links));
-        (owner == self.owner && !shared.is_symlink()).then_some(Mark { links })
+        read_mark(shared, |owner| owner == self.owner)
     }
 
     /// The directory of this owner to which `own` leads.
@@ -222,16 +224,25 @@ impl LogPlace {
         result
     }
 
-    /// Removes this owner's directories in `pods`, for a node whose own directory may be gone.
+    /// Removes the directories of this owner and its neighbours in `pods`, for a node whose own directory may
+    /// be gone.
     pub fn sweep(&self, pods: &Path) -> io::Result<()> {
+        let is_own = |owner: &str| owner.split('.').next() == Some(self.owner.as_str());
         let mut result = Ok(());
         for shared in file::list(pods)?.iter().map(|name| pods.join(name)) {
-            if let Some(mark) = self.mark(&shared) {
+            if let Some(mark) = read_mark(&shared, is_own) {
                 result = result.and(remove_shared(&mark, &shared));
             }
         }
         result
     }
+}
+
+fn read_mark(shared: &Path, is_own: impl Fn(&str) -> bool) -> Option<Mark> {
+    let text = fs::read_link(shared.join(MARK)).ok()?;
+    let (owner, links) = text.to_str()?.split_once(':')?;
+    let links = (!links.is_empty()).then(|| PathBuf::from(links));
+    (is_own(owner) && !shared.is_symlink()).then_some(Mark { links })
 }
 
 /// A free name beside `own`. If a crash leaves it, the kubelet takes it for an orphan's and removes it.

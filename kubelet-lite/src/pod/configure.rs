@@ -62,8 +62,7 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
     let lookup =
         |name: &str| env.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str());
     let expand_all = |words: &[String]| words.iter().map(|word| expand(word, lookup)).collect();
-    let mut mounts =
-        bind::mounts(&shared.layout, pod, spec, &env, shared.config.runtime.features(""))?;
+    let mut mounts = bind::mounts(shared, pod, spec, &env, shared.config.runtime.features(""))?;
     let files = own_files(shared, input, &mut mounts, &pod_ips);
     files.map_err(|error| format!("files of the container: {error}"))?;
     let memory = i64::try_from(shared.config.capacity.memory_bytes).unwrap_or(i64::MAX);

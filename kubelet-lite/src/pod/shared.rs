@@ -36,7 +36,7 @@ pub struct Shared {
     pub(crate) devices: Devices,
     pub observed: tokio::sync::watch::Sender<Observed>,
     pub references: ReferenceCache,
-    pub pull_records: PullRecords,
+    pub pull_records: std::sync::Arc<PullRecords>,
     pub services: ServiceCache,
     /// `coracle://`, before container ids.
     pub id_prefix: String,

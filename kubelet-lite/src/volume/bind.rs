@@ -7,8 +7,8 @@ use std::path::{Component, Path, PathBuf};
 
 use super::atomic::DATA;
 use super::{directory, sub_path};
-use crate::layout::Layout;
 use crate::pod::expand::expand;
+use crate::pod::shared::Shared;
 use crate::pod::types::{Container, Pod, VolumeMount};
 use crate::runtime::{Features, ImageMount, Mount, Propagation};
 
@@ -16,34 +16,36 @@ use crate::runtime::{Features, ImageMount, Mount, Propagation};
 ///
 /// Creates and mounts each `subPath`. Errors become the message of `CreateContainerConfigError`.
 pub fn mounts(
-    layout: &Layout,
+    shared: &Shared,
     pod: &Pod,
     container: &Container,
     env: &[(String, String)],
     features: Features,
 ) -> Result<Vec<Mount>, String> {
     let bind = |(index, mount): (usize, &VolumeMount)| {
-        let target = layout.sub_paths(pod.uid()).join(&mount.name).join(&container.name);
-        bind(layout, pod, mount, env, features, target.join(index.to_string()))
+        let target = shared.layout.sub_paths(pod.uid()).join(&mount.name).join(&container.name);
+        bind(shared, pod, mount, env, features, target.join(index.to_string()))
     };
     container.volume_mounts.iter().enumerate().map(bind).collect()
 }
 
 /// A `subPath` is mounted at `target`.
 fn bind(
-    layout: &Layout,
+    shared: &Shared,
     pod: &Pod,
     mount: &VolumeMount,
     env: &[(String, String)],
     features: Features,
     target: PathBuf,
 ) -> Result<Mount, String> {
+    let (layout, of_node) = (&shared.layout, &shared.config.mounts);
     let volume = pod.spec.volumes.iter().find(|volume| volume.name == mount.name);
     let volume = volume.ok_or_else(|| format!("volume {:?} not found", mount.name))?;
     let root = match &volume.host_path {
         Some(source) => {
+            let source = of_node.resolve(source);
             // It may have gone since the pod's start.
-            directory::host_path(source)?;
+            directory::host_path(&source)?;
             // A runtime has another working directory than the one in which it was checked.
             std::path::absolute(&source.path)
                 .map_err(|error| format!("hostPath {:?}: {error}", source.path))?
@@ -73,7 +75,9 @@ fn bind(
     let bound = Mount {
         host_path,
         container_path,
-        readonly: mount.read_only || volume.is_read_only(),
+        readonly: mount.read_only
+            || volume.is_read_only()
+            || volume.host_path.iter().any(|source| of_node.is_read_only(source)),
         recursive_readonly: mount.is_recursively_read_only(features),
         propagation: match mount.mount_propagation.as_deref() {
             Some("HostToContainer") => Propagation::HostToContainer,

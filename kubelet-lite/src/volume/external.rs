@@ -77,8 +77,12 @@ async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf
         nfs::mount(export, spec.mount_options.clone(), &mount).await?;
         return Ok((mount, Upkeep::None));
     }
-    let mut source = on_host(spec)
-        .map_err(|fault| Fault::Refused(format!("PersistentVolume {name} {fault}")))?;
+    let refused = |fault: &str| Fault::Refused(format!("PersistentVolume {name} {fault}"));
+    let on_node = on_host(spec).map_err(refused)?;
+    if shared.config.mounts.is_read_only(&on_node) && !volume.is_read_only() {
+        return Err(refused("lies in a read-only mount of the node: set readOnly on the claim"));
+    }
+    let mut source = shared.config.mounts.resolve(&on_node);
     if let Some(own) = super::local::moved(shared, name, Path::new(&source.path)) {
         source.path = own.to_string_lossy().into_owned();
     }

@@ -16,6 +16,7 @@ pub(crate) mod local;
 pub(crate) mod memory;
 pub(crate) mod nested;
 mod nfs;
+pub mod node_mounts;
 mod ownership;
 pub mod payload;
 mod pod_certificate;

@@ -5,6 +5,7 @@
 use std::fmt;
 use std::net::Ipv4Addr;
 
+use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
@@ -68,11 +69,13 @@ impl HostPort {
         })
     }
 
-    /// True if the node cannot have both.
-    fn conflicts(&self, other: &Self) -> bool {
-        self.protocol == other.protocol
-            && self.host_port == other.host_port
-            && (self.host_ip == other.host_ip || self.host_ip.is_none() || other.host_ip.is_none())
+    /// True if the host cannot have both. An address in `cluster` is a node's own, and has its own ports.
+    fn conflicts(&self, other: &Self, cluster: Ipv4Net) -> bool {
+        let shares_address = match (self.host_ip, other.host_ip) {
+            (Some(one), None) | (None, Some(one)) => !cluster.contains(&one),
+            (own, theirs) => own == theirs,
+        };
+        self.protocol == other.protocol && self.host_port == other.host_port && shares_address
     }
 }
 
@@ -100,9 +103,10 @@ impl fmt::Display for HostPort {
 pub(crate) fn check_free<'a>(
     others: impl IntoIterator<Item = &'a PodPorts>,
     wanted: &PodPorts,
+    cluster: Ipv4Net,
 ) -> Result<(), Error> {
     let mut taken = others.into_iter().flat_map(|pod| &pod.ports);
-    match taken.find(|port| wanted.ports.iter().any(|other| other.conflicts(port))) {
+    match taken.find(|port| wanted.ports.iter().any(|other| other.conflicts(port, cluster))) {
         Some(port) => Err(Error::HostPortTaken { port: *port }),
         None => Ok(()),
     }
@@ -158,10 +162,12 @@ mod tests {
                 Some("hostPort 192.0.2.1:90/tcp is taken by another pod of this node"),
             ),
             (port("192.0.2.2", 90, "TCP"), None),
+            (port("10.244.1.1", 80, "TCP"), None),
             (port("", 80, "UDP"), None),
             (port("", 81, "TCP"), None),
         ] {
-            let refusal = check_free(&held, &pod(wanted)).err().map(|error| error.to_string());
+            let checked = check_free(&held, &pod(wanted), crate::cidr::DEFAULT_CLUSTER_CIDR);
+            let refusal = checked.err().map(|error| error.to_string());
             assert_eq!(refusal.as_deref(), taken, "{wanted}");
         }
     }

@@ -29,6 +29,7 @@ pub mod link;
 pub mod mtu;
 mod names;
 pub mod nat;
+pub mod neighbour;
 pub mod netlink;
 pub mod netns;
 pub mod nftables;

@@ -7,10 +7,11 @@
 //!
 //! There is one per process, like the user namespace that owns it.
 
+use std::collections::BTreeSet;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use ipnet::Ipv4Net;
 use nix::sys::statfs::statfs;
@@ -30,13 +31,13 @@ const BACKLOG: u32 = 128;
 struct Node {
     /// Directory of named namespaces, in place of [`netns::DIRECTORY`].
     directory: PathBuf,
-    pods: OnceLock<Ipv4Net>,
+    pods: Mutex<BTreeSet<Ipv4Net>>,
 }
 
 /// Gives the node a namespace of its own, for the rest of the process. One that `directory` has already is
 /// taken up, with its interfaces.
 pub fn separate(directory: &Path) -> Result<(), Error> {
-    let node = Node { directory: directory.to_owned(), pods: OnceLock::new() };
+    let node = Node { directory: directory.to_owned(), pods: Mutex::default() };
     if NODE.set(node).is_err() || is_namespace(&netns::path(NAME)) {
         return Ok(());
     }
@@ -65,8 +66,16 @@ pub(crate) fn directory() -> Option<&'static Path> {
 /// Notes the addresses that only the node's namespace reaches.
 pub(crate) fn has_pods(range: Ipv4Net) {
     if let Some(node) = NODE.get() {
-        let _ = node.pods.set(range); // The range of a node never changes while it runs.
+        node.pods.lock().unwrap_or_else(PoisonError::into_inner).insert(range);
     }
+}
+
+/// True for an address that only the node's namespace has or reaches.
+pub fn has(address: Ipv4Addr) -> bool {
+    NODE.get().is_some_and(|node| {
+        let ranges = node.pods.lock().unwrap_or_else(PoisonError::into_inner);
+        ranges.iter().any(|range| range.contains(&address))
+    })
 }
 
 /// Runs `open` in the node's namespace. What it opens belongs there.
@@ -81,11 +90,8 @@ pub fn open<T: Send + 'static>(
 
 /// Connects to a port of a pod or of any other host.
 pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
-    let pods = NODE.get().and_then(|node| node.pods.get());
-    match (host.parse(), pods) {
-        (Ok(IpAddr::V4(pod)), Some(pods)) if pods.contains(&pod) => {
-            open(TcpSocket::new_v4)?.connect((pod, port).into()).await
-        }
+    match host.parse::<Ipv4Addr>() {
+        Ok(pod) if has(pod) => open(TcpSocket::new_v4)?.connect((pod, port).into()).await,
         _ => TcpStream::connect((host, port)).await,
     }
 }

@@ -11,7 +11,7 @@ use nix::libc;
 use crate::link::{self, LOOPBACK, Netlink, ROUTER_MAC, UP, mac_of};
 use crate::netlink::{CREATE, EXCLUSIVE, Message};
 use crate::overlay::Neighbour;
-use crate::{Error, ipv6, mtu, nat, netns, route};
+use crate::{Error, ipv6, mtu, nat, netns, node_netns, route};
 
 /// Gateway of routed pods, as in Calico. No interface has it: the pod has a fixed neighbour entry.
 const ROUTER: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
@@ -81,11 +81,14 @@ impl PodLink {
         if !self.options.routed {
             return Ok(());
         }
-        let name = nix::net::if_::if_indextoname(self.bridge);
-        let name = name.map_err(|errno| Error::io("find", "the bridge")(errno.into()))?;
-        let name = name.to_string_lossy();
-        nat::set(&format!("/proc/sys/net/ipv4/neigh/{name}/proxy_delay"), "0")?;
-        nat::set(&format!("/proc/sys/net/ipv4/conf/{name}/proxy_arp"), "1")
+        let bridge = self.bridge;
+        let configure = move || {
+            let name = nix::net::if_::if_indextoname(bridge)?;
+            let name = name.to_string_lossy();
+            let delay = nat::set(&format!("/proc/sys/net/ipv4/neigh/{name}/proxy_delay"), "0");
+            Ok(delay.and(nat::set(&format!("/proc/sys/net/ipv4/conf/{name}/proxy_arp"), "1")))
+        };
+        node_netns::open(configure).map_err(Error::io("find", "the bridge"))?
     }
 
     /// Creates and configures the pair. Returns the host's end and the pod's.

@@ -180,7 +180,8 @@ impl Proxy {
         let node = node.as_deref();
         self.health.state().node_eligible = !node.is_some_and(is_leaving);
         let zone = node.and_then(|node| label(node, "topology.kubernetes.io/zone")).unwrap_or("");
-        let here = Locality { node: self.options.notices.node_name().into(), zone: zone.into() };
+        let (name, neighbours) = (self.options.notices.node_name(), self.here.neighbours.clone());
+        let here = Locality { node: name.into(), zone: zone.into(), neighbours };
         let ranges = self.service_ranges.list();
         let ranges = ranges.iter().flat_map(|one| addresses(&one.spec.cidrs)).collect();
         let config = self.options.config.borrow_and_update().clone();
@@ -206,6 +207,9 @@ impl Proxy {
     /// False if it has to be repeated.
     async fn sync(&mut self) -> bool {
         let started = Instant::now();
+        // A node is listed before it has endpoints, so no route depends on an older list.
+        self.here.neighbours =
+            self.options.embedding.iter().flat_map(Embedding::neighbours).collect();
         for service in self.sources.take_changed() {
             self.plan(service);
         }

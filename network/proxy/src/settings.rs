@@ -82,8 +82,15 @@ impl Embedding {
         self
     }
 
+    /// Names of the further nodes of this process, whose pods pass the same rules.
+    pub(crate) fn neighbours(&self) -> Vec<String> {
+        PodSettings::read(&self.directory).neighbours.into_keys().collect()
+    }
+
+    /// Those of the neighbours too.
     pub(crate) fn node_ranges(&self) -> Vec<IpNet> {
-        let ipv4 = PodSettings::read(&self.directory).blocks.into_iter().chain([self.pod_range]);
+        let PodSettings { blocks, neighbours, .. } = PodSettings::read(&self.directory);
+        let ipv4 = blocks.into_iter().chain([self.pod_range]).chain(neighbours.into_values());
         ipv4.map(IpNet::V4).chain(self.ipv6_pod_range.map(IpNet::V6)).collect()
     }
 

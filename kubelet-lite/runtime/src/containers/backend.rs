@@ -63,7 +63,7 @@ impl Runtime for Containers {
     }
 
     async fn list_pod_sandboxes(&self) -> Result<Vec<Sandbox>, Error> {
-        Ok(self.all_pods().iter().map(|pod| pod.state().sandbox()).collect())
+        Ok(self.own_pods().iter().map(|pod| pod.state().sandbox()).collect())
     }
 
     async fn create_container(
@@ -89,7 +89,7 @@ impl Runtime for Containers {
 
     async fn list_containers(&self, sandbox_id: Option<&str>) -> Result<Vec<Container>, Error> {
         let mut containers = vec![];
-        for pod in self.all_pods() {
+        for pod in self.own_pods() {
             let state = pod.state();
             if sandbox_id.is_none_or(|id| state.record.id == id) {
                 containers.extend(state.containers());
@@ -264,10 +264,15 @@ impl Runtime for Containers {
     }
 
     async fn list_images(&self) -> Result<Vec<Image>, Error> {
-        let store = self.store.clone();
+        let (store, used) = (self.store.clone(), self.images_of_others());
+        // A kubelet knows only of its own pods when it collects images.
+        let pin = move |image: Image| {
+            let is_used = image.digests.iter().chain([&image.id]).any(|name| used.contains(name));
+            Image { pinned: image.pinned || is_used, ..image }
+        };
         blocking("list images", move || {
             let records = store.list().map_err(failed("list images"))?;
-            records.into_iter().map(|record| describe(&store, record)).collect()
+            records.into_iter().map(|record| describe(&store, record).map(&pin)).collect()
         })
         .await
     }
@@ -286,6 +291,9 @@ impl Runtime for Containers {
     }
 
     async fn shutdown(&self) -> Result<(), Error> {
+        if self.node.name().is_some() {
+            return self.remove_pods(self.own_pods()).await; // The rest is the first node's.
+        }
         self.stopping.cancel();
         self.nat.stop();
         self.close().await

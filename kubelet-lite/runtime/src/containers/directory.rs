@@ -44,6 +44,9 @@ pub(crate) struct SandboxRecord {
     pub namespace: String,
     pub uid: String,
     pub attempt: u32,
+    /// The neighbour that has the pod; `None` for the first node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node: Option<String>,
     pub hostname: String,
     pub created_at: i64,
     /// `None` on the host's network.

@@ -46,6 +46,7 @@ mod launch;
 pub mod leftovers;
 mod mount_targets;
 mod mount_tree;
+mod node;
 mod pause;
 mod pod;
 mod pod_link;

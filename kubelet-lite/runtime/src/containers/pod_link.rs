@@ -13,8 +13,12 @@ impl Containers {
         id: &str,
         pod: &SandboxConfig,
     ) -> Result<NetworkRecord, network::Error> {
-        let (config, host_ports) = (&self.config, crate::ports::host_ports(pod)?);
-        let address = self.ipam().assign_with(id, &PodSettings::read(&config.root).blocks)?;
+        let (config, mut host_ports) = (&self.config, crate::ports::host_ports(pod)?);
+        self.confine(&mut host_ports);
+        let address = match self.node.name() {
+            None => self.ipam().assign_with(id, &PodSettings::read(&config.root).blocks)?,
+            Some(_) => self.ipam().assign_in(id, self.range())?,
+        };
         Ok(NetworkRecord {
             netns: self.names.netns(id),
             veth: self.names.veth(id),
@@ -35,9 +39,9 @@ impl Containers {
             bridge,
             address: record.address,
             prefix_len: range.prefix_len(),
-            gateway: ipam::gateway(range),
+            gateway: ipam::gateway(self.range()),
             options: LinkOptions {
-                // Further blocks are not on the bridge, whatever the back end is by now.
+                // Further blocks and neighbours' pods are not on the bridge, whatever the back end is by now.
                 routed: settings.routed || !range.contains(&record.address),
                 mtu: settings.route_mtu(),
                 ipv6: record

@@ -61,7 +61,11 @@ async fn listen(port: &HostPort) -> Result<TcpListener, String> {
         Protocol::Udp | Protocol::Sctp => return Err("needs root; TCP works without".to_owned()),
     }
     let address = SocketAddr::from((port.host_ip.unwrap_or(Ipv4Addr::UNSPECIFIED), port.host_port));
-    TcpListener::bind(address).await.map_err(|error| match error.kind() {
+    let bound = match port.host_ip.is_some_and(node_netns::has) {
+        true => node_netns::listen(address),
+        false => TcpListener::bind(address).await,
+    };
+    bound.map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => "is in use on this host".to_owned(),
         io::ErrorKind::PermissionDenied => {
             "needs root, as ports below net.ipv4.ip_unprivileged_port_start do".to_owned()

@@ -82,6 +82,7 @@ impl Containers {
             namespace: config.namespace.clone(),
             uid: config.uid.clone(),
             attempt: config.attempt,
+            node: self.node.name().map(str::to_owned),
             hostname: hostname(&config.hostname),
             created_at: now(),
             network,
@@ -343,11 +344,11 @@ impl Containers {
         Ok(())
     }
 
-    /// Stops and removes all pods and everything the runtime has created, except images.
-    pub(crate) async fn close(&self) -> Result<(), Error> {
+    /// Goes on after a failure and returns the first.
+    pub(crate) async fn remove_pods(&self, pods: Vec<Arc<Pod>>) -> Result<(), Error> {
         use futures::StreamExt;
         const AT_ONCE: usize = 16;
-        let ended = futures::stream::iter(self.all_pods())
+        let ended = futures::stream::iter(pods)
             .map(|pod| async move {
                 self.signal_all(&pod).await;
                 let id = pod.state().record.id.clone();
@@ -355,7 +356,12 @@ impl Containers {
             })
             .buffer_unordered(AT_ONCE);
         let results: Vec<Result<(), Error>> = ended.collect().await;
-        let first_failure: Result<(), Error> = results.into_iter().collect();
+        results.into_iter().collect()
+    }
+
+    /// Stops and removes all pods and everything the runtime has created, except images.
+    pub(crate) async fn close(&self) -> Result<(), Error> {
+        let first_failure = self.remove_pods(self.all_pods()).await;
         let network = network::cleanup(&self.names).await.map_err(failed("shut down"));
         let (group, sandboxes) = (format!("/{}", self.names.cgroup()), self.sandboxes());
         let local = blocking("shut down", move || {

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::capability::{self, Capabilities};
 use super::config::{ContainersConfig, OpenError, check};
 use super::directory::SandboxDirectory;
+use super::node::Node;
 use super::pod::Pod;
 use super::port_proxy::PortProxy;
 use super::recover;
@@ -21,26 +22,27 @@ use crate::private;
 use runtime_contract::Error;
 use runtime_contract::events::Events;
 
-/// Runs pods' containers on this machine. See the documentation of the module.
-#[derive(Debug)]
+/// Runs pods' containers on this machine. See the documentation of the module. Clones are the same runtime.
+#[derive(Clone, Debug)]
 pub struct Containers {
     pub(crate) config: ContainersConfig,
+    pub(crate) node: Node,
     pub(crate) names: Names,
     pub(crate) store: Store,
     pub(crate) available: Capabilities,
     pub(crate) events: Arc<Events>,
-    pub(crate) pause_rootfs: OnceCell<PathBuf>,
-    pub(crate) shim_program: OnceCell<SealedProgram>,
+    pub(crate) pause_rootfs: Arc<OnceCell<PathBuf>>,
+    pub(crate) shim_program: Arc<OnceCell<SealedProgram>>,
     /// Index of the bridge. Created with the first pod, so that a start without pods costs nothing.
-    pub(crate) bridge: OnceCell<u32>,
+    pub(crate) bridge: Arc<OnceCell<u32>>,
     pub(crate) nat: Arc<NatTable>,
     /// In place of `nat` on a node without root.
-    pub(crate) proxy: PortProxy,
+    pub(crate) proxy: Arc<PortProxy>,
     pub(crate) rootless: Option<Rootless>,
     /// Ends pulls, which have threads of their own, before the async runtime ends.
     pub(crate) stopping: CancellationToken,
-    ipam: Mutex<Ipam>,
-    pods: Mutex<BTreeMap<String, Arc<Pod>>>,
+    ipam: Arc<Mutex<Ipam>>,
+    pods: Arc<Mutex<BTreeMap<String, Arc<Pod>>>>,
 }
 
 impl Containers {
@@ -53,23 +55,25 @@ impl Containers {
             created.map_err(|source| OpenError::Io { operation: "create", path, source })?;
         }
         let names = Names::of(&config.cluster_id);
+        let ipam = Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?;
         let containers = Arc::new(Self {
             nat: Arc::new(
                 NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)
                     .with_ipv6(config.ipv6),
             ),
-            proxy: PortProxy::default(),
+            node: Node::First { published: Vec::new() },
+            proxy: Arc::default(),
             rootless: Rootless::detect(),
             stopping: CancellationToken::new(),
             names,
             store: Store::open(config.root.join("images"))?,
-            ipam: Mutex::new(Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?),
+            ipam: Arc::new(Mutex::new(ipam)),
             available: capability::available(),
             events: Arc::new(Events::default()),
-            pause_rootfs: OnceCell::new(),
-            shim_program: OnceCell::new(),
-            bridge: OnceCell::new(),
-            pods: Mutex::new(BTreeMap::new()),
+            pause_rootfs: Arc::default(),
+            shim_program: Arc::default(),
+            bridge: Arc::default(),
+            pods: Arc::default(),
             config,
         });
         recover::recover(&containers).await?;

@@ -19,7 +19,7 @@ use crate::runtime::host::mounts::remove_directory;
 use crate::volume::external::{self, State, Upkeep};
 use crate::volume::issued::Issued;
 use crate::volume::payload::Context;
-use crate::volume::spec::ImageSource;
+use crate::volume::spec::{ImageSource, Volume};
 use crate::volume::{Fault, csi, memory, setup, sub_path};
 
 /// Pause after a failed refresh; the pod keeps the files that it has.
@@ -250,7 +250,9 @@ async fn write_volumes(
             .map_err(|error| error.to_string())?;
         pod.spec.used_volumes().into_iter().try_for_each(|volume| {
             let begun = Instant::now();
-            let result = setup::set_up(&shared.layout, &context, volume, &stamp);
+            let host_path = volume.host_path.as_ref().map(|own| shared.config.mounts.resolve(own));
+            let on_host = Volume { host_path, ..volume.clone() };
+            let result = setup::set_up(&shared.layout, &context, &on_host, &stamp);
             if !volume.is_external() {
                 let plugin = plugin(&shared.layout, pod.uid(), volume);
                 shared.metrics.mounted(plugin, begun.elapsed(), &result);

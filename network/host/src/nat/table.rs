@@ -94,7 +94,7 @@ impl NatTable {
     pub fn open_ports(&self, sandbox_id: &str, ports: PodPorts) -> Result<(), Error> {
         self.keep()?;
         let mut state = lock(&self.state);
-        host_port::check_free(state.host_ports.values(), &ports)?;
+        host_port::check_free(state.host_ports.values(), &ports, self.layout.cluster)?;
         let mut wanted = state.host_ports.clone();
         wanted.insert(sandbox_id.to_owned(), ports);
         match state.write(&self.layout, wanted) {
@@ -206,8 +206,10 @@ impl Layout {
         let ports = || {
             host_ports.values().flat_map(|pod| pod.ports.iter().map(|port| (pod.address, *port)))
         };
-        let v4 = ports().map(|(pod, port)| (pod.into(), port));
-        let mut all = vec![(self.cluster.into(), v4.collect())];
+        let mut v4: Vec<Forward> = ports().map(|(pod, port)| (pod.into(), port)).collect();
+        // The port of a node's own address comes before the same port of all addresses.
+        v4.sort_by_key(|(_, port)| !port.host_ip.is_some_and(|own| self.cluster.contains(&own)));
+        let mut all = vec![(self.cluster.into(), v4)];
         if let Some(ipv6::Ranges { cluster, node }) = self.ipv6 {
             let v6 = ports().filter(|(_, port)| port.host_ip.is_none());
             let v6 = v6.map(|(pod, port)| (ipv6::address(node, self.pods, pod).into(), port));

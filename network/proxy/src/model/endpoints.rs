@@ -13,6 +13,14 @@ use crate::views::{self, EndpointSlice, Hint, Port};
 pub struct Locality {
     pub node: String,
     pub zone: String,
+    /// Further nodes that this proxy serves. Their endpoints count as local.
+    pub neighbours: Vec<String>,
+}
+
+impl Locality {
+    fn has(&self, node: &str) -> bool {
+        self.node == node || self.neighbours.iter().any(|neighbour| neighbour == node)
+    }
 }
 
 /// One port of one endpoint of a slice.
@@ -52,7 +60,7 @@ impl Endpoint {
             port_name: port.name.to_string(),
             protocol: protocol(&port.protocol),
             ready: conditions.ready != Some(false),
-            local: node_name.as_deref() == Some(&here.node),
+            local: node_name.as_deref().is_some_and(|node| here.has(node)),
             draining: conditions.serving != Some(false) && conditions.terminating == Some(true),
             hints: [hint(&hints.for_nodes, &here.node), hint(&hints.for_zones, &here.zone)],
         })
@@ -88,7 +96,7 @@ mod tests {
 
     #[test]
     fn readiness_hints_and_policy_choose() {
-        let here = Locality { node: "n".into(), zone: "z".into() };
+        let here = Locality { node: "n".into(), zone: "z".into(), neighbours: vec![] };
         let zone = |name| json!({"hints": {"forZones": [{"name": name}]}});
         let both = |n, z| json!({"hints": {"forNodes": [{"name": n}], "forZones": [{"name": z}]}});
         let unready = json!({"conditions": {"ready": false}});

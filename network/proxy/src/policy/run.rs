@@ -128,7 +128,7 @@ impl Enforcer {
             pods: &pods.list(),
             namespaces,
             dns,
-            node: self.notices.node_name(),
+            nodes: [self.cluster.neighbours(), vec![self.notices.node_name().to_owned()]].concat(),
             ranges,
         };
         Direction::ALL.map(|direction| world.chain(direction)).into()

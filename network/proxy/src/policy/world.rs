@@ -24,8 +24,9 @@ pub struct World<'a> {
     pub pods: &'a [Arc<Pod>],
     pub namespaces: &'a Cache<Namespace>,
     pub dns: &'a Dns,
-    pub node: &'a str,
-    /// The ranges of this node's pods.
+    /// This node and its neighbours.
+    pub nodes: Vec<String>,
+    /// The ranges of their pods.
     pub ranges: Vec<IpNet>,
 }
 
@@ -68,7 +69,9 @@ impl World<'_> {
     fn isolate_pods(&self, policy: &Policy, chain: &mut Chain) {
         let (spec, direction) = (&policy.spec, chain.direction);
         let mut pods = self.select(policy, [&spec.pod_selector, &None]);
-        pods.retain(|pod| pod.spec.node_name.as_deref() == Some(self.node));
+        pods.retain(|pod| {
+            self.nodes.iter().any(|node| pod.spec.node_name.as_deref() == Some(node.as_str()))
+        });
         let subjects = addresses_of(&pods);
         if subjects.is_empty() {
             return;
@@ -239,7 +242,7 @@ mod tests {
             policies: &[of(json!({"metadata": {"namespace": "a"}, "spec": spec}))],
             pods: &pods,
             dns: &Dns::default(),
-            node: "n",
+            nodes: vec!["first".to_owned(), "n".to_owned()],
             namespaces: &Cache::of(["a", "b"].map(namespace)),
             ranges: vec!["10.0.0.0/24".parse().unwrap()],
         };

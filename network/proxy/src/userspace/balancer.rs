@@ -15,6 +15,8 @@ const MAX_CLIENTS: usize = 16_384;
 
 pub struct Balancer {
     pub route: Route,
+    /// A client that gets no endpoint.
+    pub refused: Option<IpAddr>,
     pods: Option<IpNet>,
     turn: usize,
     /// Endpoint and expiry.
@@ -23,13 +25,15 @@ pub struct Balancer {
 
 impl Balancer {
     pub fn new(route: Route, pods: Option<IpNet>) -> Self {
-        Self { route, pods, turn: 0, clients: HashMap::new() }
+        Self { route, refused: None, pods, turn: 0, clients: HashMap::new() }
     }
 
     /// `None` if the client is not allowed or there is no endpoint for it.
     pub fn choose(&mut self, client: IpAddr, now: Instant) -> Option<SocketAddr> {
         let has_client = |range: &IpNet| range.contains(&client);
-        if self.route.source_ranges().is_some_and(|ranges| !ranges.iter().any(has_client)) {
+        if self.refused == Some(client)
+            || self.route.source_ranges().is_some_and(|ranges| !ranges.iter().any(has_client))
+        {
             return None;
         }
         let is_inside = client.is_loopback() || self.pods.iter().any(has_client);

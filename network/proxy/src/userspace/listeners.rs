@@ -19,7 +19,7 @@ use crate::model::{Frontend, Route};
 use crate::policy::Gate;
 
 /// Sockets of frontends, connections, and UDP flows at a time, if there are file descriptors for them.
-const MAX_SOCKETS: usize = 65_536;
+pub(super) const MAX_SOCKETS: usize = 65_536;
 
 pub struct Listeners {
     open: HashMap<Frontend, (Relay, JoinSet<()>)>,
@@ -119,7 +119,7 @@ fn most_sockets() -> usize {
     MAX_SOCKETS.min(Room::most_descriptors(Purpose::Services) / 3)
 }
 
-fn bind(frontend: Frontend) -> io::Result<OwnedFd> {
+pub(super) fn bind(frontend: Frontend) -> io::Result<OwnedFd> {
     let kind = match frontend.protocol {
         Protocol::Tcp => SockType::Stream,
         Protocol::Udp => SockType::Datagram,

@@ -5,9 +5,11 @@
 
 mod balancer;
 mod listeners;
+mod published;
 mod relay;
 
 pub use listeners::Listeners;
+pub use published::Published;
 pub use relay::connect;
 
 /// The link with the addresses of Services in this mode.
