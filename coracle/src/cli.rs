@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::{Parser, Subcommand};
 use cluster::alone::{apiserver, kubelet};
 use cluster::logging::LogOptions;
-use cluster::{clean, image, token, up};
+use cluster::{clean, image, token};
 
 use crate::{completion, version};
 
@@ -55,11 +55,11 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Start a cluster in this process and run it until Ctrl-C
+    /// Start a cluster, and run it until Ctrl-C or with -d in the background
     ///
     /// Prints `ready in …` and an `export KUBECONFIG=…` line once kubectl can use it. The data
     /// directory keeps everything: the same directory brings the same cluster back.
-    Up(Box<up::Options>),
+    Up(Box<crate::up::UpArguments>),
     /// Run one of several servers: a member of the store, the control plane and a node
     ///
     /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server

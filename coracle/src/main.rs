@@ -13,6 +13,7 @@ mod kubeadm;
 mod operate;
 mod program;
 mod snapshots;
+mod up;
 mod version;
 
 use std::process::ExitCode;
@@ -34,6 +35,9 @@ fn main() -> ExitCode {
     }
     if arguments.get(1).is_some_and(|first| first == clean::REAPER) {
         return clean::run_reaper(arguments.into_iter().skip(2));
+    }
+    if arguments.get(1).is_some_and(|first| first == lifecycle::cluster::ERASER) {
+        return clean::eraser::run(arguments.into_iter().skip(2));
     }
     if network::cni::is_plugin_call() {
         return network::cni::plugin_main();

@@ -7,20 +7,25 @@ use clap::Parser;
 use cluster::exit::Usage;
 use cluster::host::rootless;
 
-use crate::cli::Cli;
+use crate::cli::{Cli, Command};
 use crate::exit;
 use crate::program;
 
 pub fn run(command: &lifecycle::Command) -> anyhow::Result<()> {
-    let host = lifecycle::Host {
+    lifecycle::run(command, &host())
+}
+
+pub fn host() -> lifecycle::Host {
+    lifecycle::Host {
         node_name: cluster::node_name::host_name(),
         default_data_dir: cluster::data_dir::default_data_dir,
         check_arguments,
+        up_flags: crate::up::flags,
+        claim_data_dir: |path| cluster::data_dir::claim(path).map(drop),
         enter_user_namespace: |data_dir| {
             rootless::enter_for_files(&cluster::data_dir::runtime_path(data_dir));
         },
-    };
-    lifecycle::run(command, &host)
+    }
 }
 
 pub fn run_ezctl(arguments: Vec<OsString>) -> ExitCode {
@@ -36,11 +41,18 @@ fn check_arguments(words: &[String]) -> anyhow::Result<()> {
     if words.first().is_some_and(|command| command == "agent" || command == "kubelet") {
         line = cluster::alone::kubelet::translate(line)?;
     }
-    Cli::try_parse_from(line).map(drop).map_err(|error| {
-        if !error.use_stderr() {
-            // Help was asked for.
-            error.exit();
-        }
-        Usage(error.to_string().trim_start_matches("error: ").trim_end().to_owned()).into()
-    })
+    if let Command::Up(mut up) = Cli::try_parse_from(line).map_err(usage)?.command {
+        up.options.harden()?;
+        up.options.check()?;
+    }
+    Ok(())
+}
+
+/// The refusal of a command line that another one contains.
+pub fn usage(error: clap::Error) -> Usage {
+    if !error.use_stderr() {
+        // Help was asked for.
+        error.exit();
+    }
+    Usage(error.to_string().trim_start_matches("error: ").trim_end().to_owned())
 }

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use cluster::alone::{apiserver, kubelet, store};
 use cluster::logging;
-use cluster::{clean, image, token, up};
+use cluster::{clean, image, token};
 
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
@@ -77,7 +77,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
         Ok(cli) => cli,
         Err(error) => return exit::of_usage(&error),
     };
-    dispatch(cli)
+    dispatch(cli, &arguments)
 }
 
 /// `coracle ctl --consistency s get a` is accepted, as by etcdctl.
@@ -87,7 +87,7 @@ fn reorder_ctl_flags(mut arguments: Vec<OsString>) -> Vec<OsString> {
     arguments
 }
 
-fn dispatch(cli: Cli) -> ExitCode {
+fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
     logging::start(&cli.log);
     if let Command::Up(_)
     | Command::Server(_)
@@ -98,7 +98,7 @@ fn dispatch(cli: Cli) -> ExitCode {
         cluster::host::shell::reset();
     }
     let result = match cli.command {
-        Command::Up(options) => up::run(*options),
+        Command::Up(arguments) => crate::up::run(*arguments, line),
         Command::Server(arguments) => cluster::server::run(*arguments),
         Command::Agent(arguments) => cluster::server::agent::run(*arguments),
         Command::Witness(arguments) => cluster::server::witness::run(arguments),

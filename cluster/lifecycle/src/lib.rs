@@ -6,7 +6,7 @@
 
 mod backup;
 pub mod choice;
-mod cluster;
+pub mod cluster;
 mod command;
 mod command_line;
 pub mod data_dir;
@@ -21,6 +21,7 @@ pub mod process;
 pub mod progress;
 mod repository;
 mod restore;
+pub mod sudo;
 pub mod systemd;
 mod upgrade;
 mod wait;

@@ -28,12 +28,12 @@ pub(crate) fn binary_of(pid: u32) -> PathBuf {
     format!("/proc/{pid}/exe").into()
 }
 
-pub(crate) fn own_binary() -> PathBuf {
+pub fn own_binary() -> PathBuf {
     binary_of(std::process::id())
 }
 
 /// A call of a release of Coracle, without the variables that could point it at another store.
-pub(crate) fn coracle(binary: &Path, words: &[&str]) -> Command {
+pub fn coracle(binary: &Path, words: &[&str]) -> Command {
     let mut command = Command::new(binary);
     command.arg0("coracle").args(words);
     for (name, _) in std::env::vars_os() {
@@ -45,7 +45,7 @@ pub(crate) fn coracle(binary: &Path, words: &[&str]) -> Command {
 }
 
 /// Runs a command and returns its output; its messages become the error.
-pub(crate) fn output(command: &mut Command) -> anyhow::Result<String> {
+pub fn output(command: &mut Command) -> anyhow::Result<String> {
     let program = PathBuf::from(command.get_program());
     let output = command.output().with_context(cannot("run", &program))?;
     if !output.status.success() {
@@ -93,7 +93,8 @@ fn tail(log: &Path, from: u64) -> anyhow::Result<String> {
     file.read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.lines().collect();
-    Ok(lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n"))
+    let cause = lines.iter().rposition(|line| line.starts_with("error: "));
+    Ok(lines[cause.unwrap_or(lines.len().saturating_sub(TAIL_LINES))..].join("\n"))
 }
 
 /// The process that runs a data directory. Its pid is checked: it may be one of a container.

@@ -2,6 +2,7 @@
 //! a node, and by the reaper of a temporary cluster.
 
 mod command;
+pub mod eraser;
 mod reaper;
 mod record;
 mod removal;

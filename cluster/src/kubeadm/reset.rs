@@ -1,16 +1,15 @@
 //! `reset`: takes this host out of its cluster, and deletes its data directory.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context, bail, ensure};
-use kubelet_lite::runtime::host::tree;
+use anyhow::{Context, ensure};
 use serde_json::Value;
 
 use super::host::Host;
 use super::phases;
 use super::phases::Phase;
 use super::process;
+use crate::clean::eraser;
 use crate::server::State;
 
 pub const PHASES: &[Phase<Host>] = &[
@@ -42,7 +41,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let chosen = phases::select(PHASES, phases::split(&arguments.words, 0)?.0, &skipped)?;
     let host = Host::new(arguments.data_dir.as_ref())?;
     let directory = host.data_dir.display();
-    if !host.data_dir.try_exists()? || contents(&host.data_dir)?.is_empty() {
+    if !host.data_dir.try_exists()? || eraser::contents(&host.data_dir)?.is_empty() {
         println!("nothing to reset in {directory}");
         return Ok(());
     }
@@ -88,51 +87,12 @@ fn leave(host: &Host) -> anyhow::Result<()> {
 fn clean(host: &Host) -> anyhow::Result<()> {
     process::stop(host)?;
     process::call(host, &["clean"])?;
-    let mounts = fs::read("/proc/self/mounts")?;
-    if let Some(mount) =
-        mount_below(&String::from_utf8_lossy(&mounts), &host.data_dir.canonicalize()?)
-    {
-        bail!("{mount} is still mounted, and its files would be deleted; unmount it");
-    }
+    eraser::require_no_mounts(&host.data_dir)?;
     if lifecycle::data_dir::is_agent(&host.data_dir)
         && let Err(error) = crate::server::agent::release_name(&host.data_dir)
     {
         eprintln!("note: the node's name stays bound until its Node is deleted: {error:#}");
     }
     host.remove_links()?;
-    for path in contents(&host.data_dir)? {
-        let removed = if path.is_dir() { tree::remove(&path) } else { fs::remove_file(&path) };
-        removed.with_context(|| format!("cannot remove {}", path.display()))?;
-    }
-    Ok(())
-}
-
-/// With the marker of a data directory last, so that an interrupted reset can be repeated.
-fn contents(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let entries =
-        fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))?;
-    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<Vec<_>>>()?;
-    paths.retain(|path| !path.ends_with("lost+found"));
-    paths.sort_by_key(|path| path.ends_with("format"));
-    Ok(paths)
-}
-
-fn mount_below<'a>(mounts: &'a str, directory: &Path) -> Option<&'a str> {
-    let escape = |c: char| {
-        if " \t\n\\".contains(c) { format!("\\{:03o}", u32::from(c)) } else { c.to_string() }
-    };
-    let prefix: String = format!("{}/", directory.display()).chars().map(escape).collect();
-    mounts
-        .lines()
-        .filter_map(|line| line.split(' ').nth(1))
-        .find(|point| point.starts_with(&prefix))
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_mounts_inside_the_directory_count() {
-        let mounts = "a /my\\040d ext4\nb /my\\040dir/x nfs\nc /my\\040d/pods/v nfs";
-        assert_eq!(super::mount_below(mounts, "/my d".as_ref()), Some("/my\\040d/pods/v"));
-    }
+    eraser::empty(&host.data_dir)
 }

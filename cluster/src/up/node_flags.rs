@@ -23,6 +23,7 @@ pub struct NodeFlags {
     pub publish: Vec<PublishedPort>,
     /// Let hostPath volumes below NODEPATH lead to HOSTPATH, on all nodes or on NODE; may be repeated
     #[arg(long, value_name = "HOSTPATH:NODEPATH[:ro][@NODE]", value_parser = node_mount)]
+    #[arg(value_hint = clap::ValueHint::AnyPath)]
     pub mount: Vec<NodeMount>,
 }
 

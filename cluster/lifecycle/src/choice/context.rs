@@ -20,7 +20,14 @@ pub(super) struct Context {
 pub(super) fn kubeconfigs() -> Vec<PathBuf> {
     match variable("KUBECONFIG") {
         Some(list) => std::env::split_paths(&list).collect(),
-        None => std::env::home_dir().map(|home| home.join(".kube/config")).into_iter().collect(),
+        None => {
+            // kubectl is typed without sudo.
+            let users = crate::sudo::SudoUser::of_process().map(|user| user.kube_file("config"));
+            users
+                .into_iter()
+                .chain(std::env::home_dir().map(|home| home.join(".kube/config")))
+                .collect()
+        }
     }
 }
 

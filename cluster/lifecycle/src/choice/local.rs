@@ -8,15 +8,20 @@ use crate::{data_dir, files};
 
 /// Name of the cluster of `coracle up`, and of its context.
 pub const DEFAULT_NAME: &str = "coracle";
-const MAX_NAME_BYTES: usize = 32;
+/// As a label of DNS; kind warns above 50.
+const MAX_NAME_BYTES: usize = 63;
 const SETTINGS: &str = "cluster.json";
 const DATA: &str = "data";
 
 /// Parser of a cluster's name, for clap.
 pub fn parse_name(text: &str) -> Result<String, String> {
-    let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
-    let is_valid = (1..=MAX_NAME_BYTES).contains(&text.len()) && text.bytes().all(is_allowed);
-    let rule = format!("a name has up to {MAX_NAME_BYTES} lower-case letters, digits and dashes");
+    let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.');
+    let is_valid = (1..=MAX_NAME_BYTES).contains(&text.len())
+        && text.bytes().all(is_allowed)
+        && !text.starts_with('.');
+    let rule = format!(
+        "a name has up to {MAX_NAME_BYTES} lower-case letters, digits, dashes and inner dots"
+    );
     is_valid.then(|| text.to_owned()).ok_or(rule)
 }
 
@@ -181,6 +186,14 @@ mod tests {
         fs::write(path.join(data_dir::FORMAT), "coracle data directory")?;
         fs::write(path.join(data_dir::KUBECONFIG), kubeconfig("coracle", port, authority))?;
         Ok(fs::write(path.with_file_name(SETTINGS), "{}")?)
+    }
+
+    #[test]
+    fn a_name_over_the_limit_is_refused_for_a_cluster() {
+        assert!(parse_name(&"n".repeat(63)).is_ok() && parse_name("k8s-1.37").is_ok());
+        for name in ["n".repeat(64).as_str(), "", "..", "a/b"] {
+            assert!(parse_name(name).is_err_and(|error| error.contains("up to 63")), "{name}");
+        }
     }
 
     #[test]

@@ -1,16 +1,20 @@
 //! The command line of `coracle cluster`.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
+use anyhow::ensure;
 use serde_json::json;
 
-use super::named::{Cluster, Settings};
-use super::{kubeconfig, snapshots};
-use crate::command_line::CommandLine;
+use super::kubeconfig::Current;
+use super::named::Cluster;
+use super::settings::{self, Merge};
+use super::snapshots;
+use super::start::{OnFailure, Request, Started, saved_form};
+use crate::choice::{LocalCluster, Places, parse_name};
 use crate::kubernetes::text;
-use crate::{Host, data_dir, files, output};
-
-const MAX_NAME_BYTES: usize = 32;
+use crate::output::{self, OutputFlag};
+use crate::progress::Progress;
+use crate::{Host, data_dir, quote};
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
@@ -29,17 +33,18 @@ enum Command {
         #[command(flatten)]
         name: Name,
         #[command(flatten)]
-        merge: Merge,
+        merge: MergeFlags,
         /// Flags of `coracle up`, for every start
         #[arg(last = true)]
         flags: Vec<String>,
     },
     /// List the clusters
-    List {
-        /// Output format
-        #[arg(short, long, value_parser = ["text", "json"], default_value = "text")]
-        output: String,
-    },
+    List(OutputFlag),
+    /// Change the saved flags of a cluster, and restart it if it runs; without a change, print them
+    ///
+    /// A flag replaces the saved ones of its name, and the others stay. A cluster that does not start with
+    /// the new flags goes back to the old ones.
+    Set(Change),
     /// Stop a cluster and its pods; its data stays
     Stop(Name),
     /// Start a cluster unless it runs
@@ -47,7 +52,7 @@ enum Command {
         #[command(flatten)]
         name: Name,
         #[command(flatten)]
-        merge: Merge,
+        merge: MergeFlags,
     },
     /// Stop a cluster and remove its data, its snapshots and its context
     Delete(Name),
@@ -65,13 +70,13 @@ enum Command {
 
 #[derive(Debug, clap::Args)]
 struct Name {
-    /// Name of the cluster
-    #[arg(default_value = "default", value_parser = name)]
+    /// Name of the cluster; that of `coracle up` is called coracle
+    #[arg(default_value = "default", value_parser = parse_name)]
     name: String,
 }
 
 #[derive(Debug, clap::Args)]
-struct Merge {
+struct MergeFlags {
     /// Add the context coracle-NAME to $KUBECONFIG or ~/.kube/config, and switch to it
     #[arg(long)]
     merge_kubeconfig: bool,
@@ -80,96 +85,131 @@ struct Merge {
     kubeconfig: Option<PathBuf>,
 }
 
-impl Merge {
-    fn file(&self) -> anyhow::Result<Option<PathBuf>> {
-        let file = match &self.kubeconfig {
-            Some(file) => file.clone(),
-            None if self.merge_kubeconfig => kubeconfig::default_path()?,
-            None => return Ok(None),
-        };
-        Ok(Some(std::path::absolute(file)?))
+impl MergeFlags {
+    fn get(&self) -> Merge {
+        match &self.kubeconfig {
+            Some(file) => Merge::Into(file.clone()),
+            None if self.merge_kubeconfig => Merge::Default,
+            None => Merge::Saved,
+        }
     }
 }
 
-fn name(text: &str) -> Result<String, String> {
-    let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
-    let is_valid = (1..=MAX_NAME_BYTES).contains(&text.len()) && text.bytes().all(is_allowed);
-    let rule = format!("a name has up to {MAX_NAME_BYTES} lower-case letters, digits and dashes");
-    is_valid.then(|| text.to_owned()).ok_or(rule)
+#[derive(Debug, clap::Args)]
+struct Change {
+    /// Name of the cluster; that of `coracle up` is called coracle
+    #[arg(value_parser = parse_name)]
+    name: String,
+    /// Remove a flag, such as --unset ingress; may be repeated
+    #[arg(long, value_name = "FLAG", value_delimiter = ',', allow_hyphen_values = true)]
+    unset: Vec<String>,
+    #[command(flatten)]
+    format: OutputFlag,
+    /// Flags of `coracle up`
+    #[arg(last = true)]
+    flags: Vec<String>,
 }
 
 pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
-    let home = match &arguments.clusters_dir {
-        Some(home) => std::path::absolute(home)?,
-        None => host.data_dir(None)?.with_file_name("coracle-clusters"),
-    };
-    let with = |name: &Name, action: &dyn Fn(&Cluster) -> anyhow::Result<()>| {
-        let cluster = Cluster::new(&home, &name.name);
+    let mut places = Places::of_user()?;
+    if let Some(directory) = &arguments.clusters_dir {
+        places.clusters_dir = std::path::absolute(directory)?;
+    }
+    let named = |name: &str| Cluster::new(places.named(name));
+    let with = |name: &str, action: &dyn Fn(&Cluster) -> anyhow::Result<()>| {
+        let cluster = named(name);
         let _lock = cluster.lock()?;
         action(&cluster)
     };
+    let start = |cluster: &Cluster, merge: &Merge| {
+        cluster.start(merge, Current::Switch).map(|started| announce(cluster, &started))
+    };
     match &arguments.command {
-        Command::Create { name, merge, flags } => {
-            let settings = Settings { flags: up_flags(flags)?, port: 0, kubeconfig: merge.file()? };
-            Cluster::new(&home, &name.name).create(settings, host)
+        Command::Create { name: Name { name }, merge, flags } => {
+            let (cluster, flags, merge) = (named(name), flags.clone(), merge.get());
+            ensure!(
+                !cluster.exists(),
+                "cluster {name} exists; `coracle cluster start {name}` starts it"
+            );
+            let request = Request { flags, context: None, merge, on_failure: OnFailure::Delete };
+            cluster.create(request, host).map(|started| announce(&cluster, &started))
         }
-        Command::List { output } => list(&home, output),
-        Command::Stop(name) => {
-            with(name, &Cluster::stop).map(|()| println!("stopped cluster {}", name.name))
+        Command::List(format) => list(&places, *format),
+        Command::Set(change) => with(&change.name, &|cluster| change.run(cluster, host)),
+        Command::Stop(Name { name }) => {
+            with(name, &Cluster::stop).map(|()| println!("stopped cluster {name}"))
         }
-        Command::Start { name, merge } => with(name, &|cluster| {
-            let settings = cluster.settings()?;
-            cluster
-                .start(Settings { kubeconfig: merge.file()?.or(settings.kubeconfig), ..settings })
+        Command::Start { name, merge } => with(&name.name, &|cluster| start(cluster, &merge.get())),
+        Command::Delete(Name { name }) => {
+            named(name).delete(&Merge::Saved).map(|()| println!("deleted cluster {name}"))
+        }
+        Command::Backup(Name { name }) => with(name, &snapshots::save),
+        Command::Restore { name, snapshot } => with(&name.name, &|cluster| {
+            snapshots::restore(cluster, snapshot)?;
+            start(cluster, &Merge::Saved)
         }),
-        Command::Delete(name) => with(name, &|cluster| cluster.delete(host))
-            .map(|()| println!("deleted cluster {}", name.name)),
-        Command::Backup(name) => with(name, &snapshots::save),
-        Command::Restore { name, snapshot } => {
-            with(name, &|cluster| snapshots::restore(cluster, snapshot))
+    }
+}
+
+fn announce(cluster: &Cluster, started: &Started) {
+    let lines = [started.access(), started.notes.clone()].concat();
+    println!("cluster {} runs at {}\n{}", cluster.title(), started.url, lines.join("\n"));
+}
+
+impl Change {
+    /// Prints the flags that the cluster has afterwards.
+    fn run(&self, cluster: &Cluster, host: &Host) -> anyhow::Result<()> {
+        let (name, mut flags) = (&self.name, cluster.flags(host)?);
+        for unset in &self.unset {
+            let (flag, before) = (format!("--{}", unset.trim_start_matches('-')), flags.len());
+            flags.retain(|word| settings::flag_name(word) != flag);
+            ensure!(
+                flags.len() < before,
+                "cluster {name} has no {flag}; `coracle cluster set {name}` prints its flags"
+            );
         }
+        let flags = settings::overlay(&flags, &saved_form(&self.flags, host)?.0);
+        match (cluster.local.is_running(), cluster.change(flags.clone(), host)?) {
+            (true, true) => {
+                let restart = || cluster.restart(&Merge::Saved, Current::Keep);
+                let started = Progress::during(format!("starting cluster {name}"), restart)?;
+                eprintln!(
+                    "{}",
+                    Vec::from_iter(started.ready.into_iter().chain(started.notes)).join("\n")
+                );
+            }
+            (false, true) => {
+                eprintln!("note: it is stopped; {} starts it with them", cluster.command("up -d"))
+            }
+            (_, false) if flags.is_empty() => eprintln!("note: cluster {name} has no saved flags"),
+            (_, false) if self.flags.is_empty() => {}
+            (_, false) => eprintln!("note: cluster {name} has these flags already"),
+        }
+        if self.format.is_json() {
+            return output::json(&json!({"name": name, "flags": flags}));
+        }
+        flags.iter().for_each(|flag| println!("{}", quote(flag)));
+        Ok(())
     }
 }
 
-fn up_flags(words: &[String]) -> anyhow::Result<CommandLine> {
-    let mut flags = CommandLine(words.to_vec());
-    for flag in ["--data-dir", "--ephemeral", "--memory"] {
-        anyhow::ensure!(!flags.has(flag), "leave out {flag}: the data is kept in --clusters-dir");
-    }
-    flags.make_paths_absolute()?;
-    Ok(flags)
-}
-
-fn list(home: &Path, format: &str) -> anyhow::Result<()> {
-    let describe = |cluster: Cluster| {
-        let path = cluster.data_dir();
+fn list(places: &Places, format: OutputFlag) -> anyhow::Result<()> {
+    let describe = |cluster: &LocalCluster| {
         json!({
             "name": cluster.name,
-            "status": if data_dir::holder(&path).is_some() { "running" } else { "stopped" },
-            "apiserver": data_dir::running(&path).map(|running| running.apiserver),
-            "dataDir": path.to_string_lossy(),
+            "status": if cluster.is_running() { "running" } else { "stopped" },
+            "apiserver": data_dir::running(&cluster.data_dir).map(|running| running.apiserver),
+            "dataDir": cluster.data_dir.to_string_lossy(),
         })
     };
-    let all = files::names(home)?.into_iter().map(|name| Cluster::new(home, &name));
-    let clusters: Vec<_> = all.filter(Cluster::exists).map(describe).collect();
-    if format == "json" {
-        println!("{:#}", json!(clusters));
-        return Ok(());
+    let all = places.list()?;
+    let clusters: Vec<_> =
+        all.iter().filter(|cluster| cluster.name.is_some()).map(describe).collect();
+    if format.is_json() {
+        return output::json(&clusters);
     }
     let columns = ["/name", "/status", "/apiserver", "/dataDir"];
     let row = |cluster| columns.map(|column| text(cluster, column).to_owned()).to_vec();
     output::table(&["NAME", "STATUS", "API", "DATA"], clusters.iter().map(row).collect());
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_name_over_the_limit_is_refused_for_a_cluster() {
-        assert!(name(&"n".repeat(32)).is_ok());
-        let error = name(&"n".repeat(33)).unwrap_err();
-        assert!(error.contains("up to 32"), "{error}");
-    }
 }

@@ -10,29 +10,75 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
+use crate::kubernetes::elements;
 use crate::{files, wait};
 
 const LISTS: [&str; 3] = ["clusters", "users", "contexts"];
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The kubeconfig of a cluster's administrator.
+pub struct Admin(Value);
+
+impl Admin {
+    pub fn read(path: &Path) -> anyhow::Result<Self> {
+        parse(&base::textfile::read(path)?).map(Self).with_context(files::cannot("use", path))
+    }
+}
+
+/// The effect of a merge on the current context.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Current {
+    Switch,
+    Keep,
+}
+
+/// The first file of `$KUBECONFIG`.
+pub fn listed() -> Option<PathBuf> {
+    let list = std::env::var_os("KUBECONFIG")?;
+    std::env::split_paths(&list).find_map(|path| std::path::absolute(path).ok())
+}
+
 /// The first file of `$KUBECONFIG`, or `~/.kube/config`.
 pub fn default_path() -> anyhow::Result<PathBuf> {
-    let list = std::env::var_os("KUBECONFIG").unwrap_or_default();
-    let first = std::env::split_paths(&list).find(|path| !path.as_os_str().is_empty());
     // That of a data directory is written anew at each start of its cluster.
-    let first = first.filter(|path| !crate::data_dir::exists(files::parent(path)));
+    let first = listed().filter(|path| !crate::data_dir::exists(files::parent(path)));
     let path = first.or_else(|| Some(std::env::home_dir()?.join(".kube/config")));
     path.context("there is no home directory; name the file with --kubeconfig")
 }
 
-/// Adds the cluster and user of `admin` under `name`, as the current context.
-pub fn merge(path: &Path, admin: &Path, name: &str) -> anyhow::Result<()> {
-    let admin = parse(&base::textfile::read(admin)?)?;
-    edit(path, &|config| add(config, &admin, name))
+/// Adds the cluster and user of `admin` under `name`.
+pub fn merge(path: &Path, admin: &Admin, name: &str, current: Current) -> anyhow::Result<()> {
+    edit(path, &|config| {
+        add(config, &admin.0, name);
+        if current == Current::Switch {
+            config["current-context"] = name.into();
+        }
+    })
 }
 
-pub fn remove(path: &Path, name: &str) -> anyhow::Result<()> {
-    if path.exists() { edit(path, &|config| forget(config, name)) } else { Ok(()) }
+/// The text of a kubeconfig with that context alone.
+pub fn alone(admin: &Admin, name: &str) -> anyhow::Result<String> {
+    let mut config = json!({"apiVersion": "v1", "kind": "Config", "current-context": name});
+    add(&mut config, &admin.0, name);
+    render(&config)
+}
+
+/// Leaves an entry with another authority than `admin`'s: root's cluster and a user's may have one name.
+pub fn remove(path: &Path, name: &str, admin: Option<&Admin>) -> anyhow::Result<()> {
+    if !path.exists() {
+        return Ok(());
+    }
+    let config = parse(&base::textfile::read(path)?).with_context(files::cannot("use", path))?;
+    let Some(entry) = elements(&config["clusters"]).iter().find(|entry| entry["name"] == name)
+    else {
+        return Ok(());
+    };
+    let authority = |entry: &Value| entry["cluster"]["certificate-authority-data"].clone();
+    if admin.is_some_and(|admin| authority(&admin.0["clusters"][0]) != authority(entry)) {
+        eprintln!("note: {name} stays in {}: it has another cluster's authority", path.display());
+        return Ok(());
+    }
+    edit(path, &|config| forget(config, name))
 }
 
 fn add(config: &mut Value, admin: &Value, name: &str) {
@@ -42,7 +88,7 @@ fn add(config: &mut Value, admin: &Value, name: &str) {
         json!({"name": name, "context": {"cluster": name, "user": name}}),
     ];
     for (key, entry) in LISTS.into_iter().zip(entries) {
-        let mut list = crate::kubernetes::elements(&config[key]).to_vec();
+        let mut list = elements(&config[key]).to_vec();
         match list.iter_mut().find(|known| known["name"] == name) {
             // The user may have chosen a namespace in it.
             Some(_) if key == "contexts" => {}
@@ -51,7 +97,6 @@ fn add(config: &mut Value, admin: &Value, name: &str) {
         }
         config[key] = list.into();
     }
-    config["current-context"] = name.into();
 }
 
 fn forget(config: &mut Value, name: &str) {
@@ -128,6 +173,22 @@ mod tests {
         assert_eq!(config["contexts"][0]["context"]["namespace"], "chosen");
         forget(&mut config, "a");
         assert_eq!(parse(&render(&config)?)?, before);
+        Ok(())
+    }
+
+    #[test]
+    fn the_entry_of_another_cluster_with_the_same_name_stays() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let path = directory.path().join("config");
+        let [own, other] = ["own", "other"].map(|authority| {
+            Admin(json!({"clusters": [{"cluster": {"certificate-authority-data": authority}}]}))
+        });
+        merge(&path, &own, "a", Current::Switch)?;
+        merge(&path, &other, "b", Current::Keep)?;
+        for (admin, current) in [(&other, "a"), (&own, "")] {
+            remove(&path, "a", Some(admin))?;
+            assert_eq!(parse(&base::textfile::read(&path)?)?["current-context"], current);
+        }
         Ok(())
     }
 

@@ -1,8 +1,22 @@
-//! `coracle cluster`: processes of `coracle up` in the background, each with a directory under its name.
+//! Clusters in the background: processes of `coracle up` with saved settings, and the commands that start,
+//! list, change, stop and delete them.
 
 mod command;
+mod down;
 mod kubeconfig;
+mod listing;
 mod named;
+mod removal;
+mod settings;
 mod snapshots;
+mod start;
+mod up;
 
 pub use command::{Arguments, run};
+pub use down::Down;
+pub use listing::Listing;
+pub use named::Cluster;
+pub use removal::{ERASER, Removal};
+pub use settings::Merge;
+pub use start::{OnFailure, Request, Started};
+pub use up::Launch;

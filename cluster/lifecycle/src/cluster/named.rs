@@ -1,141 +1,209 @@
-//! A named cluster: `cluster.json`, `data/`, `log` and `backup/` in one directory.
+//! A cluster with saved settings.
+//!
+//! A named one has `cluster.json`, `data/`, `log` and `backup/` in one directory. That of `coracle up`, and
+//! one that `--data-dir` names, keeps settings, log and snapshots in its data directory.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, ensure};
-use serde::{Deserialize, Serialize};
+use anyhow::{Context, bail, ensure};
 
-use super::kubeconfig;
+use super::kubeconfig::{self, Admin, Current};
+use super::settings::{Merge, Settings};
+use crate::choice::{DEFAULT_NAME, LocalCluster, Places};
 use crate::command_line::CommandLine;
-use crate::{Host, data_dir, files, process};
+use crate::{Host, data_dir, files, process, quote, sudo, systemd};
 
 const SETTINGS: &str = "cluster.json";
 
-#[derive(Deserialize, Serialize)]
-pub struct Settings {
-    /// Flags of `coracle up`.
-    pub flags: CommandLine,
-    /// Port of the API at the last start, so that copies of the kubeconfig stay valid.
-    pub port: u16,
-    /// The kubeconfig into which its context is merged.
-    pub kubeconfig: Option<PathBuf>,
-}
-
 pub struct Cluster {
-    pub name: String,
-    pub directory: PathBuf,
+    pub local: LocalCluster,
 }
 
 impl Cluster {
-    pub fn new(home: &Path, name: &str) -> Self {
-        Self { name: name.to_owned(), directory: home.join(name) }
+    pub fn new(local: LocalCluster) -> Self {
+        Self { local }
+    }
+
+    /// The directory of its settings and its log.
+    pub(super) fn directory(&self) -> &Path {
+        files::parent(&self.local.log)
+    }
+
+    /// True if it has a directory among the named clusters.
+    pub(super) fn has_own_directory(&self) -> bool {
+        self.directory() != self.local.data_dir
+    }
+
+    pub(super) fn settings_file(&self) -> PathBuf {
+        self.directory().join(SETTINGS)
     }
 
     pub fn exists(&self) -> bool {
-        self.directory.join(SETTINGS).exists()
+        self.local.exists() || self.has_own_directory() && self.settings_file().exists()
     }
 
-    pub fn data_dir(&self) -> PathBuf {
-        self.directory.join("data")
+    /// Its name for messages, or else its directory.
+    pub(super) fn title(&self) -> String {
+        self.local.name.clone().unwrap_or_else(|| self.local.data_dir.display().to_string())
     }
 
-    fn context(&self) -> String {
-        format!("coracle-{}", self.name)
+    /// A command for messages, with the flag that chooses this cluster if it needs one.
+    pub(super) fn command(&self, words: &str) -> String {
+        let sudo = if sudo::SudoUser::of_process().is_some() { "sudo " } else { "" };
+        match self.local.name.as_deref() {
+            Some(DEFAULT_NAME) => format!("`{sudo}coracle {words}`"),
+            _ => format!("`{sudo}coracle {words} {}`", self.local.flag()),
+        }
     }
 
     /// Waits for other commands on this cluster, and excludes them until the file is dropped.
-    pub fn lock(&self) -> anyhow::Result<File> {
-        ensure!(self.exists(), "there is no cluster {}; see `coracle cluster list`", self.name);
-        let directory = files::open(&self.directory)?;
-        directory.lock().with_context(files::cannot("lock", &self.directory))?;
+    pub(super) fn lock(&self) -> anyhow::Result<File> {
+        let advice = sudo::advice().unwrap_or("see `coracle ls`");
+        ensure!(self.exists(), "there is no cluster {}; {advice}", self.title());
+        self.lock_directory()
+    }
+
+    pub(super) fn lock_directory(&self) -> anyhow::Result<File> {
+        let directory = files::open(self.directory())?;
+        directory.lock().with_context(files::cannot("lock", self.directory()))?;
+        ensure!(
+            directory.metadata()?.nlink() > 0,
+            "cluster {} has just been deleted",
+            self.title()
+        );
         Ok(directory)
     }
 
-    pub fn settings(&self) -> anyhow::Result<Settings> {
-        files::read_json(&self.directory.join(SETTINGS))
-    }
-
-    fn save(&self, settings: &Settings) -> anyhow::Result<()> {
-        let text = serde_json::to_vec_pretty(settings)?;
-        files::write(&self.directory.join(SETTINGS), files::PRIVATE, &text)
-    }
-
-    /// Leaves nothing behind if the cluster does not start.
-    pub fn create(&self, settings: Settings, host: &Host) -> anyhow::Result<()> {
-        let name = &self.name;
-        ensure!(!self.exists(), "cluster {name} exists; `coracle cluster start {name}` starts it");
-        (host.check_arguments)(&self.arguments(&settings).0)?;
-        files::private_directory(files::parent(&self.directory))?;
-        fs::create_dir(&self.directory).with_context(files::cannot("create", &self.directory))?;
-        self.save(&Settings { flags: settings.flags.clone(), port: 0, kubeconfig: None })?;
-        let _lock = self.lock()?;
-        self.start(settings).or_else(|error| self.delete(host).and(Err(error)))
-    }
-
-    fn arguments(&self, settings: &Settings) -> CommandLine {
-        let mut line = CommandLine([&["up".to_owned()], &settings.flags.0[..]].concat());
-        line.set("--data-dir", self.data_dir().display());
-        let is_free = TcpListener::bind((Ipv4Addr::LOCALHOST, settings.port)).is_ok();
-        let mut ports = vec![("--secure-port", if is_free { settings.port } else { 0 })];
-        if !line.has("--etcd-servers") {
-            ports.extend([("--client-port", 0), ("--peer-port", 0)]);
+    /// Makes the directory of a cluster that does not exist. Refuses one with other files.
+    pub(super) fn prepare(&self, host: &Host) -> anyhow::Result<()> {
+        if !self.has_own_directory() {
+            return (host.claim_data_dir)(self.directory());
         }
-        for (flag, port) in ports.into_iter().filter(|(flag, _)| !settings.flags.has(flag)) {
-            line.set(flag, port);
+        ensure!(
+            files::names(self.directory())?.is_empty(),
+            "{} is no cluster of Coracle; move it away, or choose another name",
+            self.directory().display()
+        );
+        files::private_directory(self.directory())
+    }
+
+    /// A cluster that has only run in the foreground has the default.
+    pub(super) fn settings(&self) -> anyhow::Result<Settings> {
+        let file = self.settings_file();
+        if file.exists() { files::read_json(&file) } else { Ok(Settings::default()) }
+    }
+
+    pub(super) fn save(&self, settings: &Settings) -> anyhow::Result<()> {
+        files::write(&self.settings_file(), files::PRIVATE, &serde_json::to_vec_pretty(settings)?)
+    }
+
+    /// The name of its context in kubeconfigs.
+    pub fn context(&self) -> anyhow::Result<String> {
+        Ok(self.context_in(&self.settings()?))
+    }
+
+    pub(super) fn context_in(&self, settings: &Settings) -> String {
+        let is_of_up = || Places::of_user().is_ok_and(|places| places.of_up() == self.local);
+        match &settings.context {
+            Some(context) => context.clone(),
+            None if self.local.name.is_some() || is_of_up() => self.local.context.clone(),
+            None => {
+                format!("{DEFAULT_NAME}{}", self.local.data_dir.to_string_lossy().replace('/', "-"))
+            }
+        }
+    }
+
+    /// Its flags with the ports that they leave open. The usual ports are for the cluster of `coracle up`.
+    pub(super) fn flags_with_ports(&self, settings: &Settings) -> CommandLine {
+        let mut line = settings.flags.clone();
+        let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
+        let last = Some(settings.port).filter(|port| *port != 0).filter(is_free);
+        let any = self.has_own_directory().then_some(0);
+        let of_store = any.filter(|_| !line.has("--etcd-servers"));
+        let ports = [
+            ("--secure-port", last.or(any)),
+            ("--client-port", of_store),
+            ("--peer-port", of_store),
+        ];
+        for (flag, port) in ports {
+            if let Some(port) = port.filter(|_| !line.has(flag)) {
+                line.set(flag, port);
+            }
         }
         line
     }
 
-    /// Starts it unless it runs, and brings its context up to date.
-    pub fn start(&self, mut settings: Settings) -> anyhow::Result<()> {
-        let (path, log) = (self.data_dir(), self.directory.join("log"));
-        if data_dir::holder(&path).is_none() {
-            files::optional(fs::rename(&log, log.with_extension("1")))?;
-            let mut command = process::coracle(&std::env::current_exe()?, &[]);
-            command.args(self.arguments(&settings).0).current_dir("/");
-            process::start(&mut command, &log, &|| !announcement(&log).is_empty())
-                .with_context(|| format!("cannot start cluster {}", self.name))?;
-        }
-        let url =
-            data_dir::running(&path).context("the cluster is not ready; try again")?.apiserver;
-        settings.port = url.parse::<http::Uri>()?.port_u16().unwrap_or_default();
-        let mut lines = announcement(&log);
-        if let Some(file) = &settings.kubeconfig {
-            kubeconfig::merge(file, &path.join(data_dir::KUBECONFIG), &self.context())?;
-            lines.retain(|line| !line.starts_with("export "));
-            lines.push(format!("the current context of {} is {}", file.display(), self.context()));
-        }
-        self.save(&settings)?;
-        println!("cluster {} runs at {url}\n{}", self.name, lines.join("\n"));
+    /// The words after `coracle` that run it.
+    pub(super) fn arguments(&self, settings: &Settings) -> Vec<String> {
+        let place = format!("--data-dir={}", self.local.data_dir.display());
+        [vec!["up".to_owned(), place], self.flags_with_ports(settings).0].concat()
+    }
+
+    /// Refuses a process that somebody else has started, and that would not come back as it was.
+    pub(super) fn require_own_process(&self) -> anyhow::Result<()> {
+        let Some(pid) = process::find(&self.local.data_dir)? else { return Ok(()) };
+        self.refuse_service(pid)?;
+        ensure!(
+            self.writes_to_log(pid),
+            "cluster {} runs in the foreground (pid {pid}); {} stops it",
+            self.title(),
+            self.command("down")
+        );
         Ok(())
     }
 
-    pub fn stop(&self) -> anyhow::Result<()> {
-        process::stop(&self.data_dir())?;
-        process::stop_pods(&self.data_dir())
+    pub(super) fn refuse_service(&self, pid: u32) -> anyhow::Result<()> {
+        let Some(unit) = systemd::unit_of(pid) else { return Ok(()) };
+        bail!(
+            "cluster {} is a service of systemd; `systemctl stop {}` stops it",
+            self.title(),
+            quote(&unit)
+        )
     }
 
-    pub fn delete(&self, host: &Host) -> anyhow::Result<()> {
-        self.stop()?;
-        let remove_context = || match self.settings()?.kubeconfig {
-            Some(file) => kubeconfig::remove(&file, &self.context()),
-            None => Ok(()),
-        };
-        if let Err(error) = remove_context() {
-            eprintln!("note: the context {} stays: {error:#}", self.context());
+    pub(super) fn writes_to_log(&self, pid: u32) -> bool {
+        let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        let log = identity(&self.local.log);
+        log.is_some() && log == identity(Path::new(&format!("/proc/{pid}/fd/2")))
+    }
+
+    /// Stops its process, and the pods that a killed one has left.
+    pub(super) fn stop(&self) -> anyhow::Result<()> {
+        if let Some(pid) = process::find(&self.local.data_dir)? {
+            self.refuse_service(pid)?;
         }
-        (host.enter_user_namespace)(&self.data_dir());
-        // The settings go last, so that the command can be repeated.
-        files::remove(&self.data_dir())?;
-        files::remove(&self.directory)
+        process::stop(&self.local.data_dir)?;
+        process::stop_pods(&self.local.data_dir)
     }
-}
 
-/// The export line and the notes that `up` prints once it is ready.
-fn announcement(log: &Path) -> Vec<String> {
-    let text = base::textfile::read(log).unwrap_or_default();
-    let lines = text.lines().skip_while(|line| !line.starts_with("export KUBECONFIG="));
-    lines.take_while(|line| !line.is_empty()).map(str::to_owned).collect()
+    /// A kubeconfig with nothing but its context.
+    pub fn kubeconfig(&self) -> anyhow::Result<String> {
+        kubeconfig::alone(&Admin::read(&self.local.kubeconfig())?, &self.context()?)
+    }
+
+    /// Merges its context into a kubeconfig, as the current one.
+    pub fn export_context(&self, merge: &Merge) -> anyhow::Result<()> {
+        let _lock = self.lock()?;
+        self.merge_context(&mut self.settings()?, merge, Current::Switch)
+    }
+
+    pub(super) fn merge_context(
+        &self,
+        settings: &mut Settings,
+        merge: &Merge,
+        current: Current,
+    ) -> anyhow::Result<()> {
+        let admin = Admin::read(&self.local.data_dir.join(data_dir::KUBECONFIG))?;
+        let (context, mut chosen) = (self.context_in(settings), settings.clone());
+        chosen.choose_kubeconfig(merge)?;
+        // The user's first: it is the one that may be refused.
+        for file in chosen.user_kubeconfig.iter().chain(&chosen.kubeconfig) {
+            chosen.with_rights_for(file, || kubeconfig::merge(file, &admin, &context, current))?;
+        }
+        *settings = chosen;
+        self.save(settings)
+    }
 }

@@ -135,6 +135,10 @@ impl Install {
             !line.has("--ephemeral") && !line.has("--memory"),
             "a service keeps its data; leave out --ephemeral and --memory"
         );
+        ensure!(
+            role != "up" || !["-d", "--detach", "--cluster"].iter().any(|flag| line.has(flag)),
+            "systemd runs a service in the background, by its --data-dir; leave out -d and --cluster"
+        );
         if line.value("--repository").is_some_and(|place| place.starts_with("s3://")) {
             for flag in ["--s3-endpoint", "--s3-credentials-file"] {
                 ensure!(line.has(flag), "a service does not get this environment; add {flag}");
@@ -184,6 +188,14 @@ fn take_token(arguments: &mut CommandLine, role: &str) -> Option<String> {
 /// The file in which the service of a role finds its token. An agent removes it once it has joined.
 pub fn installed_token(role: &str) -> PathBuf {
     Service::new(None, role).token
+}
+
+/// The role of the installed service that runs a data directory, at the latest after a reboot.
+pub fn role_of(data_dir: &Path) -> Option<&'static str> {
+    CLUSTER_ROLES.into_iter().find(|role| {
+        base::textfile::read(&Service::new(None, role).unit)
+            .is_ok_and(|text| unit::runs(&text, data_dir))
+    })
 }
 
 fn start(unit: &str, role: &str, path: &Path) -> anyhow::Result<()> {

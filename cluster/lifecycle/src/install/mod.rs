@@ -3,4 +3,4 @@
 mod command;
 mod unit;
 
-pub use command::{Install, Uninstall, installed_token};
+pub use command::{Install, Uninstall, installed_token, role_of};

@@ -1,5 +1,7 @@
 //! The text of a systemd unit.
 
+use std::path::Path;
+
 use crate::command_line::{CommandLine, is_plain};
 
 /// First line of our units; files without it are left alone.
@@ -44,6 +46,18 @@ WantedBy=multi-user.target
     )
 }
 
+/// True if the unit with this text runs a cluster in `data_dir`.
+pub fn runs(text: &str, data_dir: &Path) -> bool {
+    let Some(line) = text.lines().find(|line| line.starts_with("ExecStart=")) else { return false };
+    if !line.contains("--data-dir") {
+        return data_dir == Path::new("/var/lib/coracle");
+    }
+    // `install` has made the path absolute, and one word with its flag.
+    let plain = data_dir.components().collect::<std::path::PathBuf>();
+    let words = ["", "/"].map(|end| quote(&format!("--data-dir={}{end}", plain.display())));
+    words.iter().any(|word| format!("{line} ").contains(&format!(" {word} ")))
+}
+
 /// Quotes a word against the specifiers, variables and escapes of systemd.service(5).
 fn quote(word: &str) -> String {
     let escape = |character: char| match character {
@@ -60,6 +74,20 @@ fn quote(word: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_unit_runs_its_own_directory_alone() {
+        for (line, directory, expected) in [
+            ("up", "/var/lib/coracle", true),
+            ("up", "/srv/a", false),
+            ("up --data-dir=/srv/a%/ --ingress", "/srv/a%", true),
+            ("server --data-dir=/srv/ab", "/srv/a", false),
+            ("server --data-dir=/srv/ab", "/var/lib/coracle", false),
+        ] {
+            let text = super::render("up", "/bin/coracle", &line.into());
+            assert_eq!(super::runs(&text, directory.as_ref()), expected, "{line} {directory}");
+        }
+    }
+
     #[test]
     fn words_stay_text() {
         for (word, quoted) in [
