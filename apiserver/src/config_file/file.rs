@@ -54,15 +54,7 @@ pub fn document(source: &str, group: &str, kind: &str) -> Result<Value, String> 
 
 /// The error names each unknown or mistyped field.
 pub fn typed<T: DeserializeOwned>(fields: Value) -> Result<T, String> {
-    let mut findings = Findings::default();
-    let read = findings.typed(&fields, LetterCase::Exact);
-    accepted(findings)?;
-    Ok(read.expect("only a refusal leaves nothing"))
-}
-
-/// These files have no settings without effect.
-fn accepted(findings: Findings) -> Result<(), String> {
-    findings.finish().map(drop).map_err(|refusals| refusals.to_string())
+    findings::read(&fields, LetterCase::Exact).map_err(|refusals| refusals.to_string())
 }
 
 pub fn require(holds: bool, otherwise: &str) -> Result<(), String> {
@@ -83,5 +75,5 @@ pub fn each<T, U>(
             Err(fault) => findings.refuse("", format!("{field}[{at}].{fault}")),
         }
     }
-    accepted(findings).map(|()| converted)
+    findings.finish().map(|_| converted).map_err(|refusals| refusals.to_string())
 }

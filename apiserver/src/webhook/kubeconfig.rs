@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base::error::chain;
 use certs::kubeconfig::{CurrentContext, User, decode_pem};
 use certs::{Pair, ServerTrust, client_config_trusting};
+use findings::Findings;
 use objects::fields::items;
 use serde_json::json;
 
@@ -26,8 +27,14 @@ fn current_context(text: &str) -> Result<CurrentContext, String> {
 
 fn parse(text: &str, directory: &Path) -> Result<Webhook, String> {
     let CurrentContext { cluster, user } = current_context(text)?;
-    require(cluster.proxy_url.is_none(), "proxy-url is not supported")?;
-    require(cluster.tls_server_name.is_none(), "tls-server-name is not supported")?;
+    require(
+        cluster.proxy_url.is_none(),
+        "proxy-url is not supported: name a server that this host reaches",
+    )?;
+    require(
+        cluster.tls_server_name.is_none(),
+        "tls-server-name is not supported: use that name in server",
+    )?;
     let Credentials { pair, token } = credentials(user, directory)?;
     let (data, file) = (cluster.certificate_authority_data, cluster.certificate_authority);
     let authority = content(directory, "certificate-authority-data", data, file)?;
@@ -42,9 +49,20 @@ fn parse(text: &str, directory: &Path) -> Result<Webhook, String> {
 }
 
 pub fn credentials(user: User, directory: &Path) -> Result<Credentials, String> {
-    require(user.username.is_none(), "username is not supported")?;
-    require(user.exec.is_none(), "exec is not supported")?;
-    require(user.auth_provider.is_none(), "auth-provider is not supported")?;
+    let mut findings = Findings::default();
+    for (field, is_given) in [
+        ("username", user.username.is_some()),
+        ("exec", user.exec.is_some()),
+        ("auth-provider", user.auth_provider.is_some()),
+    ] {
+        if is_given {
+            findings.refuse(
+                "",
+                format!("{field} is not supported: give a client certificate or a token"),
+            );
+        }
+    }
+    findings.finish().map(drop).map_err(|refusals| refusals.to_string())?;
     let certificate = content(
         directory,
         "client-certificate-data",

@@ -9,5 +9,5 @@ mod typed;
 mod unread;
 
 pub use collector::{Findings, Ignored, Refusals};
-pub use typed::LetterCase;
+pub use typed::{LetterCase, read};
 pub use unread::{Unread, as_flag};

@@ -9,8 +9,8 @@ use serde::de::{DeserializeOwned, DeserializeSeed, MapAccess, SeqAccess, Visitor
 use serde::{Deserializer, forward_to_deserialize_any};
 use serde_json::{Error, Value};
 
-use crate::Findings;
 use crate::collector::MAX_LISTED;
+use crate::{Findings, Refusals};
 
 /// Matching of the names of fields, as by upstream's reader of the same file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +48,13 @@ impl Findings {
         }
         None
     }
+}
+
+/// [`Findings::typed`] for a reader that has no further checks to go on with.
+pub fn read<T: DeserializeOwned>(document: &Value, case: LetterCase) -> Result<T, Refusals> {
+    let mut findings = Findings::default();
+    let read = findings.typed(document, case);
+    findings.finish().map(|_| read.expect("only a refusal leaves nothing"))
 }
 
 impl LetterCase {

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use findings::Findings;
 use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
@@ -29,7 +30,7 @@ pub enum FileError {
     Unreadable(String),
     #[error("{path} is no YAML map of settings: {reason}")]
     Yaml { path: String, reason: String },
-    #[error("unknown key {key:?} ({path}, line {line})")]
+    #[error("unknown key {key:?} ({path}, line {line}): check its spelling and its indentation")]
     Unknown { path: String, key: String, line: u64 },
     #[error("invalid value for {key} ({path}, line {line}): {expected} is expected")]
     Shape { path: String, key: String, line: u64, expected: &'static str },
@@ -84,65 +85,61 @@ const OBSOLETE: [&str; 8] = [
     "rpc-max-size",
 ];
 
-/// Settings of a file, and warnings about keys without effect.
+/// Settings of a file, and its keys that are refused or have no effect.
 #[derive(Debug, Default)]
 pub struct Contents {
     pub entries: Vec<Entry>,
-    pub warnings: Vec<String>,
+    pub findings: Findings,
 }
 
-/// Parses the text of a file. Keys without a value count as not given.
+/// Parses the text of a file. Keys without a value count as not given. etcd reads the file with Go's
+/// `encoding/json`, so keys match in any letter case.
 pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
     let root: Option<BTreeMap<String, Spanned<Node>>> = serde_saphyr::from_str(text)
         .map_err(|error| FileError::Yaml { path: path.to_owned(), reason: error.to_string() })?;
     let mut contents = Contents::default();
     for (key, node) in root.unwrap_or_default() {
-        let line = node.defined.line();
-        if let Some((_, keys)) = BLOCKS.iter().find(|(block, _)| *block == key) {
-            contents.entries.extend(read_block(path, &key, line, keys, node.value)?);
-            continue;
+        let (line, name) = (node.defined.line(), key.to_ascii_lowercase());
+        if let Some((_, keys)) = BLOCKS.iter().find(|(block, _)| *block == name) {
+            contents.read_block(path, &key, keys, node);
+        } else if OBSOLETE.contains(&name.as_str()) {
+            contents.findings.ignore(format!("{key} ({path}, line {line})"));
+        } else {
+            let flag =
+                flags::find(&name).filter(|flag| !["config-file", "version"].contains(&flag.name));
+            contents.add(path, flag, key, node);
         }
-        if OBSOLETE.contains(&key.as_str()) {
-            contents
-                .warnings
-                .push(format!("{key} ({path}, line {line}) has no effect: etcd has removed it"));
-            continue;
-        }
-        let flag = flags::find(&key)
-            .filter(|flag| !["config-file", "version"].contains(&flag.name))
-            .ok_or_else(|| FileError::Unknown { path: path.into(), key: key.clone(), line })?;
-        contents.entries.extend(entry(path, flag, key, line, node.value)?);
     }
     Ok(contents)
 }
 
-fn read_block(
-    path: &str,
-    block: &str,
-    line: u64,
-    keys: &[(&str, &str)],
-    node: Node,
-) -> Result<Vec<Entry>, FileError> {
-    let map = match node {
-        Node::Null => return Ok(Vec::new()),
-        Node::Map(map) => map,
-        Node::Scalar(_) | Node::List(_) => {
-            let (path, key) = (path.to_owned(), block.to_owned());
-            return Err(FileError::Shape { path, key, line, expected: "a map" });
+impl Contents {
+    fn read_block(&mut self, path: &str, block: &str, keys: &[(&str, &str)], node: Spanned<Node>) {
+        let line = node.defined.line();
+        match node.value {
+            Node::Null => {}
+            Node::Map(map) => {
+                for (key, node) in map {
+                    let known = keys.iter().find(|(name, _)| name.eq_ignore_ascii_case(&key));
+                    let flag = known.and_then(|(_, flag)| flags::find(flag));
+                    self.add(path, flag, format!("{block}.{key}"), node);
+                }
+            }
+            Node::Scalar(_) | Node::List(_) => {
+                let (path, key) = (path.to_owned(), block.to_owned());
+                self.findings.refuse("", FileError::Shape { path, key, line, expected: "a map" });
+            }
         }
-    };
-    let mut entries = Vec::new();
-    for (key, node) in map {
-        let (line, full) = (node.defined.line(), format!("{block}.{key}"));
-        let flag = keys.iter().find(|(name, _)| *name == key).and_then(|(_, f)| flags::find(f));
-        let flag = flag.ok_or_else(|| FileError::Unknown {
-            path: path.to_owned(),
-            key: full.clone(),
-            line,
-        })?;
-        entries.extend(entry(path, flag, full, line, node.value)?);
     }
-    Ok(entries)
+
+    fn add(&mut self, path: &str, flag: Option<&'static Flag>, key: String, node: Spanned<Node>) {
+        let line = node.defined.line();
+        let read = match flag {
+            Some(flag) => entry(path, flag, key, line, node.value),
+            None => Err(FileError::Unknown { path: path.to_owned(), key, line }),
+        };
+        self.entries.extend(self.findings.check("", read).flatten());
+    }
 }
 
 fn entry(
@@ -287,9 +284,13 @@ mod tests {
             ),
             ("name:\n  deep: 1\n", "(x, line 2): a value or a list is expected"),
             ("peer-transport-security: 1\n", "(x, line 1): a map is expected"),
+            ("nomen: a\nsocket-options: {reuse: b}\nName: c", "2 settings are refused"),
             ("name: [", "no YAML"),
         ] {
-            let error = read("x", text).expect_err("refused").to_string();
+            let error = match read("x", text) {
+                Ok(contents) => contents.findings.finish().expect_err("refused").to_string(),
+                Err(error) => error.to_string(),
+            };
             assert!(error.contains(told), "{error}");
         }
     }

@@ -15,8 +15,8 @@ use super::urls::{Url, UrlError, parse_list};
 pub enum SettingsError {
     #[error("invalid value {text:?} for {source_name}: {reason}")]
     Invalid { text: String, source_name: String, reason: String },
-    #[error("{source_name} is not supported: {why}")]
-    Refused { source_name: String, why: String },
+    #[error(transparent)]
+    Refused(#[from] findings::Refusals),
     /// Conflicting settings.
     #[error("{0}")]
     Conflict(String),
@@ -109,9 +109,9 @@ impl<'a> Reader<'a> {
         SettingsError::Invalid { text, source_name, reason: reason.to_string() }
     }
 
-    /// Refuses unsupported settings; returns warnings for those without effect.
-    pub fn unsupported(&self) -> Result<Vec<String>, SettingsError> {
-        let mut notes = Vec::new();
+    /// Refuses unsupported settings; returns the warning about those without effect.
+    pub fn unsupported(&self) -> Result<Option<String>, SettingsError> {
+        let mut findings = self.0.findings.clone();
         for (name, given) in &self.0.given {
             let Some(flag) = flags::find(name) else { continue };
             if is_default(flag.default, &given.text) {
@@ -119,14 +119,13 @@ impl<'a> Reader<'a> {
             }
             match flag.support {
                 Support::Works | Support::Retired => {}
-                Support::Idle(why) => notes.push(format!("{given} has no effect: {why}")),
+                Support::Idle(why) => findings.ignore(format!("{given} ({why})")),
                 Support::Refused(why) => {
-                    let source_name = format!("{given}={}", given.text);
-                    return Err(SettingsError::Refused { source_name, why: why.to_owned() });
+                    findings.refuse("", format!("{given}={} is not supported: {why}", given.text));
                 }
             }
         }
-        Ok(notes)
+        Ok(findings.finish()?.warning())
     }
 }
 

@@ -200,7 +200,7 @@ fn etcds_sample_file_is_accepted_and_what_has_no_effect_is_named() {
         assert_eq!(settings.store.maintenance.snapshot_count, 10_000);
         assert!(!settings.store.cluster.strict_reconfig);
         for key in ["enable-pprof", "discovery-fallback", "proxy-failure-wait"] {
-            let named = settings.notes.iter().any(|note| note.starts_with(key));
+            let named = settings.notes.iter().any(|note| note.contains(key));
             assert!(named, "{key}: {:?}", settings.notes);
         }
     }
@@ -210,8 +210,8 @@ fn etcds_sample_file_is_accepted_and_what_has_no_effect_is_named() {
 fn what_is_known_and_harmless_is_told() {
     let notes =
         taken(&["--max-wals=3", "--backend-batch-limit=10", "--discovery-fallback=exit"]).notes;
-    assert_eq!(notes.len(), 2, "{notes:?}");
-    assert!(notes.iter().all(|note| note.contains("has no effect")), "{notes:?}");
+    assert_eq!(notes.len(), 1, "{notes:?}");
+    assert!(notes[0].contains("no effect") && notes[0].matches("--").count() >= 2, "{notes:?}");
     let open = taken(&["--listen-client-urls=http://0.0.0.0:1"]).notes;
     assert!(open.iter().any(|note| note.contains("not encrypted")), "{open:?}");
     assert!(taken(&["--max-wals=5", "--enable-pprof=false"]).notes.is_empty());

@@ -44,6 +44,8 @@ impl fmt::Display for Given {
 pub struct Raw {
     pub given: BTreeMap<&'static str, Given>,
     pub warnings: Vec<String>,
+    /// Keys of the file that are refused or have no effect.
+    pub findings: findings::Findings,
 }
 
 /// Action requested by the arguments.
@@ -180,7 +182,7 @@ impl Raw {
             raw.warnings.push(format!("{path} is the only source of settings; ignored: {ignored}"));
         }
         let contents = config_file::read(path, text)?;
-        raw.warnings.extend(contents.warnings);
+        raw.findings = contents.findings;
         for entry in contents.entries {
             let origin = Origin::File { path: path.to_owned(), line: entry.line };
             raw.given.insert(entry.flag.name, Given { text: entry.text, origin, name: entry.key });

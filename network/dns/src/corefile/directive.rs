@@ -14,7 +14,7 @@ const MAX_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
 const MAX_REGEX_SIZE: usize = 1 << 20;
 
 /// The reason for which a Corefile is refused. Displayed behind `FILE:`.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{line}: {reason}")]
 pub struct Fault {
     pub line: usize,

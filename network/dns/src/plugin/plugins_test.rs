@@ -94,6 +94,7 @@ async fn a_fault_names_its_line_and_changes_nothing() {
         (".:0 {\nrewrite name regex ( a\n}", "2: rewrite: regex parse error"),
         (".:0 {\nbind 127.0.0.2\n}", "2: bind: leave out the address"),
         (".:0 { log }\n.:0 { log }", "2: .:0: another block serves"),
+        ("a:0 b:0 {\nhealth a b\npprof\nproxy\n}", "2: 2 settings are refused:\n  line 2: "),
         ("tls://.:0 { log }", "1: \"tls://.:0\" is not supported"),
     ] {
         let fault = server.load(text).expect_err(text).to_string();

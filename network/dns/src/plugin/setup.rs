@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use findings::Findings;
+
 use super::{
     Plugin, bufsize, cache, errors, file, forward, hosts, kubernetes, loadbalance, log,
     loop_detection, process, prometheus, rewrite, template,
@@ -38,6 +40,8 @@ const PLUGINS: [(&str, Configure); 18] = [
 ];
 /// Plug-ins that a server block may have more than once.
 const REPEATABLE: [&str; 6] = ["bind", "log", "rewrite", "template", "file", "forward"];
+/// CoreDNS's plug-ins that change no answer, and have no effect here.
+const TUNING: [&str; 6] = ["cancel", "debug", "multisocket", "pprof", "timeouts", "trace"];
 /// Length of a chain: each plug-in calls the next, on the stack.
 const MAX_CHAIN: usize = 256;
 
@@ -64,27 +68,31 @@ pub struct Setup<'a> {
 }
 
 impl<'a> Setup<'a> {
-    pub fn run(&mut self) -> Result<(), Fault> {
+    /// Goes on after a fault, so that `faults` gets all of them.
+    pub fn run(&mut self, faults: &mut Vec<Fault>, findings: &mut Findings) {
         let known = names();
-        if let Some(unknown) = self.block.iter().find(|line| !known.contains(&line.name())) {
-            return Err(
-                unknown.fault(format_args!("no such plug-in; there are {}", known.join(", ")))
-            );
+        for other in self.block.iter().filter(|line| !known.contains(&line.name())) {
+            if TUNING.contains(&other.name()) {
+                findings.ignore(other.name());
+            } else {
+                faults.push(
+                    other.fault(format_args!("no such plug-in; there are {}", known.join(", "))),
+                );
+            }
         }
         for (name, configure) in PLUGINS {
             for (earlier, directive) in self.directives(name).enumerate() {
                 if earlier > 0 && !REPEATABLE.contains(&name) {
-                    return Err(directive.fault("a server block can have it only once"));
+                    faults.push(directive.fault("a server block can have it only once"));
+                    break;
                 }
-                configure(directive, self)?;
+                faults.extend(configure(directive, self).err());
                 if self.chain.len() > MAX_CHAIN {
-                    return Err(directive.fault(format_args!(
-                        "more than {MAX_CHAIN} plug-ins: split the server block"
-                    )));
+                    let reason = format!("more than {MAX_CHAIN} plug-ins: split the server block");
+                    return faults.push(directive.fault(reason));
                 }
             }
         }
-        Ok(())
     }
 
     pub fn directives(&self, name: &'static str) -> impl Iterator<Item = &'a Directive> + use<'a> {

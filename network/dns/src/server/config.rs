@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use findings::Findings;
+
 use super::{Environment, Page, Router};
 use crate::corefile::{self, Directive, Expanded, Fault, Zones};
 use crate::files::{CUSTOM, Files};
@@ -48,8 +50,10 @@ impl Config {
                 false => tracing::warn!("no file matches the import {pattern}"),
             }
         }
+        let (mut faults, mut findings) = (Vec::new(), Findings::default());
         for server in servers {
-            let keys = keys(&server, environment.default_port)?;
+            let keys = keys(&server, environment.default_port);
+            let keys = keys.map_err(|fault| faults.push(fault)).unwrap_or_default();
             let zones = &Zones(keys.iter().map(|(zone, _)| zone.clone()).collect());
             for &(ref zone, port) in &keys {
                 let (block, settings) = (&server.block[..], &mut settings);
@@ -65,22 +69,41 @@ impl Config {
                     addresses,
                     chain,
                 };
-                setup.run()?;
+                setup.run(&mut faults, &mut findings);
                 if setup.addresses.is_empty() {
                     setup.addresses.extend(environment.address(None));
                 }
                 for address in setup.addresses {
                     let router = routers.entry(SocketAddr::new(address, port));
                     if !router.or_insert_with(|| Router::new(server.line)).add(zone, &setup.chain) {
-                        return Err(server
-                            .fault(format_args!("another block serves {zone} on port {port}")));
+                        faults.push(
+                            server
+                                .fault(format_args!("another block serves {zone} on port {port}")),
+                        );
                     }
                 }
             }
         }
+        conclude(faults, findings)?;
         let routers = routers.into_iter().map(|(address, router)| (address, Arc::new(router)));
         Ok(Self { routers: routers.collect(), settings })
     }
+}
+
+/// Logs the warning, or fails with all faults, at the line of the first.
+fn conclude(mut faults: Vec<Fault>, mut findings: Findings) -> Result<(), Fault> {
+    faults.sort_by_key(|fault| fault.line);
+    // A block is read once for each of its zones.
+    faults.dedup();
+    if faults.len() == 1 {
+        return Err(faults.remove(0));
+    }
+    faults.iter().for_each(|fault| findings.refuse("", format!("line {fault}")));
+    let ignored = findings
+        .finish()
+        .map_err(|refusals| Fault { line: faults[0].line, reason: refusals.to_string() })?;
+    ignored.warning().iter().for_each(|warning| tracing::warn!("Corefile: {warning}"));
+    Ok(())
 }
 
 /// Zones and ports in front of a server block.

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use findings::LetterCase;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -35,16 +36,30 @@ impl List {
     pub fn first_in(directory: &Path) -> Result<Self, Error> {
         let path = configurations(directory).min();
         let path = path.ok_or_else(|| Error::NoConfig(directory.to_owned()))?;
-        let list = fs::read(&path).and_then(|bytes| Ok(Self::parse(&bytes)?));
-        list.map_err(|error| Error::Config { path, reason: error.to_string() })
+        let list = Self::read(&path).map_err(|error| base::error::chain(&*error));
+        list.map_err(|reason| Error::Config { path, reason })
     }
 
     /// A list, or the configuration of a single plug-in.
-    fn parse(bytes: &[u8]) -> serde_json::Result<Self> {
-        let mut list: Value = serde_json::from_slice(bytes)?;
+    fn read(path: &Path) -> Result<Self, Box<dyn std::error::Error>> {
+        let mut list: Value = serde_json::from_str(&base::textfile::read(path)?)?;
         if list.get("plugins").is_none() && list.get("type").is_some() {
             list["plugins"] = json!([list]);
         }
-        serde_json::from_value(list)
+        Ok(findings::read(&list, LetterCase::Any)?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_from_windows_is_read_in_any_letter_case() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let text = "\u{feff}{\"CNIVersion\": \"1.0.0\",\r\n\"Name\": \"a\", \"type\": \"bridge\"}";
+        fs::write(directory.path().join("10-a.conf"), text).expect("written");
+        let list = List::first_in(directory.path()).expect("accepted");
+        assert_eq!((list.name.as_str(), list.plugins.len()), ("a", 1));
     }
 }

@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use findings::{LetterCase, Refusals};
 use ipnet::{Ipv4Net, Ipv6Net};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -42,6 +43,8 @@ enum Failure {
     Variable(&'static str),
     #[error("cannot read the configuration: {0}")]
     Decode(#[from] serde_json::Error),
+    #[error("cannot read the configuration: {0}")]
+    Fields(#[from] Refusals),
     #[error("the network's name {0:?} must be a file name")]
     Name(String),
     #[error("{0} does not tell the node's range: run `coracle network`, or set \"subnet\"")]
@@ -58,7 +61,7 @@ impl Failure {
         match self {
             Self::Version(_) => 1,
             Self::Variable(_) => 4,
-            Self::Decode(_) => 6,
+            Self::Decode(_) | Self::Fields(_) => 6,
             Self::Name(_) => 7,
             Self::NoSubnet(_) => 11,
             Self::Detached | Self::Network(_) => 100,
@@ -94,7 +97,8 @@ fn answer() -> Result<Option<Value>, Failure> {
         .take(MAX_INPUT)
         .read_to_end(&mut input)
         .map_err(Error::io("read", "standard input"))?;
-    let call = Call::new(serde_json::from_slice(&input)?)?;
+    let config: Value = serde_json::from_slice(&input)?;
+    let call = Call::new(findings::read(&config, LetterCase::Any)?)?;
     match command.as_str() {
         "ADD" => call.add().map(Some),
         "DEL" => call.delete().map(|()| None),

@@ -63,11 +63,13 @@ impl Reader<'_> {
 
     /// The tables `[host."…"]` in the file's order, and last the server, whose fields are the file's own.
     fn hosts(&mut self, text: &str, registry: &str) -> Result<Vec<Endpoint>, String> {
-        let mut file = text.parse::<Table>().map_err(|error| {
+        let file = text.parse::<Table>().map_err(|error| {
             // The error's own text quotes the line, which may have a password.
             let before = error.span().and_then(|span| text.get(..span.start)).unwrap_or_default();
             format!("line {}: {}", before.matches('\n').count() + 1, error.message())
         })?;
+        let lower = |(key, value): (String, Value)| (key.to_ascii_lowercase(), value);
+        let mut file: Table = file.into_iter().map(lower).collect();
         let mut endpoints = vec![];
         if let Some(hosts) = file.remove("host") {
             for (address, fields) in table("host", &hosts)? {
@@ -96,7 +98,8 @@ impl Reader<'_> {
         let mut overrides_path = false;
         for (key, value) in fields {
             let field = &format!("{prefix}{key}");
-            match key.as_str() {
+            // containerd's reader of TOML matches fields in any letter case.
+            match key.to_ascii_lowercase().as_str() {
                 "capabilities" => capabilities(&mut endpoint, field, value)?,
                 "ca" => endpoint.tls.authorities = self.paths(field, value)?,
                 "client" => endpoint.tls.client = self.client(field, value)?,

@@ -90,13 +90,14 @@ pub(super) struct Places<'a> {
 impl Places<'_> {
     pub(super) fn check(&self, notes: &mut Vec<String>) -> Result<(), String> {
         let directories = self.hosts.iter().map(|(name, _)| name.as_str());
+        let mut findings = findings::Findings::default();
         for name in self.file.names().chain(directories).collect::<BTreeSet<_>>() {
-            let endpoints = self.endpoints(name, notes)?;
+            let endpoints = findings.check("", self.endpoints(name, notes)).unwrap_or_default();
             for endpoint in endpoints.iter().filter(|one| one.tls != Tls::default()) {
-                endpoint.clients()?;
+                findings.check("", endpoint.clients());
             }
         }
-        Ok(())
+        findings.finish().map(drop).map_err(|refusals| refusals.to_string())
     }
 
     pub(super) fn endpoints(
@@ -176,11 +177,12 @@ fn is_open(path: &Path, notes: &mut Vec<String>) -> bool {
 /// Logs the notes of a reading, each once in the life of the process: every pull finds them again.
 fn logging<T>(read: impl FnOnce(&mut Vec<String>) -> Result<T, String>) -> Result<T, Error> {
     static LOGGED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    let mut notes = vec![];
+    let mut notes: Vec<String> = vec![];
     let result = read(&mut notes);
     let mut logged = LOGGED.lock().unwrap_or_else(PoisonError::into_inner);
-    for note in notes.into_iter().filter(|note| logged.insert(note.clone())) {
-        tracing::warn!("{note}");
+    notes.retain(|note| logged.insert(note.clone()));
+    if !notes.is_empty() {
+        tracing::warn!("{}", notes.join("; "));
     }
     result.map_err(|reason| Error::Settings { reason })
 }

@@ -208,6 +208,8 @@ fn faults_and_settings_without_effect_are_named_and_passwords_are_not() {
         (TOML, "[host.b]\nskipverify = true", "hosts.toml: host.\"b\".skipverify is unknown"),
         (TOML, "[header]\nauthorization = SECRET", "error: certs.d/a/hosts.toml: line 2"),
         (TOML, "skip_verify = \"true\"", "skip_verify must be true or false"),
+        (TOML, "Server = 'b'\n[host.c]\nSkip_Verify = true", ""),
+        (YAML, "mirrors: {a: {endpoint: ['ftp://b']}, c: {endpoint: ['ftp://d']}}", "2 settings"),
         (TOML, "capabilities = [\"pul\"]", "\"pul\" is none of pull"),
         (TOML, "dial_timeout = \"1\"", "dial_timeout: "),
         ("certs.d/a/host.toml", "", "\"host.toml\" is not used"),
