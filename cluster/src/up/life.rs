@@ -99,6 +99,7 @@ impl Life<'_> {
         let claimed = relocation::claim_volumes(&put_off, options, data_dir, &store).await?;
 
         let Listeners { apiserver, port, urls, kubelet, insecure, etcd, mut notes } = listeners;
+        notes.append(&mut services.notes);
         let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd };
         let cluster =
             ControlPlane::start(supervisor, options, data_dir, sockets, store, &tls, status)

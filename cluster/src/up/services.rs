@@ -1,6 +1,7 @@
 //! The ways to the pods of a node with containers: Services, network policies, load balancers, Ingress.
 
 use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU16;
 use std::path::Path;
 
 use anyhow::Context;
@@ -38,12 +39,12 @@ pub struct ServiceOptions {
     /// Serve Ingress objects
     #[arg(long)]
     pub ingress: bool,
-    /// Port of Ingresses for HTTP
-    #[arg(long, value_name = "P", default_value = "80", requires = "ingress")]
-    ingress_http_port: std::num::NonZeroU16,
-    /// Port of Ingresses for HTTPS
-    #[arg(long, value_name = "P", default_value = "443", requires = "ingress")]
-    ingress_https_port: std::num::NonZeroU16,
+    /// Port of Ingresses for HTTP [default: 80; if `up` cannot have that, 8080 or a free one]
+    #[arg(long, value_name = "P", requires = "ingress")]
+    ingress_http_port: Option<NonZeroU16>,
+    /// Port of Ingresses for HTTPS [default: 443; if `up` cannot have that, 8443 or a free one]
+    #[arg(long, value_name = "P", requires = "ingress")]
+    ingress_https_port: Option<NonZeroU16>,
 }
 
 pub struct Services {
@@ -53,6 +54,8 @@ pub struct Services {
     ingress: Option<ingress::Listeners>,
     embedding: Option<Embedding>,
     tasks: Stage,
+    /// Remarks about default ports that were replaced.
+    pub notes: Vec<String>,
 }
 
 impl Services {
@@ -60,15 +63,33 @@ impl Services {
     pub async fn bind(all: &Options, tasks: Stage) -> anyhow::Result<Self> {
         check(all).map_err(|text| Usage(text.to_owned()))?;
         let (options, bind_address) = (all.services.clone(), all.bind_address);
-        let bind = async |port: u16, flag: &str| {
-            let listener = TcpListener::bind((bind_address, port)).await;
-            listener.with_context(|| format!("cannot listen on port {port} (choose with {flag})"))
+        let mut notes = Vec::new();
+        let mut bind = async |given: Option<NonZeroU16>, [usual, other]: [u16; 2], flag: &str| {
+            let port = given.map_or(usual, NonZeroU16::get);
+            let failure = || format!("cannot listen on port {port} (choose with {flag})");
+            let error = match TcpListener::bind((bind_address, port)).await {
+                // Clients of servers count on the same port at each.
+                Err(error) if given.is_none() && !all.host.is_server => error,
+                bound => return bound.with_context(failure),
+            };
+            let is_published = all.per_node.publish.iter().any(|one| one.host_port == other);
+            let other = if is_published { 0 } else { other };
+            let listener = match TcpListener::bind((bind_address, other)).await {
+                Ok(listener) => listener,
+                Err(_) => TcpListener::bind((bind_address, 0)).await.with_context(failure)?,
+            };
+            let taken = listener.local_addr()?.port();
+            let is_denied = error.kind() == std::io::ErrorKind::PermissionDenied;
+            let cause = if is_denied { "needs root" } else { "is in use" };
+            notes.push(format!("port {port} {cause}: Ingresses have port {taken} ({flag})"));
+            anyhow::Ok(listener)
         };
         let ingress = match options.ingress {
             false => None,
             true => Some(ingress::Listeners {
-                http: bind(options.ingress_http_port.get(), "--ingress-http-port").await?,
-                https: bind(options.ingress_https_port.get(), "--ingress-https-port").await?,
+                http: bind(options.ingress_http_port, [80, 8080], "--ingress-http-port").await?,
+                https: bind(options.ingress_https_port, [443, 8443], "--ingress-https-port")
+                    .await?,
                 address: all.host.vip.unwrap_or_else(|| all.node_address()),
             }),
         };
@@ -79,6 +100,7 @@ impl Services {
             ingress,
             embedding: None,
             tasks,
+            notes,
         })
     }
 
