@@ -123,6 +123,10 @@ pub enum Command {
     Network(Box<cluster::alone::pod_network::Options>),
     #[command(flatten)]
     Kubeadm(cluster::kubeadm::Command),
+    /// Create and use clusters with kind's commands
+    ///
+    /// Also under the name `kind`, for kubebuilder's scaffold, Skaffold and other tools that call it.
+    Kind(Box<cluster::kind::Arguments>),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Pull, import, list and remove the container images of the node

@@ -24,6 +24,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
             Err(error) => ctl::refuse(name, &error),
         };
     }
+    if crate::kind::is_name(&name) {
+        return crate::kind::run_by_name(&arguments);
+    }
     if name == "ezctl" {
         return crate::operate::run_ezctl(arguments);
     }
@@ -122,6 +125,7 @@ fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
         Command::Proxy(options) => cluster::alone::proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Kubeadm(command) => cluster::kubeadm::run(command),
+        Command::Kind(arguments) => return crate::kind::run(&arguments),
         Command::Token(arguments) => token::run(&arguments),
         Command::Dns(options) => cluster::alone::dns::run(&options),
         Command::Network(options) => cluster::alone::pod_network::run(&options),

@@ -1,0 +1,37 @@
+//! The program `kind`, by that name or as `coracle kind`.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::Parser;
+
+use crate::{exit, operate};
+
+/// Create and use clusters of Coracle with kind's commands
+#[derive(Parser)]
+#[command(name = "kind", version)]
+struct Kind {
+    #[command(flatten)]
+    arguments: cluster::kind::Arguments,
+}
+
+/// True for `kind`, and for the names under which tools keep it, such as `kind-v0.17.0`.
+pub fn is_name(name: &str) -> bool {
+    name == "kind" || name.starts_with("kind-")
+}
+
+pub fn run_by_name(line: &[OsString]) -> ExitCode {
+    match Kind::try_parse_from(line) {
+        Ok(Kind { arguments }) => run(&arguments),
+        // kind has one exit code for all failures.
+        Err(error) if error.use_stderr() => {
+            eprint!("ERROR: {}", error.to_string().trim_start_matches("error: "));
+            ExitCode::FAILURE
+        }
+        Err(help) => exit::of_usage(&help),
+    }
+}
+
+pub fn run(arguments: &cluster::kind::Arguments) -> ExitCode {
+    cluster::kind::run(arguments, &operate::host())
+}
