@@ -133,6 +133,11 @@ pub enum Command {
     ///
     /// Works on the data directory, before the first start, while the cluster runs, and after.
     Image(image::Arguments),
+    /// Add, list, stop, start and remove the nodes of a cluster on this machine
+    ///
+    /// For a cluster of `coracle up` that runs containers, with or without root. The cluster remembers its nodes,
+    /// and which of them are stopped. All have the same images.
+    Node(cluster::up::neighbours::command::NodeArguments),
     /// Check this host and its running cluster, and print what mends each problem
     ///
     /// Checks the kernel, namespaces, cgroups, routes, ports, disk, clock, proxy variables and firewalls, for the

@@ -307,7 +307,7 @@ fn first_log_segment(store: &Path) -> std::path::PathBuf {
 fn wrong_usage_exits_with_2() {
     for args in [
         vec!["up", "--runtime", "docker"],
-        vec!["up", "--nodes", "3", "--runtime", "containers"],
+        vec!["up", "--nodes", "33", "--runtime", "containers"],
         vec!["up", "--secure-port", "99999"],
         vec!["frobnicate"],
         vec!["completion", "tcsh"],

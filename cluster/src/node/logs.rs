@@ -132,7 +132,18 @@ pub fn release(tag: &str, runtime_dir: Option<&Path>) {
     let mut result = Ok(());
     if let Some(data_dir) = runtime_dir.and_then(Path::parent) {
         // The kubelet's directory of `up` and `server`, and that of an agent or a kubelet.
-        for layout in [data_dir.join("kubelet"), data_dir.to_owned()].map(Layout::new) {
+        let own = [data_dir.join("kubelet"), data_dir.to_owned()].map(|root| (place.clone(), root));
+        let parent = data_dir.join(lifecycle::nodes::DIRECTORY);
+        let listed = base::file::list(&parent);
+        let of_neighbours = Vec::from_iter(
+            listed
+                .iter()
+                .flatten()
+                .map(|name| (place.for_neighbour(&name.to_string_lossy()), parent.join(name))),
+        );
+        result = listed.map(drop);
+        for (place, root) in own.into_iter().chain(of_neighbours) {
+            let layout = Layout::new(root);
             result = result.and(match crate::data_dir::is_temporary(data_dir) {
                 true => place.discard(&layout),
                 false => place.withdraw(&layout),

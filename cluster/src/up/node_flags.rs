@@ -73,6 +73,11 @@ impl NodeFlags {
         }
     }
 
+    /// True if a flag is given that means nothing to simulated pods.
+    pub fn need_containers(&self) -> bool {
+        !self.publish.is_empty() || !self.mount.is_empty()
+    }
+
     /// The labels of the node with this number. The later of two flags wins.
     pub fn labels(&self, number: u32) -> BTreeMap<String, String> {
         let own = self.node_label.iter().filter(|one| one.node.is_none_or(|node| node == number));

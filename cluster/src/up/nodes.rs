@@ -1,35 +1,47 @@
-//! Nodes of `coracle up`: one that runs containers, or any number that simulate pods (hollow nodes).
+//! Nodes of `coracle up`: one that runs containers, with its neighbours, or any number that simulate pods
+//! (hollow nodes).
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::Context;
 use kubelet_lite::layout::Layout;
+use kubelet_lite::pod::pull_records::PullRecords;
 use kubelet_lite::runtime::Runtime;
-use kubelet_lite::{Kubelet, KubeletServer, RuntimeKind, volume};
+use kubelet_lite::{KubeletConfig, KubeletServer, RuntimeKind, volume};
+use lifecycle::nodes::Roster;
 use network::node_netns;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
+use super::kubelets::Launcher;
+use super::neighbours::{self, Neighbourhood, Neighbours};
+use super::published::PublishedPorts;
 use super::tls::Tls;
 use super::{Options, announce};
 use crate::host::rootless;
 use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
-use crate::node::pod_network::AssignedRanges;
+use crate::node::pod_network::{AssignedRanges, PodNetwork};
 use crate::supervisor::Stage;
+
+const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
+                         containers` runs real ones, on several nodes too";
 
 /// The running nodes.
 pub struct Nodes {
+    /// Those of the start.
     names: Vec<String>,
+    /// One for each name, see [`Launcher::start`].
+    settled: Vec<CancellationToken>,
     layouts: Vec<Layout>,
     kubelets: Stage,
     server: Stage,
     runtimes: Vec<Arc<dyn Runtime>>,
     are_real: bool,
-    /// The reason for which logs are not where shippers look.
-    logs_note: Option<String>,
+    notes: Vec<String>,
 }
 
 impl Nodes {
@@ -42,60 +54,143 @@ impl Nodes {
         tls: &Tls,
         volumes_claimed: &CancellationToken,
     ) -> anyhow::Result<Self> {
-        let plans = plan(options, data_dir).await?;
+        let (ports, roster) = (PublishedPorts::of(options)?, Roster::read(data_dir.path())?);
+        anyhow::ensure!(
+            roster.neighbours.is_empty() || options.is_simulated() || options.can_share_runtime(),
+            "this cluster has further nodes, which need `coracle up` with the built-in runtime and \
+             network: start it so, and remove them with `coracle node rm`"
+        );
+        let mut plans = plan(options, data_dir).await?;
+        let mut neighbourhood = None;
+        if let [first] = &mut plans[..]
+            && let Some(runtime) = first.shareable.clone()
+        {
+            first.runtime = Arc::new(runtime.with_published(ports.targets_of_first()));
+            if options.can_share_runtime() {
+                let opened = Neighbourhood::open(roster, options.nodes, runtime, data_dir, cluster);
+                neighbourhood = Some(opened.await?);
+            }
+        }
+        let launcher = Launcher {
+            admin: cluster.admin(),
+            flags: options.per_node.clone(),
+            volumes_claimed: volumes_claimed.clone(),
+        };
+        let mut nodes = Self::new(options, cluster, &plans);
+        let first =
+            nodes.launch(options, data_dir, cluster, &plans, &launcher, (listener, tls)).await?;
+        if nodes.are_real
+            && let Some(network) = PodNetwork::read(&data_dir.runtime())?
+        {
+            ports.bind(1)?.serve(&nodes.kubelets, network::ipam::gateway(network.pod_cidr));
+            nodes.notes.extend(ports.notes());
+        }
+        if let Some((neighbourhood, template)) = neighbourhood.zip(first) {
+            nodes.notes.extend(neighbourhood.note(options.nodes));
+            let mut neighbours = Neighbours {
+                neighbourhood,
+                template,
+                launcher,
+                ports,
+                tls: tls.kubelet.clone(),
+                supervisor: cluster.supervisor.clone(),
+                running: BTreeMap::new(),
+            };
+            for (name, settled) in neighbours.launch_all()? {
+                nodes.names.push(name);
+                nodes.settled.push(settled);
+            }
+            neighbours::start(&nodes.kubelets, neighbours);
+        }
+        Ok(nodes)
+    }
+
+    fn new(options: &Options, cluster: &ControlPlane, plans: &[NodePlan]) -> Self {
+        let are_real = plans.iter().any(|plan| plan.is_real);
+        let note = match are_real {
+            true => rootless::is_entered().then(announce::rootless_note),
+            false if plans.is_empty() => None,
+            false if options.is_simulated() => Some(SIMULATED.to_owned()),
+            // This host cannot run containers, which another note tells.
+            false => (options.per_node.need_containers())
+                .then(|| "--publish and --mount have no effect on simulated pods".to_owned()),
+        };
+        Self {
+            names: plans.iter().map(|plan| plan.name.clone()).collect(),
+            settled: Vec::new(),
+            layouts: Vec::new(),
+            kubelets: cluster.supervisor.stage(),
+            server: cluster.supervisor.stage(),
+            runtimes: plans.iter().map(|plan| plan.runtime.clone()).collect(),
+            are_real,
+            notes: Vec::from_iter(note),
+        }
+    }
+
+    /// Starts the kubelets of `plans` behind one listener. Returns the configuration of the first.
+    async fn launch(
+        &mut self,
+        options: &Options,
+        data_dir: &DataDir,
+        cluster: &ControlPlane,
+        plans: &[NodePlan],
+        launcher: &Launcher,
+        (listener, tls): (TcpListener, &Tls),
+    ) -> anyhow::Result<Option<KubeletConfig>> {
         if node_netns::is_separate() {
             serve_pods(cluster, tls).context("cannot serve the API to pods")?;
         }
-        if plans.iter().any(|plan| plan.is_real) {
+        let (logs, logs_note) = if self.are_real {
             crate::node::services::close_pods(cluster.admin(), &data_dir.runtime()).await;
-        }
-        let (logs, logs_note) = if plans.iter().any(|plan| plan.is_real) {
             options.containers.logs.open(&data_dir.runtime())?
         } else {
             options.containers.logs.warn_if_named();
             Default::default()
         };
+        self.notes.extend(logs_note);
         let port = listener.local_addr()?.port();
-        let kubelets = cluster.supervisor.stage();
-        let (mut handles, mut layouts) = (Vec::new(), Vec::new());
-        for plan in &plans {
+        let (mut handles, mut first) = (Vec::new(), None);
+        for (number, plan) in (1..).zip(plans) {
             let root = match plans.len() {
                 1 => data_dir.kubelet(),
                 _ => data_dir.kubelet().join(&plan.name),
             };
             let mut config = plan.kubelet(cluster.connector.clone(), root, &cluster.host, port);
-            config.cluster_dns = super::cluster_dns::start(&kubelets, options, cluster, plan).await;
+            config.cluster_dns =
+                super::cluster_dns::start(&self.kubelets, options, cluster, plan).await;
             options.parts.kubelet.apply(&mut config);
             config.local_volumes = options.local_volumes(data_dir).map(|own| own.directory);
             if plan.is_real {
                 config.built_in = Some(Arc::new(cluster.board.clone()));
+                // Without the first node's records, a private image would pass for an imported one on others.
+                config.pull_records = Some(Arc::new(PullRecords::new(&config.root_dir)));
             }
             config.taints.clone_from(&options.host.taints);
             config.policy = options.containers.policy();
             config.pod_logs = logs.clone();
             config.certificates.server = Some(data_dir.pki().join("kubelet-server.crt"));
-            let kubelet = Kubelet::new(config);
-            let handle = kubelet.handle();
-            layouts.push(handle.layout.clone());
+            if first.is_none() {
+                first = Some(config.clone());
+            }
+            let (handle, settled) =
+                launcher.start(&self.kubelets, number, config, &BTreeMap::new());
+            self.settled.push(settled);
+            self.layouts.push(handle.layout.clone());
             handles.push(handle);
-            let with = (kubelet, volumes_claimed.clone());
-            kubelets.part("kubelet", with, |(kubelet, claimed), stop| async move {
-                if stop.run_until_cancelled(claimed.cancelled()).await.is_some() {
-                    kubelet.run(stop).await;
-                }
-            });
         }
-        super::overlay::start(&kubelets, options, cluster, &plans, &data_dir.runtime());
-        let server = cluster.supervisor.stage();
+        super::overlay::start(&self.kubelets, options, cluster, plans, &data_dir.runtime());
         if !plans.is_empty() {
             let nodes = kubelet_lite::Nodes::new(handles);
-            server.vital("kubelet-listener", |stop| {
+            self.server.vital("kubelet-listener", |stop| {
                 KubeletServer::serve(listener, tls.kubelet.clone(), nodes, stop)
             });
         }
-        let are_real = plans.iter().any(|plan| plan.is_real);
-        let (names, runtimes) = plans.into_iter().map(|plan| (plan.name, plan.runtime)).unzip();
-        Ok(Self { names, layouts, kubelets, server, runtimes, are_real, logs_note })
+        Ok(first)
+    }
+
+    /// True once the Nodes have what this start gives them.
+    pub fn are_settled(&self) -> bool {
+        self.settled.iter().all(CancellationToken::is_cancelled)
     }
 
     pub fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
@@ -112,11 +207,9 @@ impl Nodes {
         self.are_real
     }
 
-    /// Remarks about real containers that differ from the usual ones.
+    /// Remarks about nodes that differ from the usual ones.
     pub fn notes(&self) -> Vec<String> {
-        let rootless =
-            (self.run_containers() && rootless::is_entered()).then(announce::rootless_note);
-        rootless.into_iter().chain(self.logs_note.clone()).collect()
+        self.notes.clone()
     }
 
     /// Stops the kubelets and leaves the pods to the next start.
@@ -153,7 +246,7 @@ fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
 
 async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
     let requested = match options.containers.kind(options.runtime) {
-        // Only one node of a host can run real containers.
+        // Scripts rely on that; several real nodes have to be asked for.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
         kind => kind,
     };

@@ -7,6 +7,7 @@ use std::time::Duration;
 use certs::x509::KeyAlgorithm;
 use controller_manager::PodRanges;
 use kubelet_lite::RuntimeKind;
+use lifecycle::nodes::MAX_NODES;
 
 use crate::api::access::AccessOptions;
 use crate::api::admission_plugins::AdmissionPlugins;
@@ -31,7 +32,7 @@ pub struct Options {
     /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Number of nodes; more than one only simulate their pods
+    /// Number of nodes. Several run real containers with --runtime containers, and simulate their pods without
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
     pub nodes: u32,
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
@@ -146,7 +147,20 @@ pub struct Host {
 impl Options {
     /// True if the flags rule out real containers.
     pub fn is_simulated(&self) -> bool {
-        self.nodes > 1 || matches!(self.runtime, RuntimeKind::Hollow | RuntimeKind::None)
+        match self.containers.kind(self.runtime) {
+            RuntimeKind::Auto => self.nodes > 1,
+            RuntimeKind::Hollow | RuntimeKind::None => true,
+            RuntimeKind::Containers | RuntimeKind::Cri => false,
+        }
+    }
+
+    /// True unless the flags rule out further nodes beside one with real containers.
+    pub fn can_share_runtime(&self) -> bool {
+        !self.host.is_server && self.has_built_in_pods()
+    }
+
+    fn has_built_in_pods(&self) -> bool {
+        self.containers.kind(self.runtime) != RuntimeKind::Cri && self.network.cni().is_none()
     }
 
     /// Address at which other hosts reach this one.
@@ -173,20 +187,7 @@ impl Options {
         self.parts.check()?;
         self.containers.check(self.runtime)?;
         self.per_node.check(self.nodes)?;
-        if self.nodes > 1
-            && matches!(
-                self.containers.kind(self.runtime),
-                RuntimeKind::Containers | RuntimeKind::Cri
-            )
-        {
-            return Err(Usage(format!(
-                "--nodes {} needs --runtime hollow: one host runs real containers as one node",
-                self.nodes
-            )));
-        }
-        if self.nodes > 1 && self.runtime == RuntimeKind::None {
-            return Err(Usage("--runtime none starts no node, so leave out --nodes".to_owned()));
-        }
+        self.check_nodes()?;
         self.check_lifetimes()?;
         self.check_pod_ranges().map_err(Usage)?;
         let of_own_store = [
@@ -217,6 +218,31 @@ impl Options {
             }
         }
         Ok(())
+    }
+
+    fn check_nodes(&self) -> Result<(), Usage> {
+        let (are_several, are_real) = (self.nodes > 1, !self.is_simulated());
+        let has_labels = !self.per_node.node_label.is_empty();
+        let fault = if self.runtime == RuntimeKind::None && (are_several || has_labels) {
+            "--runtime none starts no node, so leave out --nodes and --node-label".to_owned()
+        } else if are_real && self.nodes > MAX_NODES {
+            format!(
+                "--nodes {}: one host runs at most {MAX_NODES} nodes with containers; --runtime hollow \
+                 simulates more",
+                self.nodes
+            )
+        } else if are_real && are_several && !self.has_built_in_pods() {
+            "several real nodes need --runtime containers without --cni-conf-dir; --runtime hollow \
+             simulates them"
+                .to_owned()
+        } else if !are_real && self.per_node.need_containers() {
+            "--publish and --mount need --runtime containers".to_owned()
+        } else if !self.per_node.publish.is_empty() && !self.has_built_in_pods() {
+            "--publish needs --runtime containers without --cni-conf-dir".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(Usage(fault))
     }
 
     /// `--cluster-cidr` with `--node-cidr-mask-size`.
@@ -278,9 +304,13 @@ mod tests {
         assert_eq!(refusal(&["--quota-backend-bytes", "-1"]), None);
         assert_eq!(refusal(&["--cert-lifetime", "9s", "--ca-lifetime", "54s"]), None);
         assert_eq!(refusal(&["--nodes", "3", "--runtime", "hollow"]), None);
+        assert_eq!(refusal(&["--nodes", "32", "--runtime", "containers"]), None);
         assert_eq!(refusal(&["--secure-port", "0", "--client-port", "0"]), None);
         for (arguments, flag) in [
-            (&["--nodes", "3", "--runtime", "containers"][..], "--runtime hollow"),
+            (&["--nodes", "33", "--runtime", "containers"][..], "at most 32"),
+            (&["--nodes", "2", "--runtime", "containers", "--cni-conf-dir"], "--cni-conf-dir"),
+            (&["--nodes", "2", "--publish", "8080:80"], "--runtime containers"),
+            (&["--runtime", "none", "--node-label", "a=b"], "--node-label"),
             (&["--cluster-cidr", "10.1.0.0/25"], "each node gets a /24"),
             (&["--cluster-cidr", "10.0.0.0/8"], "overlaps"),
             (&["--nodes", "0"], "--nodes"),

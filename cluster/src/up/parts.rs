@@ -21,7 +21,7 @@ pub struct PartOptions {
     pub kubelet: CommonOptions,
     /// Range of the ports of Services of type NodePort
     #[arg(long, value_name = "FROM-TO", default_value = "30000-32767", value_parser = port_range)]
-    service_node_port_range: RangeInclusive<u16>,
+    pub service_node_port_range: RangeInclusive<u16>,
     /// Seconds that a watch without `timeoutSeconds` lasts at least [default: 1800]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     min_request_timeout: Option<u32>,

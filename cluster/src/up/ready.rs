@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::bail;
 use client::light::{Node, ServiceAccount};
 use kube::Api;
+use tokio_util::sync::CancellationToken;
 
 use super::Options;
 use super::control_plane::ControlPlane;
@@ -39,8 +40,27 @@ pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> a
     Ok(())
 }
 
+/// Waits for a node that starts later. `settled` is from its launch.
+pub async fn wait_for_node(
+    admin: kube::Client,
+    name: &str,
+    settled: &CancellationToken,
+) -> anyhow::Result<()> {
+    let api: Api<Node> = Api::all(admin);
+    let ready = async {
+        settled.cancelled().await;
+        while !api.get(name).await.is_ok_and(|node| node_is_ready(&node)) {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    };
+    if tokio::time::timeout(TIMEOUT, ready).await.is_err() {
+        bail!("node {name} runs, but was not ready after {TIMEOUT:?}; see the log for the cause");
+    }
+    Ok(())
+}
+
 async fn is_ready(accounts: &Api<ServiceAccount>, api: &Api<Node>, nodes: &Nodes) -> bool {
-    if !matches!(accounts.get_opt("default").await, Ok(Some(_))) {
+    if !nodes.are_settled() || !matches!(accounts.get_opt("default").await, Ok(Some(_))) {
         return false;
     }
     // The last node to start is checked first, because it is most likely not ready yet.
@@ -54,6 +74,6 @@ async fn is_ready(accounts: &Api<ServiceAccount>, api: &Api<Node>, nodes: &Nodes
 }
 
 fn node_is_ready(node: &Node) -> bool {
-    node.is_ready()
-        && node.spec.taints.iter().all(|taint| taint.key != "node.kubernetes.io/not-ready")
+    let taints = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+    node.is_ready() && node.spec.taints.iter().all(|own| taints.iter().all(|key| own.key != *key))
 }

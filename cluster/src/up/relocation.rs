@@ -6,6 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use lifecycle::nodes::{DIRECTORY, Roster};
 use tokio_util::sync::CancellationToken;
 
 use super::cluster_store::ClusterStore;
@@ -27,6 +28,7 @@ pub async fn claim_volumes(
         names: names.collect(),
         data_dir: data_dir.path().to_owned(),
         kubelet: data_dir.kubelet(),
+        neighbours: Roster::read(data_dir.path())?.names(),
         node: options.host.name.clone(),
         // A server may have an empty directory left from an attempt at a volume that another has provisioned.
         takes_over: !options.host.is_server,
@@ -48,6 +50,7 @@ struct Claim {
     data_dir: PathBuf,
     kubelet: PathBuf,
     node: String,
+    neighbours: Vec<String>,
     takes_over: bool,
     store: ClusterStore,
     done: CancellationToken,
@@ -55,10 +58,18 @@ struct Claim {
 
 impl Claim {
     async fn perform(self) -> anyhow::Result<()> {
-        let Self { names, data_dir, kubelet, node, takes_over, store, done } = self;
+        let Self { names, data_dir, kubelet, node, neighbours, takes_over, store, done } = self;
         let (volumes, store) = (data_dir.join("volumes"), store.shared());
-        relink(&kubelet, &volumes).context("cannot update the pods' links to volumes")?;
-        let place = lifecycle::Place { data_dir: &data_dir, node: &node, takes_over };
+        let others = neighbours.iter().map(|name| data_dir.join(DIRECTORY).join(name));
+        for root in others.chain([kubelet]) {
+            relink(&root, &volumes).context("cannot update the pods' links to volumes")?;
+        }
+        let place = lifecycle::Place {
+            data_dir: &data_dir,
+            node: &node,
+            neighbours: &neighbours,
+            takes_over,
+        };
         let placed = lifecycle::place_volumes(&*store, place, &names)
             .await
             .context("cannot update the volumes of the class standard")?;

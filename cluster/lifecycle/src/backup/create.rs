@@ -14,8 +14,15 @@ use crate::data_dir::{self, IMAGES, VOLUMES};
 use crate::{Host, files};
 
 /// Entries of a data directory in every backup, beside kubeadm's `*.conf`.
-const ALWAYS: [&str; 6] =
-    [data_dir::FORMAT, "pki", data_dir::KUBECONFIG, "server-token", "service-ranges", CONFIG];
+const ALWAYS: [&str; 7] = [
+    data_dir::FORMAT,
+    crate::nodes::FILE,
+    "pki",
+    data_dir::KUBECONFIG,
+    "server-token",
+    "service-ranges",
+    CONFIG,
+];
 /// Flags of a first start, which a restored server has behind it.
 const JOIN_FLAGS: [&str; 4] = ["--server", "--token", "--token-file", "--replace"];
 /// Flags of files that the cluster writes.

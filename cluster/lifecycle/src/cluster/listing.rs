@@ -103,5 +103,11 @@ fn expect(cluster: &Cluster) -> anyhow::Result<Option<(usize, String)>> {
     let flags = cluster.settings()?.flags;
     let nodes = flags.value("--nodes").map_or(Ok(1), str::parse::<usize>)?;
     let runtime = flags.value("--runtime").unwrap_or(if nodes > 1 { "hollow" } else { "auto" });
-    Ok(Some((if runtime == "none" { 0 } else { nodes }, runtime.to_owned())))
+    let roster = crate::nodes::Roster::read(&cluster.local.data_dir)?;
+    let nodes = match runtime {
+        "none" => 0,
+        "auto" | "containers" if roster != Default::default() => roster.neighbours.len() + 1,
+        _ => nodes,
+    };
+    Ok(Some((nodes, runtime.to_owned())))
 }

@@ -57,7 +57,8 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         let node = manifest.arguments.value("--node-name").unwrap_or(&kept);
         files::write(&staging.entry(data_dir::NODE_NAME), files::PRIVATE, node.as_bytes())?;
         let volumes = files::names(&staging.entry(data_dir::VOLUMES))?;
-        let relocation = Relocation { from: &manifest, node, data_dir: &path, volumes };
+        let neighbours = crate::nodes::Roster::read(&staging.entry(""))?.names();
+        let relocation = Relocation { from: &manifest, node, data_dir: &path, neighbours, volumes };
         relocation.apply(&staging.entry(data_dir::STORE))?;
     }
     staging.commit()?;

@@ -18,6 +18,7 @@ pub struct Relocation<'a> {
     pub from: &'a Manifest,
     pub node: &'a str,
     pub data_dir: &'a Path,
+    pub neighbours: Vec<String>,
     /// Names of the volumes in the backup.
     pub volumes: Vec<String>,
 }
@@ -43,7 +44,12 @@ impl Relocation<'_> {
             let range = KeyRange::single(format!("/registry/minions/{}", self.from.node));
             store.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
         }
-        let place = Place { data_dir: self.data_dir, node: self.node, takes_over: true };
+        let place = Place {
+            data_dir: self.data_dir,
+            node: self.node,
+            neighbours: &self.neighbours,
+            takes_over: true,
+        };
         for name in place_volumes(store, place, &self.volumes).await?.encrypted {
             eprintln!("note: PersistentVolume {name} is encrypted and keeps its node and path");
         }
@@ -56,6 +62,8 @@ impl Relocation<'_> {
 pub struct Place<'a> {
     pub data_dir: &'a Path,
     pub node: &'a str,
+    /// Further nodes with the same directory, which keep their volumes.
+    pub neighbours: &'a [String],
     /// False leaves the volumes of other nodes alone.
     pub takes_over: bool,
 }
@@ -93,7 +101,9 @@ pub async fn place_volumes(
 
 /// A volume of the local provisioner at its new place; `None` if it is there already.
 fn moved(volume: &Value, name: &str, place: Place<'_>) -> Option<Value> {
-    let Place { data_dir, node, takes_over } = place;
+    let Place { data_dir, node, neighbours, takes_over } = place;
+    let node =
+        neighbours.iter().find(|name| *name == text(volume, NODE)).map_or(node, String::as_str);
     let is_ours = takes_over || text(volume, NODE) == node;
     if !is_ours || text(volume, PROVISIONER) != "coracle.io/local-path" {
         return None;
@@ -124,14 +134,21 @@ mod tests {
     #[test]
     fn only_own_volumes_that_are_elsewhere_move() {
         const LOCAL: &str = "coracle.io/local-path";
+        let neighbours = ["node-2".to_owned()];
         for (provisioner, path, node, takes_over, moves) in [
+            (LOCAL, "/new/volumes/v", "node-2", true, false),
             (LOCAL, "/new/volumes/v", "n", true, false),
             (LOCAL, "/old/volumes/v", "n", false, true),
             (LOCAL, "/new/volumes/v", "other", true, true),
             (LOCAL, "/old/volumes/v", "other", false, false),
             ("example.com/disks", "/old/volumes/v", "n", true, false),
         ] {
-            let place = Place { data_dir: Path::new("/new"), node: "n", takes_over };
+            let place = Place {
+                data_dir: Path::new("/new"),
+                node: "n",
+                neighbours: &neighbours,
+                takes_over,
+            };
             let wanted = moves.then(|| volume(LOCAL, "/new/volumes/v", "n"));
             assert_eq!(
                 moved(&volume(provisioner, path, node), "v", place),
