@@ -47,4 +47,5 @@ mod servers;
 mod services;
 mod streams;
 mod survival;
+mod verbs;
 mod workloads;

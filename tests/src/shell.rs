@@ -1,0 +1,58 @@
+//! A shell of root for commands as a user types them.
+
+use std::os::unix::fs::symlink;
+use std::path::Path;
+use std::process::Command;
+
+use crate::{Answer, built, isolate_network, isolate_run, require_tool, run};
+
+/// Has a home directory, a network and a `/var/lib` of its own. Its clusters end with it.
+pub struct Shell(tempfile::TempDir);
+
+impl Shell {
+    #[allow(clippy::new_without_default, reason = "it changes the namespaces of its thread")]
+    pub fn new() -> Self {
+        isolate_network();
+        isolate_run();
+        // Before there is a `Shell`, whose end deletes all clusters that it sees.
+        run(Command::new("mount").args(["-t", "tmpfs", "lib", "/var/lib"]), "").ok();
+        let home = tempfile::tempdir().expect("a temporary directory");
+        let (coracle, kubectl) = (built("coracle"), require_tool("kubectl"));
+        for (name, program) in
+            [("coracle", &coracle), ("ezctl", &coracle), ("kind", &coracle), ("kubectl", &kubectl)]
+        {
+            symlink(program, home.path().join(name)).expect("a new name");
+        }
+        Self(home)
+    }
+
+    /// Also the working directory. The named clusters are in `clusters`.
+    pub fn home(&self) -> &Path {
+        self.0.path()
+    }
+
+    pub fn run(&self, line: &str) -> Answer {
+        let (mut bash, home) = (Command::new("bash"), self.home());
+        bash.args(["-ec", line]).current_dir(home).env_clear().env("HOME", home);
+        bash.env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", home.display()));
+        bash.env("CORACLE_POD_LOGS_DIR", "none");
+        run(bash.env("CORACLE_CLUSTERS_DIR", home.join("clusters")), "")
+    }
+
+    #[track_caller]
+    pub fn ok(&self, line: &str) -> String {
+        self.run(line).ok().trim().to_owned()
+    }
+
+    #[track_caller]
+    pub fn refuses(&self, line: &str, reason: &str) {
+        let message = self.run(line).err();
+        assert!(message.contains(reason), "{line}: {message}");
+    }
+}
+
+impl Drop for Shell {
+    fn drop(&mut self) {
+        self.run("coracle rm --all");
+    }
+}

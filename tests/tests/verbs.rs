@@ -1,0 +1,94 @@
+//! Clusters in the background: `up -d`, `down`, `ls`, `rm`, `cluster set`, sudo, and the name `kind`.
+
+use std::net::TcpListener;
+
+use tests::{Shell, eventually, install, leftovers, shims, tag};
+
+/// The environment that sudo gives to a command of `nobody`, whose home is `user`.
+const SUDO: &str = "SUDO_UID=65534 SUDO_GID=65534 SUDO_HOME=$HOME/user";
+const AS_USER: &str = "HOME=$HOME/user setpriv --reuid 65534 --regid 65534 --clear-groups";
+
+#[test]
+fn a_cluster_comes_back_with_its_settings_and_keeps_them_if_new_ones_fail() {
+    let shell = Shell::new();
+    assert!(shell.ok("coracle up -d --runtime hollow --nodes 2").starts_with("ready in "));
+    shell.ok(
+        "kubectl create configmap kept; coracle down; coracle up -d; kubectl get configmap kept",
+    );
+    let listed = shell.run("coracle ls -o json").json();
+    let facts = ["name", "nodes", "runtime", "current"].map(|field| listed[0][field].to_string());
+    assert_eq!(facts.join(" "), r#""coracle" 2 "hollow" true"#);
+
+    let _taken = TcpListener::bind("0.0.0.0:7000").expect("the network is this test's");
+    shell.refuses("coracle cluster set coracle -- --nodes none", "--nodes");
+    shell.refuses("coracle cluster set coracle -- --secure-port 7000", "runs again");
+    assert_eq!(shell.ok("coracle cluster set coracle --unset nodes"), "--runtime=hollow");
+    shell.ok("kubectl get configmap kept; coracle rm");
+    assert_eq!(shell.ok("kubectl config get-contexts -o name; ls /var/lib"), "");
+}
+
+#[test]
+fn a_failed_start_leaves_nothing_and_foreign_files_stay() {
+    let shell = Shell::new();
+    for place in ["", "--cluster dev"] {
+        shell.refuses(
+            &format!("coracle up -d {place} --runtime none --token-auth-file gone"),
+            "/gone",
+        );
+    }
+    assert_eq!(
+        shell.ok(
+            "ls /var/lib; ls clusters; mkdir work clusters/dev; touch {work,clusters/dev}/marker"
+        ),
+        ""
+    );
+    shell.refuses("coracle up -d --data-dir work", "marker");
+    shell.refuses("coracle up -d --cluster dev", "no cluster of Coracle");
+    shell.refuses("coracle rm --data-dir work", "no cluster");
+    shell.refuses("coracle rm dev", "no cluster");
+    assert_eq!(shell.ok("ls work; ls clusters/dev"), "marker\nmarker");
+}
+
+#[test]
+fn the_user_behind_sudo_gets_the_context_and_root_follows_no_link_of_theirs() {
+    let shell = Shell::new();
+    shell.ok("chmod 755 .; install -d -o 65534 -g 65534 user user/.kube; mkdir -m 700 closed");
+    shell.ok("echo '{}' >closed/marker; ln -s $HOME/closed/marker user/.kube/config");
+    shell.refuses(&format!("{SUDO} coracle up -d --runtime none"), "Permission denied");
+    shell.ok(&format!("rm user/.kube/config; {SUDO} coracle up -d --runtime none"));
+    assert_eq!(shell.ok("cat closed/marker; stat -c '%u %a' user/.kube/config"), "{}\n65534 600");
+    shell.ok("kubectl --kubeconfig user/.kube/config get namespace default");
+    install(&shell.home().join("user"));
+    shell.refuses(&format!("{AS_USER} user/coracle rm"), "sudo");
+    shell.ok(&format!("{SUDO} coracle rm"));
+    assert_eq!(
+        shell.ok(
+            "ls user/.kube; kubectl --kubeconfig user/.kube/config config get-contexts -o name"
+        ),
+        "config"
+    );
+}
+
+#[test]
+fn kind_loads_an_image_and_deletes_even_the_pods_of_a_killed_cluster() {
+    let shell = Shell::new();
+    shell.refuses("kind create cluster --image kindest/node:v1.20.0", "1.20");
+    shell.ok("KIND_CLUSTER_NAME=e2e kind create cluster --wait 1m");
+    assert_eq!(shell.ok("kind get clusters; kubectl config current-context"), "e2e\nkind-e2e");
+    assert_eq!(shell.run("kind create cluster --name e2e").code, Some(1));
+    shell.ok(
+        "coracle image export coracle/hello:1 hello.tar; kind load image-archive hello.tar -n e2e",
+    );
+    shell.ok("kubectl run web --image coracle/hello:1");
+    eventually("the pod", || {
+        shell.ok("kubectl get pod web -o jsonpath={.status.phase}") == "Running"
+    });
+
+    let data_dir = shell.home().join("clusters/e2e/data");
+    let tag = tag(&data_dir).expect("it has a pod network");
+    shell.ok("kill -9 $(cat clusters/e2e/data/lock); flock clusters/e2e/data/lock true");
+    assert_eq!(shims(&data_dir).len(), 1);
+    shell.ok("kind delete cluster --name e2e; kind delete cluster --name e2e");
+    assert_eq!(leftovers(&data_dir, &tag), Vec::<String>::new());
+    assert_eq!(shell.ok("kind get clusters; kubectl config get-contexts -o name; ls clusters"), "");
+}
