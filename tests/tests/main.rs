@@ -45,6 +45,7 @@ mod runtimes;
 mod security;
 mod servers;
 mod services;
+mod several_nodes;
 mod streams;
 mod survival;
 mod verbs;

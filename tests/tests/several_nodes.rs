@@ -1,0 +1,200 @@
+//! Several nodes with real containers on one machine, with and without root. Each test has a network of its own.
+
+use std::fs;
+
+use serde_json::{Value, json};
+use tests::{Answer, Cluster, Up, coracle, eventually, get, run, sharing_users_with, shims, until};
+
+use super::rootless::{Installed, is_possible};
+use super::streams::sh;
+
+/// Leads to the hostPort 80 of node 2.
+const PUBLISHED: &str = "127.0.0.1:8082";
+const NODE_PORT: &str = "127.0.0.1:30080";
+
+fn three_nodes(up: Up) -> Up {
+    // Port 80 of the first node is its own only if it is published.
+    let flags =
+        ["--nodes=3", "--publish=8081:80", "--publish=8082:80@2", "--node-label=tier=gold@2"];
+    flags.into_iter().fold(up, Up::arg)
+}
+
+fn node(cluster: &Cluster, words: &[&str]) -> Answer {
+    run(coracle().arg("node").args(words).arg("--data-dir").arg(&cluster.data_dir), "")
+}
+
+fn create(cluster: &Cluster, object: &Value) {
+    cluster.kubectl_with(&["create", "-f", "-"], &object.to_string()).ok();
+}
+
+/// A pod with the hostPort 80 on every node, behind the Service `web`.
+fn deploy(cluster: &Cluster) {
+    let labels = json!({"app": "web"});
+    let container = json!({
+        "name": "main",
+        "image": "coracle/hello:1",
+        "ports": [{"containerPort": 8080, "hostPort": 80}],
+        "readinessProbe": {"httpGet": {"path": "/", "port": 8080}, "periodSeconds": 1},
+    });
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [container]}});
+    let set = json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "web"},
+        "spec": {"selector": {"matchLabels": labels}, "template": template},
+    });
+    let port = json!({"port": 80, "targetPort": 8080, "nodePort": 30080});
+    let service = json!({
+        "apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"},
+        "spec": {"type": "NodePort", "externalTrafficPolicy": "Local", "selector": labels, "ports": [port]},
+    });
+    create(cluster, &set);
+    create(cluster, &service);
+}
+
+struct Pod {
+    name: String,
+    address: String,
+    container: String,
+}
+
+/// Waits until the DaemonSet's pod on a node is ready.
+fn pod_on(cluster: &Cluster, node: &str) -> Pod {
+    let selector = format!("--field-selector=spec.nodeName={node}");
+    until("a ready pod", || {
+        let list =
+            cluster.kubectl(&["get", "pods", "-l", "app=web", &selector, "-o", "json"]).json();
+        let text = |pointer: &str| list["items"][0].pointer(pointer)?.as_str().map(str::to_owned);
+        let is_ready = list["items"][0]["status"]["containerStatuses"][0]["ready"] == true;
+        let read = || {
+            Some(Pod {
+                name: text("/metadata/name")?,
+                address: text("/status/podIP")?,
+                container: text("/status/containerStatuses/0/containerID")?,
+            })
+        };
+        read().filter(|_| is_ready).ok_or_else(|| list.to_string())
+    })
+}
+
+fn is_answered_by(address: &str, pod: &Pod) -> bool {
+    get(address).is_ok_and(|answer| answer.body.contains(&pod.name))
+}
+
+fn fetch(cluster: &Cluster, client: &Pod, address: &str) -> Answer {
+    sh(cluster, &client.name, &format!("wget -T 1 -qO- {address}"))
+}
+
+/// Returns the pods of the three nodes.
+fn check_traffic(cluster: &Cluster) -> [Pod; 3] {
+    let first = fs::read_to_string(cluster.data_dir.join("node-name")).expect("a name");
+    let pods = [first.as_str(), "node-2", "node-3"].map(|node| pod_on(cluster, node));
+    for (client, server) in pods.iter().zip(pods.iter().cycle().skip(1)) {
+        let address = format!("{}:8080", server.address);
+        until("a neighbour's answer", || {
+            let answer = fetch(cluster, client, &address);
+            if answer.stdout.contains(&server.name) { Ok(()) } else { Err(answer) }
+        });
+        assert!(cluster.kubectl(&["logs", &server.name]).ok().contains("GET / 200"));
+        eventually("every node behind the node port", || is_answered_by(NODE_PORT, server));
+    }
+    eventually("DNS and the Service", || fetch(cluster, &pods[2], "web").succeeded());
+    assert!(is_answered_by("127.0.0.1:8081", &pods[0]) && is_answered_by(PUBLISHED, &pods[1]));
+    let third = cluster.field(&["node", "node-3"], "{.status.addresses[0].address}");
+    eventually("a host port", || fetch(cluster, &pods[1], &third).stdout.contains(&pods[2].name));
+    pods
+}
+
+fn names(cluster: &Cluster, selector: &str) -> String {
+    cluster.field(&["nodes", "-l", selector], "{.items[*].metadata.name}")
+}
+
+#[test]
+fn nodes_run_pods_and_change_at_run_time() {
+    let source = tempfile::tempdir().expect("a temporary directory");
+    fs::write(source.path().join("file"), "mounted").expect("written");
+    let mount = format!("--mount={}:/coracle-test:ro@3", source.path().display());
+    let mut cluster = three_nodes(Up::containers()).arg(mount).start();
+    assert_eq!(names(&cluster, "tier=gold"), "node-2");
+    deploy(&cluster);
+    let claim = json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+    });
+    create(&cluster, &claim);
+    let mounts =
+        ["data", "host"].map(|name| json!({"name": name, "mountPath": format!("/{name}")}));
+    let spec = json!({
+        "nodeSelector": {"kubernetes.io/hostname": "node-3"},
+        "containers": [{"name": "main", "image": "coracle/hello:1", "volumeMounts": mounts}],
+        "volumes": [
+            {"name": "data", "persistentVolumeClaim": {"claimName": "data"}},
+            {"name": "host", "hostPath": {"path": "/coracle-test", "type": "Directory"}},
+        ],
+    });
+    create(
+        &cluster,
+        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}),
+    );
+    let [_, second, third] = check_traffic(&cluster);
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/db", "--timeout=80s"]).ok();
+    assert_eq!(sh(&cluster, "db", "touch /data/kept && cat /host/file").ok(), "mounted");
+    assert!(sh(&cluster, "db", "touch /host/new").err().contains("Read-only"));
+
+    let policy = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "closed"},
+        "spec": {"podSelector": {}, "policyTypes": ["Ingress"]},
+    });
+    create(&cluster, &policy);
+    let address = format!("{}:8080", third.address);
+    eventually("the policy", || !fetch(&cluster, &second, &address).succeeded());
+
+    node(&cluster, &["stop", "node-2"]).ok();
+    let ready = r#"{.status.conditions[?(@.type=="Ready")].status}"#;
+    assert_eq!(cluster.field(&["node", "node-2"], ready), "False");
+    assert_eq!(shims(&cluster.data_dir).len(), 3);
+    assert!(get(PUBLISHED).is_err());
+    assert!(node(&cluster, &["stop", "1"]).err().contains("coracle down"));
+    assert_eq!(node(&cluster, &["add", "--label=new=yes"]).ok(), "node node-4 is ready\n");
+    assert_eq!(names(&cluster, "new=yes"), "node-4");
+    pod_on(&cluster, "node-4");
+    node(&cluster, &["rm", "4"]).ok();
+    assert_eq!(names(&cluster, "new=yes"), "");
+    assert!(!cluster.data_dir.join("nodes/node-4").exists());
+
+    cluster.stop();
+    assert_eq!(cluster.leftovers(), [""; 0]);
+    cluster.restart();
+    let listed = node(&cluster, &["list", "-o", "json"]).json();
+    let running = listed.as_array().into_iter().flatten().map(|node| node["running"] == true);
+    assert_eq!(Vec::from_iter(running), [true, false, true]);
+    let holder =
+        "{.items[0].spec.nodeAffinity.required.nodeSelectorTerms[0].matchExpressions[0].values[0]}";
+    assert_eq!(cluster.field(&["pv"], holder), "node-3");
+    eventually("the volume again", || sh(&cluster, "db", "test -f /data/kept").succeeded());
+    node(&cluster, &["start", "node-2"]).ok();
+    eventually("the published port again", || is_answered_by(PUBLISHED, &second));
+}
+
+#[test]
+fn nodes_run_without_root_and_outlive_a_kill() {
+    if !is_possible() {
+        return;
+    }
+    let installed = Installed::new();
+    let up = Up::containers().as_nobody(installed.binary()).on_all_addresses();
+    let mut cluster = three_nodes(up).start();
+    deploy(&cluster);
+    let before = check_traffic(&cluster).map(|pod| pod.container);
+    let processes = sharing_users_with(shims(&cluster.data_dir)[0]);
+    cluster.kill();
+    cluster.restart();
+    assert_eq!(check_traffic(&cluster).map(|pod| pod.container), before);
+    assert_eq!(cluster.stop().code, Some(0));
+    eventually("the end of all processes", || processes().is_empty());
+}
+
+#[test]
+fn a_simulated_cluster_refuses_further_nodes() {
+    let cluster = Up::hollow().arg("--nodes=2").arg("--node-label=tier=gold@2").start();
+    assert_eq!(names(&cluster, "tier=gold"), "hollow-2");
+    assert!(node(&cluster, &["add"]).err().contains("--runtime containers"));
+}
