@@ -27,6 +27,7 @@ mod lifecycle;
 mod limits;
 mod links;
 mod listeners;
+mod local_registry;
 mod local_volumes;
 mod nested_volumes;
 mod network_guards;

@@ -32,6 +32,9 @@ impl Options {
         if self.insecure.insecure_port != 0 {
             return Err(contradiction("--insecure-port").into());
         }
+        if self.local_registry.registry {
+            return Err(contradiction("--registry").into());
+        }
         self.encrypt_secrets = self.access.encryption_provider_config.is_none();
         let encryption =
             if self.encrypt_secrets { "Secrets encrypted" } else { "encryption as configured" };
@@ -92,6 +95,7 @@ mod tests {
     fn a_flag_that_opens_the_api_is_refused() {
         for flag in [
             "--insecure-port=8080",
+            "--registry",
             "--anonymous-auth=true",
             "--token-auth-file=file",
             "--authorization-mode=Node,RBAC,AlwaysAllow",

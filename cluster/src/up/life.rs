@@ -20,6 +20,7 @@ use crate::built_in::ports::Exposure;
 use crate::host::signals::{Signals, StopSignal};
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::{runtime, watch};
+use crate::local_registry::LocalRegistry;
 use crate::node::{exposure, pod_network};
 use crate::supervisor::{Stage, Supervisor};
 use crate::{node_name, reserve};
@@ -58,6 +59,7 @@ struct Running {
     cluster: ControlPlane,
     nodes: Nodes,
     services: Services,
+    registry: LocalRegistry,
     maintenance: Maintenance,
     ports: PartPorts,
     /// Writes of the start that wait for space.
@@ -86,6 +88,8 @@ impl Life<'_> {
         let Self { role, supervisor, options, data_dir, .. } = *self;
         let mut listeners = Listeners::bind(options).await?;
         let mut services = Services::bind(options, supervisor.stage()).await?;
+        let registry =
+            LocalRegistry::start(options.local_registry, data_dir.path(), supervisor.stage())?;
         let node_address = options.node_address();
         let host = watch::start(node_address, options.addressing());
         let pki = Pki::config(options, data_dir, node_address, listeners.urls.apiserver.clone());
@@ -125,6 +129,7 @@ impl Life<'_> {
             cluster,
             nodes,
             services,
+            registry,
             maintenance,
             ports,
             put_off,
@@ -141,6 +146,7 @@ impl Life<'_> {
             cluster,
             nodes,
             services,
+            registry,
             maintenance,
             ports,
             put_off,
@@ -149,12 +155,14 @@ impl Life<'_> {
             kubeconfig_copy,
         } = running;
         signals.or_stop(ready::wait(options, cluster, nodes)).await?;
+        notes.extend(registry.announce(cluster.admin()).await);
         let kubeconfig = data_dir.kubeconfig();
         let run_file = RunFile {
             pid: std::process::id(),
             apiserver: urls.apiserver.clone(),
             client: urls.client.clone(),
             peer: urls.peer.clone(),
+            registry: registry.address(),
             kubeconfig: kubeconfig.clone(),
         };
         let with = (run_file, data_dir.run_file());
@@ -207,6 +215,7 @@ impl Life<'_> {
             nodes.stop().await;
             pod_network::forget(&self.data_dir.runtime()).await;
         }
+        running.registry.stop().await;
         cluster.stop().await;
         // `run.json` exists only while the cluster runs.
         let _ = std::fs::remove_file(self.data_dir.run_file());

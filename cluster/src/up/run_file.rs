@@ -12,6 +12,9 @@ pub struct RunFile {
     pub client: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
+    /// `localhost:PORT`, as in the names of its images.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub registry: Option<String>,
     pub kubeconfig: PathBuf,
 }
 

@@ -13,11 +13,11 @@ use super::error::Error;
 use super::lenient;
 use super::platform::Platform;
 
-pub(crate) const INDEX_TYPES: [&str; 2] = [
+pub const INDEX_TYPES: [&str; 2] = [
     "application/vnd.oci.image.index.v1+json",
     "application/vnd.docker.distribution.manifest.list.v2+json",
 ];
-pub(crate) const MANIFEST_TYPES: [&str; 2] = [
+pub const MANIFEST_TYPES: [&str; 2] = [
     "application/vnd.oci.image.manifest.v1+json",
     "application/vnd.docker.distribution.manifest.v2+json",
 ];

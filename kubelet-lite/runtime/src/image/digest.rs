@@ -23,12 +23,12 @@ pub(super) fn of_hash(hash: Sha256) -> String {
     format!("{PREFIX}{:x}", hash.finalize())
 }
 
-pub(super) fn of_bytes(bytes: &[u8]) -> String {
+pub fn of_bytes(bytes: &[u8]) -> String {
     of_hash(Sha256::new_with_prefix(bytes))
 }
 
 /// Digest and size of a file.
-pub(super) fn of_file(path: &Path) -> Result<(String, u64), Error> {
+pub fn of_file(path: &Path) -> Result<(String, u64), Error> {
     let mut file = File::open(path).map_err(Error::io("open", path))?;
     let mut hash = Sha256::new();
     let size = hash_rest(&mut file, &mut hash).map_err(Error::io("read", path))?;

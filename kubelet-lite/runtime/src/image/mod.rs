@@ -42,7 +42,8 @@ mod tree;
 
 pub use archive::Progress;
 pub use builtin::{HELLO, HELLO_REFERENCE};
-pub use config::ImageConfig;
+pub use config::{INDEX_TYPES, ImageConfig, MANIFEST_TYPES};
+pub use digest::{of_bytes as digest_of, of_file as digest_of_file};
 pub use error::Error;
 pub use index::ImageRecord;
 pub use layer::{decompress, unpack as unpack_layer};
