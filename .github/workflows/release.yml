@@ -1,0 +1,77 @@
+# Makes a draft of a release from a tag vVERSION. Started by hand, it only builds and tries the files.
+name: release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  compile:
+    strategy:
+      matrix:
+        include:
+          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-musl }
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-musl }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    env:
+      TARGET: ${{ matrix.target }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Check the tag against the version and the changelog
+        if: github.ref_type == 'tag'
+        run: tools/packaging/notes "$GITHUB_REF_NAME"
+      - name: Install the compilers
+        run: |
+          sudo apt-get update
+          sudo apt-get install --yes musl-tools
+          rustup toolchain install
+          rustup target add "$TARGET"
+      - name: Compile
+        run: env "CC_${TARGET//-/_}=musl-gcc" tools/packaging/build --target "$TARGET"
+      - name: Install the program and run a pod
+        run: |
+          sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
+          sudo env "PATH=$PATH" tools/packaging/first-pod target/packages
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.target }}
+          path: target/${{ matrix.target }}/dist/coracle
+          if-no-files-found: error
+
+  pack:
+    needs: compile
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: "*-linux-musl"
+          path: target/binaries
+      - name: Pack both architectures
+        run: >-
+          tools/packaging/build
+          --binary target/binaries/x86_64-unknown-linux-musl/coracle
+          --binary target/binaries/aarch64-unknown-linux-musl/coracle
+      - uses: actions/upload-artifact@v4
+        with:
+          name: packages
+          path: target/packages
+      - name: Make the draft
+        if: github.ref_type == 'tag'
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          tools/packaging/notes "$GITHUB_REF_NAME" >target/notes.md
+          gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file target/notes.md target/packages/*

@@ -1,0 +1,162 @@
+#!/bin/sh
+# Installs Coracle from the files of a release. All work is in `main`, which the last line calls, so that a download
+# of this script that is cut short does nothing.
+set -eu
+
+usage() {
+    cat <<'END'
+Usage: sh install.sh [--dir DIR] BASE
+
+Installs the program `coracle` for this machine, after it has verified its checksum.
+
+  BASE       URL or directory with the files of a release: SHA256SUMS and coracle-*.tar.gz
+  --dir DIR  Directory for the program [default: /usr/local/bin for root, else ~/.local/bin]
+END
+}
+
+fail() {
+    printf 'error: %s\n' "$1" >&2
+    exit 1
+}
+
+misuse() {
+    printf 'error: %s\n\n' "$1" >&2
+    usage >&2
+    exit 2
+}
+
+has() { command -v "$1" >/dev/null 2>&1; }
+
+read_arguments() {
+    base='' directory=''
+    while [ $# -gt 0 ]; do
+        case $1 in
+            -h | --help) usage && exit ;;
+            --dir | --dir=)
+                if [ "$1" = --dir= ] || [ -z "${2:-}" ]; then misuse "--dir needs a directory"; fi
+                directory=$2
+                shift
+                ;;
+            --dir=*) directory=${1#--dir=} ;;
+            -*) misuse "there is no option $1" ;;
+            *)
+                [ -z "$base" ] || misuse "there is one BASE, so leave out $1"
+                base=${1%/}
+                ;;
+        esac
+        shift
+    done
+    [ -n "$base" ] || misuse "name the place of the release's files"
+    if [ -z "$directory" ] && [ "$(id -u)" = 0 ]; then
+        directory=/usr/local/bin
+    elif [ -z "$directory" ]; then
+        [ -n "${HOME:-}" ] || misuse "HOME is not set, so name a directory with --dir"
+        directory=$HOME/.local/bin
+    fi
+    case $directory in /*) ;; *) directory=$PWD/$directory ;; esac
+    directory=${directory%/}
+}
+
+# Sets `architecture` as the names of the files have it.
+examine_host() {
+    [ "$(uname -s)" = Linux ] || fail "Coracle runs on Linux, not on $(uname -s); use a virtual machine"
+    case $(uname -m) in
+        x86_64 | amd64) architecture=amd64 ;;
+        aarch64 | arm64) architecture=arm64 ;;
+        *) fail "releases are for x86-64 and arm64, not for $(uname -m); build Coracle from its source" ;;
+    esac
+    for tool in sha256sum tar gzip mktemp; do
+        has "$tool" || fail "this needs the program $tool; install it first"
+    done
+    case $base in
+        http://* | https://*) has curl || has wget || fail "this needs curl or wget; install one first" ;;
+        *) [ -d "$base" ] || misuse "$base is neither a directory nor a URL with http:// or https://" ;;
+    esac
+    case $base/ in
+        http://localhost[:/]* | http://127.0.0.1[:/]*) ;;
+        http://*) echo "warning: without https, whoever can change the download can change its checksum too" >&2 ;;
+    esac
+}
+
+# Copies one file of the release into the scratch directory.
+fetch() {
+    case $base in
+        http://* | https://*)
+            if has curl; then
+                curl --fail --silent --show-error --location --proto-redir "=https,${base%%:*}" \
+                    --connect-timeout 30 --speed-limit 1 --speed-time 60 --output "$scratch/$1" "$base/$1"
+            else
+                wget -q -O "$scratch/$1" "$base/$1"
+            fi
+            ;;
+        *) cp -- "$base/$1" "$scratch/$1" ;;
+    esac || fail "cannot get $base/$1; nothing is installed"
+}
+
+# Sets `archive` and `expected` by the list of checksums. A static program comes before one that needs glibc.
+choose_archive() {
+    for linkage in '' -glibc; do
+        pattern="^[0-9a-f]{64} [ *]coracle-[0-9][0-9A-Za-z.+-]*-linux-$architecture$linkage\\.tar\\.gz\$"
+        case $(grep -c -E "$pattern" "$scratch/SHA256SUMS") in
+            0) continue ;;
+            1) line=$(grep -E "$pattern" "$scratch/SHA256SUMS") ;;
+            *) fail "$base/SHA256SUMS lists several archives for $architecture; name the place of one release" ;;
+        esac
+        expected=${line%% *} archive=coracle-${line#*coracle-}
+        return
+    done
+    fail "$base/SHA256SUMS lists no archive for $architecture; nothing is installed"
+}
+
+verify() {
+    actual=$(sha256sum <"$scratch/$archive")
+    [ "${actual%% *}" = "$expected" ] ||
+        fail "$base/$archive has the checksum ${actual%% *}, not $expected; nothing is installed"
+}
+
+# The new file lies beside the old one until it has run, and a rename replaces that even while a cluster runs from it.
+put_in_place() {
+    target=$directory/coracle
+    [ ! -d "$target" ] || fail "$target is a directory; choose another place with --dir"
+    if ! mkdir -p "$directory" || ! stage=$(mktemp -d "$directory/.coracle.XXXXXX"); then
+        fail "cannot write to $directory; use sudo, or choose another with --dir"
+    fi
+    tar -xzOf "$scratch/$archive" coracle >"$stage/coracle" || fail "cannot unpack $archive into $directory"
+    chmod 755 "$stage/coracle"
+    version=$("$stage/coracle" --version </dev/null) ||
+        fail "the program of $archive does not run in $directory; nothing is installed"
+    sync "$stage/coracle"
+    mv -f "$stage/coracle" "$target"
+}
+
+advise() {
+    echo "installed $version as $target"
+    found=$(command -v coracle || true)
+    program=$target
+    if [ "$found" = "$target" ] || [ "$(readlink -f "${found:-/}")" = "$(readlink -f "$target")" ]; then
+        program=coracle
+    elif [ -n "$found" ]; then
+        echo "note: $found comes first in your PATH; remove it, or run: export PATH=\"$directory:\$PATH\""
+    else
+        echo "note: your PATH lacks $directory; add this to your shell's profile: export PATH=\"$directory:\$PATH\""
+    fi
+    has kubectl || echo "note: you will also need kubectl, which is not in your PATH"
+    printf '\nStart a cluster with:\n  %s up -d\n' "$program"
+}
+
+main() {
+    read_arguments "$@"
+    examine_host
+    umask 022
+    stage='' scratch=$(mktemp -d)
+    trap 'rm -rf "$scratch" ${stage:+"$stage"}' EXIT
+    trap 'exit 1' HUP INT TERM
+    fetch SHA256SUMS
+    choose_archive
+    fetch "$archive"
+    verify
+    put_in_place
+    advise
+}
+
+{ main "$@"; }

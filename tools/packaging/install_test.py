@@ -1,0 +1,149 @@
+"""Tests of a release's files: `build` packs a small program, and `install.sh` gets it from a server on loopback."""
+
+import os
+import platform
+import shutil
+import subprocess
+import tarfile
+import tempfile
+import threading
+import unittest
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+from typing import ClassVar
+
+import tomllib
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+PROGRAM = '#include <stdio.h>\nint main(void) { return puts("coracle 9.9") < 0; }'
+OLD = b"the program of an earlier release"
+
+
+def release(directory: Path, *flags: str) -> dict[str, bytes]:
+    binary, out = directory / "program", Path(tempfile.mkdtemp(dir=directory))
+    subprocess.run(["cc", *flags, "-x", "c", "-o", binary, "-"], input=PROGRAM, text=True, check=True)
+    subprocess.run([HERE / "build", "--binary", binary, "--out", out], stdout=subprocess.DEVNULL, check=True)
+    return {path.name: path.read_bytes() for path in out.iterdir()}
+
+
+class Release(unittest.TestCase):
+    static: ClassVar[dict[str, bytes]]
+    dynamic: ClassVar[dict[str, bytes]]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        with tempfile.TemporaryDirectory() as directory:
+            cls.static, cls.dynamic = release(Path(directory), "-static"), release(Path(directory))
+
+    def setUp(self) -> None:
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.target = self.home / "my bin/coracle"
+        self.target.parent.mkdir()
+        self.target.write_bytes(OLD)
+        (self.home / "tmp").mkdir()
+        self.files = dict(self.static)
+        self.archive = next(name for name in self.files if name.endswith(".tar.gz"))
+        self.cut: set[str] = set()
+        self.path = "/usr/bin:/bin"
+        files, cut = self.files, self.cut
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                name = self.path.removeprefix("/v1/")
+                content = files.get(name, b"")
+                self.send_response(200 if name in files else 404)
+                self.send_header("Content-Length", str(len(content)))
+                self.end_headers()
+                self.wfile.write(content[: len(content) // 2] if name in cut else content)
+
+            def log_message(self, *_: object) -> None:
+                pass
+
+        server = self.enterContext(HTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        self.addCleanup(server.shutdown)
+        self.base = f"http://127.0.0.1:{server.server_port}/v1/"
+
+    def install(self, *arguments: str, script: bytes | None = None) -> tuple[int, str]:
+        """Runs the release's own script from a pipe, and checks that it leaves no temporary file."""
+        done = subprocess.run(
+            ["/bin/sh", "-s", "--", "--dir", self.target.parent, *arguments],
+            input=script or self.files["install.sh"],
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            env={"PATH": self.path, "HOME": str(self.home), "TMPDIR": str(self.home / "tmp")},
+            check=False,
+        )
+        self.assertEqual(os.listdir(self.target.parent) + os.listdir(self.home / "tmp"), ["coracle"])
+        return done.returncode, done.stdout.decode()
+
+    def assert_installed(self, base: str) -> str:
+        code, output = self.install(base)
+        self.assertEqual(code, 0, output)
+        self.assertEqual(subprocess.check_output([self.target], text=True), "coracle 9.9\n")
+        return output
+
+    def assert_refused(self, reason: str, *arguments: str, code: int = 1) -> None:
+        actual, output = self.install(*arguments)
+        self.assertEqual(actual, code, output)
+        self.assertIn(reason, output)
+        self.assertEqual(self.target.read_bytes(), OLD)
+
+    def test_it_replaces_the_old_program_and_tells_what_to_do_next(self) -> None:
+        with self.target.open("rb") as running:
+            output = self.assert_installed(self.base)
+            self.assertEqual(running.read(), OLD)
+        self.assertIn(f'export PATH="{self.target.parent}:$PATH"', output)
+        self.path = f"{self.target.parent}:{self.path}"
+        output = self.assert_installed(self.base)
+        self.assertNotIn("export PATH", output)
+        self.assertIn("\n  coracle up -d\n", output)
+
+    def test_busybox_alone_is_enough(self) -> None:
+        self.path = str(self.home / "busybox")
+        os.mkdir(self.path)
+        subprocess.run([str(shutil.which("busybox")), "--install", "-s", self.path], check=True)
+        self.assert_installed(self.base)
+
+    def test_a_directory_with_a_program_for_glibc_serves_too(self) -> None:
+        for name, content in self.dynamic.items():
+            (self.home / name).write_bytes(content)
+        self.assert_installed(str(self.home))
+
+    def test_an_archive_with_another_checksum_is_refused(self) -> None:
+        self.files[self.archive] = next(self.dynamic[name] for name in self.dynamic if name.endswith(".tar.gz"))
+        self.assert_refused("has the checksum", self.base)
+
+    def test_a_download_that_is_cut_or_missing_is_refused(self) -> None:
+        self.cut.add(self.archive)
+        self.assert_refused(f"cannot get {self.base}{self.archive}", self.base)
+        self.assert_refused("cannot get", self.base + "other")
+
+    def test_a_script_that_is_cut_does_nothing(self) -> None:
+        script = self.files["install.sh"].rstrip()
+        for lost in range(1, 20):
+            self.install(self.base, script=script[:-lost])
+            self.assertEqual(self.target.read_bytes(), OLD)
+
+    def test_the_list_has_to_name_one_archive_for_this_machine(self) -> None:
+        sums = self.files["SHA256SUMS"]
+        self.files["SHA256SUMS"] = sums.replace(b"-linux-", b"-linux-other")
+        self.assert_refused("lists no archive", self.base)
+        self.files["SHA256SUMS"] = sums.replace(b"  coracle-", b"  coracle-1/../")
+        self.assert_refused("lists no archive", self.base)
+        self.files["SHA256SUMS"] = sums + sums
+        self.assert_refused("several archives", self.base)
+
+    def test_there_is_no_default_address(self) -> None:
+        self.assert_refused("Usage:", code=2)
+        self.assert_refused("neither a directory nor a URL", "localhost/v1", code=2)
+
+    def test_the_metadata_of_binstall_leads_to_the_program(self) -> None:
+        version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+        metadata = tomllib.loads((ROOT / "coracle/Cargo.toml").read_text())["package"]["metadata"]["binstall"]
+        url = metadata["overrides"][f"{platform.machine()}-unknown-linux-musl"]["pkg-url"]
+        self.assertEqual(url.replace("{ version }", version).rpartition("/")[2], self.archive)
+        (self.home / self.archive).write_bytes(self.files[self.archive])
+        with tarfile.open(self.home / self.archive) as archive:
+            self.assertEqual(archive.getmember(metadata["bin-dir"].replace("{ bin }", "coracle")).mode, 0o755)
