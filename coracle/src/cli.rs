@@ -133,6 +133,8 @@ pub enum Command {
     ///
     /// Works on the data directory, before the first start, while the cluster runs, and after.
     Image(image::Arguments),
+    /// List and prune the images in the registry of `coracle up --registry`
+    Registry(cluster::local_registry::Arguments),
     /// Add, list, stop, start and remove the nodes of a cluster on this machine
     ///
     /// For a cluster of `coracle up` that runs containers, with or without root. The cluster remembers its nodes,

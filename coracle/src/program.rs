@@ -130,6 +130,7 @@ fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
         Command::Dns(options) => cluster::alone::dns::run(&options),
         Command::Network(options) => cluster::alone::pod_network::run(&options),
         Command::Image(arguments) => image::run(arguments),
+        Command::Registry(arguments) => cluster::local_registry::run(arguments),
         Command::Node(arguments) => cluster::up::neighbours::command::run(arguments),
         Command::Doctor(arguments) => cluster::doctor::run(&arguments),
         Command::Clean(arguments) => clean::run(arguments),
