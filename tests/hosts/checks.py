@@ -1,4 +1,4 @@
-"""Checks of a running cluster: the README's first steps, and what users try next. Each raises Failure."""
+"""Checks of a running cluster: the manual's first steps, and what users try next. Each raises Failure."""
 
 import re
 from collections.abc import Callable

@@ -20,8 +20,8 @@ export PATH=$WORK:$PATH HOME=$WORK KUBECONFIG=/var/lib/coracle/admin.kubeconfig
 unset CORACLE_DATA_DIR SUDO_UID
 trap '[ $? = 0 ] || { echo "failed: $BASH_COMMAND"; tail -n 8 ./*.log; }' EXIT
 
-# The first block of commands below a heading of docs/how-to/operations.md.
-page() { sed -n "/^#* $1\$/,\$p" "$root/docs/how-to/operations.md" | awk '/^```/ { n++; next } n == 1'; }
+# The first block of commands below a heading of the manual's pages on backups and upgrades.
+page() { sed -n "/^#* $1\$/,\$p" "$root"/docs/how-to/{backup,upgrade}.md | awk '/^```/ { n++; next } n == 1'; }
 
 eventually() {
     for _ in $(seq 120); do "$@" >/dev/null 2>&1 && return; sleep 0.5; done

@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/how-to/operations.md` that need one host.
+//! Runs the commands of the manual's pages on backups, services and upgrades that need one host.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -6,12 +6,25 @@ use std::process::Command;
 use serde_json::json;
 use tests::{Answer, Cluster, Up, built, eventually, isolate_network, require_tool, run};
 
-const PAGE: &str = include_str!("../../docs/how-to/operations.md");
+use super::manual::blocks;
+
+const PAGES: &str = concat!(
+    include_str!("../../docs/how-to/backup.md"),
+    include_str!("../../docs/how-to/service.md"),
+    include_str!("../../docs/how-to/upgrade.md"),
+);
+
+const NAMED_CLUSTERS: &str = "coracle cluster create dev --merge-kubeconfig
+coracle cluster create scale -- --runtime hollow --nodes 3
+coracle cluster list
+coracle cluster stop dev
+coracle cluster start dev
+coracle cluster delete scale";
 
 /// The first block of commands below a heading.
 fn commands(title: &str) -> Vec<&'static str> {
-    let (_, section) = PAGE.split_once(&format!("# {title}\n")).expect(title);
-    section.split("```\n").nth(1).expect("a block").lines().collect()
+    let (_, section) = PAGES.split_once(&format!("# {title}\n")).expect(title);
+    blocks(section).next().expect("a block")
 }
 
 /// A user's shell, in a home directory and a network of its own.
@@ -84,10 +97,10 @@ fn a_backup_brings_back_objects_keys_and_volumes_in_another_directory() {
     cluster.kubectl_with(&["create", "--validate=false", "-f-"], &claim.to_string()).ok();
     cluster.kubectl(&["create", "secret", "generic", "s", "--from-literal=k=v"]).ok();
     job(&cluster, "writer", &["write", "/d/f", "kept"]);
-    shell.ok(&commands("Backup").join("\n"));
+    shell.ok(&commands("Back up to a file").join("\n"));
     shell.refuses("coracle restore cluster.tar.gz --force", "stop it first");
     cluster.stop();
-    shell.ok(&commands("Repositories").join("\n"));
+    shell.ok(&commands("Keep a series of backups").join("\n"));
 
     shell.refuses("coracle restore cluster.tar.gz", "--force");
     shell.refuses("head -c -4 cluster.tar.gz >cut; coracle restore cut --force", "the backup cut");
@@ -107,7 +120,7 @@ fn a_backup_brings_back_objects_keys_and_volumes_in_another_directory() {
 fn named_clusters_keep_their_contexts_and_snapshots() {
     let shell = Shell::new();
     shell.ok("kubectl config set-context work --cluster=007 --namespace=no");
-    let output = shell.ok(&commands("Clusters by name").join("\n"));
+    let output = shell.ok(NAMED_CLUSTERS);
     assert_eq!(output.matches(" running ").count(), 2, "{output}");
     shell.refuses("coracle cluster create dev", "exists");
     shell.refuses("coracle cluster create bad -- --token-auth-file missing", "missing");
@@ -115,10 +128,10 @@ fn named_clusters_keep_their_contexts_and_snapshots() {
     assert_eq!(shell.ok("ls clusters"), "dev");
 
     // An upgrade writes the binary three times, which is left to the scripts in `tests/operations`.
-    assert!(shell.ok(commands("Upgrade")[0]).ends_with("nothing to do"));
-    shell.refuses(commands("The way back")[0], "no upgrade");
+    assert!(shell.ok(commands("Upgrade one host")[0]).ends_with("nothing to do"));
+    shell.refuses(commands("Roll back")[0], "no upgrade");
 
-    let [backup, restore] = commands("ezctl")[..] else { panic!("two commands") };
+    let [backup, restore] = commands("Use kubeasz's commands")[..] else { panic!("two commands") };
     shell.ok(&format!("kubectl create configmap a; {backup}; kubectl delete configmap a"));
     shell.ok(&format!("{restore}; kubectl get configmap a; ezctl destroy dev"));
     assert_eq!(shell.ok("kubectl config get-contexts -o name; ls clusters"), "work");
@@ -127,7 +140,7 @@ fn named_clusters_keep_their_contexts_and_snapshots() {
 #[test]
 fn services_are_written_without_their_tokens_and_removed() {
     let shell = Shell::new();
-    let page = commands("Services").join("\n").replace("install", "install --root host");
+    let page = commands("Install a service").join("\n").replace("install", "install --root host");
     let (install, uninstall) = page.rsplit_once('\n').expect("several commands");
     // Run from its place in the host, the binary is not copied there.
     let bin = shell.0.path().join("host/usr/local/bin");

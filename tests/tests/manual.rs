@@ -1,0 +1,204 @@
+//! The commands of `README.md` and of the manual's part Start, run in order as a new user types them. Needs root, to
+//! become that user.
+//!
+//! Each page has one shell, with network, mounts and processes of its own: the default ports are then free, and
+//! nothing is left behind.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tests::{
+    Content, give_to_nobody, install, require_tool, run, users_can_create_namespaces, write_oci,
+};
+
+/// The part of the README's first command that installs the binary, and the command that runs the tests. This test
+/// run has done both.
+const INSTALL: &str = "cargo install --locked --path coracle && ";
+const TEST: &str = "tests/run";
+
+/// Commands that serve until Ctrl-C, and the text that shows that they are ready.
+const SERVERS: [(&str, &str); 2] =
+    [("coracle up", "ready in"), ("./etcd --data-dir", "ready to serve client requests")];
+const DETACHED: &str = "coracle up -d";
+
+/// Functions of the shell. A server is stopped before the next one starts, as the pages say.
+const FUNCTIONS: &str = r#"
+set -euo pipefail
+stop() { if [ -n "${server:-}" ]; then kill -TERM "$server"; wait "$server" || true; fi; server=; }
+serve() {
+    ready=$1; shift; stop
+    "$@" >server.log 2>&1 & server=$!
+    until grep -qs "$ready" server.log; do
+        kill -0 "$server" || { cat server.log; exit 1; }
+        sleep 0.05
+    done
+}
+repeat_until() {
+    shown=
+    while :; do
+        output=$(eval "$2" 2>&1) || true
+        [ "$output" = "$shown" ] || printf '%s\n' "$output"
+        shown=$output
+        [[ $output != *"$1"* ]] || return 0
+        sleep 0.2
+    done
+}
+"#;
+
+/// Stands in for Docker, which needs a daemon and a registry. The image is made by [`write_example_image`].
+const DOCKER: &str = r#"#!/bin/sh
+case " $* " in
+*" build "*) test -f "$4/Dockerfile" ;;
+*" save "*) cat "$HOME/app.tar" ;;
+esac
+"#;
+
+/// Results of the README's and the quick start's commands.
+const FIRST_APPLICATION: [(&str, &str); 4] = [
+    ("curl", "Hello from my own image"),
+    ("coracle status", "default/broken"),
+    ("kubectl logs broken", "/etc/app.conf"),
+    ("coracle rm", "deleted"),
+];
+
+/// The blocks of commands in a part of a page, each as its lines.
+pub(super) fn blocks(text: &str) -> impl Iterator<Item = Vec<&str>> {
+    let blocks = text.split("```sh\n").skip(1);
+    blocks.map(|block| block.lines().take_while(|line| *line != "```").collect())
+}
+
+fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// The text that a table has for the beginning of a command.
+fn text_for<'a>(table: &[(&str, &'a str)], command: &str) -> Option<&'a str> {
+    table.iter().find(|(start, _)| command.starts_with(start)).map(|(_, text)| *text)
+}
+
+fn script(commands: &[&str], results: &[(&str, &str)]) -> String {
+    let lines = commands.iter().filter(|command| **command != TEST).map(|command| {
+        let command = command.trim_start_matches(INSTALL);
+        let line = if command.starts_with(DETACHED) {
+            format!("stop; {command}")
+        } else if let Some(ready) = text_for(&SERVERS, command) {
+            format!("serve '{ready}' {command}")
+        } else if let Some(result) = text_for(results, command) {
+            format!("repeat_until {} {}", quoted(result), quoted(command))
+        } else {
+            command.to_owned()
+        };
+        format!("echo '+' {}\n{line}", quoted(command))
+    });
+    format!("{FUNCTIONS}{}\nstop\n", Vec::from_iter(lines).join("\n"))
+}
+
+/// The image of `examples/app`, with this host's busybox as its base.
+fn write_example_image(path: &Path) {
+    let instruction = |name: &str| {
+        let mut lines = include_str!("../../examples/app/Dockerfile").lines();
+        lines.find_map(|line| line.strip_prefix(name)).expect(name)
+    };
+    let command: Value = serde_json::from_str(instruction("CMD ")).expect("a list");
+    let config =
+        json!({"Cmd": command, "StopSignal": instruction("STOPSIGNAL "), "Env": ["PATH=/bin"]});
+    let busybox = fs::read(require_tool("busybox")).expect("readable");
+    let page = include_bytes!("../../examples/app/index.html");
+    let files = [
+        Content { path: "bin/busybox", mode: 0o755, bytes: &busybox },
+        Content { path: "www/index.html", mode: 0o644, bytes: page },
+    ];
+    write_oci(path, "app:dev", &config, &files).expect("written");
+}
+
+/// Runs the commands of a page. One that begins as a row of `results` is repeated until it prints that row's text,
+/// since a reader is slower than a script.
+fn follow(page: &str, results: &[(&str, &str)]) {
+    let commands = Vec::from_iter(blocks(page).flatten());
+    for (start, _) in results {
+        assert!(commands.iter().any(|command| command.starts_with(start)), "no command {start}");
+    }
+    for tool in ["curl", "etcdctl", "ip", "kubectl", "setpriv", "unshare"] {
+        require_tool(tool);
+    }
+    if !users_can_create_namespaces() {
+        return;
+    }
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let path = |name: &str| directory.path().join(name);
+    for name in ["clone", "home", "home/bin"] {
+        fs::create_dir(path(name)).expect("made");
+        give_to_nobody(&path(name));
+    }
+    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../examples");
+    run(Command::new("cp").arg("-r").arg(examples).arg(path("clone")), "").ok();
+    install(&path("home/bin"));
+    write_example_image(&path("home/app.tar"));
+    fs::write(path("home/bin/docker"), DOCKER).expect("written");
+    for name in ["", "home/app.tar", "home/bin/docker"] {
+        fs::set_permissions(path(name), fs::Permissions::from_mode(0o755)).expect("our own");
+    }
+    let search = std::env::var("PATH").expect("set");
+    let mut shell = Command::new("unshare");
+    shell
+        .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"])
+        .args(["sh", "-euc", r#"ip link set lo up; exec setpriv "$@""#, "sh"])
+        .args(["--reuid", "65534", "--regid", "65534", "--clear-groups"])
+        .args(["bash", "-c", &script(&commands, results)])
+        .current_dir(path("clone"))
+        .env_clear()
+        .env("HOME", path("home"))
+        .env("PATH", format!("{}:{search}", path("home/bin").display()));
+    let answer = run(&mut shell, "");
+    let log = fs::read_to_string(path("clone/server.log")).unwrap_or_default();
+    assert!(answer.succeeded(), "{}\n{}\nserver:\n{log}", answer.stdout, answer.stderr);
+}
+
+#[test]
+fn the_readme_leads_from_a_clone_to_an_application() {
+    let readme = include_str!("../../README.md");
+    let first = blocks(readme).next().expect("a block");
+    assert_eq!(first, [format!("{INSTALL}coracle up").as_str(), TEST]);
+    follow(readme, &FIRST_APPLICATION);
+}
+
+#[test]
+fn the_quick_start_runs_an_application_on_three_nodes() {
+    let nodes = [("kubectl get nodes", "node-3"), ("kubectl get pods", "node-")];
+    let results = [&FIRST_APPLICATION[..], &nodes[..]].concat();
+    follow(include_str!("../../docs/start/quick-start.md"), &results);
+}
+
+#[test]
+fn the_tour_shows_pods_store_and_certificates() {
+    let results = [
+        ("curl -sS http://localhost:30080", "hello from hello-"),
+        ("kubectl logs", "listens on port 8080"),
+        ("curl -sS http://localhost:8080", "hello from web at"),
+        ("coracle ctl endpoint status", "IS LEADER"),
+        ("etcdctl get", "greeting\nhello"),
+        ("ls pki", "a-server.pem"),
+    ];
+    follow(include_str!("../../docs/start/tour.md"), &results);
+}
+
+#[test]
+fn a_user_of_kind_keeps_the_file() {
+    let results = [("kubectl get nodes", "node-2"), ("curl", "hello from hello-")];
+    follow(include_str!("../../docs/start/from-kind.md"), &results);
+}
+
+#[test]
+fn a_user_of_k3s_finds_ingress_and_storage() {
+    let results = [("curl", "hello from hello-"), ("kubectl get storageclass", "standard")];
+    follow(include_str!("../../docs/start/from-k3s.md"), &results);
+}
+
+#[test]
+fn a_user_of_envtest_gets_controllers() {
+    let results = [("assets/kube-apiserver", "1.37"), ("kubectl get pods", "No resources found")];
+    follow(include_str!("../../docs/start/from-envtest.md"), &results);
+}
