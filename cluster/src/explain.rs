@@ -1,16 +1,20 @@
 //! `coracle explain pod`: the scheduler's verdict on each node.
 
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use client::https::Kubeconfig;
 use client::light::Pod;
 use kube::Api;
+use lifecycle::choice::{
+    ANNOUNCEMENT, CLUSTER_VARIABLE, Chosen, ClusterChoice, Intent, Places, Reason, variable,
+};
+use lifecycle::output::OutputFlag;
 use scheduler::verdict::Verdict;
 
 use crate::alone::component::read_configuration;
-use crate::flags::Format;
 use crate::host::runtime::block_on;
 
 /// Time for listing the cluster.
@@ -26,16 +30,17 @@ pub struct Arguments {
     /// Namespace of the pod
     #[arg(short, long, default_value = "default", value_parser = object_name)]
     namespace: String,
-    /// Kubeconfig of a user who may list what the scheduler reads [default: admin.kubeconfig in the
-    /// default data directory]
-    #[arg(long, value_name = "FILE", env = "KUBECONFIG")]
+    /// Kubeconfig of a user who may list what the scheduler reads [default: $KUBECONFIG, or the
+    /// administrator's]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["cluster", "data_dir"])]
     kubeconfig: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
     /// The scheduler's KubeSchedulerConfiguration, if it has one
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Format of the answer
-    #[arg(short, long, value_enum, default_value_t)]
-    output: Format,
+    #[command(flatten)]
+    format: OutputFlag,
 }
 
 /// Parser of a name that becomes part of a URL.
@@ -46,11 +51,12 @@ pub fn object_name(text: &str) -> Result<String, &'static str> {
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let kubeconfig = kubeconfig(arguments)?;
     let (node, verdicts) = block_on(async {
-        let answer = tokio::time::timeout(TIMEOUT, judge(arguments)).await;
+        let answer = tokio::time::timeout(TIMEOUT, judge(arguments, &kubeconfig)).await;
         answer.context("cannot list the cluster; --log-level debug shows the requests that fail")?
     })?;
-    if arguments.output == Format::Json {
+    if arguments.format.is_json() {
         println!("{:#}", serde_json::json!({"nodeName": node, "nodes": verdicts}));
         return Ok(());
     }
@@ -71,14 +77,32 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn judge(arguments: &Arguments) -> anyhow::Result<(Option<Box<str>>, Vec<Verdict>)> {
+/// The pod's name comes from kubectl, so here its context goes before the cluster of `up`.
+fn kubeconfig(Arguments { kubeconfig, choice, .. }: &Arguments) -> anyhow::Result<PathBuf> {
+    let is_named = choice.is_given() || variable(CLUSTER_VARIABLE).is_some();
+    let is_one_file = |list: &OsString| std::env::split_paths(list).count() == 1;
+    let of_kubectl = variable("KUBECONFIG").filter(|list| !is_named && is_one_file(list));
+    if let Some(path) = kubeconfig.clone().or(of_kubectl.map(PathBuf::from)) {
+        eprintln!("{ANNOUNCEMENT}the current context of {}", path.display());
+        return Ok(path);
+    }
+    if choice.explicit()?.is_none()
+        && let Some(cluster) = Places::of_user()?.of_current_context()?
+        && cluster.is_running()
+    {
+        let chosen = Chosen { cluster, reason: Reason::Context, warning: None };
+        return Ok(chosen.announce().kubeconfig());
+    }
+    Ok(choice.existing(Intent::Use)?.kubeconfig())
+}
+
+async fn judge(
+    arguments: &Arguments,
+    kubeconfig: &Path,
+) -> anyhow::Result<(Option<Box<str>>, Vec<Verdict>)> {
     let Arguments { name, namespace, .. } = arguments;
     let configuration = read_configuration(arguments.config.as_deref())?;
-    let path = match &arguments.kubeconfig {
-        Some(path) => path.clone(),
-        None => crate::data_dir::default_data_dir()?.join("admin.kubeconfig"),
-    };
-    let client = Kubeconfig::read(&path).context("--kubeconfig")?.client("coracle")?;
+    let client = Kubeconfig::read(kubeconfig).context("--kubeconfig")?.client("coracle")?;
     let pod = Api::<Pod>::namespaced(client.clone(), namespace)
         .get_opt(name)
         .await

@@ -1,34 +1,26 @@
 //! `coracle version`: versions of the binary and of its APIs.
 
-use clap::ValueEnum;
+use lifecycle::output::{Format, OutputFlag};
 use serde_json::json;
-
-#[derive(Clone, Copy, Debug, Default, ValueEnum)]
-enum Output {
-    #[default]
-    Text,
-    Json,
-}
 
 /// Arguments of `coracle version`. Its help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Output format
-    #[arg(short, long, value_enum, default_value_t)]
-    output: Output,
+    #[command(flatten)]
+    format: OutputFlag,
 }
 
 pub const CORACLE: &str = env!("CARGO_PKG_VERSION");
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (kubernetes, etcd) = (apiserver::GIT_VERSION, store::ETCD_VERSION);
-    match arguments.output {
-        Output::Text => {
+    match arguments.format.output {
+        Format::Text => {
             println!("coracle {CORACLE}");
             println!("Kubernetes API {kubernetes}");
             println!("etcd API {etcd}");
         }
-        Output::Json => {
+        Format::Json => {
             let version = json!({
                 "coracle": CORACLE,
                 "kubernetes": kubernetes,

@@ -81,7 +81,8 @@ fn commands_end_quietly_if_their_output_is_closed() {
         let mut command = Command::new(env!("CARGO_BIN_EXE_coracle"));
         command.args(args).stdout(writer).stderr(Stdio::piped());
         let output = command.output().expect("the binary runs");
-        assert_eq!(text(&output.stderr), "", "{args:?}");
+        let said = text(&output.stderr);
+        assert!(said.lines().all(|line| line.starts_with("using ")), "{args:?}: {said}");
         assert_eq!(output.status.signal(), Some(13), "{args:?}: {}", output.status);
     }
 }

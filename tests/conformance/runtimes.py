@@ -25,6 +25,7 @@ conf_dir = "{home}/net.d"
 
 
 def containers(_host, options, data):
+    data.mkdir(mode=0o700, exist_ok=True)
     run(options.binary, "image", "import", "--data-dir", data, data.parent / "images.tar")
     return ["--runtime", "containers"]
 

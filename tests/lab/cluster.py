@@ -24,6 +24,7 @@ class Cluster:
         if images:
             archive = lab.work / "images.tar"
             save(archive, images)
+            self.data.mkdir(mode=0o700, exist_ok=True)
             run(binary, "image", "import", "--data-dir", self.data, archive)
             archive.unlink()
         lab.callback(self.host.remove_pods, binary, self.data)

@@ -120,6 +120,7 @@ def image():
 def prepare_runtime(host, binary, stock):
     """Imports the image, and returns the kubelet's flags."""
     if "kubelet" not in stock:
+        Path("kubelet").mkdir(mode=0o700, exist_ok=True)
         run(binary, "image", "import", "--data-dir=kubelet", "image.tar")
         host.lab.callback(host.remove_pods, binary, Path("kubelet"))
         return f"{KUBELET} --runtime=containers --no-proxy"

@@ -27,10 +27,18 @@ pub struct Progress {
 impl Progress {
     /// `work` reads like "pulling nginx:1".
     pub fn start(work: impl Into<String>) -> Self {
+        let progress = Self::on_terminal(work);
+        if progress.bar.is_hidden() {
+            eprintln!("{} ...", progress.bar.message());
+        }
+        progress
+    }
+
+    /// As [`Self::start`], for work of which the command has printed a line already.
+    pub fn on_terminal(work: impl Into<String>) -> Self {
         let bar = ProgressBar::new_spinner().with_style(style(WAITING)).with_message(work.into());
-        match bar.is_hidden() {
-            true => eprintln!("{} ...", bar.message()),
-            false => bar.enable_steady_tick(TICK),
+        if !bar.is_hidden() {
+            bar.enable_steady_tick(TICK);
         }
         Self { bar, last_line: AtomicU64::new(0) }
     }
@@ -45,6 +53,26 @@ impl Progress {
     pub fn set_total(&self, bytes: u64) {
         self.bar.set_length(bytes);
         self.bar.set_style(style(MEASURED));
+    }
+
+    /// Shows `done` of `total` bytes.
+    pub fn set(&self, done: u64, total: u64) {
+        if self.bar.length() != Some(total) {
+            self.set_total(total);
+        }
+        self.add(done.saturating_sub(self.bar.position()));
+    }
+
+    /// Goes on with a spinner for the next piece of work, unless that is shown already.
+    pub fn turn_to(&self, work: &str) {
+        if self.bar.message() == work {
+            return;
+        }
+        self.bar.set_style(style(WAITING));
+        self.bar.set_message(work.to_owned());
+        if self.bar.is_hidden() {
+            eprintln!("{work} ...");
+        }
     }
 
     /// Counts bytes that are done.

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use container_runtime::containers::leftovers::Leftover;
+use lifecycle::choice::{ClusterChoice, Intent, parse_name};
 
 use super::record;
 use super::record::Entry;
@@ -16,24 +17,20 @@ use crate::host::runtime::block_on;
 /// Flags of `coracle clean`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Stop the pods that the killed cluster of this directory has left running; its data stays [DIR
-    /// defaults to that of `coracle up`]
+    /// Stop the pods that the killed cluster of this name has left running; its data stays
+    #[arg(long, value_name = "NAME", value_parser = parse_name, conflicts_with = "data_dir")]
+    cluster: Option<String>,
+    /// The same for the cluster of this directory [without DIR: the cluster that other commands take]
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     data_dir: Option<Option<PathBuf>>,
 }
 
-pub fn run(arguments: Arguments) -> anyhow::Result<()> {
-    match arguments.data_dir {
-        Some(directory) => {
-            let from_environment = || std::env::var_os("CORACLE_DATA_DIR").map(PathBuf::from);
-            let directory = match directory.or_else(from_environment) {
-                Some(directory) => std::path::absolute(directory)?,
-                None => crate::data_dir::default_data_dir()?,
-            };
-            clean_directory(&directory)
-        }
-        None => block_on(clean_host()),
+pub fn run(Arguments { cluster, data_dir }: Arguments) -> anyhow::Result<()> {
+    if cluster.is_none() && data_dir.is_none() {
+        return block_on(clean_host());
     }
+    let chosen = ClusterChoice { cluster, data_dir: data_dir.flatten() }.decide(Intent::Destroy)?;
+    clean_directory(&chosen.announce().data_dir)
 }
 
 /// Removes what all dead clusters have left.

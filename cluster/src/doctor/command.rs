@@ -1,45 +1,44 @@
 //! Arguments and report of `coracle doctor`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use anyhow::{Context, bail};
+use anyhow::bail;
+use lifecycle::choice::{ClusterChoice, Intent};
 use lifecycle::data_dir;
+use lifecycle::output::OutputFlag;
 use serde_json::json;
 
 use super::finding::{Finding, Status};
 use super::{clock, cluster, containers, disk, firewall, kernel, ports, proxies, routes};
 use crate::exit::Usage;
-use crate::flags::Format;
 use crate::node::pod_network::PodNetwork;
 
 /// Flags of `coracle doctor`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// The cluster's data directory [default: as for `coracle up`]
-    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
     /// Check the host alone, and start no pod
     #[arg(long)]
     host_only: bool,
-    /// Output format
-    #[arg(short, long, value_enum, default_value_t)]
-    output: Format,
+    #[command(flatten)]
+    format: OutputFlag,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let path = crate::data_dir::or_default(arguments.data_dir.clone())?;
-    let path =
-        std::path::absolute(&path).with_context(|| format!("cannot use {}", path.display()))?;
+    let chosen = arguments.choice.decide(Intent::Use)?;
+    let path = chosen.cluster.data_dir.clone();
     let is_missing = path.try_exists().is_ok_and(|exists| !exists);
-    if is_missing && arguments.data_dir.is_some() && !arguments.host_only {
+    if is_missing && chosen.reason.is_explicit() && !arguments.host_only {
         bail!(Usage(format!(
             "{} does not exist; with --host-only the place is checked for a new cluster",
             path.display()
         )));
     }
+    chosen.announce();
     let mut findings = Vec::new();
     examine(&path, arguments.host_only, &mut |finding| {
-        if arguments.output == Format::Text {
+        if !arguments.format.is_json() {
             println!("{finding}");
         }
         findings.push(finding);
@@ -47,7 +46,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let count = |status| findings.iter().filter(|finding| finding.status == status).count();
     let (problems, warnings) = (count(Status::Problem), count(Status::Warning));
     let summary = format!("{}, {}", counted(problems, "problem"), counted(warnings, "warning"));
-    if arguments.output == Format::Json {
+    if arguments.format.is_json() {
         let report = json!({"dataDir": path.to_string_lossy(), "problems": problems, "warnings": warnings, "checks": findings});
         println!("{report:#}");
     } else if problems == 0 {
@@ -57,6 +56,13 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         bail!("found {summary}");
     }
     Ok(())
+}
+
+/// The text of `--host-only`. To be called before any thread exists.
+pub fn host_report(path: &Path) -> String {
+    let mut text = String::new();
+    examine(path, true, &mut |finding| text += &format!("{finding}\n"));
+    text
 }
 
 fn examine(path: &Path, host_only: bool, report: &mut dyn FnMut(Finding)) {

@@ -2,16 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, bail, ensure};
 use clap::Subcommand;
 use container_runtime::image::{Reference, Store};
 use kubelet_lite::RuntimeKind;
+use lifecycle::choice::{ClusterChoice, Intent, LocalCluster};
+use lifecycle::output::OutputFlag;
 
 use super::archive::{Archive, Engine};
 use super::import;
-use super::list::{Output, list};
+use super::list::list;
 use super::pull::Pulls;
-use crate::data_dir::{AGENT_KUBECONFIG, images_path, or_default, runtime_path};
+use crate::data_dir::{AGENT_KUBECONFIG, images_path, runtime_path};
 use crate::host::rootless;
 use crate::host::runtime::block_on;
 use crate::node::registries::RegistryOptions;
@@ -19,21 +21,20 @@ use crate::node::registries::RegistryOptions;
 /// Flags of `coracle image`. The command's help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// The cluster's data directory [default: as for `coracle up`]
-    #[arg(long, global = true, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
     #[command(subcommand)]
     command: Command,
 }
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Import images from OCI-layout or `docker save` archives (.tar, .tar.gz, .tar.zst)
+    /// Import images for all nodes, from Docker, Podman or archives (.tar, .tar.gz, .tar.zst)
     Import {
-        /// Archives to read, - for the standard input; with --from, names of images
-        #[arg(required = true, value_name = "FILE")]
+        /// Images of Docker or Podman, OCI-layout or `docker save` archives, or - for the standard input
+        #[arg(required = true, value_name = "IMAGE|FILE")]
         files: Vec<PathBuf>,
-        /// Take the images from this engine
+        /// Take the images from this engine [default: a file of that name, else the engine that has it]
         #[arg(long, value_enum, value_name = "ENGINE")]
         from: Option<Engine>,
         #[command(flatten)]
@@ -57,8 +58,8 @@ enum Command {
     },
     /// List the images that pods can use without a registry
     List {
-        #[arg(short, long, value_enum, default_value_t)]
-        output: Output,
+        #[command(flatten)]
+        format: OutputFlag,
     },
     /// Remove images by reference or id
     Remove {
@@ -74,19 +75,26 @@ struct Target {
     container_runtime_endpoint: Option<PathBuf>,
 }
 
-pub fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let data_dir = or_default(arguments.data_dir)?;
-    match arguments.command {
+/// All nodes of a cluster's process share one store, so nothing is done node by node.
+pub fn run(Arguments { choice, command }: Arguments) -> anyhow::Result<()> {
+    match command {
         Command::Import { files, from, target } => {
             // Engines start before this process leaves the user's own namespaces.
-            let archives = files.iter().map(|name| Archive::open(name, from));
-            let archives = archives.collect::<anyhow::Result<Vec<_>>>()?;
-            match target.container_runtime_endpoint {
-                Some(socket) => import::into_cri(&socket, archives),
-                None => import::into_store(&open_to_change(&data_dir)?, archives),
+            let open = || -> anyhow::Result<Vec<Archive>> {
+                files.iter().map(|name| Archive::open(name, from)).collect()
+            };
+            if let Some(socket) = target.container_runtime_endpoint {
+                return import::into_cri(&socket, open()?);
             }
+            let (data_dir, archives) = (choose_to_fill(&choice)?, open()?);
+            import::into_store(&open_to_change(&data_dir)?, archives)
         }
         Command::Pull { images, registries, target } => {
+            let data_dir = match target.container_runtime_endpoint {
+                // Only its credentials count.
+                Some(_) => choice.decide(Intent::Use)?.cluster.data_dir,
+                None => choose_to_fill(&choice)?,
+            };
             let root = kubelet_root(&data_dir);
             let pulls = Pulls { images: &images, options: &registries, root: &root };
             if let Some(socket) = target.container_runtime_endpoint {
@@ -98,11 +106,55 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
             block_on(pulls.run_in_store(&store))
         }
         Command::Export { image, file } => {
-            open(&data_dir)?.export(&image, &file).with_context(|| format!("cannot export {image}"))
+            let store = open(&choose(&choice, Intent::Use)?.data_dir)?;
+            store.export(&image, &file).with_context(|| format!("cannot export {image}"))
         }
-        Command::List { output } => list(&open(&data_dir)?, output),
-        Command::Remove { images } => remove(&open_to_change(&data_dir)?, &images),
+        Command::List { format } => {
+            let data_dir = choose(&choice, Intent::Use)?.data_dir;
+            let images = if has_images(&data_dir)? { open(&data_dir)?.list()? } else { Vec::new() };
+            list(&images, format)
+        }
+        Command::Remove { images } => {
+            let data_dir = choose(&choice, Intent::Destroy)?.data_dir;
+            ensure!(has_images(&data_dir)?, "{} has no images", data_dir.display());
+            remove(&open_to_change(&data_dir)?, &images)
+        }
     }
+}
+
+/// Images may precede the first start, so the cluster need not exist.
+fn choose(choice: &ClusterChoice, intent: Intent) -> anyhow::Result<LocalCluster> {
+    let chosen = choice.decide(intent)?;
+    chosen.refuse_mistyped()?;
+    Ok(chosen.announce())
+}
+
+/// The data directory that gets images. Tells if no pod would find them there.
+fn choose_to_fill(choice: &ClusterChoice) -> anyhow::Result<PathBuf> {
+    let cluster = choose(choice, Intent::Use)?;
+    let endpoint = cluster.running_with("--container-runtime-endpoint");
+    let runtime = cluster.running_with("--runtime");
+    if endpoint.is_some() || runtime.as_deref() == Some("cri") {
+        let endpoint = endpoint.as_deref().unwrap_or("URL");
+        bail!(
+            "the pods of this cluster run in a CRI runtime, which has its own images; add \
+             --container-runtime-endpoint {endpoint}"
+        );
+    }
+    if let Some(runtime @ ("hollow" | "none")) = runtime.as_deref() {
+        eprintln!("note: the cluster runs with --runtime {runtime}, so its pods use no images");
+    }
+    // That of a kubelet alone has no mark, but sandboxes.
+    if !cluster.exists() && !runtime_path(&cluster.data_dir).join("sandboxes").exists() {
+        eprintln!("note: no cluster has started there yet; the first one will have the images");
+    }
+    Ok(cluster.data_dir)
+}
+
+/// Opening a store would create it.
+fn has_images(data_dir: &Path) -> anyhow::Result<bool> {
+    let found = images_path(data_dir).try_exists();
+    found.with_context(|| format!("cannot open the images of {}", data_dir.display()))
 }
 
 /// An agent's data directory is that of its kubelet.

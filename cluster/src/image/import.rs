@@ -7,7 +7,8 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, bail, ensure};
 use container_runtime::cri::ImageService;
-use container_runtime::image::{Store, decompress};
+use container_runtime::image::{self, ImageRecord, Reference, Store, decompress};
+use lifecycle::progress::Progress;
 
 use super::archive::Archive;
 use super::list::names;
@@ -15,12 +16,28 @@ use crate::host::runtime::block_on;
 
 pub(super) fn into_store(store: &Store, archives: Vec<Archive>) -> anyhow::Result<()> {
     archives.into_iter().try_for_each(|archive| {
+        let wanted = archive.image().map(Reference::to_string);
         archive.read(|file, name| {
-            for image in store.import_from(file, name, |_| {})? {
+            for image in import(store, file, name)? {
                 println!("imported {}", names(&image));
+                if wanted.as_ref().is_some_and(|wanted| !image.references.contains(wanted))
+                    && let Some(name) = image.references.first()
+                {
+                    eprintln!("note: pods must name it {name}, as its engine does");
+                }
             }
             Ok(())
         })
+    })
+}
+
+fn import(store: &Store, file: File, name: &Path) -> Result<Vec<ImageRecord>, image::Error> {
+    let progress = Progress::start(format!("reading {}", name.display()));
+    store.import_from(file, name, |step| match step {
+        // A pipe has no size.
+        image::Progress::Reading { total: 0, .. } => {}
+        image::Progress::Reading { done, total } => progress.set(done, total),
+        image::Progress::Unpacking { .. } => progress.turn_to("unpacking its layers"),
     })
 }
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use container_runtime::image::{self, Credentials, HELLO_REFERENCE, Reference, Store};
 use kubelet_lite::pod::credentials::pull_with;
 use kubelet_lite::runtime::{Error, PullAuth};
+use lifecycle::progress::Progress;
 
 use super::import::connect;
 use crate::node::registries::RegistryOptions;
@@ -53,7 +54,9 @@ impl Pulls<'_> {
             anyhow::ensure!(name != HELLO_REFERENCE, "{name} is built in, and in no registry");
             let (credentials, faults) = node.find(&name, self.root, None).await;
             let attempt = |auth| pull(reference.clone(), auth);
+            let progress = Progress::start(format!("pulling {name}"));
             let (id, _) = pull_with(&name, &credentials, &faults, attempt).await?;
+            drop(progress);
             println!("pulled {name} ({id})");
         }
         Ok(())

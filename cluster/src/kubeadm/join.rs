@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 use certs::{Credentials, Kubeconfig, ServerTrust};
+use lifecycle::progress::Progress;
 use objects::fields::{flag, items, text};
 use serde_json::{Value, json};
 
@@ -61,7 +62,8 @@ pub fn run(arguments: &arguments::Join) -> anyhow::Result<()> {
 impl Join {
     fn new(arguments: &arguments::Common, mut config: Configuration) -> anyhow::Result<Self> {
         let host = Host::new(arguments.data_dir.as_ref())?;
-        let discovered = discover(&config).context("discovery")?;
+        let discovered = Progress::during("looking for the cluster", || discover(&config));
+        let discovered = discovered.context("discovery")?;
         let Discovered { server, authorities, token } = &discovered;
         let cluster = Cluster::at(
             server,

@@ -7,6 +7,8 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
+use lifecycle::process::output;
+use lifecycle::progress::Progress;
 
 use super::config::Configuration;
 use super::host::Host;
@@ -24,15 +26,8 @@ fn coracle(host: &Host, words: &[&str]) -> anyhow::Result<Command> {
 }
 
 /// Runs a command to its end, and returns its output.
-pub fn call(host: &Host, words: &[&str]) -> anyhow::Result<Vec<u8>> {
+pub fn call(host: &Host, words: &[&str]) -> anyhow::Result<String> {
     output(&mut coracle(host, words)?)
-}
-
-fn output(command: &mut Command) -> anyhow::Result<Vec<u8>> {
-    let output = command.output()?;
-    let error = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{}", error.trim().trim_start_matches("error: "));
-    Ok(output.stdout)
 }
 
 fn has_unit(host: &Host) -> bool {
@@ -74,6 +69,7 @@ pub fn start(
 ) -> anyhow::Result<()> {
     let arguments: Vec<&str> = words.iter().map(String::as_str).collect();
     let log = host.data_dir.join(LOG);
+    let progress = Progress::start(format!("waiting for the {}", words[0]));
     let (mut child, place) = if has_unit(host) {
         call(host, &[&["install"], &arguments[..]].concat())?;
         (None, "`journalctl -u 'coracle*'`".to_owned())
@@ -96,6 +92,7 @@ pub fn start(
         );
         std::thread::sleep(CHECK_EVERY);
     }
+    drop(progress);
     if child.is_some() {
         eprintln!(
             "note: it logs to {place}, and has no systemd unit; after a reboot run\n  {}",

@@ -1,8 +1,7 @@
 //! `reset`: takes this host out of its cluster, and deletes its data directory.
 
-use std::path::PathBuf;
-
 use anyhow::{Context, ensure};
+use lifecycle::choice::{ClusterChoice, DATA_DIR_VARIABLE, Intent, Reason};
 use serde_json::Value;
 
 use super::host::Host;
@@ -22,9 +21,8 @@ pub struct Arguments {
     /// `phase NAME` runs one phase
     #[arg(value_name = "phase NAME")]
     words: Vec<String>,
-    /// The --data-dir of `init` or `join`
-    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
     /// Do not ask
     #[arg(short, long)]
     force: bool,
@@ -39,7 +37,7 @@ pub struct Arguments {
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let skipped: Vec<&str> = arguments.skip_phases.iter().map(String::as_str).collect();
     let chosen = phases::select(PHASES, phases::split(&arguments.words, 0)?.0, &skipped)?;
-    let host = Host::new(arguments.data_dir.as_ref())?;
+    let host = choose(&arguments.choice)?;
     let directory = host.data_dir.display();
     if !host.data_dir.try_exists()? || eraser::contents(&host.data_dir)?.is_empty() {
         println!("nothing to reset in {directory}");
@@ -66,6 +64,19 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     phases::run(&chosen, &host)
 }
 
+fn choose(choice: &ClusterChoice) -> anyhow::Result<Host> {
+    let mut chosen = choice.decide(Intent::Destroy)?;
+    // Scripts reset a host before `init`, and mean no cluster that a user has made there.
+    if chosen.reason == Reason::Context {
+        chosen = choice.named_or_default()?;
+    }
+    let is_by_path =
+        choice.data_dir.is_some() || chosen.reason == Reason::Variable(DATA_DIR_VARIABLE);
+    let path = chosen.announce().data_dir;
+    let is_of_host = !is_by_path && path == crate::data_dir::default_data_dir()?;
+    Host::new((!is_of_host).then_some(&path))
+}
+
 fn leave(host: &Host) -> anyhow::Result<()> {
     // A member that vanishes still counts towards the others' quorum. They remove a stopped one too.
     let hint = "cannot leave, and this store may be needed for a quorum or have the only copy of a write; --skip-phases=remove-etcd-member resets anyway";
@@ -74,7 +85,7 @@ fn leave(host: &Host) -> anyhow::Result<()> {
     if is_needless || state.others.is_empty() && !process::is_running(host) {
         return Ok(());
     }
-    let servers: Vec<Value> = serde_json::from_slice(
+    let servers: Vec<Value> = serde_json::from_str(
         &process::call(host, &["server", "list", "-o", "json"]).context(hint)?,
     )?;
     if servers.len() > 1 && servers.iter().any(|server| server["name"] == state.name) {

@@ -1,19 +1,20 @@
 //! `coracle server` and its commands.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::{Context, bail, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::https::{Credentials, Kubeconfig};
+use lifecycle::choice::Intent;
+use lifecycle::output;
 use serde_json::{Value, json};
 
 use super::options::{Arguments, ClusterFlags, Command};
 use super::protocol::{Listed, call};
 use super::state::State;
 use super::{Server, recovery, witness};
-use crate::data_dir::or_default;
 use crate::host::runtime;
 use crate::supervisor::Supervisor;
 use crate::up::directory::DataDir;
@@ -48,31 +49,46 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// The way to the servers.
+enum Access {
+    Kubeconfig(PathBuf),
+    DataDir(PathBuf),
+}
+
+impl Access {
+    fn choose(flags: &ClusterFlags, intent: Intent) -> anyhow::Result<Self> {
+        Ok(match &flags.kubeconfig {
+            Some(path) => Self::Kubeconfig(path.clone()),
+            None => Self::DataDir(flags.own.choice.decide(intent)?.announce().data_dir),
+        })
+    }
+}
+
 async fn perform(command: Command) -> anyhow::Result<()> {
     match command {
-        Command::List { output, cluster } => {
-            let (_, servers) = list(&cluster).await?;
-            println!(
-                "{}",
-                if output == "json" {
-                    serde_json::to_string_pretty(&servers)?
-                } else {
-                    table(&servers)
-                }
-            );
+        Command::List { format, cluster } => {
+            let (_, servers) = list(&Access::choose(&cluster, Intent::Use)?).await?;
+            if format.is_json() {
+                return output::json(&servers);
+            }
+            println!("{}", table(&servers));
             Ok(())
         }
-        Command::Remove { name, cluster } => remove(&cluster, &name).await,
-        Command::Leave(cluster) => {
-            remove(&cluster, &own_name(&or_default(cluster.data_dir.clone())?)?).await
+        Command::Remove { name, cluster } => {
+            remove(&Access::choose(&cluster, Intent::Destroy)?, &name).await
+        }
+        Command::Leave(ClusterFlags { own, kubeconfig }) => {
+            let data_dir = own.choice.decide(Intent::Destroy)?.announce().data_dir;
+            let name = own_name(&data_dir)?;
+            remove(&kubeconfig.map_or(Access::DataDir(data_dir), Access::Kubeconfig), &name).await
         }
         Command::Kubeconfig(cluster) => {
-            let (admin, servers) = list(&cluster).await?;
+            let (admin, servers) = list(&Access::choose(&cluster, Intent::Use)?).await?;
             println!("{:#}", kubeconfig(&admin, &servers)?);
             Ok(())
         }
-        Command::Recover { data_dir } => {
-            let data_dir = or_default(data_dir)?;
+        Command::Recover(own) => {
+            let data_dir = own.choice.decide(Intent::Destroy)?.announce().data_dir;
             recovery::recover(&data_dir, &own_name(&data_dir)?).await
         }
     }
@@ -89,13 +105,12 @@ fn own_name(data_dir: &Path) -> anyhow::Result<String> {
 }
 
 /// Asks the kubeconfig's server, then the others that the data directory knows.
-async fn list(cluster: &ClusterFlags) -> anyhow::Result<(Kubeconfig, Vec<Listed>)> {
-    let (path, others) = match &cluster.kubeconfig {
-        Some(path) => (path.clone(), Vec::new()),
-        None => {
-            let data_dir = or_default(cluster.data_dir.clone())?;
-            own_name(&data_dir)?;
-            (data_dir.join("admin.kubeconfig"), State::read(&data_dir)?.others)
+async fn list(access: &Access) -> anyhow::Result<(Kubeconfig, Vec<Listed>)> {
+    let (path, others) = match access {
+        Access::Kubeconfig(path) => (path.clone(), Vec::new()),
+        Access::DataDir(data_dir) => {
+            own_name(data_dir)?;
+            (data_dir.join("admin.kubeconfig"), State::read(data_dir)?.others)
         }
     };
     let (mut admin, mut failures) = (Kubeconfig::read(&path)?, Vec::new());
@@ -106,8 +121,8 @@ async fn list(cluster: &ClusterFlags) -> anyhow::Result<(Kubeconfig, Vec<Listed>
             Err(error) => failures.push(format!("{}: {error:#}", admin.server)),
         }
     }
-    if cluster.kubeconfig.is_none()
-        && let Some(diagnosis) = recovery::diagnosis(&or_default(cluster.data_dir.clone())?).await
+    if let Access::DataDir(data_dir) = access
+        && let Some(diagnosis) = recovery::diagnosis(data_dir).await
     {
         bail!(diagnosis);
     }
@@ -118,8 +133,8 @@ async fn list(cluster: &ClusterFlags) -> anyhow::Result<(Kubeconfig, Vec<Listed>
 }
 
 /// Another server does it, because a removed one cannot finish.
-async fn remove(cluster: &ClusterFlags, name: &str) -> anyhow::Result<()> {
-    let (mut admin, servers) = list(cluster).await?;
+async fn remove(access: &Access, name: &str) -> anyhow::Result<()> {
+    let (mut admin, servers) = list(access).await?;
     let others = servers.into_iter().filter(|server| server.serving && server.name != name);
     let other = others.min_by_key(|server| server.role != "leader");
     admin.server = other

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::path::PathBuf;
 
+use lifecycle::choice::ClusterChoice;
+use lifecycle::output::OutputFlag;
 use serde_json::Value;
 
 use super::token::TokenFlags;
@@ -29,9 +31,8 @@ pub struct Arguments {
 pub enum Command {
     /// List the servers of the cluster
     List {
-        /// Output format
-        #[arg(short, long, value_parser = ["table", "json"], default_value = "table")]
-        output: String,
+        #[command(flatten)]
+        format: OutputFlag,
         #[command(flatten)]
         cluster: ClusterFlags,
     },
@@ -50,20 +51,23 @@ pub enum Command {
     ///
     /// It refuses while a quorum of the others is within reach. Writes that had not reached this server stay
     /// only in the directories of the others: keep these, and join the others with new ones.
-    Recover {
-        /// Data directory of the server [default: that of `coracle server`]
-        #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-        data_dir: Option<PathBuf>,
-    },
+    Recover(OwnChoice),
+}
+
+// A global flag would take the value that `server` itself has from the environment.
+#[derive(Debug, clap::Args)]
+#[command(mut_args(|flag| flag.global(false)))]
+pub struct OwnChoice {
+    #[command(flatten)]
+    pub choice: ClusterChoice,
 }
 
 #[derive(Debug, clap::Args)]
 pub struct ClusterFlags {
-    /// Data directory of a server [default: that of `coracle server`]
-    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    pub data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub own: OwnChoice,
     /// Kubeconfig with a certificate in system:masters [default: admin.kubeconfig in the data directory]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "cluster")]
     pub kubeconfig: Option<PathBuf>,
 }
 

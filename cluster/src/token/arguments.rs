@@ -2,8 +2,11 @@
 //!
 //! Tokens have no parsers for clap, which would print a refused one.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+use lifecycle::choice::{ClusterChoice, Intent};
+use lifecycle::output::OutputFlag;
 
 use crate::exit::Usage;
 use crate::flags::duration_or_zero;
@@ -14,11 +17,10 @@ use super::secret::{DEFAULT_GROUP, Token, USAGES};
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
     /// Kubeconfig of an administrator [default: admin.kubeconfig in the data directory]
-    #[arg(long, global = true, value_name = "FILE")]
+    #[arg(long, global = true, value_name = "FILE", conflicts_with = "cluster")]
     kubeconfig: Option<PathBuf>,
-    /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
-    #[arg(long, global = true, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
     #[command(subcommand)]
     pub command: Command,
 }
@@ -32,6 +34,8 @@ pub enum Command {
         /// On a server, also show the tokens of servers and of the witness, without their secrets
         #[arg(long)]
         all: bool,
+        #[command(flatten)]
+        format: OutputFlag,
     },
     /// Delete tokens, given as ids or whole tokens
     Delete {
@@ -78,20 +82,28 @@ impl Create {
 }
 
 impl Arguments {
-    pub fn data_dir(&self) -> anyhow::Result<PathBuf> {
-        crate::data_dir::or_default(self.data_dir.clone())
+    /// The directory with the token files of the server that `kubeconfig` leads to.
+    pub fn data_dir(&self, kubeconfig: &Path) -> anyhow::Result<PathBuf> {
+        match self.kubeconfig {
+            Some(_) => Ok(self.choice.named_or_default()?.announce().data_dir),
+            None => Ok(base::file::parent(kubeconfig).to_owned()),
+        }
     }
 
     pub fn kubeconfig(&self) -> anyhow::Result<PathBuf> {
         if let Some(path) = &self.kubeconfig {
             return Ok(path.clone());
         }
-        let path = self.data_dir()?.join("admin.kubeconfig");
+        let chosen = self.choice.decide(match self.command {
+            Command::Delete { .. } | Command::Rotate(_) => Intent::Disrupt,
+            Command::Create(_) | Command::List { .. } | Command::Generate => Intent::Use,
+        })?;
+        let path = chosen.cluster.kubeconfig();
         if path.exists() {
-            return Ok(path);
+            return Ok(chosen.announce().kubeconfig());
         }
         let path = path.display();
-        Err(Usage(format!("there is no {path}: name a kubeconfig with --kubeconfig, or the cluster's directory with --data-dir")).into())
+        Err(Usage(format!("there is no {path}: name a kubeconfig with --kubeconfig, or the cluster with --cluster or --data-dir")).into())
     }
 }
 

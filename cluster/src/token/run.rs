@@ -8,11 +8,15 @@ use client::light::Secret;
 use comfy_table::Table;
 use kube::Api;
 use kube::api::{DeleteParams, ListParams};
+use lifecycle::output::{self, OutputFlag};
+use serde_json::json;
 
 use super::arguments::{Arguments, Command, Create, ids};
 use super::secret;
 use super::secret::{GROUP_PREFIX, Token};
 use crate::kubeadm::join_command;
+
+const NEVER: &str = "<never>";
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     // Wrong usage is reported before the cluster is looked for.
@@ -25,18 +29,20 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Command::Delete { tokens } => _ = ids(tokens)?,
         Command::List { .. } | Command::Rotate(_) => {}
     }
-    let kubeconfig = Kubeconfig::read(&arguments.kubeconfig()?)?;
+    let path = arguments.kubeconfig()?;
+    let kubeconfig = Kubeconfig::read(&path)?;
     crate::host::runtime::block_on(async {
         let client = kubeconfig.client("coracle")?;
         let secrets = Api::namespaced(client.clone(), "kube-system");
         match &arguments.command {
             Command::Create(create) => create_token(&client, create, &kubeconfig).await,
-            Command::List { all: false } => list(&secrets, &[]).await,
-            Command::List { all: true } => {
-                list(&secrets, &crate::server::file_tokens(&arguments.data_dir()?)?).await
+            Command::List { all: false, format } => list(&secrets, &[], *format).await,
+            Command::List { all: true, format } => {
+                let files = crate::server::file_tokens(&arguments.data_dir(&path)?)?;
+                list(&secrets, &files, *format).await
             }
             Command::Delete { tokens } => delete(&secrets, &ids(tokens)?).await,
-            Command::Rotate(rotate) => rotate.run(&arguments.data_dir()?, &kubeconfig).await,
+            Command::Rotate(rotate) => rotate.run(&arguments.data_dir(&path)?, &kubeconfig).await,
             Command::Generate => Ok(()),
         }
     })
@@ -69,24 +75,37 @@ async fn create_token(
     Ok(())
 }
 
-async fn list(secrets: &Api<Secret>, files: &[[String; 3]]) -> anyhow::Result<()> {
+async fn list(
+    secrets: &Api<Secret>,
+    files: &[[String; 3]],
+    format: OutputFlag,
+) -> anyhow::Result<()> {
     let selected = ListParams::default().fields(&format!("type={}", secret::TYPE));
     let tokens = secrets.list(&selected).await.context("cannot list tokens")?;
-    let mut table = Table::new();
-    table.load_preset(comfy_table::presets::NOTHING);
-    table.set_header(["TOKEN", "EXPIRES", "DESCRIPTION", "EXTRA GROUPS"]);
+    let mut rows = Vec::new();
     for found in tokens {
         let field = |key| secret::field(&found, key);
         let token = format!("{}.{}", field("token-id"), field("token-secret"));
         let expires = match field("expiration").as_str() {
-            "" => "<never>".to_owned(),
+            "" => NEVER.to_owned(),
             expiration => expiration.to_owned(),
         };
-        table.add_row([token, expires, field("description"), field("auth-extra-groups")]);
+        rows.push([token, expires, field("description"), field("auth-extra-groups")]);
     }
-    for row in files {
-        table.add_row(row.clone());
+    for [name, expires, description] in files.iter().cloned() {
+        rows.push([name, expires, description, String::new()]);
     }
+    if format.is_json() {
+        let object = |[token, expires, description, groups]: &[String; 4]| {
+            let expires = Some(expires).filter(|expires| *expires != NEVER);
+            let groups: Vec<&str> = groups.split_terminator(',').collect();
+            json!({"token": token, "expires": expires, "description": description, "groups": groups})
+        };
+        return output::json(&rows.iter().map(object).collect::<Vec<_>>());
+    }
+    let mut table = Table::new();
+    table.load_preset(comfy_table::presets::NOTHING);
+    table.set_header(["TOKEN", "EXPIRES", "DESCRIPTION", "EXTRA GROUPS"]).add_rows(rows);
     println!("{table}");
     Ok(())
 }

@@ -6,9 +6,13 @@ use std::time::{Duration, Instant};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use serde_json::json;
 
 use super::Source;
 use super::create::{Backup, Extras};
+use crate::choice::{ClusterChoice, Intent};
+use crate::output::OutputFlag;
+use crate::progress::Progress;
 use crate::repository::{Location, Repository};
 use crate::{Host, files, output};
 
@@ -16,16 +20,16 @@ use crate::{Host, files, output};
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
-#[command(args_conflicts_with_subcommands = true)]
+// The subcommands work on backups, and would ignore a cluster.
+#[command(args_conflicts_with_subcommands = true, mut_args(|flag| flag.global(false)))]
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// File to write [default: coracle-TIME.tar.gz]
     #[arg(conflicts_with_all = ["repository", "keep", "every"])]
     file: Option<PathBuf>,
-    /// Data directory of the cluster [default: that of `coracle up`]
-    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
     #[command(flatten)]
     extras: Extras,
     #[command(flatten)]
@@ -41,7 +45,12 @@ pub struct Arguments {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// List the backups of a repository, the latest last
-    List(Location),
+    List {
+        #[command(flatten)]
+        location: Location,
+        #[command(flatten)]
+        format: OutputFlag,
+    },
     /// Read a whole backup and check its checksums
     Verify(Source),
     /// Remove old backups of a repository, and the data that only they use
@@ -56,15 +65,23 @@ enum Command {
 
 pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     match &arguments.command {
-        Some(Command::List(location)) => list(&location.open()?),
-        Some(Command::Verify(source)) => source.verify().map(|found| println!("intact: {found}")),
+        Some(Command::List { location, format }) => list(&location.open()?, *format),
+        Some(Command::Verify(source)) => {
+            let found = Progress::during("checking the backup", || source.verify());
+            found.map(|found| println!("intact: {found}"))
+        }
         Some(Command::Prune { location, keep }) => prune(&location.open()?, *keep),
         None => create(arguments, host),
     }
 }
 
 fn create(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
-    let data_dir = host.data_dir(arguments.data_dir.as_deref())?;
+    let cluster = match arguments.every {
+        // A service starts before its cluster, and must not take another for that reason.
+        Some(_) => arguments.choice.named_or_default()?.announce(),
+        None => arguments.choice.existing(Intent::Use)?,
+    };
+    let data_dir = cluster.data_dir;
     if arguments.extras.volumes {
         (host.enter_user_namespace)(&data_dir);
     }
@@ -117,13 +134,19 @@ fn prune(repository: &Repository, keep: NonZeroUsize) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn list(repository: &Repository) -> anyhow::Result<()> {
-    let mut rows = Vec::new();
+fn list(repository: &Repository, format: OutputFlag) -> anyhow::Result<()> {
+    let (mut rows, mut objects) = (Vec::new(), Vec::new());
     for name in repository.names()? {
         let index = repository.index(&name)?;
+        objects.push(json!({
+            "name": name, "sizeBytes": index.size, "addedBytes": index.added, "content": index.content,
+        }));
         rows.push(vec![name, output::size(index.size), output::size(index.added), index.content]);
     }
     anyhow::ensure!(!rows.is_empty(), "--repository has no backup");
+    if format.is_json() {
+        return output::json(&objects);
+    }
     output::table(&["NAME", "SIZE", "ADDED", "CONTENT"], rows);
     Ok(())
 }

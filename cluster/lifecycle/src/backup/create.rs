@@ -11,6 +11,7 @@ use super::manifest::{self, CONFIG, DATA, MANIFEST, Manifest, SNAPSHOT};
 use super::snapshot;
 use crate::command_line::CommandLine;
 use crate::data_dir::{self, IMAGES, VOLUMES};
+use crate::progress::Progress;
 use crate::{Host, files};
 
 /// Entries of a data directory in every backup, beside kubeadm's `*.conf`.
@@ -52,7 +53,8 @@ impl Backup {
         anyhow::ensure!(!data_dir::is_agent(path), "this is an agent; back up one of the servers");
         let scratch = files::scratch()?;
         let file = scratch.path().join(SNAPSHOT);
-        snapshot::save(path, &file, SnapshotFormat::Coracle)?;
+        let save = || snapshot::save(path, &file, SnapshotFormat::Coracle);
+        Progress::during("taking a snapshot of the store", save)?;
         let status = store::snapshot::status(&file)?;
         let pid = data_dir::holder(path);
         let mut arguments = arguments(path, pid)?;
@@ -79,7 +81,9 @@ impl Backup {
     }
 
     pub fn write(&self, output: &mut dyn Write) -> anyhow::Result<()> {
-        let (mut archive, data) = (Archive::new(output), Path::new(DATA));
+        let progress = Progress::start("writing the backup");
+        let mut output = progress.count(output);
+        let (mut archive, data) = (Archive::new(&mut output), Path::new(DATA));
         let path = &self.manifest.data_dir;
         for name in [MANIFEST, SNAPSHOT] {
             archive.add(&self.scratch.path().join(name), Path::new(name), Owner::Cluster)?;

@@ -8,6 +8,7 @@ use anyhow::{Context, bail, ensure};
 use store::Embedded;
 use store::snapshot::SnapshotFormat;
 
+use crate::choice::{CLUSTER_VARIABLE, DATA_DIR_VARIABLE};
 use crate::command_line::CommandLine;
 use crate::files::{self, cannot};
 use crate::{data_dir, process, wait};
@@ -30,7 +31,8 @@ fn save_running(path: &Path, pid: u32, file: &Path, format: SnapshotFormat) -> a
     let arguments = CommandLine::of_process(pid)?;
     let save = || {
         let mut ctl = process::coracle(&process::own_binary(), &["ctl", "snapshot", "save"]);
-        ctl.arg(file);
+        // They may name another cluster than the one of an external etcd.
+        ctl.arg(file).env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
         ctl
     };
     let Some(servers) = arguments.value("--etcd-servers") else {

@@ -1,18 +1,16 @@
 //! The flags and variables that name a cluster.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail, ensure};
 
 use super::local::{LocalCluster, Places, parse_name, unnamed};
 use super::rule::{self, Chosen, Facts, Intent, Reason, State};
-use crate::files;
+use crate::{data_dir, files};
 
 pub const CLUSTER_VARIABLE: &str = "CORACLE_CLUSTER";
 pub const DATA_DIR_VARIABLE: &str = "CORACLE_DATA_DIR";
-/// Start of the line that tells the choice.
-pub const ANNOUNCEMENT: &str = "using ";
 
 // The variables are not clap's, for which one of them would conflict with the other's flag. A doc comment
 // here would become the help of the commands.
@@ -55,6 +53,15 @@ impl ClusterChoice {
         Ok(Chosen { cluster, reason, warning: None })
     }
 
+    /// As [`Self::decide`], for a command that makes a cluster or outlives the user's shell: kubectl's
+    /// context only gives a warning.
+    pub fn named_or_default(&self) -> anyhow::Result<Chosen> {
+        let Some((cluster, reason)) = self.explicit()? else {
+            return Ok(rule::default(survey(&Places::of_user()?)?));
+        };
+        Ok(Chosen { cluster, reason, warning: None })
+    }
+
     /// The cluster that the flags name, or else the variables.
     pub fn explicit(&self) -> anyhow::Result<Option<(LocalCluster, Reason)>> {
         let (name, path) = (variable(CLUSTER_VARIABLE), variable(DATA_DIR_VARIABLE));
@@ -72,9 +79,12 @@ impl ClusterChoice {
             Some(places) => find(places, name),
             None => Err(anyhow!("without HOME no cluster has a name; use --data-dir")),
         };
-        let by_path = |path: PathBuf| match places {
-            Some(places) => places.at(&path),
-            None => Ok(unnamed(std::path::absolute(path)?)),
+        let by_path = |path: PathBuf| -> anyhow::Result<LocalCluster> {
+            let data_dir = std::path::absolute(path)?;
+            let Some(places) = places else { return Ok(unnamed(data_dir)) };
+            // A link is not resolved: objects and backups have the path as the cluster was given it.
+            let known = places.at(&data_dir)?;
+            Ok(LocalCluster { data_dir, ..known })
         };
         match (&self.cluster, &self.data_dir) {
             (Some(_), Some(_)) => bail!("--cluster and --data-dir exclude each other; use one"),
@@ -85,7 +95,7 @@ impl ClusterChoice {
         let named = name.map(|name| by_name(&name.to_string_lossy())).transpose();
         let named = named.map_err(|error| error.context(format!("${CLUSTER_VARIABLE}")))?;
         Ok(match (named, path.map(|path| by_path(path.into())).transpose()?) {
-            (Some(named), Some(placed)) if named != placed => bail!(
+            (Some(named), Some(placed)) if named.name != placed.name => bail!(
                 "${CLUSTER_VARIABLE} names {named}, and ${DATA_DIR_VARIABLE} {placed}; unset one, or \
                  choose with --cluster or --data-dir"
             ),
@@ -108,18 +118,41 @@ impl Chosen {
         bail!("{} has no cluster; {hint}", self.cluster.data_dir.display())
     }
 
+    /// For a command that also works before the first start: refuses a missing directory that may be a
+    /// slip of the keyboard.
+    pub fn refuse_mistyped(&self) -> anyhow::Result<()> {
+        let (path, places) = (&self.cluster.data_dir, Places::of_user().ok());
+        ensure!(
+            !may_be_mistyped(path, places.as_ref()),
+            "{} does not exist; check the spelling, or create the directory if it is for a new cluster",
+            path.display()
+        );
+        Ok(())
+    }
+
     /// Tells the choice, and the warning if there is one, on standard error.
     pub fn announce(self) -> LocalCluster {
-        eprintln!("{ANNOUNCEMENT}{} ({})", self.cluster, self.reason);
-        if let Some(warning) = self.warning {
-            eprintln!("warning: {warning}");
-        }
+        eprintln!("{self}");
         self.cluster
     }
 }
 
+/// Scripts prepare new directories with `image import`, so a missing one passes while there is no cluster
+/// that could be meant: none of the user's, and none beside it.
+fn may_be_mistyped(path: &Path, places: Option<&Places>) -> bool {
+    let is_missing = path.try_exists().is_ok_and(|exists| !exists);
+    if !is_missing || places.is_some_and(|places| places.default_data_dir == path) {
+        return false;
+    }
+    let parent = files::parent(path);
+    let is_cluster = |name: &String| data_dir::exists(&parent.join(name));
+    !parent.is_dir()
+        || files::names(parent).is_ok_and(|names| names.iter().any(is_cluster))
+        || places.is_some_and(|places| places.list().is_ok_and(|known| !known.is_empty()))
+}
+
 /// An empty variable counts as unset.
-pub(super) fn variable(name: &str) -> Option<OsString> {
+pub fn variable(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
@@ -154,6 +187,24 @@ fn survey(places: &Places) -> anyhow::Result<Facts> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_missing_directory_is_suspect_once_another_cluster_could_be_meant() -> anyhow::Result<()> {
+        let root = tempfile::tempdir()?;
+        let at = |path: &str| root.path().join(path);
+        let places = Places { default_data_dir: at("home/up"), clusters_dir: at("home/named") };
+        let is_suspect = |path: &str| may_be_mistyped(&at(path), Some(&places));
+        let create = |path: &str| {
+            std::fs::create_dir_all(at(path))?;
+            std::fs::write(at(path).join(data_dir::FORMAT), "coracle data directory")
+        };
+        create("work/data")?;
+        assert!(!is_suspect("new") && !is_suspect("work") && !is_suspect("home/up"));
+        assert!(is_suspect("work/dtaa") && is_suspect("wrok/data"));
+        create("home/up")?;
+        assert!(is_suspect("new") && !is_suspect("work"));
+        Ok(())
+    }
 
     #[test]
     fn a_flag_beats_both_variables() -> anyhow::Result<()> {

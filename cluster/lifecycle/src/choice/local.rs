@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::context::{self, Context};
+use crate::command_line::CommandLine;
 use crate::{data_dir, files};
 
 /// Name of the cluster of `coracle up`, and of its context.
@@ -47,6 +48,12 @@ impl LocalCluster {
     /// True while it has a process, which may still be starting.
     pub fn is_running(&self) -> bool {
         data_dir::holder(&self.data_dir).is_some()
+    }
+
+    /// The value of a flag of its process, while it runs.
+    pub fn running_with(&self, flag: &str) -> Option<String> {
+        let line = CommandLine::of_process(data_dir::holder(&self.data_dir)?).ok()?;
+        line.value(flag).map(str::to_owned)
     }
 
     /// The administrator's kubeconfig.

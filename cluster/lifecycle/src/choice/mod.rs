@@ -8,6 +8,6 @@ mod flags;
 mod local;
 mod rule;
 
-pub use flags::{ANNOUNCEMENT, CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE};
+pub use flags::{CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, variable};
 pub use local::{DEFAULT_NAME, LocalCluster, Places, parse_name};
-pub use rule::{Chosen, Intent, Reason};
+pub use rule::{ANNOUNCEMENT, Chosen, Intent, Reason};

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 
 use super::unit;
+use crate::choice::{ClusterChoice, Intent, Places, Reason};
 use crate::command_line::CommandLine;
 use crate::files::{self, cannot};
 use crate::systemd::{self, systemctl};
@@ -118,7 +119,10 @@ impl Install {
         if root.is_none() {
             systemctl(&["daemon-reload"])?;
             if !self.no_start {
-                let data_dir = host.data_dir(arguments.value("--data-dir").map(Path::new))?;
+                let data_dir = match arguments.value("--cluster") {
+                    Some(name) => Places::of_user()?.named(name).data_dir,
+                    None => host.data_dir(arguments.value("--data-dir").map(Path::new))?,
+                };
                 start(&service.name, role, &data_dir)?;
             }
         }
@@ -144,8 +148,11 @@ impl Install {
                 ensure!(line.has(flag), "a service does not get this environment; add {flag}");
             }
         }
+        if role == "backup" {
+            self.fix_cluster(&mut line)?;
+        }
         let inherited = [
-            ("--data-dir", "CORACLE_DATA_DIR", role != "kubelet"),
+            ("--data-dir", "CORACLE_DATA_DIR", role != "kubelet" && !line.has("--cluster")),
             ("--s3-region", "AWS_REGION", role == "backup"),
             (
                 "--token",
@@ -161,6 +168,22 @@ impl Install {
         }
         line.make_paths_absolute()?;
         Ok(line)
+    }
+
+    /// Writes the chosen cluster into the line: the service has neither this environment nor its context.
+    fn fix_cluster(&self, line: &mut CommandLine) -> anyhow::Result<()> {
+        let data_dir = line.value("--data-dir").map(PathBuf::from);
+        let choice = ClusterChoice { cluster: line.take("--cluster"), data_dir };
+        let chosen = match self.root {
+            // The clusters of this host say nothing about an image of another.
+            Some(_) => choice.named_or_default()?,
+            None => choice.decide(Intent::Use)?,
+        };
+        if !matches!(chosen.reason, Reason::UpRuns | Reason::Default) {
+            line.set("--data-dir", chosen.cluster.data_dir.display());
+        }
+        chosen.announce();
+        Ok(())
     }
 
     fn check(&self, service: &Service) -> anyhow::Result<()> {

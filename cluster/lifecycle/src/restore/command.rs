@@ -1,6 +1,6 @@
 //! The command line of `coracle restore`.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::ensure;
 
@@ -8,7 +8,9 @@ use super::relocate::Relocation;
 use super::staging::{STAGING, Staging, replace_store};
 use crate::backup::Source;
 use crate::backup::manifest::{CONFIG, Manifest};
+use crate::choice::{ClusterChoice, Intent};
 use crate::command_line::CommandLine;
+use crate::progress::Progress;
 use crate::{Host, data_dir, files, process};
 
 /// Place of the snapshot of an external etcd.
@@ -18,18 +20,22 @@ const ETCD_SNAPSHOT: &str = "etcd-snapshot.db";
 pub struct Arguments {
     #[command(flatten)]
     source: Source,
-    /// Data directory to restore into [default: that of `coracle up`]
-    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
     /// Replace the stopped cluster in that directory; its data is moved to replaced-TIME there
     #[arg(long)]
     force: bool,
 }
 
 pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
-    let (source, path) = (&arguments.source, host.data_dir(arguments.data_dir.as_deref())?);
+    let chosen = match arguments.force {
+        true => arguments.choice.decide(Intent::Destroy)?,
+        false => arguments.choice.named_or_default()?,
+    };
+    let (source, path) = (&arguments.source, chosen.announce().data_dir);
     check_target(arguments, &path)?;
     if let Some(file) = source.file().filter(|file| store::snapshot::format_of(file).is_ok()) {
+        eprintln!("restoring the store ...");
         replace_store(&path, file)?;
         println!("restored the store of {} from {}", path.display(), file.display());
         return Ok(());
@@ -37,6 +43,8 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     let manifest = source.read(Manifest::read)?;
     if (manifest.volumes || manifest.images) && data_dir::exists(&path) {
         // Pods use the directories that are replaced. A damaged backup must not end them.
+        // No spinner, whose thread could keep this process out of the user namespace.
+        eprintln!("checking the backup ...");
         source.verify()?;
         process::stop_pods(&path)?;
     }
@@ -44,7 +52,10 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         (host.enter_user_namespace)(&path);
     }
     let staging = Staging::begin(&path)?;
-    let snapshot = source.read(|stream| staging.unpack(stream))?;
+    let snapshot = source.read(|stream| {
+        let progress = Progress::start("unpacking the backup");
+        staging.unpack(&mut progress.count(stream))
+    })?;
     if manifest.arguments.has("--etcd-servers") {
         files::rename(&snapshot, &staging.entry(ETCD_SNAPSHOT))?;
         println!(
@@ -52,7 +63,8 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
             path.display()
         );
     } else {
-        staging.create_store(&snapshot, &process::own_binary())?;
+        let create = || staging.create_store(&snapshot, &process::own_binary());
+        Progress::during("restoring the store", create)?;
         let kept = data_dir::node_name(&path).unwrap_or_else(|| host.node_name.clone());
         let node = manifest.arguments.value("--node-name").unwrap_or(&kept);
         files::write(&staging.entry(data_dir::NODE_NAME), files::PRIVATE, node.as_bytes())?;

@@ -10,6 +10,8 @@ use super::plan::{self, Plan};
 use super::report::{Release, Report, Role};
 use super::step::Step;
 use super::target::{Hosts, Target};
+use crate::choice::Intent;
+use crate::progress::Progress;
 use crate::{Host, output, process};
 
 #[derive(Debug, clap::Args)]
@@ -61,12 +63,13 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     let hosts = &arguments.hosts;
     let (targets, plan) = match &arguments.command {
         Command::Step { step, binary } => {
-            let data_dir = host.data_dir(hosts.data_dir.as_deref())?;
+            let data_dir = hosts.choice.named_or_default()?.cluster.data_dir;
             return serde_json::from_str::<Step>(step)?.perform(binary, &data_dir, host);
         }
         Command::Plan(upgrade) | Command::Apply(upgrade) => plan_upgrade(upgrade, hosts)?,
         Command::Rollback { data } => {
-            let targets = hosts.connect(&process::own_binary())?;
+            let intent = if *data { Intent::Destroy } else { Intent::Use };
+            let targets = hosts.connect(&process::own_binary(), intent)?;
             let reports = survey(&targets, &Step::ReportForRollback, None)?;
             let plan =
                 if *data { plan::rollback_with_data(&reports)? } else { plan::rollback(&reports) };
@@ -98,7 +101,7 @@ fn plan_upgrade<'a>(
             "the binary is {coracle} with Kubernetes {kubernetes}; for {expected} name another with --binary"
         );
     }
-    let targets = hosts.connect(&binary)?;
+    let targets = hosts.connect(&binary, Intent::Use)?;
     let reports = survey(&targets, &Step::Report, Some(&release))?;
     if reports.iter().any(|host| host.role != Role::Agent && host.servers.len() < 3) {
         eprintln!("note: with fewer than three votes the API pauses while a server restarts");
@@ -139,7 +142,10 @@ fn confirm() -> anyhow::Result<bool> {
 fn execute(targets: &[Target], plan: &Plan) -> anyhow::Result<()> {
     for (done, (at, step)) in plan.iter().enumerate() {
         println!("{}: {step}", targets[*at].name());
-        let output = targets[*at].perform(step).inspect_err(|_| {
+        let progress = Progress::on_terminal(format!("step {} of {}", done + 1, plan.len()));
+        let output = targets[*at].perform(step);
+        drop(progress);
+        let output = output.inspect_err(|_| {
             let next = plan[done..].iter().find(|(_, step)| matches!(step, Step::Uncordon { .. }));
             if let Some(Err(error)) = next.map(|(at, step)| targets[*at].perform(step)) {
                 tracing::warn!("{error:#}");

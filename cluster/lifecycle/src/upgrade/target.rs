@@ -1,11 +1,15 @@
 //! A host on which steps run: this one, or one behind ssh with a temporary copy of the binary.
 
-use std::path::{Path, PathBuf};
+use std::ffi::OsString;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, ensure};
 
 use super::step::Step;
+use crate::choice::{
+    ANNOUNCEMENT, CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, Intent, variable,
+};
 use crate::command_line::{CommandLine, quote};
 use crate::{files, process};
 
@@ -13,7 +17,8 @@ const COPY_PREFIX: &str = "/var/tmp/coracle-upgrade.";
 
 #[derive(Debug, clap::Args)]
 pub struct Hosts {
-    /// Servers and agents to reach by ssh, separated by commas [default: this host alone]
+    /// Servers and agents to reach by ssh, separated by commas; --cluster or --data-dir then holds on
+    /// each of them [default: this host alone]
     #[arg(long, value_name = "[USER@]HOST", value_delimiter = ',', global = true)]
     host: Vec<String>,
     /// Command that reaches a host, such as "ssh -i key"
@@ -22,9 +27,8 @@ pub struct Hosts {
     /// Become root on the hosts with sudo
     #[arg(long, global = true, requires = "host")]
     sudo: bool,
-    /// Data directory on each host [default: that of `coracle up`]
-    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR", global = true)]
-    pub data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub choice: ClusterChoice,
 }
 
 pub struct Target<'a> {
@@ -32,26 +36,53 @@ pub struct Target<'a> {
     remote: Option<&'a str>,
     /// Path on that host.
     binary: String,
+    /// The flag that names the cluster there; without it, that of `coracle up` is meant.
+    cluster: Option<String>,
 }
 
 impl Hosts {
-    pub fn connect(&self, binary: &Path) -> anyhow::Result<Vec<Target<'_>>> {
+    pub fn connect(&self, binary: &Path, intent: Intent) -> anyhow::Result<Vec<Target<'_>>> {
         if self.host.is_empty() {
+            let path = self.choice.existing(intent)?.data_dir;
             return Ok(vec![Target {
                 hosts: self,
                 remote: None,
                 binary: binary.display().to_string(),
+                cluster: Some(format!("--data-dir={}", path.display())),
             }]);
         }
-        let mut targets = Vec::new();
+        let (mut targets, cluster) = (Vec::new(), self.remote_cluster());
+        let shown = cluster.as_deref().unwrap_or("the cluster of `coracle up`");
+        eprintln!("{ANNOUNCEMENT}{shown} on each host");
         for (at, host) in self.host.iter().enumerate() {
             ensure!(!host.is_empty() && !host.starts_with('-'), "--host {host:?} is not a host");
             ensure!(!self.host[..at].contains(host), "--host names {host} twice");
+            // No spinner, which would hide the questions of ssh.
+            eprintln!("copying the binary to {host} ...");
             let binary =
                 self.upload(host, binary).context(format!("{host}: cannot copy the binary"))?;
-            targets.push(Target { hosts: self, remote: Some(host), binary });
+            targets.push(Target {
+                hosts: self,
+                remote: Some(host),
+                binary,
+                cluster: cluster.clone(),
+            });
         }
         Ok(targets)
+    }
+
+    /// Names and paths mean something on the other hosts alone, so they are passed on as they are.
+    fn remote_cluster(&self) -> Option<String> {
+        let ClusterChoice { cluster, data_dir } = &self.choice;
+        let candidates = [
+            ("--cluster", cluster.clone().map(OsString::from)),
+            ("--data-dir", data_dir.clone().map(OsString::from)),
+            ("--data-dir", variable(DATA_DIR_VARIABLE)),
+            ("--cluster", variable(CLUSTER_VARIABLE)),
+        ];
+        candidates
+            .into_iter()
+            .find_map(|(flag, value)| Some(format!("{flag}={}", value?.display())))
     }
 
     fn upload(&self, host: &str, binary: &Path) -> anyhow::Result<String> {
@@ -81,9 +112,7 @@ impl Target<'_> {
     pub fn perform(&self, step: &Step) -> anyhow::Result<String> {
         let words = ["upgrade", "step", &serde_json::to_string(step)?, &self.binary];
         let mut line = CommandLine(words.map(str::to_owned).into());
-        if let Some(path) = &self.hosts.data_dir {
-            line.set("--data-dir", path.display());
-        }
+        line.0.extend(self.cluster.clone());
         let outcome = match self.remote {
             Some(host) => process::output(
                 &mut self.hosts.shell(host, &format!("{} {line}", quote(&self.binary))),
