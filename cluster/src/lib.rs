@@ -16,6 +16,7 @@ pub mod explain;
 mod flags;
 pub mod host;
 pub mod image;
+pub mod inspect;
 pub mod kind;
 pub mod kubeadm;
 pub mod local_registry;

@@ -2,8 +2,9 @@
 
 use std::ffi::OsString;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 use cluster::alone::{apiserver, kubelet};
+use cluster::inspect::{bundle, logs, status};
 use cluster::logging::LogOptions;
 use cluster::{clean, image, token};
 
@@ -11,9 +12,7 @@ use crate::{completion, version};
 
 /// A whole Kubernetes cluster in one binary.
 ///
-/// `coracle up` starts a cluster in this process: an etcd-compatible store, the API, controllers,
-/// the scheduler and a node that runs real containers. Point kubectl at it with the `export
-/// KUBECONFIG=…` line that it prints.
+/// `coracle COMMAND --help` describes a command, with examples.
 #[derive(Debug, Parser)]
 #[command(name = "coracle", version, propagate_version = true, arg_required_else_help = true)]
 pub struct Cli {
@@ -53,6 +52,36 @@ impl Cli {
     }
 }
 
+/// The whole command line for help and completion, built. clap does not parse the arguments of `store` and
+/// `certs`, so their flags are added here.
+pub fn description() -> clap::Command {
+    let store = |store: clap::Command| {
+        cluster::alone::store::command(store.mut_arg("_flags", |flags| flags.hide(true)))
+    };
+    let program = Cli::command().bin_name("coracle");
+    let mut program = program.mut_subcommand("store", store).mut_subcommand("certs", certs);
+    program.build();
+    program
+}
+
+fn certs(command: clap::Command) -> clap::Command {
+    let command = command.mut_arg("_words", |words| words.hide(true));
+    certs_tool::overview().into_iter().fold(command, |command, subcommand| {
+        let flags = subcommand.flags.iter().map(|flag| {
+            let action = match flag.takes_value {
+                true => clap::ArgAction::Set,
+                false => clap::ArgAction::SetTrue,
+            };
+            clap::Arg::new(flag.name).long(flag.name).help(flag.help).action(action)
+        });
+        // Some have their own flag `version`, which would clash with clap's.
+        let subcommand = clap::Command::new(subcommand.name)
+            .about(subcommand.summary)
+            .disable_version_flag(true);
+        command.subcommand(subcommand.args(flags))
+    })
+}
+
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Start a cluster, and run it until Ctrl-C or with -d in the background
@@ -60,6 +89,22 @@ pub enum Command {
     /// Prints `ready in …` and an `export KUBECONFIG=…` line once kubectl can use it. The data
     /// directory keeps everything: the same directory brings the same cluster back.
     Up(Box<crate::up::UpArguments>),
+    /// Show a cluster at a glance: addresses, parts, nodes, and why pods do not start
+    ///
+    /// Each problem comes with its reason and the command that tells more. The exit code is 0 if the cluster
+    /// runs without a problem, and 1 if it has one or does not run.
+    Status(status::StatusArguments),
+    /// Print the log of a cluster, or of one of its parts
+    ///
+    /// Works for a cluster in the background, under systemd or in another terminal. `kubectl logs` prints the
+    /// logs of pods.
+    Logs(logs::LogsArguments),
+    /// Write an archive for a bug report, without secrets
+    ///
+    /// It has the status, the checks of the host, the flags, the log, and nodes, events and workloads. The values
+    /// of variables, arguments and annotations are removed. Secrets, ConfigMaps, keys, kubeconfigs and the logs of
+    /// pods are left out.
+    Bundle(bundle::BundleArguments),
     /// Run one of several servers: a member of the store, the control plane and a node
     ///
     /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server

@@ -9,6 +9,7 @@ mod cli;
 mod completion;
 mod exit;
 mod go_flags;
+mod help;
 mod kind;
 mod kubeadm;
 mod operate;

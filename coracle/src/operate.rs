@@ -41,7 +41,11 @@ fn check_arguments(words: &[String]) -> anyhow::Result<()> {
     if words.first().is_some_and(|command| command == "agent" || command == "kubelet") {
         line = cluster::alone::kubelet::translate(line)?;
     }
-    if let Command::Up(mut up) = Cli::try_parse_from(line).map_err(usage)?.command {
+    let refuse = |error: clap::Error| match crate::help::answer(&error, &line) {
+        Some(_) => std::process::exit(0),
+        None => usage(error),
+    };
+    if let Command::Up(mut up) = Cli::try_parse_from(&line).map_err(refuse)?.command {
         up.options.harden()?;
         up.options.check()?;
     }

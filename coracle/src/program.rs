@@ -7,11 +7,11 @@ use std::process::ExitCode;
 use clap::Parser;
 use cluster::alone::{apiserver, kubelet, store};
 use cluster::logging;
-use cluster::{clean, image, token};
+use cluster::{clean, image, inspect, token};
 
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
-use crate::{completion, exit, version};
+use crate::{completion, exit, help, version};
 
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
@@ -40,6 +40,15 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
     if let Some(program) = certs_tool::Program::called(&name) {
         return run_certs(program, arguments.into_iter().skip(1).collect());
+    }
+    // Unknown to clap, which would offer them for completion.
+    match arguments.get(1).and_then(|command| command.to_str()) {
+        Some(completion::names::COMMAND) => return completion::names::run(&arguments[2..]),
+        Some(help::reference::COMMAND) => {
+            print!("{}", help::reference::markdown());
+            return ExitCode::SUCCESS;
+        }
+        Some(_) | None => {}
     }
     // `certs` and `store` take the flags of CFSSL and etcd, in Go's syntax, which clap cannot parse.
     if arguments.get(1).is_some_and(|command| command == "certs") {
@@ -78,7 +87,9 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     };
     let cli = match Cli::read(&arguments) {
         Ok(cli) => cli,
-        Err(error) => return exit::of_usage(&error),
+        Err(error) => {
+            return help::answer(&error, &arguments).unwrap_or_else(|| exit::of_usage(&error));
+        }
     };
     dispatch(cli, &arguments)
 }
@@ -102,6 +113,12 @@ fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
     }
     let result = match cli.command {
         Command::Up(arguments) => crate::up::run(*arguments, line),
+        Command::Status(arguments) => match inspect::status::run(&arguments) {
+            Ok(code) => return code,
+            Err(error) => Err(error),
+        },
+        Command::Logs(arguments) => inspect::logs::run(&arguments),
+        Command::Bundle(arguments) => inspect::bundle::run(&arguments),
         Command::Server(arguments) => cluster::server::run(*arguments),
         Command::Agent(arguments) => cluster::server::agent::run(*arguments),
         Command::Witness(arguments) => cluster::server::witness::run(arguments),

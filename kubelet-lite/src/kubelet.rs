@@ -357,7 +357,8 @@ impl Pods {
     fn start(&mut self, pod: Arc<Pod>, gone: bool) {
         let uid = pod.uid().to_owned();
         // At this level it is on whenever a line is, so that warnings name their pod too.
-        let span = tracing::error_span!(parent: None, "pod", pod = %pod.key());
+        let node = &self.shared.config.node_name;
+        let span = tracing::error_span!(parent: None, "pod", pod = %pod.key(), %node);
         let handle = Arc::new(Handle::new(pod, gone));
         self.registry.lock().insert(uid.clone(), handle.clone());
         let scope = Scope { shared: self.shared.clone(), handle };

@@ -14,6 +14,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Api {
     client: kube::Client,
     runtime: tokio::runtime::Runtime,
+    timeout: Duration,
 }
 
 impl Api {
@@ -28,7 +29,12 @@ impl Api {
     fn open(kubeconfig: &Path) -> anyhow::Result<Self> {
         let (runtime, kubeconfig) = (wait::runtime()?, Kubeconfig::read(kubeconfig)?);
         let client = runtime.block_on(async { kubeconfig.client("coracle") })?;
-        Ok(Self { client, runtime })
+        Ok(Self { client, runtime, timeout: REQUEST_TIMEOUT })
+    }
+
+    /// Sets the time limit of each request.
+    pub fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
     }
 
     pub fn get(&self, path: &str) -> anyhow::Result<Value> {
@@ -61,7 +67,7 @@ impl Api {
 
     fn exchange(&self, request: http::Request<Vec<u8>>) -> anyhow::Result<String> {
         let answer = self.runtime.block_on(async {
-            tokio::time::timeout(REQUEST_TIMEOUT, self.client.request_text(request)).await
+            tokio::time::timeout(self.timeout, self.client.request_text(request)).await
         });
         match answer.context("the API does not answer")? {
             Err(kube::Error::Api(status)) => anyhow::bail!("{}", status.message),

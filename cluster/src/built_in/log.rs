@@ -1,4 +1,4 @@
-//! The layer of the process's log that copies each line to the log of its part.
+//! The layer of the process's log that copies each line to the log of its part, and to the process's latest lines.
 
 use std::fmt::Write;
 use std::sync::LazyLock;
@@ -14,6 +14,7 @@ use tracing_subscriber::layer::Context;
 use tracing_subscriber::registry::LookupSpan;
 
 use super::catalog::KINDS;
+use super::recent::RECENT;
 
 /// In the order of [`KINDS`]. There is one subscriber in a process, and it starts before all else.
 pub(super) static LOGS: LazyLock<Vec<Log>> =
@@ -63,17 +64,30 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for PartLogs {
         for span in spans() {
             owner = span.extensions().get::<Owner>().copied().or(owner);
         }
-        let Some(at) = destination(event.metadata().target(), owner) else { return };
+        let target = event.metadata().target();
         let now = jiff::Timestamp::now();
         let mut line = format!("{now:.6} {:>5} ", event.metadata().level().as_str());
-        for span in spans().filter(|span| span.name() != "part") {
+        // The log of a part leaves out the span that names it.
+        let (start, mut end_of_part) = (line.len(), line.len());
+        for span in spans() {
             let all = span.extensions();
             let text = all.get::<FormattedFields<DefaultFields>>().map(|one| one.fields.as_str());
             let json = all.get::<FormattedFields<JsonFields>>().map(|one| one.fields.as_str());
             // Writing to a String cannot fail.
             let _ = write!(line, "{}{{{}}}: ", span.name(), plain(text.or(json).unwrap_or("")));
+            if span.name() == "part" {
+                end_of_part = line.len();
+            }
         }
-        if DefaultFields::new().format_fields(Writer::new(&mut line), event).is_ok() {
+        if DefaultFields::new().format_fields(Writer::new(&mut line), event).is_err() {
+            return;
+        }
+        let at = destination(target, owner);
+        let is_of_node =
+            ["kubelet_lite", "container_runtime"].iter().any(|name| target.starts_with(name));
+        RECENT.push(at.map_or(if is_of_node { "kubelet" } else { "" }, |at| KINDS[at].part), &line);
+        if let Some(at) = at {
+            line.replace_range(start..end_of_part, "");
             LOGS[at].push(now, &line);
         }
     }

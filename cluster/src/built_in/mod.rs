@@ -12,8 +12,9 @@ mod board;
 mod catalog;
 pub mod log;
 pub mod ports;
+pub mod recent;
 pub mod service_proxy;
 pub mod workloads;
 
 pub use self::board::{Board, Report};
-pub use self::catalog::{APISERVER, CONTROLLERS, DNS, ETCD, Kind, PROXY, SCHEDULER};
+pub use self::catalog::{APISERVER, CONTROLLERS, DNS, ETCD, KINDS, Kind, PROXY, SCHEDULER};

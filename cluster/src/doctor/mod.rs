@@ -15,5 +15,5 @@ mod ports;
 mod proxies;
 mod routes;
 
-pub use command::{Arguments, run};
+pub use command::{Arguments, host_report, run};
 pub use notes::{follow_routes, notes, simulation_note};

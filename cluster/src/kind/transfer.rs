@@ -1,10 +1,8 @@
-//! `kind load` and `kind export logs`, through `coracle image import` and `coracle bundle`.
+//! `kind load` and `kind export logs`, as `coracle image import` and `coracle bundle`.
 
-use std::fs::File;
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use flate2::read::GzDecoder;
 use lifecycle::process::{coracle, output, own_binary};
 
 use super::arguments::Loading;
@@ -47,16 +45,12 @@ pub(super) fn load(call: &Call, loading: &Loading, flags: &[&str]) -> anyhow::Re
 }
 
 pub(super) fn export_logs(call: &Call, name: &str, directory: Option<&Path>) -> anyhow::Result<()> {
-    call.require(name)?;
-    let scratch = tempfile::tempdir().context("cannot create a temporary directory")?;
-    let bundle = scratch.path().join("bundle.tar.gz");
-    output(coracle(&own_binary(), &["bundle", "--cluster", name]).arg(&bundle))?;
+    let cluster = call.require(name)?;
     let directory = match directory {
         Some(directory) => directory.to_owned(),
         None => tempfile::tempdir().context("cannot create a temporary directory")?.keep(),
     };
-    let mut archive = tar::Archive::new(GzDecoder::new(File::open(&bundle)?));
-    archive.unpack(&directory).with_context(|| format!("cannot write {}", directory.display()))?;
+    crate::inspect::bundle::write_directory(&cluster.local, &directory)?;
     call.say(&format!("Exporting logs for cluster {name:?} to:"));
     println!("{}", directory.display());
     Ok(())

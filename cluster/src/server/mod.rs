@@ -30,4 +30,4 @@ pub use self::options::Arguments;
 pub use self::protocol::SHARED_FILES;
 pub use self::rotation::{Rotate, file_tokens};
 pub(crate) use self::state::State;
-pub use self::token::pin_of;
+pub use self::token::{AGENT_FILE, SERVER_FILE, WITNESS_FILE, pin_of};

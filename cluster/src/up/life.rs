@@ -2,9 +2,11 @@
 //!
 //! Ports and certificates come first, because they may fail; then the store, the API server and its clients.
 
+use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use super::announce::Announcement;
+use super::cluster_store::ClusterStore;
 use super::control_plane::{ControlPlane, Sockets};
 use super::directory::DataDir;
 use super::listeners::{Listeners, Urls};
@@ -20,6 +22,7 @@ use crate::built_in::ports::Exposure;
 use crate::host::signals::{Signals, StopSignal};
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::{runtime, watch};
+use crate::inspect::endpoint::{Address, Endpoint, Facts};
 use crate::local_registry::LocalRegistry;
 use crate::node::{exposure, pod_network};
 use crate::supervisor::{Stage, Supervisor};
@@ -69,11 +72,31 @@ struct Running {
     kubeconfig_copy: Option<KubeconfigCopy>,
 }
 
+impl Running {
+    /// For `coracle status`.
+    fn facts(&self, options: &Options) -> Facts {
+        let ingress = self.services.ingress_urls().into_iter();
+        let mut addresses: Vec<Address> = ingress.map(|url| Address::new("Ingress", url)).collect();
+        addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
+        addresses.extend(options.per_node.publish.iter().map(|port| {
+            let (host, target, node) = (port.host_port, port.node_port, port.node);
+            Address::new("published", format!("port {host} leads to port {target} of node {node}"))
+        }));
+        let store = match &self.cluster.store {
+            ClusterStore::Member(store) => Arc::downgrade(store),
+            ClusterStore::External(_) => Weak::new(),
+        };
+        Facts { addresses, store }
+    }
+}
+
 impl Life<'_> {
     async fn run(&self) -> anyhow::Result<()> {
         // Installed first: Ctrl-C during the start must also stop in order.
         let mut signals = Signals::install()?.with_hangup()?;
+        let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
         let mut running = self.start(&mut signals).await?;
+        endpoint.tell(running.facts(self.options));
         let outcome = tokio::select! {
             outcome = self.serve(&mut running, &mut signals) => outcome,
             failure = self.supervisor.failed() => Err(failure),

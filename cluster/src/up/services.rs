@@ -104,6 +104,21 @@ impl Services {
         })
     }
 
+    /// The addresses of Ingresses, as this host reaches them. Known until [`Self::start`].
+    pub fn ingress_urls(&self) -> Vec<String> {
+        let Some(listeners) = &self.ingress else { return Vec::new() };
+        let url = |(scheme, listener): (&str, &TcpListener)| match listener.local_addr().ok()? {
+            bound if bound.ip().is_unspecified() => {
+                Some(format!("{scheme}://localhost:{}", bound.port()))
+            }
+            bound => Some(format!("{scheme}://{bound}")),
+        };
+        [("http", &listeners.http), ("https", &listeners.https)]
+            .into_iter()
+            .filter_map(url)
+            .collect()
+    }
+
     /// Notes the pod network of a node with containers, and routes the service range to it.
     pub async fn attach(&mut self, runtime_dir: &Path, cluster: &ControlPlane, tls: &Tls) {
         let Some(mut embedding) = embedding(runtime_dir) else { return };

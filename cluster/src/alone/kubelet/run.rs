@@ -30,6 +30,7 @@ use crate::built_in::service_proxy::ProxyPorts;
 use crate::host::address::{advertised_address, listen};
 use crate::host::signals::Signals;
 use crate::host::watch::{Addressing, HostWatch, rerun};
+use crate::inspect::endpoint::Endpoint;
 use crate::node::overlay::Overlay;
 use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
 use crate::node::pod_network::PodNetwork;
@@ -73,6 +74,9 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
     let listener = listen(address, "--address and --port").await?;
     let supervisor = Supervisor::default();
     let tasks = supervisor.stage();
+    // An agent's; a kubelet alone has no data directory.
+    let _endpoint = crate::data_dir::is_data_dir(&options.root_dir)
+        .then(|| Endpoint::start(&options.root_dir, &supervisor));
     serving::health(
         &supervisor,
         &tasks,

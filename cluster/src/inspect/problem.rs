@@ -1,0 +1,78 @@
+//! A finding of `coracle status`, and text that is safe to print.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+const MAX_CHARS: usize = 600;
+
+#[derive(Debug, Serialize)]
+pub struct Problem {
+    /// As in `pod default/web`.
+    pub subject: String,
+    /// One word for scripts: Kubernetes' own where it has one.
+    pub reason: String,
+    pub message: String,
+    /// A shell command that tells more, or mends it.
+    pub command: String,
+    /// Number of further pods of the same owner that have this reason.
+    pub similar: usize,
+}
+
+impl Problem {
+    pub fn new(subject: &str, reason: &str, message: &str, command: &str) -> Self {
+        let [subject, reason, message, command] = [subject, reason, message, command].map(excerpt);
+        Self { subject, reason, message, command, similar: 0 }
+    }
+}
+
+/// The beginnings of commands that reach the cluster in question.
+pub struct Commands {
+    /// `kubectl`, with the kubeconfig unless its current context is this cluster.
+    pub kubectl: String,
+    /// For `coracle`: the flag that chooses the cluster.
+    pub choice: String,
+}
+
+/// One line, without the characters that steer a terminal or reorder text.
+pub fn printable(text: &str) -> String {
+    let replaced = text.chars().map(|letter| match letter {
+        '\n' | '\t' => ' ',
+        '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => char::REPLACEMENT_CHARACTER,
+        _ if letter.is_control() => char::REPLACEMENT_CHARACTER,
+        _ => letter,
+    });
+    replaced.collect()
+}
+
+/// As [`printable`], and of bounded length.
+pub fn excerpt(text: &str) -> String {
+    match text.trim().char_indices().nth(MAX_CHARS) {
+        Some((end, _)) => printable(&text.trim()[..end]) + "…",
+        None => printable(text.trim()),
+    }
+}
+
+/// In its largest unit, as in `5m`.
+pub fn roughly(span: Duration) -> String {
+    match span.as_secs() {
+        seconds @ ..120 => format!("{seconds}s"),
+        seconds @ 120..7200 => format!("{}m", seconds / 60),
+        seconds @ 7200..172_800 => format!("{}h", seconds / 3600),
+        seconds => format!("{}d", seconds / 86_400),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_cannot_steer_the_terminal_or_fill_it() {
+        assert_eq!(
+            excerpt("a\x1b[2J\r\u{9b}\u{202e}b\nc\n"),
+            "a\u{fffd}[2J\u{fffd}\u{fffd}\u{fffd}b c"
+        );
+        assert_eq!(excerpt(&"ä".repeat(5000)).chars().count(), MAX_CHARS + 1);
+    }
+}

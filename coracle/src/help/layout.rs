@@ -1,0 +1,152 @@
+//! The order of commands and flags on the pages. Names are separated by spaces.
+
+/// The commands on the first page.
+pub const GROUPS: [(&str, &str); 7] = [
+    ("Everyday", "up down ls rm status logs image registry node"),
+    ("Finding faults", "doctor explain bundle clean"),
+    ("Several hosts", "server agent witness token install uninstall"),
+    ("Operating", "cluster backup restore upgrade certs ctl"),
+    ("kubeadm's and kind's commands", "init join reset config kind"),
+    ("One part alone", "store apiserver controller-manager scheduler kubelet proxy dns network"),
+    ("This program", "completion version"),
+];
+
+/// The commands whose page has only the common flags, unless `--help-all` asks for it.
+pub const ABRIDGED: [&str; 3] = ["up", "server", "agent"];
+
+/// The flags that come first, by command.
+const COMMON: [(&str, &str); 11] = [
+    (
+        "up",
+        "detach cluster nodes runtime ingress registry publish data-dir ephemeral memory bind-address secure-port \
+         client-port peer-port no-etcd-listener",
+    ),
+    (
+        "server",
+        "server token token-file node-name advertise-address tls-san vip witness node-labels \
+         node-taints data-dir runtime ingress hardened bind-address secure-port",
+    ),
+    (
+        "agent",
+        "server token token-file node-name node-ip node-labels node-taints data-dir runtime hardened",
+    ),
+    (
+        "apiserver",
+        "etcd-servers cert-dir bind-address secure-port advertise-address service-cluster-ip-range",
+    ),
+    ("controller-manager", "kubeconfig controllers leader-elect"),
+    ("scheduler", "kubeconfig config leader-elect"),
+    (
+        "kubelet",
+        "kubeconfig bootstrap-kubeconfig config root-dir hostname-override node-ip runtime",
+    ),
+    ("proxy", "kubeconfig config proxy-mode cluster-cidr hostname-override cleanup"),
+    (
+        "init",
+        "config control-plane-endpoint apiserver-advertise-address pod-network-cidr service-cidr node-name \
+         upload-certs dry-run",
+    ),
+    (
+        "join",
+        "token discovery-token-ca-cert-hash control-plane certificate-key node-name config dry-run",
+    ),
+    ("store", "name data-dir listen-client-urls advertise-client-urls config-file"),
+];
+
+pub const LOGGING: &str = "Logging";
+const OTHER: &str = "Other";
+
+/// The headings of the other flags on long pages. The first match counts; `*` stands for any ending.
+pub const HEADINGS: [(&str, &str); 15] = [
+    ("kubectl's context", "kubeconfig merge-kubeconfig no-merge-kubeconfig"),
+    (
+        "Nodes and pods",
+        "nodes mount kubelet-arg node-name node-label* node-taints register-with-taints max-pods pod-max-pids pod-manifest-path \
+         event-* streaming-* shutdown-* protect-kernel-defaults pod-logs-dir container-log* \
+         enable-system-log-handler no-local-volumes system-reserved kube-reserved eviction-* fail-swap-on \
+         swap-behavior",
+    ),
+    (
+        "Container runtime",
+        "container-runtime-endpoint image-service-endpoint cgroup-driver cri-* oci-runtime seccomp-default",
+    ),
+    (
+        "Images and registries",
+        "image* minimum-image-ttl-duration pinned-images private-registry registry* insecure-registry \
+         disable-default-registry-endpoint",
+    ),
+    (
+        "Network",
+        "cluster-cidr pod-cidr node-cidr-* allocate-node-cidrs cni-* subnet-file bgp-* no-firewall-rules \
+         no-proxy kube-proxy-arg publish load-balancer-* ingress* service-cluster-* service-node-* cluster-dns cluster-domain \
+         resolv-conf pod-network-cidr service-cidr service-dns-domain detect-local-mode nodeport-* \
+         masquerade-all iptables-* ipvs-* conntrack-*",
+    ),
+    (
+        "Listeners",
+        "address port bind-address secure-port insecure-port client-port peer-port healthz-* metrics-* \
+         profiling listen-*",
+    ),
+    (
+        "Store",
+        "etcd-* no-etcd-listener quota-* ephemeral memory replace initial-* snapshot-* auto-compaction-* \
+         heartbeat-* election-*",
+    ),
+    (
+        "API, controllers and scheduler",
+        "no-controller-manager no-scheduler terminated-* request-timeout min-request-timeout max-requests-* \
+         max-mutating-* enable-priority-* node-monitor-* horizontal-* cluster-name controller* scheduler-*",
+    ),
+    ("Leader election", "leader-elect*"),
+    (
+        "Certificates and TLS",
+        "tls-* cert-* ca-* key-* client-ca-file cluster-signing-* root-ca-file rotate-* kubelet-c* \
+         proxy-client-* peer-* client-cert-* trusted-* cipher-*",
+    ),
+    (
+        "Authentication and authorization",
+        "authentication-* authorization-* oidc-* token-auth-file anonymous-auth service-account-* \
+         use-service-account-* api-audiences requestheader-* auth-*",
+    ),
+    (
+        "Admission and hardening",
+        "enable-admission-* disable-admission-* admission-* hardened encrypt*",
+    ),
+    ("Audit", "audit-*"),
+    (OTHER, ""),
+    (LOGGING, "log-level log-format"),
+];
+
+pub fn common_flags(path: &str) -> Vec<&'static str> {
+    let rows = COMMON.iter().filter(|(command, _)| *command == path);
+    rows.flat_map(|(_, flags)| flags.split_whitespace()).collect()
+}
+
+pub fn heading(flag: &str) -> &'static str {
+    let fits = |pattern: &str| match pattern.strip_suffix('*') {
+        Some(beginning) => flag.starts_with(beginning),
+        None => flag == pattern,
+    };
+    let row = HEADINGS.iter().find(|(_, patterns)| patterns.split_whitespace().any(fits));
+    row.map_or(OTHER, |(heading, _)| heading)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_tables_name_what_exists() {
+        let root = crate::cli::description();
+        for name in GROUPS.iter().flat_map(|(_, names)| names.split_whitespace()) {
+            assert!(root.find_subcommand(name).is_some(), "{name}");
+        }
+        for (name, _) in COMMON {
+            let command = root.find_subcommand(name).expect(name);
+            for flag in common_flags(name) {
+                let exists = command.get_arguments().any(|one| one.get_long() == Some(flag));
+                assert!(exists, "{name} --{flag}");
+            }
+        }
+    }
+}

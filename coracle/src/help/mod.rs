@@ -1,0 +1,14 @@
+//! The pages of `--help`, and the reference of the manual.
+//!
+//! Both are views of clap's description of the command line, arranged by the tables in `layout.rs` and `examples.txt`.
+//! Parsing knows nothing of them: a page is made only after clap has reported that help is wanted.
+
+mod examples;
+mod layout;
+mod page;
+mod position;
+pub mod reference;
+mod terminal;
+
+pub use self::position::{Position, locate};
+pub use self::terminal::answer;
