@@ -21,6 +21,7 @@ mod host_shapes;
 mod identity;
 mod images;
 mod ingress;
+mod inspection;
 mod kubeadm;
 mod kubectl;
 mod lifecycle;
