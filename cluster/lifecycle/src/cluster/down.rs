@@ -16,7 +16,7 @@ pub struct Down {
 impl Down {
     pub fn run(&self) -> anyhow::Result<()> {
         let choice = self.choice.with_name(self.name.as_deref())?;
-        let cluster = Cluster::new(choice.existing(Intent::Destroy)?);
+        let cluster = Cluster::new(choice.existing(Intent::Disrupt)?);
         let _lock = cluster.lock()?;
         let (name, was_running) = (cluster.title(), cluster.local.is_running());
         Progress::during(format!("stopping cluster {name}"), || cluster.stop())?;

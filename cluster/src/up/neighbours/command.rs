@@ -56,8 +56,8 @@ pub fn run(arguments: NodeArguments) -> anyhow::Result<()> {
             (Intent::Use, Request::Add { labels: label.into_iter().collect() })
         }
         NodeCommand::Start { node } => (Intent::Use, Request::Start { node }),
-        NodeCommand::Stop { node } => (Intent::Destroy, Request::Stop { node }),
-        NodeCommand::Rm { node } => (Intent::Destroy, Request::Remove { node }),
+        NodeCommand::Stop { node } => (Intent::Disrupt, Request::Stop { node }),
+        NodeCommand::Rm { node } => (Intent::Disrupt, Request::Remove { node }),
     };
     let cluster = choice.existing(intent)?;
     ensure!(
