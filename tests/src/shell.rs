@@ -1,13 +1,16 @@
 //! A shell of root for commands as a user types them.
 
 use std::os::unix::fs::symlink;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::{Answer, built, isolate_network, isolate_run, require_tool, run};
 
 /// Has a home directory, a network and a `/var/lib` of its own. Its clusters end with it.
-pub struct Shell(tempfile::TempDir);
+pub struct Shell {
+    home: tempfile::TempDir,
+    data_dir: Option<PathBuf>,
+}
 
 impl Shell {
     #[allow(clippy::new_without_default, reason = "it changes the namespaces of its thread")]
@@ -23,18 +26,25 @@ impl Shell {
         {
             symlink(program, home.path().join(name)).expect("a new name");
         }
-        Self(home)
+        Self { home, data_dir: None }
+    }
+
+    /// Sets `$CORACLE_DATA_DIR` to a path below the home directory.
+    pub fn with_data_dir(mut self, path: &str) -> Self {
+        self.data_dir = Some(self.home().join(path));
+        self
     }
 
     /// Also the working directory. The named clusters are in `clusters`.
     pub fn home(&self) -> &Path {
-        self.0.path()
+        self.home.path()
     }
 
     pub fn run(&self, line: &str) -> Answer {
         let (mut bash, home) = (Command::new("bash"), self.home());
         bash.args(["-ec", line]).current_dir(home).env_clear().env("HOME", home);
         bash.env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", home.display()));
+        bash.envs(self.data_dir.iter().map(|path| ("CORACLE_DATA_DIR", path)));
         bash.env("CORACLE_POD_LOGS_DIR", "none");
         run(bash.env("CORACLE_CLUSTERS_DIR", home.join("clusters")), "")
     }

@@ -1,10 +1,7 @@
 //! Runs the commands of the manual's pages on backups, services and upgrades that need one host.
 
-use std::os::unix::fs::symlink;
-use std::process::Command;
-
 use serde_json::json;
-use tests::{Answer, Cluster, Up, built, eventually, isolate_network, require_tool, run};
+use tests::{Cluster, Shell, Up, eventually};
 
 use super::manual::blocks;
 
@@ -27,45 +24,9 @@ fn commands(title: &str) -> Vec<&'static str> {
     blocks(section).next().expect("a block")
 }
 
-/// A user's shell, in a home directory and a network of its own.
-struct Shell(tempfile::TempDir);
-
-impl Shell {
-    fn new() -> Self {
-        isolate_network();
-        let home = tempfile::tempdir().expect("a temporary directory");
-        let (coracle, kubectl) = (built("coracle"), require_tool("kubectl"));
-        for (name, program) in [("coracle", &coracle), ("ezctl", &coracle), ("kubectl", &kubectl)] {
-            symlink(program, home.path().join(name)).expect("a new name");
-        }
-        Self(home)
-    }
-
-    fn run(&self, line: &str) -> Answer {
-        let (mut bash, home) = (Command::new("bash"), self.0.path());
-        bash.args(["-ec", line]).current_dir(home).env_clear().env("HOME", home);
-        bash.env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", home.display()));
-        bash.env("CORACLE_POD_LOGS_DIR", "none");
-        bash.env("CORACLE_DATA_DIR", home.join("clusters/dev/data"));
-        run(bash.env("CORACLE_CLUSTERS_DIR", home.join("clusters")), "")
-    }
-
-    #[track_caller]
-    fn ok(&self, line: &str) -> String {
-        self.run(line).ok().trim().to_owned()
-    }
-
-    #[track_caller]
-    fn refuses(&self, line: &str, reason: &str) {
-        let message = self.run(line).err();
-        assert!(message.contains(reason), "{line}: {message}");
-    }
-}
-
-impl Drop for Shell {
-    fn drop(&mut self) {
-        self.run("for name in dev scale; do coracle cluster delete $name || :; done");
-    }
+/// A shell whose commands mean the cluster `dev`.
+fn shell_of_dev() -> Shell {
+    Shell::new().with_data_dir("clusters/dev/data")
 }
 
 /// Runs a job on the claim `data` and returns its output.
@@ -87,9 +48,9 @@ fn job(cluster: &Cluster, name: &str, args: &[&str]) -> String {
 
 #[test]
 fn a_backup_brings_back_objects_keys_and_volumes_in_another_directory() {
-    let shell = Shell::new();
+    let shell = shell_of_dev();
     let up = Up::containers().arg("--encrypt-secrets");
-    let mut cluster = up.start_in(&shell.0.path().join("clusters/dev/data"));
+    let mut cluster = up.start_in(&shell.home().join("clusters/dev/data"));
     let claim = json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
         "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
@@ -108,7 +69,7 @@ fn a_backup_brings_back_objects_keys_and_volumes_in_another_directory() {
     shell.ok(&commands("Restore").join("\n"));
     assert_eq!(shell.ok("stat -c %a cluster.tar.gz restored/pki/ca.key"), "600\n600");
     assert_eq!(shell.ok("stat -c %u restored/volumes/*/f"), "1000");
-    let restored = up.start_in(&shell.0.path().join("restored"));
+    let restored = up.start_in(&shell.home().join("restored"));
     assert_eq!(job(&restored, "reader", &["cat", "/d/f"]), "kept");
     cluster.restart();
     for cluster in [&cluster, &restored] {
@@ -118,7 +79,7 @@ fn a_backup_brings_back_objects_keys_and_volumes_in_another_directory() {
 
 #[test]
 fn named_clusters_keep_their_contexts_and_snapshots() {
-    let shell = Shell::new();
+    let shell = shell_of_dev();
     shell.ok("kubectl config set-context work --cluster=007 --namespace=no");
     let output = shell.ok(NAMED_CLUSTERS);
     assert_eq!(output.matches(" running ").count(), 2, "{output}");
@@ -139,11 +100,11 @@ fn named_clusters_keep_their_contexts_and_snapshots() {
 
 #[test]
 fn services_are_written_without_their_tokens_and_removed() {
-    let shell = Shell::new();
+    let shell = shell_of_dev();
     let page = commands("Install a service").join("\n").replace("install", "install --root host");
     let (install, uninstall) = page.rsplit_once('\n').expect("several commands");
     // Run from its place in the host, the binary is not copied there.
-    let bin = shell.0.path().join("host/usr/local/bin");
+    let bin = shell.home().join("host/usr/local/bin");
     std::fs::create_dir_all(&bin).expect("writable");
     tests::install(&bin);
     shell.ok(&format!("PATH={}:$PATH TOKEN=abcdef.0123456789abcdef\n{install}", bin.display()));
