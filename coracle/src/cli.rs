@@ -124,8 +124,8 @@ pub enum Command {
     /// Read, write and back up the store, as etcdctl and etcdutl do
     ///
     /// Without `--endpoints` the running cluster of this host is used, with its certificates: the
-    /// one of `--cluster-dir`, of $CORACLE_DATA_DIR, beside $KUBECONFIG, or in the default data
-    /// directory.
+    /// one that flags or variables name, the one beside $KUBECONFIG, that of `coracle up`, or that of
+    /// kubectl's current context.
     Ctl(Box<ctl::Arguments>),
     /// Serve the Kubernetes API alone, on an external etcd
     ///
@@ -174,9 +174,9 @@ pub enum Command {
     Kind(Box<cluster::kind::Arguments>),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
-    /// Pull, import, list and remove the container images of the node
+    /// Pull, import, list and remove the container images of a cluster
     ///
-    /// Works on the data directory, before the first start, while the cluster runs, and after.
+    /// All nodes on this machine share them. Works before the first start, while the cluster runs, and after.
     Image(image::Arguments),
     /// List and prune the images in the registry of `coracle up --registry`
     Registry(cluster::local_registry::Arguments),

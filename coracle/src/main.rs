@@ -5,6 +5,7 @@
 
 mod allocator;
 mod broken_pipe;
+mod choice;
 mod cli;
 mod completion;
 mod exit;

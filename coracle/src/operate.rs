@@ -18,7 +18,6 @@ pub fn run(command: &lifecycle::Command) -> anyhow::Result<()> {
 pub fn host() -> lifecycle::Host {
     lifecycle::Host {
         node_name: cluster::node_name::host_name(),
-        default_data_dir: cluster::data_dir::default_data_dir,
         check_arguments,
         up_flags: crate::up::flags,
         claim_data_dir: |path| cluster::data_dir::claim(path).map(drop),

@@ -9,6 +9,7 @@ use cluster::alone::{apiserver, kubelet, store};
 use cluster::logging;
 use cluster::{clean, image, inspect, token};
 
+use crate::choice::LocalClusters;
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
 use crate::{completion, exit, help, version};
@@ -185,7 +186,7 @@ fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
 
 fn run_certs(program: certs_tool::Program, words: Vec<OsString>) -> ExitCode {
     let host = certs_tool::Host {
-        default_data_dir: cluster::data_dir::default_data_dir().ok(),
+        choose_cluster: Some(crate::choice::for_certs),
         node_name: cluster::node_name::host_name(),
         address: Some(cluster::host::address::advertised_address(
             std::net::Ipv4Addr::UNSPECIFIED.into(),
@@ -195,8 +196,7 @@ fn run_certs(program: certs_tool::Program, words: Vec<OsString>) -> ExitCode {
 }
 
 fn run_ctl(arguments: ctl::Arguments) -> ExitCode {
-    let default_data_dir = cluster::data_dir::default_data_dir().ok();
-    ctl::run(arguments, &ctl::Host { snapshots: &StoreSnapshots, default_data_dir })
+    ctl::run(arguments, &ctl::Host { snapshots: &StoreSnapshots, clusters: &LocalClusters })
 }
 
 /// File name of `argv[0]`.

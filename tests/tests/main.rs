@@ -51,4 +51,5 @@ mod several_nodes;
 mod streams;
 mod survival;
 mod verbs;
+mod which_cluster;
 mod workloads;

@@ -109,11 +109,24 @@ impl Program {
     }
 }
 
+/// The binary's rule for which cluster a command means. Takes `--cluster` and `--data-dir`, tells the
+/// user its choice, and returns the data directory.
+pub type ChooseCluster = fn(Option<&str>, Option<&str>, Effect) -> anyhow::Result<PathBuf>;
+
+/// The effect of a command on a cluster's PKI.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Creates,
+    Keeps,
+    /// It ends the validity of certificates.
+    Revokes,
+}
+
 /// Defaults that the calling binary provides.
 #[derive(Debug, Default)]
 pub struct Host {
-    /// Default data directory of a cluster on this host.
-    pub default_data_dir: Option<PathBuf>,
+    /// Without it only `--data-dir` and `--cert-dir` lead to a cluster's PKI.
+    pub choose_cluster: Option<ChooseCluster>,
     /// This host's name as a node of a cluster.
     pub node_name: String,
     /// Address at which other hosts reach this one.

@@ -1,6 +1,6 @@
 //! The commands of this crate, and their view of the binary.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use crate::{backup, cluster, install, restore, upgrade};
@@ -9,7 +9,6 @@ use crate::{backup, cluster, install, restore, upgrade};
 pub struct Host {
     /// Default name of this host's node.
     pub node_name: String,
-    pub default_data_dir: fn() -> anyhow::Result<PathBuf>,
     /// Parses the words after `coracle` without running them.
     pub check_arguments: fn(&[String]) -> anyhow::Result<()>,
     /// Spells flags of `coracle up` in one way: one word each, with the full name and with absolute paths.
@@ -19,15 +18,6 @@ pub struct Host {
     /// Gives a user other than root access to the files of the containers of a data directory. Must be
     /// called while the process has one thread.
     pub enter_user_namespace: fn(&Path),
-}
-
-impl Host {
-    pub(crate) fn data_dir(&self, given: Option<&Path>) -> anyhow::Result<PathBuf> {
-        match given {
-            Some(path) => Ok(std::path::absolute(path)?),
-            None => (self.default_data_dir)(),
-        }
-    }
 }
 
 #[derive(Debug, clap::Subcommand)]

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use serde::Deserialize;
 
-use crate::{Host, Usage};
+use crate::Usage;
+use crate::arguments::{Global, ProgramName};
 
 /// Data directory of clusters that root started.
 const ROOT_DATA_DIR: &str = "/var/lib/coracle";
@@ -26,37 +27,91 @@ pub struct Found {
     pub pki: PathBuf,
 }
 
-/// Looks in the named directory, else beside `$KUBECONFIG`, in the default data directory, and for any other
-/// running cluster of this user.
-///
-/// A named directory without a running cluster is an error, and so is a choice between several others.
-pub fn find(named: Option<&Path>, host: &Host<'_>) -> anyhow::Result<Option<Found>> {
-    if let Some(directory) = named {
-        let found = read(directory)?;
-        return found.map(Some).with_context(|| {
-            format!("no cluster runs in {}: it has no run.json", directory.display())
-        });
+/// The binary's rule for which cluster a command means.
+pub trait Clusters {
+    /// The cluster that the flags name, or else the environment.
+    fn named(&self, name: Option<&str>, path: Option<&Path>) -> anyhow::Result<Option<Choice>>;
+    /// The cluster for a command that names none. It need not run.
+    fn usual(&self, effect: Effect) -> anyhow::Result<Option<Choice>>;
+}
+
+pub struct Choice {
+    pub data_dir: PathBuf,
+    /// Tells the user which cluster is taken, and why.
+    pub message: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    Keeps,
+    /// The command removes something, and is refused if the cluster is in doubt.
+    Removes,
+}
+
+/// The search of one command.
+pub struct Finder<'a> {
+    pub clusters: &'a dyn Clusters,
+    pub called: ProgramName,
+    pub effect: Effect,
+}
+
+impl Finder<'_> {
+    /// The cluster of the flags or the environment. It is an error if that does not run.
+    pub fn named(&self, global: &Global) -> anyhow::Result<Option<Found>> {
+        let (name, path) = (global.cluster_name.as_deref(), global.cluster_dir.as_deref());
+        let Some(choice) = self.clusters.named(name, path)? else { return Ok(None) };
+        let found = self.take(&choice, global)?.with_context(|| {
+            format!("no cluster runs in {}: it has no run.json", choice.data_dir.display())
+        })?;
+        Ok(Some(found))
     }
-    let kubeconfigs = std::env::var_os("KUBECONFIG").unwrap_or_default();
-    let beside: Vec<PathBuf> = std::env::split_paths(&kubeconfigs)
-        .filter_map(|path| path.parent().map(Path::to_owned))
-        .collect();
-    for directory in beside.into_iter().chain(host.default_data_dir.clone()) {
-        if let Some(found) = read(&directory)? {
+
+    /// Looks beside `$KUBECONFIG`, then by the binary's rule, then for any other running cluster of this
+    /// user. A choice between several others is an error.
+    pub fn unnamed(&self, global: &Global) -> anyhow::Result<Option<Found>> {
+        let kubeconfigs = std::env::var_os("KUBECONFIG").unwrap_or_default();
+        for path in std::env::split_paths(&kubeconfigs) {
+            let Some(directory) = path.parent() else { continue };
+            if let Some(found) = self.take(&at(directory, "beside $KUBECONFIG"), global)? {
+                return Ok(Some(found));
+            }
+        }
+        let effect = if self.is_speaking(global) { self.effect } else { Effect::Keeps };
+        if let Some(choice) = self.clusters.usual(effect)?
+            && let Some(found) = self.take(&choice, global)?
+        {
             return Ok(Some(found));
         }
+        match &running()[..] {
+            [] => Ok(None),
+            [directory] => self.take(&at(directory, "the only one that runs"), global),
+            several => Err(ambiguous(several).into()),
+        }
     }
-    match &running()[..] {
-        [] => Ok(None),
-        [directory] => read(directory),
-        several => Err(ambiguous(several).into()),
+
+    fn take(&self, choice: &Choice, global: &Global) -> anyhow::Result<Option<Found>> {
+        let found = read(&choice.data_dir)?;
+        if found.is_some() && self.is_speaking(global) {
+            eprintln!("{}", choice.message);
+        }
+        Ok(found)
     }
+
+    /// The stock programs say nothing, and with `--endpoints` a cluster only lends its certificates.
+    fn is_speaking(&self, global: &Global) -> bool {
+        self.called == ProgramName::Ctl && global.endpoints.is_empty()
+    }
+}
+
+fn at(directory: &Path, reason: &str) -> Choice {
+    let message = format!("using the cluster in {} ({reason})", directory.display());
+    Choice { data_dir: directory.to_owned(), message }
 }
 
 fn ambiguous(directories: &[PathBuf]) -> Usage {
     let list: Vec<String> = directories.iter().map(|path| path.display().to_string()).collect();
     Usage(format!(
-        "several clusters run on this host; choose one with --cluster-dir: {}",
+        "several clusters run on this host; choose one with --cluster-name or --cluster-dir: {}",
         list.join(", ")
     ))
 }

@@ -24,10 +24,10 @@ mod text;
 mod txn;
 
 use std::ffi::OsString;
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 pub use arguments::Arguments;
+pub use discover::{Choice, Clusters, Effect};
 pub use output::Hash;
 pub use signals::end_by_sigpipe;
 pub use snapshot_files::{
@@ -44,8 +44,7 @@ pub const NAMES: [&str; 3] = ["ctl", "etcdctl", "etcdutl"];
 /// Values that the binary provides to this crate.
 pub struct Host<'a> {
     pub snapshots: &'a dyn SnapshotFiles,
-    /// Default data directory of `coracle up`.
-    pub default_data_dir: Option<PathBuf>,
+    pub clusters: &'a dyn Clusters,
 }
 
 /// Parses the command line of the program called by one of [`NAMES`].

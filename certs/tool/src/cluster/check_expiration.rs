@@ -5,10 +5,11 @@ use certs::cluster::{AuthorityKind, Condition, Expiration, Expirations, expirati
 use serde_json::{Value, json};
 use time::OffsetDateTime;
 
-use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, existing};
 use super::table::aligned;
 use super::times::{date, residual, timestamp};
 use super::{print_best_effort, refuse_arguments};
+use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::Flag;
@@ -21,13 +22,13 @@ pub(super) const COMMAND: Command = Command {
     name: "check-expiration",
     group: Group::Cluster,
     summary: "List when the certificates of a cluster expire",
-    usage: &["[--data-dir DIR | --cert-dir DIR] [-o text|json|yaml]"],
+    usage: &["[--cluster NAME | --data-dir DIR | --cert-dir DIR] [-o text|json|yaml]"],
     help: "Lists certificates and authorities with kubeadm's names and columns. EXTERNALLY MANAGED means\n\
            that the authority's key is not here. Nothing is written, and the cluster need not run.\n\
            Exits with code 1 if a certificate is missing, expired or otherwise unusable; standard error\n\
            lists these.\n\n\
            Example:\n  {name} check-expiration --cert-dir /etc/kubernetes/pki",
-    flags: &[DATA_DIR, CERT_DIR, KUBECONFIG_DIR, OUTPUT, O],
+    flags: &[CLUSTER, DATA_DIR, CERT_DIR, KUBECONFIG_DIR, OUTPUT, O],
     run,
 };
 
@@ -43,7 +44,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         }
     };
     let now = OffsetDateTime::now_utc();
-    let all = expirations(&existing(call)?, now);
+    let all = expirations(&existing(call, Effect::Keeps)?, now);
     print_best_effort(print(&all, now).trim_end());
     let faults = all.faults().count();
     for fault in all.faults() {

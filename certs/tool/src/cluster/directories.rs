@@ -5,28 +5,31 @@ use std::path::PathBuf;
 use anyhow::{Context, bail};
 use certs::cluster::Layout;
 
+use crate::Effect;
 use crate::command::Call;
 use crate::failure::Usage;
 use crate::flag::Flag;
 
-pub(super) const DATA_DIR: Flag = Flag::text(
-    "data-dir",
-    "data directory of `coracle up` [default: $CORACLE_DATA_DIR, or this host's]",
-);
+pub(super) const CLUSTER: Flag =
+    Flag::text("cluster", "name of a cluster of this host [default: as for other commands]");
+pub(super) const DATA_DIR: Flag =
+    Flag::text("data-dir", "data directory of a cluster [default: $CORACLE_DATA_DIR]");
 pub(super) const CERT_DIR: Flag =
     Flag::text("cert-dir", "the PKI directory itself, for example /etc/kubernetes/pki");
 pub(super) const KUBECONFIG_DIR: Flag =
     Flag::text("kubeconfig-dir", "where kubeconfigs are [default: beside the PKI directory]");
 
 /// The directories of the flags, which need not exist.
-pub(super) fn layout(call: &Call<'_>) -> anyhow::Result<Layout> {
+pub(super) fn layout(call: &Call<'_>, effect: Effect) -> anyhow::Result<Layout> {
     let path = |flag| call.flags.text(flag).map(PathBuf::from);
-    let pki = match (path(CERT_DIR), path(DATA_DIR)) {
-        (Some(_), Some(_)) => {
-            return Err(Usage::error("--cert-dir and --data-dir exclude each other: use one"));
-        }
-        (Some(pki), None) => pki,
-        (None, data_dir) => default_data_dir(call, data_dir)?.join("pki"),
+    let mut given = [CERT_DIR, DATA_DIR, CLUSTER].into_iter().filter(|flag| path(*flag).is_some());
+    if let (Some(first), Some(second)) = (given.next(), given.next()) {
+        let (first, second) = (first.name, second.name);
+        return Err(Usage::error(format!("--{first} and --{second} exclude each other: use one")));
+    }
+    let pki = match path(CERT_DIR) {
+        Some(pki) => pki,
+        None => data_dir(call, effect)?.join("pki"),
     };
     let layout = Layout::beside(&pki);
     Ok(match path(KUBECONFIG_DIR) {
@@ -36,22 +39,22 @@ pub(super) fn layout(call: &Call<'_>) -> anyhow::Result<Layout> {
 }
 
 /// As [`layout`], for a PKI that must exist.
-pub(super) fn existing(call: &Call<'_>) -> anyhow::Result<Layout> {
-    let layout = layout(call)?;
+pub(super) fn existing(call: &Call<'_>, effect: Effect) -> anyhow::Result<Layout> {
+    let layout = layout(call, effect)?;
     if !layout.pki.is_dir() {
         bail!(
-            "there is no PKI at {}: name its directory with --cert-dir, or the cluster's with \
-             --data-dir",
+            "there is no PKI at {}: name its directory with --cert-dir, or the cluster with \
+             --cluster or --data-dir",
             layout.pki.display()
         );
     }
     Ok(layout)
 }
 
-fn default_data_dir(call: &Call<'_>, given: Option<PathBuf>) -> anyhow::Result<PathBuf> {
-    let environment = || std::env::var_os("CORACLE_DATA_DIR").map(PathBuf::from);
-    given
-        .or_else(environment)
-        .or_else(|| call.host.default_data_dir.clone())
-        .context("this host has no default data directory: name one with --data-dir")
+fn data_dir(call: &Call<'_>, effect: Effect) -> anyhow::Result<PathBuf> {
+    let (name, path) = (call.flags.text(CLUSTER), call.flags.text(DATA_DIR));
+    match call.host.choose_cluster {
+        Some(choose) => choose(name, path, effect),
+        None => path.map(PathBuf::from).context("name a data directory with --data-dir"),
+    }
 }

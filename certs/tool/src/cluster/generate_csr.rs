@@ -2,9 +2,10 @@
 
 use certs::cluster::write_all_requests;
 
-use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::names::{ADVERTISE_ADDRESS, NODE_NAME, SERVICE_CIDR, host_names, server_of};
 use super::{FORCE, KEY_ALGORITHM, SERVER, print_best_effort, refuse_arguments, settings};
+use crate::Effect;
 use crate::command::{Call, Command, Group};
 
 pub(super) const COMMAND: Command = Command {
@@ -20,6 +21,7 @@ pub(super) const COMMAND: Command = Command {
            still missing. Nothing is overwritten without --force. Prints the paths of the requests.\n\n\
            Example:\n  {name} generate-csr --cert-dir ./pki --kubeconfig-dir . --node-name node-1",
     flags: &[
+        CLUSTER,
         DATA_DIR,
         CERT_DIR,
         KUBECONFIG_DIR,
@@ -39,7 +41,9 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     let server = call.flags.text(SERVER).map_or_else(|| server_of(&host), str::to_owned);
     let settings = settings(call)?;
     let force = call.flags.is_on(FORCE);
-    for path in write_all_requests(&layout(call)?, &host, &server, &settings, force)? {
+    for path in
+        write_all_requests(&layout(call, Effect::Creates)?, &host, &server, &settings, force)?
+    {
         print_best_effort(&path.display().to_string());
     }
     Ok(())

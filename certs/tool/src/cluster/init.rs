@@ -7,12 +7,13 @@ use certs::cluster::{LEAVES, Place};
 use certs::rotation::round;
 use time::OffsetDateTime;
 
-use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, layout};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, layout};
 use super::names::{ADVERTISE_ADDRESS, NODE_NAME, SERVICE_CIDR, host_names, server_of};
 use super::{
     CA_VALIDITY_PERIOD, KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, print_best_effort,
     refuse_arguments, settings,
 };
+use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 
@@ -30,6 +31,7 @@ pub(super) const COMMAND: Command = Command {
            kubeconfig all`. `coracle up` does all this automatically.\n\n\
            Example:\n  {name} init --cert-dir ./pki --key-algorithm RSA-2048 --node-name node-1",
     flags: &[
+        CLUSTER,
         DATA_DIR,
         CERT_DIR,
         KUBECONFIG_DIR,
@@ -50,7 +52,8 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     if kubeconfigs.is_none() && call.flags.is_given(SERVER) {
         return Err(Usage::error("--server is for kubeconfigs: it needs --kubeconfig-dir"));
     }
-    let (layout, host, settings) = (layout(call)?, host_names(call)?, settings(call)?);
+    let (layout, host, settings) =
+        (layout(call, Effect::Creates)?, host_names(call)?, settings(call)?);
     // The round locks the directory, so a running cluster does not interfere.
     let round = round(&layout.pki, &host, &settings, OffsetDateTime::now_utc());
     let pki = round.context("the PKI is not complete")?.pki;

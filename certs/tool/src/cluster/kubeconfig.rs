@@ -4,8 +4,9 @@ use anyhow::{Context, bail};
 use certs::cluster::{AuthorityKind, ClusterAuthority, Layout, LeafSpec};
 use certs::{Credentials, Embedded, Kubeconfig};
 
-use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, existing};
 use super::{KEY_ALGORITHM, SERVER, VALIDITY_PERIOD, settings};
+use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Kind};
@@ -35,6 +36,7 @@ pub(super) const COMMAND: Command = Command {
         TOKEN,
         SERVER,
         KEY_ALGORITHM,
+        CLUSTER,
         DATA_DIR,
         CERT_DIR,
         KUBECONFIG_DIR,
@@ -53,7 +55,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     if token.is_some() && call.flags.is_given(ORG) {
         return Err(Usage::error("--org is for certificates and cannot be used with --token"));
     }
-    let layout = existing(call)?;
+    let layout = existing(call, Effect::Keeps)?;
     let settings = settings(call)?;
     let authority = ClusterAuthority::read(&layout.pki, AuthorityKind::Kubernetes, &settings)?
         .with_context(|| format!("there is no ca.crt in {}", layout.pki.display()))?;

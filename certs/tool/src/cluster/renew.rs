@@ -5,9 +5,10 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use certs::cluster::{LEAVES, Layout, LeafSpec, Renewal, RenewalOptions, write_renewal_request};
 
-use super::directories::{CERT_DIR, DATA_DIR, KUBECONFIG_DIR, existing};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, KUBECONFIG_DIR, existing};
 use super::times::date;
 use super::{FORCE, KEY_ALGORITHM, VALIDITY_PERIOD, key_algorithm, lifetime, print_best_effort};
+use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::Flag;
@@ -29,6 +30,7 @@ pub(super) const COMMAND: Command = Command {
            authority's key is not here, --csr-only writes requests to be signed there.\n\n\
            Examples:\n  {name} renew all\n  {name} renew apiserver --cert-dir /etc/kubernetes/pki",
     flags: &[
+        CLUSTER,
         DATA_DIR,
         CERT_DIR,
         KUBECONFIG_DIR,
@@ -55,7 +57,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         key_algorithm: key_algorithm(call)?,
         lifetime: lifetime(call, VALIDITY_PERIOD)?,
     };
-    let layout = existing(call)?;
+    let layout = existing(call, Effect::Keeps)?;
     match directory {
         Some(directory) => {
             write_requests(&layout, selection, &options, directory, call.flags.is_on(FORCE))

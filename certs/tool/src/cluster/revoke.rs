@@ -9,7 +9,8 @@ use certs::rotation::{REVOCATION_LISTS, revoke, revoke_serial};
 use certs::x509::{Certificate, Reason, Serial};
 use time::OffsetDateTime;
 
-use super::directories::{CERT_DIR, DATA_DIR, existing};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, existing};
+use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::Flag;
@@ -26,15 +27,15 @@ pub(super) const COMMAND: Command = Command {
     group: Group::Cluster,
     summary: "Revoke a certificate that the cluster signed",
     usage: &[
-        "FILE [--data-dir DIR | --cert-dir DIR] [--reason REASON]",
-        "--serial N --authority NAME [--data-dir DIR | --cert-dir DIR]",
+        "FILE [--cluster NAME | --data-dir DIR | --cert-dir DIR] [--reason REASON]",
+        "--serial N --authority NAME [--cluster NAME | --data-dir DIR | --cert-dir DIR]",
     ],
     help: "FILE is a certificate, or a kubeconfig with one inside. The authority's key signs a list in\n\
            crl.pem, in the PKI directory. A running cluster reads it within two seconds: the API, the\n\
            kubelet and the store refuse new connections and close existing ones, including watches. A\n\
            revocation is permanent; replace a certificate of the cluster itself with `renew`.\n\n\
            Examples:\n  {name} revoke-certificate leaked.kubeconfig --reason keyCompromise\n  {name} revoke-certificate --serial 1234 --authority etcd-ca",
-    flags: &[DATA_DIR, CERT_DIR, SERIAL, AUTHORITY, REASON],
+    flags: &[CLUSTER, DATA_DIR, CERT_DIR, SERIAL, AUTHORITY, REASON],
     run,
 };
 
@@ -43,7 +44,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
     let reason =
         Reason::parse(reason).map_err(|error| Usage::error(format!("--reason: {error}")))?;
     let target = target(call)?;
-    let layout = existing(call)?;
+    let layout = existing(call, Effect::Revokes)?;
     let (pki, now) = (&layout.pki, OffsetDateTime::now_utc());
     let told = match target {
         Target::File(path) => {

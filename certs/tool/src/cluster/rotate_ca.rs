@@ -5,9 +5,10 @@ use certs::cluster::{AuthorityKind, Settings};
 use certs::rotation::{Pace, Phase, Step, advance, min_pace};
 use time::OffsetDateTime;
 
-use super::directories::{CERT_DIR, DATA_DIR, existing};
+use super::directories::{CERT_DIR, CLUSTER, DATA_DIR, existing};
 use super::times::timestamp;
 use super::{KEY_ALGORITHM, key_algorithm, lifetime};
+use crate::Effect;
 use crate::command::{Call, Command, Group};
 use crate::failure::Usage;
 use crate::flag::{Flag, Kind};
@@ -43,7 +44,7 @@ pub(super) const COMMAND: Command = Command {
            there; then switch on all, and run `{name} renew all` where no `coracle up` runs; then retire\n\
            on all.\n\n\
            Examples:\n  {name} rotate-ca all\n  {name} rotate-ca etcd-ca --step announce --cert-dir /etc/kubernetes/pki",
-    flags: &[DATA_DIR, CERT_DIR, STEP, PACE, KEY_ALGORITHM, VALIDITY_PERIOD],
+    flags: &[CLUSTER, DATA_DIR, CERT_DIR, STEP, PACE, KEY_ALGORITHM, VALIDITY_PERIOD],
     run,
 };
 
@@ -57,7 +58,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
         authority_lifetime: lifetime(call, VALIDITY_PERIOD)?.unwrap_or(defaults.authority_lifetime),
         ..defaults
     };
-    let layout = existing(call)?;
+    let layout = existing(call, Effect::Revokes)?;
     let step = step.unwrap_or(Step::Announce);
     let mut refusals = Vec::new();
     for kind in kinds {

@@ -119,9 +119,10 @@ impl Install {
         if root.is_none() {
             systemctl(&["daemon-reload"])?;
             if !self.no_start {
-                let data_dir = match arguments.value("--cluster") {
-                    Some(name) => Places::of_user()?.named(name).data_dir,
-                    None => host.data_dir(arguments.value("--data-dir").map(Path::new))?,
+                let data_dir = match (arguments.value("--data-dir"), arguments.value("--cluster")) {
+                    (Some(path), _) => PathBuf::from(path),
+                    (None, Some(name)) => Places::of_user()?.named(name).data_dir,
+                    (None, None) => data_dir::default_path()?,
                 };
                 start(&service.name, role, &data_dir)?;
             }

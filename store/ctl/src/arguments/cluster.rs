@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Arg, Args, Subcommand};
 
 use super::kv::Consistency;
 use super::values::member_id;
@@ -48,7 +48,14 @@ pub enum Member {
     },
 }
 
+/// The global flag for a cluster's name, in the commands in which `--cluster` is etcdctl's switch.
+fn cluster_name() -> Arg {
+    let flag = Arg::new("cluster_name").long("cluster-name").value_name("NAME").global(true);
+    flag.help("Name of a cluster of this host, whose endpoint and certificates are used")
+}
+
 #[derive(Debug, Args)]
+#[command(arg = cluster_name())]
 pub struct Endpoint {
     /// Use all endpoints of the cluster's members
     #[arg(long, global = true)]
@@ -80,6 +87,7 @@ pub enum Alarm {
 }
 
 #[derive(Debug, Args)]
+#[command(arg = cluster_name())]
 pub struct Defrag {
     /// Use all endpoints of the cluster's members
     #[arg(long, conflicts_with = "data_dir")]

@@ -25,7 +25,9 @@ pub fn reorder(root: &Command, words: Vec<OsString>) -> Vec<OsString> {
             break;
         }
         let has_value = word.contains('=');
-        let known = find_flag(root, word).or_else(|| find_flag(command, word));
+        let known = find_flag(command, word).or_else(|| find_flag(root, word));
+        // The switch of `endpoint` and `defrag`, and no cluster's name.
+        let known = known.filter(|_| !["--cluster=true", "--cluster=false"].contains(&word));
         let (target, takes_next) = match known {
             Some((flag, is_attached)) => (&mut ordered, takes_value(flag) && !is_attached),
             None => (&mut moved, true),

@@ -136,8 +136,12 @@ pub struct Global {
     /// Print settings and connection attempts to standard error
     #[arg(hide_short_help = true, long, global = true, env = "ETCDCTL_DEBUG")]
     pub debug: bool,
-    /// Data directory of a cluster of this host, whose endpoint and certificates are used
-    #[arg(long = "cluster-dir", global = true, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    /// Name of a cluster of this host, whose endpoint and certificates are used [default:
+    /// $CORACLE_CLUSTER]
+    #[arg(long = "cluster", alias = "cluster-name", global = true, value_name = "NAME")]
+    pub cluster_name: Option<String>,
+    /// Data directory of such a cluster [default: $CORACLE_DATA_DIR]
+    #[arg(long = "cluster-dir", global = true, value_name = "DIR")]
     pub cluster_dir: Option<PathBuf>,
 }
 

@@ -2,12 +2,14 @@
 
 use std::ffi::OsString;
 
+use clap::builder::Resettable;
 use clap::error::ErrorKind;
 use clap::{Args, FromArgMatches, Subcommand};
 
 use super::flag_order::reorder;
 use super::go_flags::with_go_syntax;
 use super::{Global, Snapshot, auth, check, cluster, concurrency, kv, lease, mirror, offline};
+use crate::Effect;
 
 /// Name under which the program runs. It decides on the listed commands and the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,8 +49,8 @@ pub struct Arguments {
 /// Read, write, back up and administer an etcd store, as etcdctl and etcdutl do
 ///
 /// Without `--endpoints` the running cluster of this host is used, with its certificates: the one
-/// of `--cluster-dir`, `$CORACLE_DATA_DIR`, `$KUBECONFIG`, or the default data directory; else
-/// 127.0.0.1:2379.
+/// that flags or variables name, the one beside `$KUBECONFIG`, that of `coracle up`, or that of
+/// kubectl's current context; else 127.0.0.1:2379.
 #[derive(Debug, Args)]
 struct CommandLine {
     #[command(flatten)]
@@ -124,6 +126,21 @@ pub enum Command {
     Version,
 }
 
+impl Command {
+    pub fn effect(&self) -> Effect {
+        let removes = matches!(
+            self,
+            Self::Del(_)
+                | Self::Compaction(_)
+                | Self::Lease(lease::Lease::Revoke { .. })
+                | Self::Member(cluster::Member::Remove { .. })
+                | Self::User(auth::User::Delete { .. })
+                | Self::Role(auth::Role::Delete { .. })
+        );
+        if removes { Effect::Removes } else { Effect::Keeps }
+    }
+}
+
 /// Commands that work on files: etcdutl's.
 const OFFLINE: [&str; 6] = ["snapshot", "defrag", "hashkv", "migrate", "completion", "version"];
 /// The subset of them that etcdctl does not have.
@@ -167,6 +184,11 @@ pub fn program(called: ProgramName) -> clap::Command {
             ProgramName::Etcdutl => !OFFLINE.contains(&name.as_str()),
         })
         .collect();
+    if called != ProgramName::Ctl {
+        // For the stock programs `--cluster` is a switch of two commands, and nothing else.
+        command = command
+            .mut_arg("cluster_name", |arg| arg.alias(Resettable::Reset).long("cluster-name"));
+    }
     if called == ProgramName::Etcdutl {
         let is_write_out = |arg: &clap::Arg| arg.get_id() == "write_out";
         command = command.mut_args(|arg| if is_write_out(&arg) { arg } else { arg.hide(true) });
@@ -282,6 +304,29 @@ mod tests {
                 panic!("{line:?}: {error}");
             }
         }
+    }
+
+    #[test]
+    fn a_cluster_is_named_beside_the_switch_of_etcdctl() {
+        for (line, name, is_switched_on) in [
+            ("get k --cluster dev", Some("dev"), false),
+            ("--cluster dev member list", Some("dev"), false),
+            ("--cluster dev endpoint status --cluster", Some("dev"), true),
+            ("endpoint --cluster status --cluster-name dev", Some("dev"), true),
+            ("--cluster-name dev defrag", Some("dev"), false),
+            ("--cluster=true defrag", None, true),
+        ] {
+            let words = std::iter::once("ctl").chain(line.split(' ')).map(OsString::from);
+            let arguments = parse(ProgramName::Ctl, words.collect()).expect(line);
+            let switch = matches!(
+                arguments.command,
+                Command::Endpoint(cluster::Endpoint { cluster: true, .. })
+                    | Command::Defrag(cluster::Defrag { cluster: true, .. })
+            );
+            let found = (arguments.global.cluster_name.as_deref(), switch);
+            assert_eq!(found, (name, is_switched_on), "{line}");
+        }
+        assert!(of(&["get", "k", "--cluster", "dev"]).is_err());
     }
 
     #[test]

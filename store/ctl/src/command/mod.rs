@@ -32,6 +32,7 @@ use tonic::Status;
 use crate::Host;
 use crate::arguments::{Arguments, Command, Global, ProgramName};
 use crate::connect::{Session, Target};
+use crate::discover::Finder;
 use crate::output::Printer;
 
 /// Connection target, output printer and timeout of a command that talks to a server.
@@ -43,11 +44,11 @@ pub struct Context {
 }
 
 impl Context {
-    fn new(global: &Global, printer: Printer, host: &Host<'_>) -> anyhow::Result<Self> {
+    fn new(global: &Global, printer: Printer, finder: &Finder<'_>) -> anyhow::Result<Self> {
         if global.debug {
             eprint!("{}", global.describe());
         }
-        let target = Target::resolve(global, host)?;
+        let target = Target::resolve(global, finder)?;
         Ok(Self { target, printer, timeout: global.command_timeout })
     }
 
@@ -60,6 +61,7 @@ impl Context {
 pub async fn run(arguments: Arguments, host: &Host<'_>) -> anyhow::Result<()> {
     let Arguments { called, global, command } = arguments;
     let printer = Printer { format: global.write_out, hex: global.hex };
+    let finder = Finder { clusters: host.clusters, called, effect: command.effect() };
     match command {
         Command::Version => version::run(called),
         Command::Completion(arguments) => completion::run(called, &arguments),
@@ -70,8 +72,10 @@ pub async fn run(arguments: Arguments, host: &Host<'_>) -> anyhow::Result<()> {
         {
             offline::defrag(&arguments, host)
         }
-        Command::Snapshot(command) => snapshot::run(called, command, &global, &printer, host).await,
-        command => online(&Context::new(&global, printer, host)?, command).await,
+        Command::Snapshot(command) => {
+            snapshot::run(&finder, command, &global, &printer, host).await
+        }
+        command => online(&Context::new(&global, printer, &finder)?, command).await,
     }
 }
 

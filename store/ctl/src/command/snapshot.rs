@@ -17,6 +17,7 @@ use super::refusal;
 use crate::arguments::snapshot::{Convert, Layout, Restore, Save};
 use crate::arguments::{Global, ProgramName, Snapshot};
 use crate::connect::Target;
+use crate::discover::Finder;
 use crate::output::{Answer, Printer, line};
 use crate::{Host, Progress, RestoredAs, SnapshotFormat, Usage};
 
@@ -30,18 +31,20 @@ const DEFAULT_NAME: &str = "default";
 const DEFAULT_PEER_URL: &str = "http://localhost:2380";
 
 pub async fn run(
-    called: ProgramName,
+    finder: &Finder<'_>,
     command: Snapshot,
     global: &Global,
     printer: &Printer,
     host: &Host<'_>,
 ) -> anyhow::Result<()> {
     match command {
-        Snapshot::Save(arguments) => save(&Target::resolve(global, host)?, &arguments, host).await,
+        Snapshot::Save(arguments) => {
+            save(&Target::resolve(global, finder)?, &arguments, host).await
+        }
         Snapshot::Status { file } => {
             printer.print(&Answer::Snapshot(&host.snapshots.status(&file)?))
         }
-        Snapshot::Restore(arguments) => restore(called, arguments, host),
+        Snapshot::Restore(arguments) => restore(finder.called, arguments, host),
         Snapshot::Convert(arguments) => convert(&arguments, host),
     }
 }

@@ -6,8 +6,9 @@ use super::dial::Dialer;
 use super::session::Limits;
 use super::tls::Tls;
 use super::{Login, Session};
+use crate::Usage;
 use crate::arguments::Global;
-use crate::{Host, Usage, discover};
+use crate::discover::Finder;
 
 /// etcd's default endpoint.
 const DEFAULT_ENDPOINT: &str = "127.0.0.1:2379";
@@ -32,7 +33,7 @@ pub struct Target {
 
 impl Target {
     /// Builds the target from flags, environment and the running cluster.
-    pub fn resolve(global: &Global, host: &Host<'_>) -> anyhow::Result<Self> {
+    pub fn resolve(global: &Global, finder: &Finder<'_>) -> anyhow::Result<Self> {
         if global.discovery_srv.is_some() || global.discovery_srv_name.is_some() {
             return Err(Usage(
                 "--discovery-srv is not supported: name the members with --endpoints".to_owned(),
@@ -48,11 +49,11 @@ impl Target {
         }
         let named_tls = global.cacert.is_some() || global.cert.is_some() || global.key.is_some();
         let insecure = global.insecure_skip_tls_verify || !global.insecure_transport;
-        let wants_cluster = global.cluster_dir.is_some()
-            || global.endpoints.is_empty()
+        let wants_cluster = global.endpoints.is_empty()
             || (!named_tls && !insecure && global.endpoints.iter().any(|name| wants_tls(name)));
-        let found =
-            if wants_cluster { discover::find(global.cluster_dir.as_deref(), host)? } else { None };
+        let named = finder.named(global)?;
+        let is_named = named.is_some();
+        let found = if wants_cluster && !is_named { finder.unnamed(global)? } else { named };
         let endpoints = match (&found, global.endpoints.is_empty()) {
             (_, false) => global.endpoints.iter().map(|name| name.trim().to_owned()).collect(),
             (Some(found), true) => vec![found.endpoint.clone()],
@@ -88,7 +89,7 @@ impl Target {
         };
         let dialer = Dialer {
             tls: None,
-            tls_by_default: named_tls || insecure || global.cluster_dir.is_some(),
+            tls_by_default: named_tls || insecure || is_named,
             // As in clientv3, 0 turns these off.
             dial_timeout: Some(global.dial_timeout).filter(|timeout| !timeout.is_zero()),
             keepalive_time: Some(global.keepalive_time).filter(|time| !time.is_zero()),
