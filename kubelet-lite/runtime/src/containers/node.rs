@@ -49,12 +49,18 @@ impl Node {
 impl Containers {
     /// The same runtime for a further node, whose pods have `range`. [`network::neighbour`] has to know the node.
     pub fn for_neighbour(&self, name: String, range: Ipv4Net) -> Self {
-        Self { node: Node::Neighbour { name, range }, ..self.clone() }
+        self.serving(Node::Neighbour { name, range })
     }
 
     /// The same runtime, whose pods have these host ports at the address of the bridge alone.
     pub fn with_published(&self, published: Vec<(Protocol, u16)>) -> Self {
-        Self { node: Node::First { published }, ..self.clone() }
+        self.serving(Node::First { published })
+    }
+
+    fn serving(&self, node: Node) -> Self {
+        let mut same = self.clone();
+        same.node = node;
+        same
     }
 
     /// Stops and removes the pods of all neighbours but these.
