@@ -218,7 +218,7 @@ fn probes(service: &str, domain: &str) -> [Probe; 3] {
         Probe {
             check: "dns",
             action: "resolve the name of a Service",
-            command: format!("nslookup {}", quoted(&format!("kubernetes.default.svc.{domain}."))),
+            command: format!("nslookup {}", quoted(format!("kubernetes.default.svc.{domain}."))),
             fix: "kubectl -n kube-system describe configmap coredns",
         },
         Probe {
