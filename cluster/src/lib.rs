@@ -11,6 +11,7 @@ pub mod clean;
 pub mod cluster_file;
 pub mod data_dir;
 pub mod doctor;
+mod documents;
 pub mod exit;
 pub mod explain;
 mod flags;

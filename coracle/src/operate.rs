@@ -37,6 +37,7 @@ pub fn run_ezctl(arguments: Vec<OsString>) -> ExitCode {
 fn check_arguments(words: &[String]) -> anyhow::Result<()> {
     let mut line = vec![OsString::from("coracle")];
     line.extend(words.iter().map(OsString::from));
+    line = cluster::cluster_file::expand(line)?;
     if words.first().is_some_and(|command| command == "agent" || command == "kubelet") {
         line = cluster::alone::kubelet::translate(line)?;
     }

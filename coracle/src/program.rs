@@ -58,6 +58,13 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == "store") {
         return store::run(store::ProgramName::Coracle, arguments.into_iter().skip(2).collect());
     }
+    // Upstream's programs have a `--config` of their own.
+    let is_own = !name.starts_with("kube");
+    let arguments =
+        match if is_own { cluster::cluster_file::expand(arguments) } else { Ok(arguments) } {
+            Ok(arguments) => arguments,
+            Err(refusal) => return exit::of_result(Err(refusal.into())),
+        };
     let is_kubelet = name == "kubelet"
         || arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent");
     let arguments = match if is_kubelet { kubelet::translate(arguments) } else { Ok(arguments) } {

@@ -78,6 +78,7 @@ impl Join {
                 is_ours,
                 "a server cannot join a stock control plane; leave out --control-plane"
             );
+            config.kubelet = cluster.document("kubelet-config", "kubelet")?;
             format!("--server={server}")
         } else {
             format!("--config={}", host.data_dir.join(KUBELET_CONFIG).display())

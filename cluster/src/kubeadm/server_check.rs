@@ -8,7 +8,7 @@ use crate::exit::Usage;
 use crate::server::Arguments;
 
 /// `origins` has each flag as `--name=value`, after the field that it comes from.
-pub fn check(arguments: Arguments, origins: &[(&str, String)]) -> anyhow::Result<()> {
+pub fn check(arguments: Arguments, origins: &[(String, String)]) -> anyhow::Result<()> {
     let Arguments { flags, mut up, .. } = arguments;
     up.harden()?;
     if let Err(Usage(message)) = flags.apply(&mut up) {
@@ -23,11 +23,11 @@ pub fn check(arguments: Arguments, origins: &[(&str, String)]) -> anyhow::Result
 }
 
 /// Puts before a message the fields of the flags that it names.
-fn with_fields(message: &str, origins: &[(&str, String)]) -> String {
+fn with_fields(message: &str, origins: &[(String, String)]) -> String {
     let words = Vec::from_iter(message.split([' ', ':', ',', '=']));
     let is_named = |flag: &str| flag.split('=').next().is_some_and(|name| words.contains(&name));
     let named = origins.iter().filter(|(_, flag)| is_named(flag));
-    let mut fields: Vec<&str> = named.map(|(field, _)| *field).collect();
+    let mut fields: Vec<&str> = named.map(|(field, _)| field.as_str()).collect();
     fields.dedup();
     if fields.is_empty() { message.to_owned() } else { format!("{}: {message}", fields.join(", ")) }
 }

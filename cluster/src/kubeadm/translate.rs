@@ -1,11 +1,15 @@
 //! From a configuration to the command line of `coracle server` or `coracle agent`.
 
-use anyhow::{Context, bail, ensure};
+use std::path::Path;
+
+use anyhow::{Context, bail};
 use clap::Parser;
 use objects::fields::{flag, items, text};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::config::{Configuration, texts};
+use super::config::{Configuration, Role, texts};
+use crate::cluster_file::{self, Part, Target};
+use crate::flags::name_and_value;
 use crate::logging::LogOptions;
 use crate::server;
 
@@ -36,36 +40,42 @@ const PLAIN: [(&str, &str); 8] = [
     ("etcd.external.keyFile", "etcd-keyfile"),
 ];
 
-/// Flags of other components that mean the same to a server; `--bind-address`, for one, does not.
-const SHARED: [(&str, &[&str]); 2] = [
-    ("controllerManager.extraArgs", &["cluster-signing-duration", "node-cidr-mask-size"]),
-    ("scheduler.extraArgs", &[]),
+const COMPONENTS: [(&str, Part); 3] = [
+    ("apiServer.extraArgs", Part::ApiServer),
+    ("controllerManager.extraArgs", Part::Controllers),
+    ("scheduler.extraArgs", Part::Scheduler),
 ];
 const KUBELET_FLAGS: &str = "nodeRegistration.kubeletExtraArgs";
 
 /// Flags, each with the field that it comes from.
 #[derive(Default)]
-struct Flags(Vec<(&'static str, String)>);
+struct Flags(Vec<(String, String)>);
 
 impl Flags {
-    fn add(&mut self, field: &'static str, name: &str, value: &str) {
+    fn add(&mut self, field: &str, name: &str, value: &str) {
         if !value.is_empty() {
-            self.0.push((field, format!("--{name}={value}")));
+            self.0.push((field.to_owned(), format!("--{name}={value}")));
         }
     }
 }
 
 /// The arguments of this binary, as its own parser accepts them.
 pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec<String>> {
-    let mut flags = node_flags(config)?;
+    let mut flags = node_flags(config);
     if config.is_server() {
         add_server_flags(&mut flags, config);
-        add_extra_flags(&mut flags, &config.cluster)?;
+        flags = with_extra_flags(&flags, config)?;
+        add_kubelet_configuration(&mut flags, config, further);
+    } else {
+        for (name, value) in extra(&config.node, KUBELET_FLAGS) {
+            flags.0.push((KUBELET_FLAGS.to_owned(), format!("--{name}={value}")));
+        }
     }
     let name = if config.is_server() { "server" } else { "agent" };
     let words = [name.to_owned()].into_iter().chain(flags.0.iter().map(|(_, flag)| flag.clone()));
     let words: Vec<String> = words.chain(further.iter().cloned()).collect();
     let line = ["coracle".into()].into_iter().chain(words.iter().map(Into::into)).collect();
+    let line = cluster_file::expand(line)?;
     let line = if config.is_server() {
         line
     } else {
@@ -82,8 +92,11 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     let reason = error.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
     let is_named =
         |flag: &str| reason.split(['\'', ' ']).any(|word| flag.split('=').next() == Some(word));
-    let field =
-        flags.0.iter().rfind(|(_, flag)| is_named(flag)).map_or("flags", |(field, _)| field);
+    let field = flags
+        .0
+        .iter()
+        .rfind(|(_, flag)| is_named(flag))
+        .map_or("flags", |(field, _)| field.as_str());
     bail!("{field}: {reason}; see `coracle {name} --help`")
 }
 
@@ -91,7 +104,7 @@ fn extra<'a>(document: &'a Value, path: &str) -> Vec<(&'a str, &'a str)> {
     items(document, path).iter().map(|flag| (text(flag, "name"), text(flag, "value"))).collect()
 }
 
-fn node_flags(config: &Configuration) -> anyhow::Result<Flags> {
+fn node_flags(config: &Configuration) -> Flags {
     let (mut flags, node) = (Flags::default(), &config.node["nodeRegistration"]);
     flags.add("nodeRegistration.name", "node-name", &config.node_name());
     for taint in items(node, "taints") {
@@ -99,21 +112,10 @@ fn node_flags(config: &Configuration) -> anyhow::Result<Flags> {
         flags.add("nodeRegistration.taints", "node-taints", &format!("{key}={value}:{effect}"));
     }
     flags.add("nodeRegistration.criSocket", "container-runtime-endpoint", text(node, "criSocket"));
-    for (name, value) in extra(&config.node, KUBELET_FLAGS) {
-        if name == "node-ip" && config.is_server() {
-            let is_same = value.parse() == Ok(config.address());
-            ensure!(
-                is_same,
-                "{KUBELET_FLAGS}: a server has one address; make node-ip its advertiseAddress"
-            );
-        } else {
-            flags.0.push((KUBELET_FLAGS, format!("--{name}={value}")));
-        }
-    }
     if flag(&config.cluster, "proxy.disabled") {
-        flags.0.push(("proxy.disabled", "--no-proxy".to_owned()));
+        flags.0.push(("proxy.disabled".to_owned(), "--no-proxy".to_owned()));
     }
-    Ok(flags)
+    flags
 }
 
 fn add_server_flags(flags: &mut Flags, config: &Configuration) {
@@ -124,27 +126,62 @@ fn add_server_flags(flags: &mut Flags, config: &Configuration) {
     );
     flags.add("localAPIEndpoint.bindPort", "secure-port", &config.port().to_string());
     flags.add("apiServer.certSANs", "tls-san", &config.api_names().join(","));
+    let domain = text(&config.cluster, "networking.dnsDomain");
+    if domain != dns::addon::DOMAIN {
+        flags.add("networking.dnsDomain", "cluster-domain", domain);
+    }
     let endpoints = "etcd.external.endpoints";
     flags.add(endpoints, "etcd-servers", &texts(&config.cluster, endpoints).join(","));
     PLAIN.iter().for_each(|(field, name)| flags.add(field, name, text(&config.cluster, field)));
 }
 
-fn add_extra_flags(flags: &mut Flags, cluster: &Value) -> anyhow::Result<()> {
-    let field = "apiServer.extraArgs";
-    let given =
-        extra(cluster, field).into_iter().map(|(name, value)| format!("--{name}={value}").into());
-    let translated = crate::alone::apiserver::translate(given.collect()).context(field)?;
-    flags.0.extend(translated.iter().map(|flag| (field, flag.to_string_lossy().into_owned())));
-    for (field, known) in SHARED {
-        for (name, value) in
-            extra(cluster, field).into_iter().filter(|flag| *flag != ("profiling", "false"))
-        {
-            ensure!(
-                known.contains(&name),
-                "{field}: {name} cannot be set within a server; remove it, or run the component alone"
-            );
-            flags.add(field, name, value);
+/// A server's flags with those of its parts, none of which may contradict another.
+fn with_extra_flags(flags: &Flags, config: &Configuration) -> anyhow::Result<Flags> {
+    let mut all = cluster_file::Flags::new(Target::Server);
+    for (field, word) in &flags.0 {
+        let (name, value) = name_and_value(word);
+        all.add(field, name, value);
+    }
+    let of_cluster = COMPONENTS.map(|(field, part)| (&config.cluster, field, part));
+    for (document, field, part) in
+        [(&config.node, KUBELET_FLAGS, Part::Kubelet)].into_iter().chain(of_cluster)
+    {
+        for (name, value) in extra(document, field) {
+            let field = format!("{field}: {name}");
+            match (config.role, name) {
+                (Role::Join, "advertise-address") => {
+                    all.findings.ignore(format!("{field} (it is the first server's)"))
+                }
+                _ => all.add_argument(&field, part, name, value),
+            }
         }
     }
-    Ok(())
+    let (added, verdict) = all.finish();
+    for warning in verdict? {
+        eprintln!("warning: {warning}");
+    }
+    Ok(Flags(added))
+}
+
+/// Adds what the flags leave open. Workers read the same document and may honour more, so nothing is refused.
+fn add_kubelet_configuration(flags: &mut Flags, config: &Configuration, further: &[String]) {
+    // Defaults need no flag, which an earlier release would refuse after a rollback.
+    let usual = [
+        ("clusterDNS", json!([config.dns_address().ok()])),
+        ("clusterDomain", json!(dns::addon::DOMAIN)),
+    ];
+    let mut document = config.kubelet.clone();
+    for (field, _) in usual.iter().filter(|(field, value)| config.kubelet[*field] == *value) {
+        document[*field] = Value::Null;
+    }
+    let words = flags.0.iter().map(|(_, word)| word).chain(further);
+    let mut own =
+        cluster_file::Flags::new(Target::Server).yielding_to(&Vec::from_iter(words.cloned()));
+    own.add_kubelet_document("KubeletConfiguration", document, Path::new("/kubelet.yaml"));
+    let (added, verdict) = own.finish();
+    // The checks of the configuration have told the settings that have no effect.
+    if let Err(refusals) = verdict {
+        eprintln!("warning: the node of a server does without these: {refusals}");
+    }
+    flags.0.extend(added);
 }

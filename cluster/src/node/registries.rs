@@ -13,7 +13,10 @@ pub struct RegistryOptions {
     /// Mirrors, TLS and logins of registries, as k3s has them [default: /etc/rancher/k3s/registries.yaml]
     #[arg(long, value_name = "FILE")]
     private_registry: Option<PathBuf>,
-    /// Never ask a registry itself that has mirrors in that file
+    /// A mirror to ask before a registry, such as docker.io=https://mirror.gcr.io; may be repeated
+    #[arg(long, value_name = "REGISTRY=URL", value_parser = mirror)]
+    registry_mirror: Vec<(String, String)>,
+    /// Never ask a registry itself that has mirrors
     #[arg(long)]
     disable_default_registry_endpoint: bool,
     /// Directory with HOST/hosts.toml, as containerd has it [default: /etc/containerd/certs.d, /etc/docker/certs.d]
@@ -39,6 +42,7 @@ impl RegistryOptions {
         let flags = [
             ("private-registry", self.private_registry.is_some()),
             ("disable-default-registry-endpoint", self.disable_default_registry_endpoint),
+            ("registry-mirror", !self.registry_mirror.is_empty()),
             ("registry-hosts-dir", self.registry_hosts_dir.is_some()),
             ("insecure-registry", !self.insecure_registry.is_empty()),
         ];
@@ -68,6 +72,7 @@ impl RegistryOptions {
         Registries {
             file: self.private_registry.clone(),
             directories: self.registry_hosts_dir.iter().cloned().collect(),
+            mirrors: self.registry_mirror.clone(),
             reads_usual_places: true,
             insecure: self.insecure_registry.clone(),
             mirrors_only: self.disable_default_registry_endpoint,
@@ -90,6 +95,13 @@ fn providers(path: &str) -> Result<ProviderConfig, String> {
     ProviderConfig::read(path.as_ref())
 }
 
+fn mirror(text: &str) -> Result<(String, String), &'static str> {
+    let pair = text.split_once('=').filter(|(_, address)| !address.is_empty());
+    let (registry, address) =
+        pair.ok_or("a pair such as docker.io=https://mirror.gcr.io is expected")?;
+    Ok((if registry == "*" { registry.to_owned() } else { host(registry)? }, address.to_owned()))
+}
+
 fn host(text: &str) -> Result<String, &'static str> {
     let host = text.strip_prefix("http://").unwrap_or(text).trim_end_matches('/');
     match Reference::parse(&format!("{host}/team/app")) {
@@ -108,6 +120,8 @@ mod tests {
         for (arguments, kind, expected) in [
             ("--insecure-registry=10.0.0.0/8", Containers, "such as registry.lan:5000"),
             ("--insecure-registry=a.lan:5000", Cri, "has its own settings"),
+            ("--registry-mirror=docker.io", Containers, "docker.io=https://"),
+            ("--private-registry=/dev/null --registry-mirror=*=ftp://a", Containers, "ftp://a"),
             ("--registry-hosts-dir=/", Hollow, "needs --runtime containers"),
             ("--private-registry=/no/such.yaml", Containers, "cannot read /no/such.yaml"),
             ("--private-registry=/dev/null --registry-hosts-dir=/no/such", Containers, "/no/such"),

@@ -36,6 +36,8 @@ pub struct Arguments {
     preset: Preset,
     #[command(flatten)]
     kubelet: kubelet::Options,
+    #[command(flatten)]
+    translated: crate::cluster_file::KubeletArguments,
 }
 
 /// Gives the kubelet's flags the names of `coracle server`, and withdraws those that `--data-dir` decides.
@@ -59,7 +61,8 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
 }
 
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { server, token, data_dir, preset, kubelet: mut options } = arguments;
+    let Arguments { server, token, data_dir, preset, kubelet: mut options, translated } = arguments;
+    translated.check()?;
     let path = std::path::absolute(data_dir::or_default(data_dir)?)?;
     ensure!(
         !path.join("admin.kubeconfig").exists(),

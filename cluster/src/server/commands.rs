@@ -32,6 +32,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     options.harden_in(&data_dir)?;
     crate::up::service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = super::life::name(&flags, data_dir.path())?;
+    crate::up::preload::load_images(&options, data_dir.path())?;
     let supervisor = Supervisor::default();
     let server = Server::new(flags, &options, &data_dir, &supervisor)?;
     let result = life::run(&server, &supervisor, &options, &data_dir, started);

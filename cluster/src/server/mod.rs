@@ -26,7 +26,7 @@ pub mod witness;
 
 pub use self::commands::run;
 use self::life::Server;
-pub use self::options::Arguments;
+pub use self::options::{Arguments, alternative_name};
 pub use self::protocol::SHARED_FILES;
 pub use self::rotation::{Rotate, file_tokens};
 pub(crate) use self::state::State;

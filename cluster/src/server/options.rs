@@ -87,9 +87,6 @@ pub struct ServerFlags {
     /// Address at which other hosts reach this one [default: --bind-address, or that of the default route]
     #[arg(long, alias = "node-ip", value_name = "IP", value_parser = unicast)]
     advertise_address: Option<IpAddr>,
-    /// Further names and addresses in the API's certificate, separated by commas
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = alternative_name)]
-    tls_san: Vec<String>,
     /// A free address of the servers' link, which one of them holds for the API; the same on all
     #[arg(long, value_name = "IP", value_parser = unicast)]
     pub vip: Option<IpAddr>,
@@ -139,12 +136,7 @@ impl ServerFlags {
             is_server: true,
             address: self.advertise_address,
             vip: self.vip,
-            api_names: self
-                .tls_san
-                .iter()
-                .cloned()
-                .chain(self.vip.map(|vip| vip.to_string()))
-                .collect(),
+            api_names: self.vip.iter().map(ToString::to_string).collect(),
             labels: [&[role], &self.node_labels[..]].concat(),
             taints: self.node_taints.clone(),
             ..Host::default()
@@ -166,7 +158,7 @@ pub fn node_name(text: &str) -> Result<String, &'static str> {
         .ok_or("a lower-case DNS name of at most 63 characters is expected")
 }
 
-fn alternative_name(text: &str) -> Result<String, &'static str> {
+pub fn alternative_name(text: &str) -> Result<String, &'static str> {
     let name = text.to_ascii_lowercase();
     let is_valid =
         name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(&name));

@@ -29,6 +29,7 @@ pub fn run(mut options: Options) -> anyhow::Result<()> {
     options.harden_in(&data_dir)?;
     service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = node_name::recall(data_dir.path())?;
+    super::preload::load_images(&options, data_dir.path())?;
     if !rootless::is_root() && !options.is_simulated() && options.runtime != RuntimeKind::Cri {
         // Now, because processes in other users' namespaces cannot be looked at from inside of one.
         let killed = clean::remove_dead_rootless(&clean::find_rootless()).len();

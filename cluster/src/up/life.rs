@@ -14,6 +14,7 @@ use super::maintenance::Maintenance;
 use super::nodes::Nodes;
 use super::part_ports::PartPorts;
 use super::pki::Pki;
+use super::preload::{self, Manifest};
 use super::role::Role;
 use super::run_file::RunFile;
 use super::services::Services;
@@ -95,10 +96,11 @@ impl Life<'_> {
         // Installed first: Ctrl-C during the start must also stop in order.
         let mut signals = Signals::install()?.with_hangup()?;
         let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
+        let manifests = self.options.preload.manifests()?;
         let mut running = self.start(&mut signals).await?;
         endpoint.tell(running.facts(self.options));
         let outcome = tokio::select! {
-            outcome = self.serve(&mut running, &mut signals) => outcome,
+            outcome = self.serve(&mut running, manifests, &mut signals) => outcome,
             failure = self.supervisor.failed() => Err(failure),
         };
         tokio::select! {
@@ -163,7 +165,12 @@ impl Life<'_> {
     }
 
     /// Announces the cluster once it is ready, and returns when it is to stop.
-    async fn serve(&self, running: &mut Running, signals: &mut Signals) -> anyhow::Result<()> {
+    async fn serve(
+        &self,
+        running: &mut Running,
+        manifests: Vec<Manifest>,
+        signals: &mut Signals,
+    ) -> anyhow::Result<()> {
         let Self { role, options, data_dir, .. } = *self;
         let Running {
             cluster,
@@ -179,6 +186,8 @@ impl Life<'_> {
         } = running;
         signals.or_stop(ready::wait(options, cluster, nodes)).await?;
         notes.extend(registry.announce(cluster.admin()).await);
+        services.start(cluster, &ports.exposure);
+        notes.extend(signals.or_stop(preload::apply(cluster, manifests)).await?);
         let kubeconfig = data_dir.kubeconfig();
         let run_file = RunFile {
             pid: std::process::id(),
@@ -201,7 +210,6 @@ impl Life<'_> {
         reach.extend(nodes.run_containers().then(|| exposure::pods().to_owned()));
         notes.push(reach.join("; "));
         notes.extend(options.hardened_note());
-        services.start(cluster, &ports.exposure);
         signals.or_stop(role.ready()).await?;
         let announcement = Announcement {
             took: self.started.elapsed(),

@@ -23,6 +23,7 @@ mod overlay;
 mod part_ports;
 mod parts;
 pub(crate) mod pki;
+pub(crate) mod preload;
 mod published;
 mod ready;
 mod relocation;

@@ -17,6 +17,9 @@ pub struct NodeFlags {
     /// Label for all nodes, or for the one with the number NODE, counted from 1; may be repeated
     #[arg(long, value_name = "KEY=VALUE[@NODE]", value_parser = node_label)]
     pub node_label: Vec<NodeLabel>,
+    /// Taint with which all nodes register, or the one with the number NODE; may be repeated
+    #[arg(long, value_name = "KEY=VALUE:EFFECT[@NODE]", value_parser = node_taint)]
+    pub node_taint: Vec<(serde_json::Value, Option<u32>)>,
     /// Lead a port of this host to a node port or a pod's hostPort, on the first node or on NODE; may be
     /// repeated
     #[arg(long, value_name = "[IP:]HOSTPORT:NODEPORT[/udp][@NODE]", value_parser = published_port)]
@@ -60,7 +63,8 @@ impl NodeFlags {
         let labelled = self.node_label.iter().map(|label| ("--node-label", label.node));
         let published = self.publish.iter().map(|port| ("--publish", Some(port.node)));
         let mounted = self.mount.iter().map(|mount| ("--mount", mount.node));
-        for (flag, node) in labelled.chain(published).chain(mounted) {
+        let tainted = self.node_taint.iter().map(|(_, node)| ("--node-taint", *node));
+        for (flag, node) in labelled.chain(tainted).chain(published).chain(mounted) {
             if let Some(node) = node.filter(|node| *node > nodes) {
                 return Err(Usage(format!("{flag} names node {node}: that needs --nodes {node}")));
             }
@@ -109,6 +113,11 @@ pub fn label(text: &str) -> Result<(String, String), String> {
 pub fn node_label(text: &str) -> Result<NodeLabel, String> {
     let (text, node) = at_node(text)?;
     label(text).map(|(key, value)| NodeLabel { key, value, node })
+}
+
+fn node_taint(text: &str) -> Result<(serde_json::Value, Option<u32>), String> {
+    let (text, node) = at_node(text)?;
+    Ok((crate::alone::kubelet::taint(text)?, node))
 }
 
 /// Parser of `--publish`, for clap. An IPv6 address stands in brackets.

@@ -74,6 +74,10 @@ pub struct Options {
     #[command(flatten)]
     pub parts: super::parts::PartOptions,
     #[command(flatten)]
+    pub translated: crate::cluster_file::TranslatedFlags,
+    #[command(flatten)]
+    pub preload: super::preload::PreloadOptions,
+    #[command(flatten)]
     pub services: super::services::ServiceOptions,
     #[command(flatten)]
     pub local_registry: crate::local_registry::LocalRegistryOptions,
@@ -184,7 +188,9 @@ impl Options {
     pub fn check(&self) -> Result<(), Usage> {
         self.admission.chosen()?;
         self.access.audit.check()?;
+        self.translated.check()?;
         self.parts.check()?;
+        self.preload.check(self.containers.kind(self.runtime))?;
         self.containers.check(self.runtime)?;
         self.per_node.check(self.nodes)?;
         self.check_nodes()?;

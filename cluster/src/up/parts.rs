@@ -22,6 +22,9 @@ pub struct PartOptions {
     /// Range of the ports of Services of type NodePort
     #[arg(long, value_name = "FROM-TO", default_value = "30000-32767", value_parser = port_range)]
     pub service_node_port_range: RangeInclusive<u16>,
+    /// Further names and addresses in the API's certificate, separated by commas
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::server::alternative_name)]
+    pub tls_san: Vec<String>,
     /// Seconds that a watch without `timeoutSeconds` lasts at least [default: 1800]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
     min_request_timeout: Option<u32>,

@@ -67,7 +67,14 @@ fn settings(options: &Options) -> Settings {
         key_algorithm: options.key_algorithm,
         leaf_lifetime: span(options.cert_lifetime),
         authority_lifetime: span(options.ca_lifetime),
-        api_names: options.host.api_names.iter().cloned().chain(in_domain).collect(),
+        api_names: options
+            .parts
+            .tls_san
+            .iter()
+            .chain(&options.host.api_names)
+            .cloned()
+            .chain(in_domain)
+            .collect(),
         shares_authorities: options.host.is_server,
         ..Settings::default()
     }

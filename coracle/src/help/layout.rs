@@ -18,12 +18,12 @@ pub const ABRIDGED: [&str; 3] = ["up", "server", "agent"];
 const COMMON: [(&str, &str); 11] = [
     (
         "up",
-        "detach cluster nodes runtime ingress registry publish data-dir ephemeral memory bind-address secure-port \
+        "detach cluster config nodes runtime ingress registry publish image apply data-dir ephemeral memory bind-address secure-port \
          client-port peer-port no-etcd-listener",
     ),
     (
         "server",
-        "server token token-file node-name advertise-address tls-san vip witness node-labels \
+        "config server token token-file node-name advertise-address tls-san vip witness node-labels \
          node-taints data-dir runtime ingress hardened bind-address secure-port",
     ),
     (
@@ -94,7 +94,8 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ),
     (
         "API, controllers and scheduler",
-        "no-controller-manager no-scheduler terminated-* request-timeout min-request-timeout max-requests-* \
+        "kube-apiserver-arg kube-controller-manager-arg kube-scheduler-arg \
+         no-controller-manager no-scheduler terminated-* request-timeout min-request-timeout max-requests-* \
          max-mutating-* enable-priority-* node-monitor-* horizontal-* cluster-name controller* scheduler-*",
     ),
     ("Leader election", "leader-elect*"),

@@ -34,6 +34,10 @@ enum Command {
         name: Name,
         #[command(flatten)]
         merge: MergeFlags,
+        // The program has put the file's flags in its place by now.
+        /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input
+        #[arg(long = "config", value_name = "FILE")]
+        _config: Option<PathBuf>,
         /// Flags of `coracle up`, for every start
         #[arg(last = true)]
         flags: Vec<String>,
@@ -125,7 +129,7 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         cluster.start(merge, Current::Switch).map(|started| announce(cluster, &started))
     };
     match &arguments.command {
-        Command::Create { name: Name { name }, merge, flags } => {
+        Command::Create { name: Name { name }, merge, flags, .. } => {
             let (cluster, flags, merge) = (named(name), flags.clone(), merge.get());
             ensure!(
                 !cluster.exists(),

@@ -15,11 +15,11 @@ use clap::Parser;
 use crate::logging::LogOptions;
 
 pub use self::common::CommonOptions;
-pub use self::config_file::arguments as arguments_of_file;
+pub use self::config_file::{arguments as arguments_of_file, read as read_file};
 pub use self::network::ranges;
 pub use self::options::{Options, label, taint};
 pub use self::run::{Joining, run, run_joining};
-pub use self::settings::translate;
+pub use self::settings::{Setting, translate, without_flag};
 
 /// Command line under the name `kubelet`.
 #[derive(Debug, Parser)]

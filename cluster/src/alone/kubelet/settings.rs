@@ -56,7 +56,7 @@ impl Setting {
 }
 
 /// The first paragraph of clap's refusal of a value, without the name of the flag.
-fn without_flag(message: &str) -> String {
+pub fn without_flag(message: &str) -> String {
     let message = message.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
     let (value, rest) = message.split_once(" for '--").unwrap_or((message, ""));
     let advice = rest.split_once('\'').unwrap_or_default().1;

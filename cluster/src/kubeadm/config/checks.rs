@@ -37,6 +37,10 @@ impl Configuration {
         if !has(&self.kubelet, "clusterDNS") {
             self.kubelet["clusterDNS"] = json!([self.dns_address()?]);
         }
+        let domain = text(&self.cluster, "networking.dnsDomain");
+        if !domain.is_empty() && self.kubelet["clusterDomain"] == dns::addon::DOMAIN {
+            self.kubelet["clusterDomain"] = domain.into();
+        }
         self.cluster["kubernetesVersion"] = defaults::cluster()["kubernetesVersion"].take();
         Ok(self)
     }
@@ -108,7 +112,6 @@ impl Configuration {
         if self.kubelet == defaults::kubelet() {
             return;
         }
-        findings.ignore("KubeletConfiguration (on servers; workers read it)");
         let mut own = Findings::default();
         // The file that it names is one of the workers.
         let document = objects::patch::merge(&self.kubelet, &json!({"resolvConf": null}));

@@ -6,6 +6,7 @@ use anyhow::Context;
 use serde_json::{Value, json};
 
 use super::{Configuration, Role, documents, set, yaml};
+use crate::cluster_file;
 use crate::token::secret::{DEFAULT_GROUP, USAGES};
 
 #[derive(Debug, clap::Subcommand)]
@@ -18,11 +19,17 @@ pub enum Command {
         #[arg(long, value_name = "KIND", value_parser = ["KubeletConfiguration"])]
         component_configs: Option<String>,
     },
-    /// Check that `init` or `join` can honour a file
+    /// Check a coracle.yaml or a file of kind for `up`, or a file of kubeadm for `init` or `join`
     Validate {
-        #[arg(long, value_name = "FILE")]
-        config: PathBuf,
+        /// The file, - for standard input
+        #[arg(value_name = "FILE", required_unless_present = "config")]
+        file: Option<PathBuf>,
+        /// The file, as kubeadm takes it
+        #[arg(long, value_name = "FILE", conflicts_with = "file")]
+        config: Option<PathBuf>,
     },
+    /// Print the JSON schema of coracle.yaml, for editors
+    Schema,
     /// Convert a file of an earlier version to v1beta4
     Migrate {
         #[arg(long, value_name = "FILE")]
@@ -46,10 +53,17 @@ pub fn run(command: Command) -> anyhow::Result<()> {
             all.extend(component_configs.map(|_| super::defaults::kubelet()));
             print!("{}", render(&all));
         }
-        Command::Validate { config } => {
-            Configuration::read(&config, None)?.validate()?;
+        Command::Validate { file, config } => {
+            let path = file.or(config).context("name the file")?;
+            let source = cluster_file::source(&path).map_err(|usage| anyhow::anyhow!(usage.0))?;
+            if cluster_file::is_cluster_file(&source) {
+                return cluster_file::validate(&source, &path);
+            }
+            let read = Configuration::parse(&source, None);
+            read.with_context(|| path.display().to_string())?.validate()?;
             println!("ok");
         }
+        Command::Schema => print!("{}", cluster_file::SCHEMA),
         Command::Migrate { old_config, new_config } => {
             let all = documents(&base::textfile::read(&old_config)?)
                 .with_context(|| old_config.display().to_string())?;

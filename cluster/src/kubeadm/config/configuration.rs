@@ -96,7 +96,7 @@ impl Configuration {
     }
 
     /// The tenth address of the IPv4 Service range.
-    pub(super) fn dns_address(&self) -> anyhow::Result<Ipv4Addr> {
+    pub fn dns_address(&self) -> anyhow::Result<Ipv4Addr> {
         let range = self
             .service_ranges()?
             .v4()
@@ -124,7 +124,13 @@ impl Configuration {
     }
 
     pub fn address(&self) -> IpAddr {
-        let given = text(self.server_field("localAPIEndpoint"), "advertiseAddress").parse();
+        let own = text(self.server_field("localAPIEndpoint"), "advertiseAddress");
+        let of_api = items(&self.cluster, "apiServer.extraArgs")
+            .iter()
+            .filter(|flag| self.role == Role::Init && flag["name"] == "advertise-address")
+            .map(|flag| text(flag, "value"));
+        let mut all = std::iter::once(own).chain(of_api).filter_map(|text| text.parse().ok());
+        let given = all.find(|address: &IpAddr| !address.is_unspecified());
         crate::host::address::advertised_address(given.unwrap_or(Ipv4Addr::UNSPECIFIED.into()))
     }
 

@@ -14,14 +14,12 @@ enum Field {
     Switch,
     Port,
     Text(fn(&str) -> Result<(), String>),
-    /// A text that must have this value, and the reason.
-    Fixed(&'static str, &'static str),
     /// A setting of something that does not happen here, such as pulling images, with kubeadm's default.
     Moot(&'static str),
     Refused(&'static str),
 }
 
-use Field::{Fixed, List, Moot, Object, Port, Refused, Switch, Text};
+use Field::{List, Moot, Object, Port, Refused, Switch, Text};
 
 type Fields = &'static [(&'static str, Field)];
 
@@ -134,7 +132,7 @@ const DNS: Field = Object(&[
     ("imageTag", IMAGE),
 ]);
 const NETWORKING: Field = Object(&[
-    ("dnsDomain", Fixed("cluster.local", "a server has this one domain")),
+    ("dnsDomain", TEXT),
     ("podSubnet", Text(values::ranges)),
     ("serviceSubnet", Text(values::service_ranges)),
 ]);
@@ -237,15 +235,12 @@ impl Walk<'_> {
         match field {
             _ if value.is_null() || unset.contains(value) && !path.ends_with(']') => None,
             Text(check) => check(text(value, "")).err(),
-            Fixed(only, reason) if value != only => {
-                Some(format!("only {only} is supported; {reason}"))
-            }
             Moot(usual) => {
                 Unread::tuning("", usual).judge(path, &as_flag(value), self.findings);
                 None
             }
             Refused(reason) => Some(format!("remove it: {reason}")),
-            Object(_) | List(_) | Switch | Port | Fixed(..) => None,
+            Object(_) | List(_) | Switch | Port => None,
         }
     }
 }
@@ -257,7 +252,7 @@ fn expected_type(field: Field, value: &Value) -> Option<&'static str> {
         List(_) => (value.is_array(), "a list"),
         Switch => (value.is_boolean(), "true or false"),
         Port => (value.as_u64().is_some_and(|port| port <= u64::from(u16::MAX)), "a port"),
-        Text(_) | Fixed(..) => (value.is_string(), "a text in quotes"),
+        Text(_) => (value.is_string(), "a text in quotes"),
         Moot(_) | Refused(_) => return None,
     };
     (!fits).then_some(what)

@@ -54,6 +54,24 @@ fn files_of_any_version_become_flags() {
 }
 
 #[test]
+fn the_settings_of_parts_reach_a_server() {
+    let settings = "scheduler: {extraArgs: {bind-address: 0.0.0.0}}\nnetworking: {dnsDomain: a.b}\n\
+                    apiServerExtraArgs: {service-node-port-range: 80-32767}\n---\n\
+                    {apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, maxPods: 250}";
+    let command = outcome(&V1BETA3.replace("scheduler: {}", settings));
+    for flag in [
+        "--scheduler-bind-address=0.0.0.0",
+        "--cluster-domain=a.b",
+        "--service-node-port-range=80-32767",
+        "--max-pods=250",
+    ] {
+        assert!(command.starts_with("server ") && command.contains(flag), "{flag}: {command}");
+    }
+    let plain = outcome(V1BETA3);
+    assert!(!plain.contains("--cluster-d"), "{plain}");
+}
+
+#[test]
 fn printed_defaults_are_accepted() {
     for (role, command) in [(Role::Init, "server --"), (Role::Join, "agent --")] {
         let found = outcome(&render(&example(role)).replace("0.0.0.0", "127.0.0.1"));
@@ -73,10 +91,11 @@ fn errors_name_the_field() {
         ("networking: {serviceSubnet: 10.244.0.0/20}", "or set networking.podSubnet"),
         ("caCertificateValidityPeriod: 1h", "caCertificateValidityPeriod: --ca-lifetime"),
         ("networking: []", "networking: an object"),
-        ("networking: {dnsDomain: a.b}", "only cluster.local"),
+        ("networking: {dnsDomain: a..b}", "networking.dnsDomain: invalid value"),
         ("kubernetesVersion: v1.9.0", "kubernetesVersion: this binary"),
         ("controlPlaneEndpoint: 'https://a'", "HOST:PORT"),
-        ("scheduler: {extraArgs: {bind-address: 0.0.0.0}}", "scheduler.extraArgs"),
+        ("scheduler: {extraArgs: {tls-cert-file: /a}}", "scheduler.extraArgs"),
+        ("apiServerExtraArgs: {advertise-address: 127.0.0.3}", "contradicts localAPIEndpoint"),
         ("apiServerExtraArgs: {sideways: x}", "apiServer.extraArgs: "),
         ("etcd: {external: {caFile: /a}}", "endpoints"),
         ("featureGates: {A: true}", "featureGates: remove it"),
@@ -90,7 +109,7 @@ fn errors_name_the_field() {
 
 #[test]
 fn refusals_of_all_documents_come_at_once() {
-    let faults = "clusterNam: a\nnetworking: {dnsDomain: a.b, podSubnet: 10.96.0.0/16}\n\
+    let faults = "clusterNam: a\nnetworking: {dnsDomain: a..b, podSubnet: 10.96.0.0/16}\n\
                   apiServerExtraArgs: {sideways: x}\n---\n\
                   {apiVersion: kubeproxy.config.k8s.io/v1alpha1, kind: KubeProxyConfiguration, mode: x}";
     let found = outcome(&V1BETA3.replace("scheduler: {}", faults));

@@ -118,6 +118,14 @@ impl File {
         notes
     }
 
+    /// Puts a mirror before the file's own.
+    pub(super) fn put_first(&mut self, registry: &str, address: &str) -> Result<(), String> {
+        Endpoint::at(address).map_err(|fault| format!("--registry-mirror: {fault}"))?;
+        let mirror = self.mirrors.entry(registry_name(registry).to_owned()).or_default();
+        mirror.endpoint.get_or_insert_default().insert(0, address.to_owned());
+        Ok(())
+    }
+
     /// The registries that the file names.
     pub(super) fn names(&self) -> impl Iterator<Item = &str> {
         self.mirrors.keys().chain(self.configs.keys()).map(String::as_str)

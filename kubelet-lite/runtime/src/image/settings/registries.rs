@@ -21,6 +21,8 @@ const ANY_DIRECTORY: &str = "_default";
 pub struct Registries {
     /// A `registries.yaml`.
     pub file: Option<PathBuf>,
+    /// Registries, each with an address that is asked before those of the file.
+    pub mirrors: Vec<(String, String)>,
     /// Directories with a directory for each registry.
     pub directories: Vec<PathBuf>,
     /// True if the places of k3s and containerd stand in for a file or directories that are not given.
@@ -52,15 +54,18 @@ impl Registries {
             true => HOSTS_DIRECTORIES.into_iter().filter_map(usual).collect(),
             false => self.directories.clone(),
         };
-        let file = match file {
+        let mut file = match file {
             Some(path) => k3s::File::read(&path, notes)?,
-            None if self.mirrors_only => {
+            None if self.mirrors_only && self.mirrors.is_empty() => {
                 return Err(format!(
                     "--disable-default-registry-endpoint needs {K3S_FILE} or --private-registry"
                 ));
             }
             None => k3s::File::default(),
         };
+        for (registry, address) in self.mirrors.iter().rev() {
+            file.put_first(registry, address)?;
+        }
         let mut hosts = vec![];
         for directory in directories {
             let unreadable = |error| format!("cannot list {}: {error}", directory.display());

@@ -1,0 +1,290 @@
+//! The fields of kind's `Cluster`.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use findings::LetterCase;
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::containerd;
+use super::kubeadm::{JsonPatch, Patches};
+use crate::cluster_file::flags::Flags;
+use crate::cluster_file::parts::Part;
+
+pub const API_VERSION: &str = "kind.x-k8s.io/v1alpha4";
+
+/// kind's ranges of pods and of Services for dual stack.
+const DUAL_STACK: [&str; 2] = ["10.244.0.0/16,fd00:10:244::/56", "10.96.0.0/16,fd00:10:96::/112"];
+/// Places that the programs of a node read. Here a mount changes only where the volumes of pods lead.
+const OF_PROGRAMS: [&str; 9] = [
+    "/etc/cni",
+    "/etc/containerd",
+    "/etc/ssl",
+    "/opt/cni",
+    "/usr/local/share/ca-certificates",
+    "/var/lib/containerd",
+    "/var/lib/etcd",
+    "/var/lib/kubelet",
+    "/var/local-path-provisioner",
+];
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+struct Cluster {
+    nodes: Vec<Node>,
+    networking: Networking,
+    feature_gates: BTreeMap<String, bool>,
+    runtime_config: BTreeMap<String, Value>,
+    kubeadm_config_patches: Vec<String>,
+    #[serde(rename = "kubeadmConfigPatchesJSON6902")]
+    kubeadm_json_patches: Vec<JsonPatch>,
+    containerd_config_patches: Vec<String>,
+    #[serde(rename = "containerdConfigPatchesJSON6902")]
+    containerd_json_patches: Vec<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+struct Node {
+    role: String,
+    image: String,
+    labels: BTreeMap<String, Value>,
+    extra_mounts: Vec<Mount>,
+    extra_port_mappings: Vec<PortMapping>,
+    kubeadm_config_patches: Vec<String>,
+    #[serde(rename = "kubeadmConfigPatchesJSON6902")]
+    kubeadm_json_patches: Vec<JsonPatch>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
+struct Networking {
+    ip_family: String,
+    api_server_port: i32,
+    api_server_address: String,
+    pod_subnet: String,
+    service_subnet: String,
+    #[serde(rename = "disableDefaultCNI")]
+    disable_default_cni: bool,
+    kube_proxy_mode: String,
+    dns_search: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub(super) struct Mount {
+    container_path: String,
+    host_path: String,
+    #[serde(default)]
+    read_only: bool,
+    #[serde(default)]
+    selinux_relabel: bool,
+    /// A pod's volume is the host's directory itself, so the pod's own setting decides.
+    #[serde(default, rename = "propagation")]
+    _propagation: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct PortMapping {
+    container_port: u16,
+    #[serde(default)]
+    host_port: i32,
+    listen_address: Option<String>,
+    protocol: Option<String>,
+}
+
+/// The path on the host for one within a node.
+pub(super) fn on_host(mounts: &[Mount], path: &str) -> Option<String> {
+    let pairs =
+        mounts.iter().map(|mount| (mount.container_path.as_str(), mount.host_path.as_str()));
+    redirected(pairs, path)
+}
+
+/// `path` through the innermost of the mounts, each a place and its source.
+pub(super) fn redirected<'a>(
+    mounts: impl Iterator<Item = (&'a str, &'a str)>,
+    path: &str,
+) -> Option<String> {
+    let above = mounts.filter(|(place, _)| !place.is_empty() && Path::new(path).starts_with(place));
+    let (place, source) = above.max_by_key(|(place, _)| place.len())?;
+    let rest = Path::new(path).strip_prefix(place).ok()?;
+    Some(Path::new(source).iter().chain(rest).collect::<std::path::PathBuf>().display().to_string())
+}
+
+pub fn translate(document: &Value, flags: &mut Flags) {
+    let head = serde_json::json!({"apiVersion": null, "kind": null, "name": null});
+    let body = objects::patch::merge(document, &head);
+    let Some(mut cluster) = flags.findings.typed::<Cluster>(&body, LetterCase::Exact) else {
+        return;
+    };
+    if cluster.nodes.is_empty() {
+        cluster.nodes.push(Node::default());
+    }
+    let nodes = numbered(&cluster.nodes, flags);
+    let (count, mounts) = (nodes.len(), &nodes[0].1.extra_mounts[..]);
+    flags.add("nodes", "nodes", &count.to_string());
+    flags.add("nodes", "node-label", "node-role.kubernetes.io/control-plane=@1");
+    cluster.networking.translate(flags);
+    for (gate, is_on) in &cluster.feature_gates {
+        flags.findings.feature_gates("featureGates", &format!("{gate}={is_on}"));
+    }
+    for (key, value) in &cluster.runtime_config {
+        flags.judge_versions("runtimeConfig", &format!("{key}={}", findings::as_flag(value)));
+    }
+    Patches { flags: &mut *flags, numbers: 1..=count, count, mounts }.read(
+        "",
+        &cluster.kubeadm_config_patches,
+        &cluster.kubeadm_json_patches,
+    );
+    for (number, (index, node)) in (1..).zip(&nodes) {
+        let place = format!("nodes[{index}].");
+        node.translate(&place, number, flags);
+        Patches { flags: &mut *flags, numbers: number..=number, count, mounts }.read(
+            &place,
+            &node.kubeadm_config_patches,
+            &node.kubeadm_json_patches,
+        );
+    }
+    for (index, patch) in cluster.containerd_config_patches.iter().enumerate() {
+        containerd::translate(&format!("containerdConfigPatches[{index}]"), patch, mounts, flags);
+    }
+    if !cluster.containerd_json_patches.is_empty() {
+        let reason = "there is no containerd; put mirrors into containerdConfigPatches";
+        flags.findings.refuse("containerdConfigPatchesJSON6902", reason);
+    }
+}
+
+/// The nodes with their indexes in the file, the control plane first.
+fn numbered<'a>(nodes: &'a [Node], flags: &mut Flags) -> Vec<(usize, &'a Node)> {
+    let mut all: Vec<(usize, &Node)> = nodes.iter().enumerate().collect();
+    all.sort_by_key(|(_, node)| node.role == "worker");
+    for (at, (index, node)) in all.iter().enumerate() {
+        let reason = match (at, node.role.as_str()) {
+            (0, "" | "control-plane") | (1.., "worker") => continue,
+            (0, "worker") => "one node has to be a control-plane",
+            (_, "" | "control-plane") => {
+                "one process has one control plane; write worker, or use `coracle server` on several hosts"
+            }
+            _ => "control-plane or worker is expected",
+        };
+        flags.findings.refuse(format!("nodes[{index}].role"), reason);
+    }
+    all
+}
+
+impl Node {
+    fn translate(&self, place: &str, number: usize, flags: &mut Flags) {
+        if !self.image.is_empty() {
+            let own = apiserver::GIT_VERSION;
+            flags.findings.ignore(format!("the image of nodes (this is Kubernetes {own})"));
+        }
+        for (key, value) in &self.labels {
+            let field = format!("{place}labels.{key}");
+            if let Some(value) = flags.scalar(&field, value) {
+                flags.add(&field, "node-label", &format!("{key}={value}@{number}"));
+            }
+        }
+        for (index, port) in self.extra_port_mappings.iter().enumerate() {
+            port.translate(&format!("{place}extraPortMappings[{index}]"), number, flags);
+        }
+        for (index, mount) in self.extra_mounts.iter().enumerate() {
+            mount.translate(&format!("{place}extraMounts[{index}]"), number, flags);
+        }
+    }
+}
+
+impl PortMapping {
+    fn translate(&self, field: &str, number: usize, flags: &mut Flags) {
+        let Self { container_port, host_port, listen_address, protocol } = self;
+        if *host_port <= 0 {
+            return flags.findings.refuse(field, "no free port is chosen; give a hostPort");
+        }
+        let address = match listen_address.as_deref() {
+            None | Some("") => "0.0.0.0".to_owned(),
+            Some(address) if address.contains(':') => format!("[{address}]"),
+            Some(address) => address.to_owned(),
+        };
+        let protocol = protocol.as_deref().filter(|name| !name.is_empty()).unwrap_or("tcp");
+        let protocol = protocol.to_ascii_lowercase();
+        let port = format!("{address}:{host_port}:{container_port}/{protocol}@{number}");
+        flags.add(field, "publish", &port);
+    }
+}
+
+impl Mount {
+    fn translate(&self, field: &str, number: usize, flags: &mut Flags) {
+        let Self { container_path, host_path, .. } = self;
+        let (source, place) = (flags.path(host_path), Path::new(container_path));
+        if !source.exists() {
+            let reason = format!("{} does not exist; create it", source.display());
+            return flags.findings.refuse(field, reason);
+        }
+        if self.selinux_relabel {
+            flags.findings.ignore(format!("{field}.selinuxRelabel"));
+        }
+        if place == Path::new(containerd::HOSTS_DIRECTORY) {
+            return flags.add(field, "registry-hosts-dir", host_path);
+        }
+        if OF_PROGRAMS.iter().any(|directory| place.starts_with(directory)) {
+            flags.remarks.push(format!(
+                "{field}: only the hostPath volumes of pods see {container_path}, the node itself does not"
+            ));
+        }
+        let mode = if self.read_only { ":ro" } else { "" };
+        flags.add(field, "mount", &format!("{host_path}:{container_path}{mode}@{number}"));
+    }
+}
+
+impl Networking {
+    fn translate(&self, flags: &mut Flags) {
+        let [pods, services] = match self.ip_family.to_ascii_lowercase().as_str() {
+            "" | "ipv4" => ["", ""],
+            "dual" => DUAL_STACK,
+            _ => {
+                let reason = "pods always have IPv4; write ipv4 or dual";
+                flags.findings.refuse("networking.ipFamily", reason);
+                ["", ""]
+            }
+        };
+        let port =
+            if self.api_server_port > 0 { self.api_server_port.to_string() } else { String::new() };
+        for (field, flag, given, default) in [
+            ("networking.apiServerAddress", "bind-address", &self.api_server_address, ""),
+            ("networking.apiServerPort", "secure-port", &port, ""),
+            ("networking.podSubnet", "cluster-cidr", &self.pod_subnet, pods),
+            (
+                "networking.serviceSubnet",
+                "service-cluster-ip-range",
+                &self.service_subnet,
+                services,
+            ),
+        ] {
+            if let Some(value) = [given.as_str(), default].into_iter().find(|one| !one.is_empty()) {
+                flags.add(field, flag, value);
+            }
+        }
+        let field = "networking.kubeProxyMode";
+        match self.kube_proxy_mode.as_str() {
+            "" => {}
+            "none" => flags.add(field, "no-proxy", "true"),
+            mode => flags.add_argument(field, Part::Proxy, "proxy-mode", mode),
+        }
+        if self.disable_default_cni && flags.value("cni-conf-dir").is_none() {
+            flags.findings.refuse(
+                "networking.disableDefaultCNI",
+                "a CNI add-on would change this host itself; leave it out, since the built-in network enforces \
+                 network policies, or allow that with --cni-conf-dir",
+            );
+        }
+        match self.dns_search.as_deref() {
+            None => {}
+            Some([]) => flags.findings.ignore("networking.dnsSearch"),
+            Some(_) => flags.findings.refuse(
+                "networking.dnsSearch",
+                "pods inherit the host's search domains; leave it out, and give another file to --resolv-conf",
+            ),
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! The patches of kubeadm's documents in kind's file.
+
+use std::ops::RangeInclusive;
+
+use findings::{Findings, as_flag};
+use objects::fields::{at, items, text};
+use proxy::config::{Config, FIELDS};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::cluster::{Mount, on_host, redirected};
+use crate::cluster_file::flags::{Flags, is_path};
+use crate::cluster_file::parts::Part;
+use crate::documents::decode_all;
+
+const COMPONENTS: [(&str, Part); 3] = [
+    ("apiServer", Part::ApiServer),
+    ("controllerManager", Part::Controllers),
+    ("scheduler", Part::Scheduler),
+];
+/// Fields that are one flag each.
+const PLAIN: [(&str, &str); 4] = [
+    ("apiServer.certSANs", "tls-san"),
+    ("networking.dnsDomain", "cluster-domain"),
+    ("networking.podSubnet", "cluster-cidr"),
+    ("networking.serviceSubnet", "service-cluster-ip-range"),
+];
+/// Settings of things that are not there, such as images and an etcd of its own.
+const MOOT: [&str; 12] = [
+    "apiServer.timeoutForControlPlane",
+    "clusterName",
+    "dns.imageRepository",
+    "dns.imageTag",
+    "etcd.local",
+    "imageRepository",
+    "kubernetesVersion",
+    "nodeRegistration.criSocket",
+    "nodeRegistration.ignorePreflightErrors",
+    "nodeRegistration.imagePullPolicy",
+    "nodeRegistration.name",
+    "timeouts",
+];
+
+#[derive(Deserialize)]
+pub(super) struct JsonPatch {
+    kind: String,
+    patch: String,
+}
+
+/// The patches of the cluster, or of one node.
+pub(super) struct Patches<'a> {
+    pub flags: &'a mut Flags,
+    /// The nodes that they are for.
+    pub numbers: RangeInclusive<usize>,
+    /// Number of all nodes.
+    pub count: usize,
+    /// Those of the control plane's node.
+    pub mounts: &'a [Mount],
+}
+
+impl Patches<'_> {
+    pub(super) fn read(&mut self, place: &str, merged: &[String], by_path: &[JsonPatch]) {
+        for (index, patch) in merged.iter().enumerate() {
+            let field = format!("{place}kubeadmConfigPatches[{index}]");
+            for document in self.flags.findings.check(&field, decode_all(patch)).unwrap_or_default()
+            {
+                self.document(&field, text(&document.object, "kind"), &document.object);
+            }
+        }
+        for (index, JsonPatch { kind, patch }) in by_path.iter().enumerate() {
+            let field = format!("{place}kubeadmConfigPatchesJSON6902[{index}]");
+            let all = self.flags.findings.check(&field, decode_all(patch)).unwrap_or_default();
+            for operation in all.iter().flat_map(|list| items(&list.object, "")) {
+                match as_document(operation) {
+                    Some(document) => self.document(&field, kind, &document),
+                    None => {
+                        self.flags.findings.refuse(&field, "only add and replace can be honoured")
+                    }
+                }
+            }
+        }
+    }
+
+    fn document(&mut self, field: &str, kind: &str, document: &Value) {
+        let (first, last) = (*self.numbers.start(), *self.numbers.end());
+        let head = json!({"apiVersion": null, "kind": null, "metadata": null});
+        let body = objects::patch::merge(document, &head);
+        let nodes = match kind {
+            "InitConfiguration" | "ClusterConfiguration" => first..=1,
+            "JoinConfiguration" => first.max(2)..=last,
+            "KubeletConfiguration" => {
+                self.remark_unless_all(field, &self.numbers.clone());
+                let beside = self.flags.path("kind.yaml");
+                return self.flags.add_kubelet_document(field, body, &beside);
+            }
+            "KubeProxyConfiguration" => return self.proxy(field, body),
+            _ => {
+                let reason =
+                    "its kind has to be Init-, Join-, Cluster-, Kubelet- or KubeProxyConfiguration";
+                return self.flags.findings.refuse(field, reason);
+            }
+        };
+        if nodes.is_empty() {
+            // As with kind.
+            return self.flags.findings.ignore(format!("{field} (no such node has a {kind})"));
+        }
+        self.section(field, &nodes, &body, "");
+    }
+
+    /// Reads the field at `path`, which is empty for the whole document.
+    fn section(&mut self, patch: &str, nodes: &RangeInclusive<usize>, body: &Value, path: &str) {
+        let Some(value) = at(body, path) else { return };
+        let field = format!("{patch}.{path}");
+        let (name, rest) = path.split_once('.').unwrap_or((path, ""));
+        let part = COMPONENTS.iter().find(|(known, _)| *known == name).map(|(_, part)| *part);
+        if let Some((_, flag)) = PLAIN.iter().find(|(known, _)| *known == path) {
+            return self.flags.add(&field, flag, &as_flag(value));
+        }
+        match (part, rest, value) {
+            (Some(part), "extraArgs", _) => self.component(&field, part, value, &body[name]),
+            // Their only use is the files that `extraArgs` name.
+            (Some(_), "extraVolumes", _) => {}
+            _ if path == "nodeRegistration.kubeletExtraArgs" => self.kubelet(&field, nodes, value),
+            _ if path == "nodeRegistration.taints" => {
+                for taint in items(value, "") {
+                    let [key, value, effect] = ["key", "value", "effect"].map(|it| text(taint, it));
+                    self.add_to_nodes(
+                        &field,
+                        nodes,
+                        "node-taint",
+                        &format!("{key}={value}:{effect}"),
+                    );
+                }
+            }
+            _ if path == "skipPhases" && as_flag(value) == "addon/kube-proxy" => {
+                self.flags.add(&field, "no-proxy", "true")
+            }
+            _ if MOOT.contains(&path) => self.flags.findings.ignore(field),
+            (_, _, Value::Object(entries)) => {
+                for key in entries.keys() {
+                    if key.is_empty() || key.contains('.') {
+                        self.flags.findings.unknown(&format!("{field}.{key}"), []);
+                    } else {
+                        self.section(
+                            patch,
+                            nodes,
+                            body,
+                            format!("{path}.{key}").trim_start_matches('.'),
+                        );
+                    }
+                }
+            }
+            _ => self
+                .flags
+                .findings
+                .refuse(field, "it is unknown or cannot be honoured; leave it out"),
+        }
+    }
+
+    /// The flags of `extraArgs`, which is a map before v1beta4 and a list since.
+    fn arguments(&mut self, field: &str, given: &Value) -> Vec<(String, String)> {
+        let listed = items(given, "").iter().map(|one| (text(one, "name"), &one["value"]));
+        let mapped =
+            given.as_object().into_iter().flatten().map(|(name, value)| (name.as_str(), value));
+        if !given.is_array() && !given.is_object() {
+            self.flags.findings.refuse(field, "a map of flags is expected");
+        }
+        let read = listed.chain(mapped).filter_map(|(name, value)| {
+            Some((name.to_owned(), self.flags.scalar(&format!("{field}.{name}"), value)?))
+        });
+        read.collect()
+    }
+
+    fn component(&mut self, field: &str, part: Part, given: &Value, component: &Value) {
+        for (name, value) in self.arguments(field, given) {
+            let field = format!("{field}.{name}");
+            let volumes = items(component, "extraVolumes").iter();
+            let volumes = volumes.map(|one| (text(one, "mountPath"), text(one, "hostPath")));
+            let on_node = redirected(volumes, &value).unwrap_or(value);
+            let value = self.host_value(&field, &name, on_node);
+            self.flags.add_argument(&field, part, &name, &value);
+        }
+    }
+
+    /// A flag's value with the host's path in the place of a node's.
+    fn host_value(&mut self, field: &str, name: &str, value: String) -> String {
+        let is_path = name == "config" || self.flags.find(name).is_some_and(is_path);
+        if !is_path || !value.starts_with('/') {
+            return value;
+        }
+        on_host(self.mounts, &value).unwrap_or_else(|| {
+            self.flags
+                .remarks
+                .push(format!("{field}: {value} is in no mount, so it is this host's"));
+            value
+        })
+    }
+
+    fn kubelet(&mut self, field: &str, nodes: &RangeInclusive<usize>, given: &Value) {
+        for (name, value) in self.arguments(field, given) {
+            let field = format!("{field}.{name}");
+            let flag = match name.as_str() {
+                "node-labels" => "node-label",
+                "register-with-taints" => "node-taint",
+                _ => {
+                    self.remark_unless_all(&field, nodes);
+                    let value = self.host_value(&field, &name, value);
+                    self.flags.add_argument(&field, Part::Kubelet, &name, &value);
+                    continue;
+                }
+            };
+            for item in value.split(',').map(str::trim).filter(|item| !item.is_empty()) {
+                self.add_to_nodes(&field, nodes, flag, item);
+            }
+        }
+    }
+
+    fn add_to_nodes(
+        &mut self,
+        field: &str,
+        nodes: &RangeInclusive<usize>,
+        flag: &str,
+        value: &str,
+    ) {
+        for number in nodes.clone() {
+            self.flags.add(field, flag, &format!("{value}@{number}"));
+        }
+    }
+
+    fn remark_unless_all(&mut self, field: &str, nodes: &RangeInclusive<usize>) {
+        if *nodes != (1..=self.count) {
+            self.flags.remarks.push(format!(
+                "{field} holds for all nodes: their kubelets share one set of flags"
+            ));
+        }
+    }
+
+    fn proxy(&mut self, field: &str, body: Value) {
+        let head = json!({"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration"});
+        let mut own = Findings::default();
+        Config::of_nodes(&objects::patch::merge(&body, &head).to_string(), &mut own);
+        let is_sound = !own.has_refusals();
+        self.flags.findings.include(field, own);
+        for known in FIELDS.iter().filter(|_| is_sound) {
+            let paths = ["iptables", "ipvs", "nftables"].map(|mode| known.path.replace('*', mode));
+            let mut values = paths.iter().filter_map(|path| at(&body, path)).map(as_flag);
+            // Go writes what is not set in these ways.
+            if let Some(value) = values.find(|value| !matches!(value.as_str(), "" | "0s")) {
+                self.flags.add_argument(field, Part::Proxy, known.flags[0], &value);
+            }
+        }
+    }
+}
+
+/// The document that has only what an operation of a JSON patch adds.
+fn as_document(operation: &Value) -> Option<Value> {
+    let steps = text(operation, "path").strip_prefix('/')?.rsplit('/');
+    let document = steps.fold(operation["value"].clone(), |inner, step| {
+        match step == "-" || step.parse::<usize>().is_ok() {
+            true => json!([inner]),
+            false => json!({step.replace("~1", "/").replace("~0", "~"): inner}),
+        }
+    });
+    matches!(text(operation, "op"), "add" | "replace").then_some(document)
+}

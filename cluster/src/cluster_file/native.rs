@@ -1,0 +1,190 @@
+//! The fields of `coracle.yaml`. `schema.json` describes them for editors.
+
+use serde_json::Value;
+
+use super::flags::Flags;
+use super::parts::Part;
+
+/// The JSON schema of the file.
+pub const SCHEMA: &str = include_str!("schema.json");
+pub(super) const API_VERSION: &str = "coracle.io/v1alpha1";
+
+#[derive(Clone, Copy)]
+pub(super) enum Shape {
+    /// Read before the others.
+    Head,
+    /// A value of this flag.
+    One(&'static str),
+    /// A list of them.
+    Each(&'static str),
+    /// `false` sets this switch.
+    Unless(&'static str),
+    /// A number, or a list with [`NODE_FIELDS`].
+    Nodes,
+    /// A map whose entries, with `=`, are values of this flag.
+    Pairs(&'static str),
+    /// A map of flags of the command.
+    Flags,
+    /// A map of flags of upstream's program.
+    Arguments(Part),
+}
+
+use Shape::{Arguments, Each, Head, Nodes, One, Pairs, Unless};
+
+pub(super) const FIELDS: &[(&str, Shape)] = &[
+    ("$schema", Head),
+    ("apiVersion", Head),
+    ("kind", Head),
+    ("name", Head),
+    ("runtime", One("runtime")),
+    ("nodes", Nodes),
+    ("ports", Each("publish")),
+    ("mounts", Each("mount")),
+    ("images", Each("image")),
+    ("manifests", Each("apply")),
+    ("addons.ingress", One("ingress")),
+    ("addons.ingressHTTPPort", One("ingress-http-port")),
+    ("addons.ingressHTTPSPort", One("ingress-https-port")),
+    ("addons.loadBalancerPool", One("load-balancer-pool")),
+    ("addons.localVolumes", Unless("no-local-volumes")),
+    ("registries.builtIn", One("registry")),
+    ("registries.builtInPort", One("registry-port")),
+    ("registries.configFile", One("private-registry")),
+    ("registries.hostsDir", One("registry-hosts-dir")),
+    ("registries.insecure", Each("insecure-registry")),
+    ("registries.mirrors", Pairs("registry-mirror")),
+    ("networking.apiServerPort", One("secure-port")),
+    ("networking.bindAddress", One("bind-address")),
+    ("networking.dnsAddress", One("cluster-dns")),
+    ("networking.dnsDomain", One("cluster-domain")),
+    ("networking.nodePortRange", One("service-node-port-range")),
+    ("networking.podSubnet", One("cluster-cidr")),
+    ("networking.serviceSubnet", One("service-cluster-ip-range")),
+    ("apiServer.args", Arguments(Part::ApiServer)),
+    ("controllerManager.args", Arguments(Part::Controllers)),
+    ("kubelet.args", Arguments(Part::Kubelet)),
+    ("kubelet.configFile", One("kubelet-config")),
+    ("proxy.args", Arguments(Part::Proxy)),
+    ("scheduler.args", Arguments(Part::Scheduler)),
+    ("scheduler.configFile", One("scheduler-config")),
+    ("flags", Shape::Flags),
+];
+
+pub(super) const NODE_FIELDS: &[(&str, Shape)] = &[
+    ("labels", Pairs("node-label")),
+    ("mounts", Each("mount")),
+    ("ports", Each("publish")),
+    ("taints", Each("node-taint")),
+];
+
+pub(super) fn translate(document: &Value, flags: &mut Flags) {
+    Reader { flags, fields: FIELDS, place: String::new(), suffix: String::new() }
+        .section("", document);
+}
+
+struct Reader<'a> {
+    flags: &'a mut Flags,
+    fields: &'static [(&'static str, Shape)],
+    /// The start of the paths of `fields` in the file.
+    place: String,
+    /// The ending of values that are for one node.
+    suffix: String,
+}
+
+impl Reader<'_> {
+    /// `prefix` is empty, or a path with a dot at its end.
+    fn section(&mut self, prefix: &str, section: &Value) {
+        let own = format!("{}{prefix}", self.place);
+        for (key, value) in self.entries(own.trim_end_matches('.'), section) {
+            let path = format!("{prefix}{key}");
+            let (field, below) = (format!("{}{path}", self.place), format!("{path}."));
+            let fields = self.fields;
+            match fields.iter().find(|(known, _)| *known == path) {
+                Some(_) if value.is_null() => {}
+                Some((_, shape)) => self.read(&field, *shape, value),
+                None if fields.iter().any(|(known, _)| known.starts_with(&below)) => {
+                    self.section(&below, value)
+                }
+                None => {
+                    let sections = fields.iter().filter_map(|(known, _)| known.split('.').next());
+                    let known = fields.iter().map(|(known, _)| *known).chain(sections);
+                    let mut own = findings::Findings::default();
+                    own.unknown(&path, known);
+                    self.flags.findings.include(self.place.trim_end_matches('.'), own);
+                }
+            }
+        }
+    }
+
+    fn read(&mut self, field: &str, shape: Shape, value: &Value) {
+        match (shape, value) {
+            (Head, _) | (Unless(_), Value::Bool(true)) => {}
+            (One(name), _) => self.add(field, name, "", value),
+            (Each(name), _) => self.add_each(field, name, "", value),
+            (Unless(name), Value::Bool(false)) => self.flags.add(field, name, "true"),
+            (Unless(_), _) => self.flags.findings.refuse(field, "true or false is expected"),
+            (Nodes, Value::Array(nodes)) => self.nodes(nodes),
+            (Nodes, _) => self.add(field, "nodes", "", value),
+            (Pairs(name), _) => {
+                for (key, value) in self.entries(field, value) {
+                    self.add_each(&format!("{field}.{key}"), name, &format!("{key}="), value);
+                }
+            }
+            (Shape::Flags, _) => {
+                for (key, value) in self.entries(field, value) {
+                    self.add_each(
+                        &format!("{field}.{key}"),
+                        key.trim_start_matches('-'),
+                        "",
+                        value,
+                    );
+                }
+            }
+            (Arguments(part), _) => {
+                for (key, value) in self.entries(field, value) {
+                    let field = format!("{field}.{key}");
+                    let items = each(value).iter().filter_map(|one| self.flags.scalar(&field, one));
+                    let value = items.collect::<Vec<_>>().join(",");
+                    self.flags.add_argument(&field, part, key.trim_start_matches('-'), &value);
+                }
+            }
+        }
+    }
+
+    fn nodes(&mut self, nodes: &[Value]) {
+        self.flags.add("nodes", "nodes", &nodes.len().to_string());
+        for (index, node) in nodes.iter().enumerate() {
+            let (place, suffix) = (format!("nodes[{index}]."), format!("@{}", index + 1));
+            Reader { flags: &mut *self.flags, fields: NODE_FIELDS, place, suffix }
+                .section("", node);
+        }
+    }
+
+    fn add(&mut self, field: &str, name: &str, prefix: &str, value: &Value) {
+        if let Some(value) = self.flags.scalar(field, value) {
+            self.flags.add(field, name, &format!("{prefix}{value}{}", self.suffix));
+        }
+    }
+
+    fn add_each(&mut self, field: &str, name: &str, prefix: &str, value: &Value) {
+        let Value::Array(items) = value else { return self.add(field, name, prefix, value) };
+        for (index, item) in items.iter().enumerate() {
+            self.add(&format!("{field}[{index}]"), name, prefix, item);
+        }
+    }
+
+    /// The entries of a map. Null has none.
+    fn entries<'v>(&mut self, field: &str, map: &'v Value) -> Vec<(&'v String, &'v Value)> {
+        if !map.is_object() && !map.is_null() {
+            self.flags
+                .findings
+                .refuse(field, "a map is expected, with lines of the form name: value");
+        }
+        map.as_object().into_iter().flatten().collect()
+    }
+}
+
+/// The items of a list, or a single value as one.
+fn each(value: &Value) -> &[Value] {
+    value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
+}

@@ -1,0 +1,11 @@
+//! The images and manifests that a cluster gets at each start, before it is ready.
+
+mod apply;
+mod images;
+mod manifests;
+mod options;
+
+pub use self::apply::apply;
+pub use self::images::{is_archive, load_images};
+pub use self::manifests::Manifest;
+pub use self::options::PreloadOptions;
