@@ -86,8 +86,12 @@ fn kind_loads_an_image_and_deletes_even_the_pods_of_a_killed_cluster() {
 
     let data_dir = shell.home().join("clusters/e2e/data");
     let tag = tag(&data_dir).expect("it has a pod network");
+    let pods = shims(&data_dir);
+    // A container may have a cluster of its own at the same path.
+    let other = "mount -t tmpfs other clusters; coracle cluster create e2e; coracle rm e2e";
+    shell.ok(&format!("unshare --mount sh -ec '{other}'"));
     shell.ok("kill -9 $(cat clusters/e2e/data/lock); flock clusters/e2e/data/lock true");
-    assert_eq!(shims(&data_dir).len(), 1);
+    assert_eq!((pods.len(), shims(&data_dir)), (1, pods));
     shell.ok("kind delete cluster --name e2e; kind delete cluster --name e2e");
     assert_eq!(leftovers(&data_dir, &tag), Vec::<String>::new());
     assert_eq!(shell.ok("kind get clusters; kubectl config get-contexts -o name; ls clusters"), "");

@@ -10,7 +10,7 @@ use container_runtime::containers::leftovers::Shim;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::survey::{is_cluster, namespace_of, program, seen_by};
+use super::survey::{is_cluster, namespace_of, program};
 use super::verdict::{Data, Facts, Process, Verdict, verdict};
 
 /// A cluster with pods but without root.
@@ -34,7 +34,7 @@ pub fn find() -> Vec<Rootless> {
     let judged = clusters.into_iter().map(|((users, runtime_dir), shims)| {
         let has_data = shims
             .iter()
-            .any(|shim| crate::node::pod_network::has_pod_network(&seen_by(shim, &runtime_dir)));
+            .any(|shim| crate::node::pod_network::has_pod_network(&shim.view_of(&runtime_dir)));
         let facts = Facts {
             process: if is_running(users) { Process::Running } else { Process::Gone },
             data: if has_data { Data::Present } else { Data::Gone },

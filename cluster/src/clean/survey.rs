@@ -117,12 +117,7 @@ fn unrecorded(names: Names, host: &LazyCell<Host>) -> Cluster {
 /// True if the cluster's directory has its data in the file systems of this shim, which may have others than
 /// this process.
 fn is_seen_by(shim: &Shim, runtime_dir: &Path, names: &Names) -> bool {
-    PodNetwork::is_in(&seen_by(shim, runtime_dir), names)
-}
-
-/// A path in the file systems of a shim.
-pub fn seen_by(shim: &Shim, path: &Path) -> PathBuf {
-    PathBuf::from(format!("/proc/{}/root", shim.pid)).join(path.strip_prefix("/").unwrap_or(path))
+    PodNetwork::is_in(&shim.view_of(runtime_dir), names)
 }
 
 /// Inode of a process's namespace of a kind. `None` if the process is gone or another user's.

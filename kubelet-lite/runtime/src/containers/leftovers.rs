@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use network::Names;
@@ -85,6 +86,19 @@ impl Shim {
         self.sandbox.parent()?.parent()
     }
 
+    /// A path in the file systems of the shim.
+    pub fn view_of(&self, path: &Path) -> PathBuf {
+        Path::new(&format!("/proc/{}/root", self.pid)).join(path.strip_prefix("/").unwrap_or(path))
+    }
+
+    /// True if its runtime's directory is another one than this process has at that path, as in a container.
+    fn has_other_directory(&self) -> bool {
+        let Some(directory) = self.runtime_dir() else { return false };
+        let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        let own = identity(&self.view_of(directory));
+        own.is_some() && own != identity(directory)
+    }
+
     /// True if a sandbox of this cluster is its own.
     pub fn belongs_to(&self, names: &Names) -> bool {
         Sandboxes::of(names).contain(&self.sandbox)
@@ -157,7 +171,9 @@ fn find_local(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Leftover>
     let runtime_dirs = runtime_dir.map(spellings).unwrap_or_default();
     let is_its_own =
         |path: &Path| sandboxes.contain(path) || runtime_dirs.iter().any(|dir| is_pods(path, dir));
-    let shims = Shim::all().into_iter().filter(|shim| is_its_own(&shim.sandbox));
+    let shims = Shim::all().into_iter().filter(|shim| {
+        sandboxes.contain(&shim.sandbox) || is_its_own(&shim.sandbox) && !shim.has_other_directory()
+    });
     let mut found: Vec<Leftover> = shims.map(Leftover::Shim).collect();
     let processes = cgroup::processes(&group(names)).into_iter();
     found.extend(processes.map(|pid| Leftover::Process(pid.as_raw())));
