@@ -69,5 +69,5 @@ pub fn advice() -> Option<&'static str> {
     };
     let has_cluster = || Path::new("/var/lib/coracle").exists() || has_copy() == Some(true);
     (!geteuid().is_root() && has_cluster())
-        .then_some("root has a cluster on this host; run the command with sudo to reach it")
+        .then_some("root has a cluster on this host: run the command with sudo")
 }

@@ -166,11 +166,16 @@ fn find(places: &Places, name: &str) -> anyhow::Result<LocalCluster> {
 
 fn hint(places: &Places) -> anyhow::Result<String> {
     let names: Vec<String> = places.list()?.into_iter().filter_map(|known| known.name).collect();
-    let own = match names.join(", ").as_str() {
-        "" => "start one with `coracle up -d`, or name its directory with --data-dir".to_owned(),
-        names => format!("name one with --cluster ({names}), or its directory with --data-dir"),
-    };
-    Ok(crate::sudo::advice().map(|advice| format!("{advice}, or {own}")).unwrap_or(own))
+    Ok(match (names.join(", ").as_str(), crate::sudo::advice()) {
+        ("", Some(advice)) => advice.to_owned(),
+        ("", None) => {
+            "start one with `coracle up -d`, or name its directory with --data-dir".to_owned()
+        }
+        (names, Some(advice)) => format!("{advice}, or name one of yours with --cluster ({names})"),
+        (names, None) => {
+            format!("name one with --cluster ({names}), or its directory with --data-dir")
+        }
+    })
 }
 
 fn survey(places: &Places) -> anyhow::Result<Facts> {
