@@ -120,8 +120,15 @@ pub fn stop(data_dir: &Path) -> anyhow::Result<()> {
     kill(Pid::from_raw(pid.try_into()?), Signal::SIGTERM)
         .with_context(|| format!("cannot stop process {pid}"))?;
     wait::until(&format!("the end of process {pid}"), STOP_TIMEOUT, &mut || {
-        Ok(!binary_of(pid).exists() && data_dir::holder(data_dir) != Some(pid))
+        Ok(has_ended(pid) && data_dir::holder(data_dir) != Some(pid))
     })
+}
+
+/// True once a process has released all its locks, which happens only after its `exe` has gone.
+fn has_ended(pid: u32) -> bool {
+    let is_zombie =
+        |status: String| status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n");
+    fs::read_to_string(format!("/proc/{pid}/status")).ok().is_none_or(is_zombie)
 }
 
 /// Ends the pods that have outlived the process of a data directory.

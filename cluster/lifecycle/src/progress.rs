@@ -13,7 +13,7 @@ const TICK: Duration = Duration::from_millis(100);
 const LINE_SECONDS: u64 = 5;
 const WAITING: &str = "{spinner} {msg} {elapsed}";
 const COUNTING: &str = "{spinner} {msg} {decimal_bytes} {elapsed}";
-const MEASURED: &str = "{msg} {wide_bar} {decimal_bytes}/{decimal_total_bytes} {eta}";
+const MEASURED: &str = "{msg} {wide_bar} {decimal_bytes}/{decimal_total_bytes} {elapsed}";
 
 /// One piece of work. Dropping it clears the terminal's line, so drop it before printing the result.
 ///
