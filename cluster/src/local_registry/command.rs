@@ -97,8 +97,7 @@ fn remove_unused(cluster: &LocalCluster, older_than: Duration) -> anyhow::Result
     }
     println!("freed {}", output::size(freed_bytes));
     if young > 0 {
-        let age = base::duration::format(older_than);
-        eprintln!("note: unused images of the last {age} stay; --older-than 0 removes them too");
+        eprintln!("note: unused images that were pushed lately stay; --older-than 0 removes them");
     }
     Ok(())
 }
