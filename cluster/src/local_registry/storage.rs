@@ -5,11 +5,12 @@
 //! repositories/<name>/manifests/<hex>     a line with the media type, then the manifest as it came
 //! repositories/<name>/tags/<tag>          a digest
 //! uploads/<id>                            the bytes so far
-//! lock                                    held while manifests and tags change, or blobs are removed
+//! port                                    the port of the last start
 //! ```
 //!
 //! A file gets its name when it is verified and synced, and after all that it refers to. Its time of modification is
-//! that of its last push. There is no other state, so `coracle registry prune` works beside the server.
+//! that of its last push. The directory is locked while manifests and tags change, or blobs are removed. There is no
+//! other state, so `coracle registry prune` works beside the server.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -30,7 +31,7 @@ pub(super) struct Storage {
 
 /// Proof that no other thread or process changes manifests and tags.
 pub(super) struct Lock {
-    _file: File,
+    _directory: File,
 }
 
 /// A manifest with its names.
@@ -77,9 +78,9 @@ impl Storage {
     }
 
     pub fn lock(&self) -> Result<Lock, Error> {
-        let file = File::options().append(true).create(true).open(self.root.join("lock"))?;
-        file.lock()?;
-        Ok(Lock { _file: file })
+        let directory = File::open(&self.root)?;
+        directory.lock()?;
+        Ok(Lock { _directory: directory })
     }
 
     /// A blob and its size.
