@@ -31,7 +31,7 @@ pub fn without_quotation(error: &str) -> String {
 
 pub fn yaml(source: &str) -> Result<Value, String> {
     let decoded = decode(Format::Yaml, source.as_bytes())
-        .map_err(|error| without_quotation(&error.to_string()))?;
+        .map_err(|error| findings::syntax_error(source, error))?;
     match decoded.duplicate_fields.first() {
         Some(field) => Err(format!("{field} is given twice")),
         None => Ok(decoded.object),

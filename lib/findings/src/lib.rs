@@ -5,9 +5,11 @@
 //! every refusal.
 
 mod collector;
+mod syntax;
 mod typed;
 mod unread;
 
 pub use collector::{Findings, Ignored, Refusals};
+pub use syntax::syntax_error;
 pub use typed::{LetterCase, read};
 pub use unread::{Unread, as_flag};

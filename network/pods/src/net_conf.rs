@@ -181,7 +181,8 @@ impl NetConf {
     }
 
     pub fn parse(text: &str) -> Result<Self, String> {
-        let json: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
+        let json: Value = serde_json::from_str(text)
+            .map_err(|error| findings::syntax_error(text, format!("not valid JSON: {error}")))?;
         let mut findings = Findings::default();
         let document = findings.typed::<Document>(&json, LetterCase::Any);
         let conf = document.and_then(|document| Self::of(document, &mut findings));

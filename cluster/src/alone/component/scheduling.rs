@@ -50,12 +50,10 @@ pub fn run(options: Options) -> anyhow::Result<()> {
 /// The file of `--config`, or the defaults.
 pub fn read_configuration(path: Option<&Path>) -> anyhow::Result<Configuration> {
     let Some(path) = path else { return Ok(Configuration::default()) };
-    let decoded = objects::decode::decode(
-        objects::decode::Format::Yaml,
-        base::textfile::read(path)?.as_bytes(),
-    );
+    let text = base::textfile::read(path)?;
+    let decoded = objects::decode::decode(objects::decode::Format::Yaml, text.as_bytes());
     let refused = |fault: String| Usage(format!("--config {}: {fault}", path.display()));
-    let document = decoded.map_err(|error| refused(error.to_string()))?.object;
+    let document = decoded.map_err(|error| refused(findings::syntax_error(&text, error)))?.object;
     let read = Configuration::from_value(document).map_err(|all| refused(all.to_string()))?;
     if let Some(warning) = read.ignored.warning() {
         tracing::warn!("--config {}: {warning}", path.display());

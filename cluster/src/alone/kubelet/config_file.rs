@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use anyhow::ensure;
-use findings::{Findings, Unread};
+use anyhow::{anyhow, ensure};
+use findings::{Findings, Unread, syntax_error};
 use objects::decode::{Format, decode};
 use objects::fields::text;
 use serde_json::Value;
@@ -13,17 +13,17 @@ use super::settings::Setting;
 const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
 const KIND: &str = "KubeletConfiguration";
 
-/// Keys of the maps of eviction and of reservations that count for nothing. Images lie on the node's file system.
-const UNREAD_KEYS: [Unread; 5] = [
+/// Keys of the maps of eviction and of reservations that count for nothing.
+const UNREAD_KEYS: [Unread; 3] = [
     Unread::tuning("containerfs.available", ""),
     Unread::tuning("containerfs.inodesFree", ""),
-    Unread::tuning("imagefs.available", "15%"),
-    Unread::tuning("imagefs.inodesFree", "5%"),
     Unread::tuning("pid", ""),
 ];
 
 pub fn read(file: &Path) -> anyhow::Result<Value> {
-    let object = decode(Format::Yaml, base::textfile::read(file)?.as_bytes())?.object;
+    let source = base::textfile::read(file)?;
+    let decoded = decode(Format::Yaml, source.as_bytes());
+    let object = decoded.map_err(|error| anyhow!(syntax_error(&source, error)))?.object;
     ensure!(
         (text(&object, "apiVersion"), text(&object, "kind")) == (API_VERSION, KIND),
         "`apiVersion: {API_VERSION}` and `kind: {KIND}` are expected"
@@ -43,6 +43,10 @@ pub fn arguments(
     found.retain(|(setting, _)| given.iter().all(|flag| flag != setting.flag));
     for (setting, value) in found {
         let field = setting.field;
+        if field == "clusterDNS" && value.get(1).is_some() {
+            findings.refuse(field, "pods ask one server; keep the first address alone");
+            continue;
+        }
         let is_path = field.ends_with("File") || matches!(field, "staticPodPath" | "resolvConf");
         let value = match flag_value(field, &without_unread_keys(field, value, findings)).as_str() {
             "" if field == "resolvConf" => "/dev/null".to_owned(),

@@ -160,6 +160,7 @@ mod tests {
             ("", "readOnlyPort: 10255", Err("readOnlyPort: there is no port")),
             ("--anonymous-auth", "", Err("--anonymous-auth: every client")),
             ("", "authorization: {mode: AlwaysAllow}", Err("leave it out, or use Webhook")),
+            ("", "clusterDNS: [10.0.0.1, 10.0.0.2]", Err("keep the first")),
             ("", "maxPod: 1", Err("maxPod: unknown field; write maxPods")),
             ("", "evictionHard: {memory: 1}", Err("evictionHard: invalid value")),
             ("", "port: [", Err("config.yaml")),
@@ -207,7 +208,7 @@ mod tests {
              evictionHard: {imagefs.available: 15%, nodefs.available: 10%}",
         )
         .expect("accepted");
-        assert_eq!(words, ["--eviction-hard=nodefs.available<10%"]);
+        assert_eq!(words, ["--eviction-hard=imagefs.available<15%,nodefs.available<10%"]);
         assert_eq!(warning, None);
     }
 

@@ -95,8 +95,11 @@ pub struct Contents {
 /// Parses the text of a file. Keys without a value count as not given. etcd reads the file with Go's
 /// `encoding/json`, so keys match in any letter case.
 pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
-    let root: Option<BTreeMap<String, Spanned<Node>>> = serde_saphyr::from_str(text)
-        .map_err(|error| FileError::Yaml { path: path.to_owned(), reason: error.to_string() })?;
+    let root: Option<BTreeMap<String, Spanned<Node>>> =
+        serde_saphyr::from_str(text).map_err(|error| FileError::Yaml {
+            path: path.to_owned(),
+            reason: findings::syntax_error(text, error),
+        })?;
     let mut contents = Contents::default();
     for (key, node) in root.unwrap_or_default() {
         let (line, name) = (node.defined.line(), key.to_ascii_lowercase());

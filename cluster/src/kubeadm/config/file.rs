@@ -1,7 +1,7 @@
 //! Files of several YAML documents.
 
-use anyhow::{Context, bail, ensure};
-use findings::Findings;
+use anyhow::{Context, anyhow, bail, ensure};
+use findings::{Findings, syntax_error};
 use objects::decode::{Format, decode};
 use objects::fields::{items, text};
 use serde_json::{Value, json};
@@ -10,6 +10,8 @@ use super::fields::{self, Check};
 use super::migrate;
 
 pub const VERSION: &str = "kubeadm.k8s.io/v1beta4";
+/// Bounds the memory of the empty lines that [`split`] adds.
+const MAX_DOCUMENTS: usize = 16;
 
 /// The documents of a file in the current version. Their fields are known, and of the right type.
 pub fn documents(source: &str) -> anyhow::Result<Vec<Value>> {
@@ -21,7 +23,12 @@ pub fn documents(source: &str) -> anyhow::Result<Vec<Value>> {
 /// As [`documents`], but unknown and mistyped fields are noted and left out.
 pub fn sound_parts(source: &str, findings: &mut Findings) -> anyhow::Result<Vec<Value>> {
     let mut all: Vec<Value> = Vec::new();
-    for (index, part) in split(source).iter().enumerate() {
+    let parts = split(source);
+    ensure!(
+        parts.len() <= MAX_DOCUMENTS,
+        "it has more than {MAX_DOCUMENTS} documents; kubeadm has five kinds"
+    );
+    for (index, part) in parts.iter().enumerate() {
         let parsed = parse(part).with_context(|| format!("document {}", index + 1))?;
         for document in migrate::to_current(parsed)? {
             let kind = text(&document, "kind");
@@ -35,18 +42,24 @@ pub fn sound_parts(source: &str, findings: &mut Findings) -> anyhow::Result<Vec<
     Ok(all)
 }
 
+/// Each part begins with an empty line for each line before it, so that errors have the file's line numbers.
 fn split(source: &str) -> Vec<String> {
     let is_blank = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
-    let lines: Vec<&str> = source.lines().collect();
-    let parts = lines.split(|line| line.strip_prefix("---").is_some_and(is_blank));
+    let source = source.replace("\r\n", "\n");
+    let lines: Vec<&str> = source.split(['\n', '\r']).collect();
+    let (mut parts, mut start) = (Vec::new(), 0);
+    for part in lines.split(|line| line.strip_prefix("---").is_some_and(is_blank)) {
+        if !part.iter().all(|line| is_blank(line)) && parts.len() <= MAX_DOCUMENTS {
+            parts.push("\n".repeat(start) + &part.join("\n"));
+        }
+        start += part.len() + 1;
+    }
     parts
-        .filter(|part| !part.iter().all(|line| is_blank(line)))
-        .map(|part| part.join("\n"))
-        .collect()
 }
 
 fn parse(source: &str) -> anyhow::Result<Value> {
-    let mut decoded = decode(Format::Yaml, source.as_bytes())?;
+    let decoded = decode(Format::Yaml, source.as_bytes());
+    let mut decoded = decoded.map_err(|error| anyhow!(syntax_error(source, error)))?;
     if let Some(field) = decoded.duplicate_fields.first() {
         bail!("{field} is given twice");
     }

@@ -99,6 +99,7 @@ fn errors_name_the_field() {
         ("apiServerExtraArgs: {sideways: x}", "apiServer.extraArgs: "),
         ("etcd: {external: {caFile: /a}}", "endpoints"),
         ("featureGates: {A: true}", "featureGates: remove it"),
+        ("scheduler:\r\n  a: b: c", "line 12"),
         ("---\n[1]", "document 3"),
         ("---\n{apiVersion: kubeadm.k8s.io/v2, kind: JoinConfiguration}", "v1beta4 is expected"),
     ] {

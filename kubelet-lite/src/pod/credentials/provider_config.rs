@@ -111,8 +111,8 @@ fn files(path: &Path) -> Result<Vec<PathBuf>, String> {
 }
 
 fn parse(text: &str) -> Result<Vec<Provider>, String> {
-    let (decoded, duplicate) =
-        objects::decode::decode_first(text.as_bytes()).map_err(|error| error.to_string())?;
+    let (decoded, duplicate) = objects::decode::decode_first(text.as_bytes())
+        .map_err(|error| findings::syntax_error(text, error))?;
     if let Some(duplicate) = duplicate {
         return Err(duplicate.to_string());
     }

@@ -1,6 +1,6 @@
 //! Reading of a KubeProxyConfiguration.
 
-use findings::{Findings, Unread, as_flag};
+use findings::{Findings, Unread, as_flag, syntax_error};
 use serde_json::Value;
 
 use super::{Config, FIELDS, Mode};
@@ -65,6 +65,7 @@ impl Config {
 
     fn with_text(mut self, text: &str, unread: &[Unread], findings: &mut Findings) -> Self {
         let decoded = objects::decode::decode_first(text.as_bytes());
+        let decoded = decoded.map_err(|error| syntax_error(text, error));
         let Some((decoded, _)) = findings.check("", decoded) else { return self };
         let mut document = decoded.object;
         if let Some((field, value)) = HEAD.iter().find(|(field, value)| document[field] != *value) {

@@ -80,7 +80,8 @@ impl File {
     pub(super) fn read(path: &Path, notes: &mut Vec<String>) -> Result<Self, String> {
         let text = base::textfile::read(path).map_err(|error| chain(&error))?;
         let document = serde_saphyr::from_str::<Option<Document>>(&text).map_err(|error| {
-            format!("{}: {}", path.display(), certs::kubeconfig::syntax_fault(&error))
+            let fault = findings::syntax_error(&text, certs::kubeconfig::syntax_fault(&error));
+            format!("{}: {fault}", path.display())
         })?;
         let Document { mirrors, configs, unknown } = document.unwrap_or_default();
         let mut own = vec![];

@@ -1,0 +1,43 @@
+//! Causes of syntax errors that a parser's message does not tell.
+
+use std::fmt::Display;
+
+/// The first line of a parser's error, since the others quote the file, which may hold keys; then the likely cause,
+/// if `text` has the marks of one that was copied from a web page.
+pub fn syntax_error(text: &str, error: impl Display) -> String {
+    let error = error.to_string();
+    if error.contains("multiple YAML documents") {
+        return "it has several YAML documents; put each into a file of its own".to_owned();
+    }
+    let error = error.lines().next().unwrap_or_default().replace("the body is", "the file is");
+    let cause = text.lines().zip(1_usize..).find_map(|(line, number)| {
+        let code = line.split('#').next().unwrap_or_default();
+        if code.starts_with("```") {
+            Some(format!("; line {number} is a fence of Markdown: remove it"))
+        } else if code.contains('\u{a0}') {
+            Some(format!("; line {number} has a no-break space (U+00A0): type a plain one"))
+        } else {
+            None
+        }
+    });
+    error + &cause.unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marks_of_web_pages_are_named_and_the_file_is_not_quoted() {
+        for (text, expected) in [
+            ("```yaml\na: b", "wrong; line 1 is a fence of Markdown: remove it"),
+            (
+                "# \u{a0}\na:\u{a0}b",
+                "wrong; line 2 has a no-break space (U+00A0): type a plain one",
+            ),
+            ("a: [", "wrong"),
+        ] {
+            assert_eq!(syntax_error(text, "wrong\n1 | key: secret"), expected);
+        }
+    }
+}
