@@ -17,7 +17,11 @@ def cause(spec):
 
 def summarize(path, may_skip=False):
     """Prints the summary and writes the log of each failure beside the report. True if all tests passed."""
-    suite = json.loads(path.read_text())[0]
+    suites = json.loads(path.read_text())
+    if not suites:
+        print("there is no report, since a process of the suite crashed; see suite.log")
+        return False
+    suite = suites[0]
     specs, selected = suite["SpecReports"], suite["PreRunStats"]["SpecsThatWillRun"]
     # A test that skips itself has a reason; one that was not selected has none.
     tests = [spec for spec in specs if spec["LeafNodeType"] == "It" and (spec["State"] == "passed" or "Failure" in spec)]

@@ -72,6 +72,25 @@ fn streams_reach_pods_that_outlived_a_crash() {
 }
 
 #[test]
+fn the_end_of_its_input_detaches_a_client_from_a_container_that_goes_on() {
+    let cluster = Up::containers().start();
+    let flags = ["--stdin", "--leave-stdin-open", "--attach=false", "--command", "--", "cat"];
+    start(&cluster, "cat", &flags);
+    for websockets in ["true", "false"] {
+        run(&mut kubectl(&cluster, websockets, &["attach", "-iq", "cat"]), "line\n").ok();
+    }
+    eventually("both lines are read", || cluster.kubectl(&["logs", "cat"]).ok() == "line\nline\n");
+
+    let node = cluster.kubectl(&["get", "pod", "cat", "-o=jsonpath={.spec.nodeName}"]).ok();
+    let page = |path: &str| -> serde_json::Value {
+        let path = format!("/api/v1/nodes/{node}/proxy/{path}");
+        serde_json::from_str(&cluster.kubectl(&["get", "--raw", &path]).ok()).expect("JSON")
+    };
+    assert_eq!(page("runningpods/")["items"][0]["spec"]["containers"][0]["name"], "cat");
+    assert!(page("stats/summary")["node"]["memory"]["rssBytes"].as_u64() > Some(0));
+}
+
+#[test]
 fn the_built_in_image_has_a_shell() {
     let cluster = Up::containers().start();
     start(&cluster, "web", &[]);

@@ -82,7 +82,8 @@ fn of_machine(stat: &str, meminfo: &str) -> Usage {
     let bytes = |key| field(meminfo, key, 0) * 1024;
     let memory_bytes = bytes("MemTotal:").saturating_sub(bytes("MemFree:"));
     let working_set_bytes = memory_bytes.saturating_sub(bytes("Inactive(file):"));
-    Usage { cpu_nanos: ticks * NANOS_PER_TICK, memory_bytes, working_set_bytes }
+    let rss_bytes = Some(bytes("AnonPages:"));
+    Usage { cpu_nanos: ticks * NANOS_PER_TICK, memory_bytes, working_set_bytes, rss_bytes }
 }
 
 #[cfg(test)]
@@ -93,11 +94,16 @@ mod tests {
     fn idle_time_and_inactive_cache_do_not_count() {
         let usage = of_machine(
             "cpu  1 2 3 900 90 4 5 0\n",
-            "MemTotal: 9 kB\nMemFree: 5 kB\nInactive(file): 3 kB",
+            "MemTotal: 9 kB\nMemFree: 5 kB\nInactive(file): 3 kB\nAnonPages: 2 kB",
         );
         assert_eq!(
             usage,
-            Usage { cpu_nanos: 150_000_000, memory_bytes: 4096, working_set_bytes: 1024 }
+            Usage {
+                cpu_nanos: 150_000_000,
+                memory_bytes: 4096,
+                working_set_bytes: 1024,
+                rss_bytes: Some(2048)
+            }
         );
     }
 }

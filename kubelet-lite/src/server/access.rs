@@ -198,7 +198,7 @@ fn attributes(method: &Method, path: &str) -> (&'static str, &'static [&'static 
         "stats" => (verb, &["stats"]),
         "metrics" => (verb, &["metrics"]),
         "logs" => (verb, &["log"]),
-        "pods" => (verb, &["pods", "proxy"]),
+        "pods" | "runningpods" => (verb, &["pods", "proxy"]),
         "healthz" => (verb, &["healthz", "proxy"]),
         "configz" => (verb, &["configz", "proxy"]),
         _ => (verb, &["proxy"]),

@@ -45,6 +45,8 @@ pub fn router(nodes: Nodes) -> Router {
         .route("/healthz/{check}", get(|| async { "ok" }))
         .route("/pods", get(pods::list))
         .route("/pods/", get(pods::list))
+        .route("/runningpods", get(pods::running))
+        .route("/runningpods/", get(pods::running))
         .route("/metrics", get(metrics::metrics))
         .route("/metrics/resource", get(stats::resource_metrics))
         .route("/metrics/cadvisor", get(stats::cadvisor_metrics))

@@ -24,7 +24,7 @@ use crate::runtime::Usage;
 /// Least time between the two samples that give the summary's rates.
 const WINDOW: Duration = Duration::from_millis(500);
 
-async fn sample(node: &NodeHandle) -> Result<Sample, Refusal> {
+pub(super) async fn sample(node: &NodeHandle) -> Result<Sample, Refusal> {
     Sample::take(node.runtime.clone())
         .await
         .map_err(|error| (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
@@ -77,6 +77,9 @@ fn summarize(name: &str, before: &Sample, now: &Sample) -> Value {
             "usageNanoCores": (spent as f64 / seconds) as u64});
         fields["memory"] = json!({"time": time, "usageBytes": usage.memory_bytes,
             "workingSetBytes": usage.working_set_bytes});
+        if let Some(bytes) = usage.rss_bytes {
+            fields["memory"]["rssBytes"] = bytes.into();
+        }
         fields
     };
     let pods = now.pods.iter().map(|PodSample { sandbox, containers }| {

@@ -88,7 +88,8 @@ async fn gather(mut channels: Channels, wanted: [bool; 5]) -> Option<[Option<Cha
 }
 
 /// Copies until the process has exited and its output has been sent. `None` if the client has `left`,
-/// and the process still runs `grace` after the last of its input.
+/// and the process still runs `grace` after the last of its input. A client that shares the input is
+/// detached `grace` after the end of its own.
 async fn join(
     process: Process,
     channels: [Option<Channel>; 4],
@@ -105,13 +106,23 @@ async fn join(
         let stdout = copy_output(process.stdout, stdout, &exited);
         tokio::join!(exit, stdout, copy_output(process.stderr, stderr, &exited)).0
     };
+    let delivered = CancellationToken::new();
+    let detached = async {
+        delivered.cancelled().await;
+        tokio::time::sleep(grace).await;
+    };
     let input = async {
-        tokio::join!(copy_input(stdin, process.stdin), copy_sizes(resize, process.resize));
+        let bytes = async {
+            copy_input(stdin, process.stdin).await;
+            delivered.cancel();
+        };
+        tokio::join!(bytes, copy_sizes(resize, process.resize));
         left.cancelled().await;
         tokio::time::sleep(grace).await;
     };
     tokio::select! {
         outcome = output => Some(outcome),
+        () = detached, if process.shares_stdin => Some(Ok(0)),
         () = input => None,
     }
 }

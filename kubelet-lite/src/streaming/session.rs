@@ -206,8 +206,14 @@ mod tests {
             let _ = exited.await;
             Ok::<_, Error>(0)
         });
-        let process =
-            Process { stdin: Some(stdin), stdout: Some(stdout), stderr: None, resize: None, exit };
+        let process = Process {
+            stdin: Some(stdin),
+            shares_stdin: false,
+            stdout: Some(stdout),
+            stderr: None,
+            resize: None,
+            exit,
+        };
         let stdio = Stdio { stdin: true, stdout: true, stderr: false, tty: false };
         (command::service(Verb::Exec, stdio, 4, Box::pin(async { Ok(process) })), copied)
     }
@@ -270,6 +276,7 @@ mod tests {
             let held = resized.clone();
             let process = Process {
                 stdin: None,
+                shares_stdin: false,
                 stdout: None,
                 stderr: None,
                 resize: Some(Box::new(move |_, _| {

@@ -212,6 +212,8 @@ pub struct Usage {
     pub memory_bytes: u64,
     /// Memory without the file cache that the kernel drops first.
     pub working_set_bytes: u64,
+    /// Anonymous memory, if the runtime tells it.
+    pub rss_bytes: Option<u64>,
 }
 
 /// Output and exit code of a command in a container.

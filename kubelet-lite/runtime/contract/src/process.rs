@@ -29,6 +29,9 @@ pub type Resize = Box<dyn Fn(u16, u16) + Send + Sync>;
 /// Dropping it closes the streams; the process is not killed.
 pub struct Process {
     pub stdin: Option<Pipe>,
+    /// True if the container's input stays open for the next client, so that the end of this one's ends
+    /// the session.
+    pub shares_stdin: bool,
     pub stdout: Option<Pipe>,
     pub stderr: Option<Pipe>,
     /// Sets the width and height of its terminal.

@@ -52,6 +52,7 @@ impl Containers {
             Ok(0)
         };
         let mut process = process(ends, Box::pin(exit)).map_err(failed(ATTACH))?;
+        process.shares_stdin = matches!(input, Input::Shared);
         if let (Input::Taken, Some(stdin), Some(_)) = (input, &mut process.stdin, &process.resize) {
             stdin.end_terminal_input_on_drop();
         }
@@ -96,7 +97,14 @@ async fn open(pod: &Pod, request: Request) -> Result<Ends, String> {
 }
 
 fn process(ends: Ends, exit: Exit) -> io::Result<Process> {
-    let mut process = Process { stdin: None, stdout: None, stderr: None, resize: None, exit };
+    let mut process = Process {
+        stdin: None,
+        shares_stdin: false,
+        stdout: None,
+        stderr: None,
+        resize: None,
+        exit,
+    };
     for (kind, fd) in ends {
         let pipe = Pipe::new(fd)?;
         match kind {

@@ -105,6 +105,7 @@ impl Cri {
             cpu_nanos: sum(|one| one.cpu.nanos)?,
             working_set_bytes: sum(|one| one.memory.working_set_bytes)?,
             memory_bytes: sum(|one| one.memory.usage_bytes.or(one.memory.working_set_bytes))?,
+            rss_bytes: sum(|one| one.memory.rss_bytes),
         })
     }
 

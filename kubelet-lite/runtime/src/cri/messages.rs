@@ -255,6 +255,7 @@ messages! {
     Memory {
         2 working_set_bytes: Option<u64> [message, optional],
         4 usage_bytes: Option<u64> [message, optional],
+        5 rss_bytes: Option<u64> [message, optional],
     }
     Filesystems { 1 images: Vec<Filesystem> [message, repeated] }
     Filesystem {

@@ -50,7 +50,15 @@ pub async fn process(url: &str, stdio: Stdio) -> io::Result<Process> {
             reason: error.to_string(),
         })
     });
-    Ok(Process { stdin, stdout: Some(stdout), stderr: Some(stderr), resize: Some(resize), exit })
+    // The runtime ends an attach by itself.
+    Ok(Process {
+        stdin,
+        shares_stdin: false,
+        stdout: Some(stdout),
+        stderr: Some(stderr),
+        resize: Some(resize),
+        exit,
+    })
 }
 
 fn pipe() -> io::Result<(Pipe, Pipe)> {
