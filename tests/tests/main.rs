@@ -4,6 +4,7 @@ mod admission;
 mod bad_input;
 mod certificates;
 mod clean;
+mod cluster_file;
 mod components;
 mod ctl;
 mod custom_resources;

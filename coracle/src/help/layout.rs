@@ -61,7 +61,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ("kubectl's context", "kubeconfig merge-kubeconfig no-merge-kubeconfig"),
     (
         "Nodes and pods",
-        "nodes mount kubelet-arg node-name node-label* node-taints register-with-taints max-pods pod-max-pids pod-manifest-path \
+        "nodes mount apply kubelet-arg kubelet-config node-name node-label* node-taint* register-with-taints max-pods pod-max-pids pod-manifest-path \
          event-* streaming-* shutdown-* protect-kernel-defaults pod-logs-dir container-log* \
          enable-system-log-handler no-local-volumes system-reserved kube-reserved eviction-* fail-swap-on \
          swap-behavior",
