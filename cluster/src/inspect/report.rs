@@ -357,7 +357,10 @@ impl Survey<'_, '_> {
     }
 
     fn service(&mut self, service: &Value) {
-        let real = self.report.nodes.iter().find(|node| node.ready && !node.simulated);
+        // Without root, the host does not reach the addresses of its further nodes.
+        let own = lifecycle::data_dir::node_name(self.path);
+        let real = self.report.nodes.iter().filter(|node| node.ready && !node.simulated);
+        let real = real.min_by_key(|node| Some(&node.name) != own.as_ref());
         let Some(host) = real.map(|node| node.address.clone()) else { return };
         for port in elements(&service["spec"]["ports"]) {
             let Some(number) = port["nodePort"].as_u64() else { continue };

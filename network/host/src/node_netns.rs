@@ -64,7 +64,7 @@ pub(crate) fn directory() -> Option<&'static Path> {
 }
 
 /// Notes the addresses that only the node's namespace reaches.
-pub(crate) fn has_pods(range: Ipv4Net) {
+pub fn has_pods(range: Ipv4Net) {
     if let Some(node) = NODE.get() {
         node.pods.lock().unwrap_or_else(PoisonError::into_inner).insert(range);
     }

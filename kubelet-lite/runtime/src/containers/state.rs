@@ -54,6 +54,8 @@ impl Containers {
             let created = private::create_directory(&path);
             created.map_err(|source| OpenError::Io { operation: "create", path, source })?;
         }
+        // With the ranges of neighbours, whose host ports the recovery opens again.
+        network::node_netns::has_pods(config.cluster_cidr);
         let names = Names::of(&config.cluster_id);
         let ipam = Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?;
         let containers = Arc::new(Self {

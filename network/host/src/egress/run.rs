@@ -29,7 +29,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Lets the pods of a separate node ([`crate::node_netns`]) reach what the user reaches, but for the host's
 /// loopback and the rest of their own range `cluster`. Serves until the process ends.
 pub async fn start(cluster: Ipv4Net) -> Result<(), Error> {
-    crate::node_netns::has_pods(cluster); // With those of its neighbours.
     let sockets = link::create()?;
     let spawn = || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
