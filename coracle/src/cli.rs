@@ -86,7 +86,7 @@ fn certs(command: clap::Command) -> clap::Command {
 pub enum Command {
     /// Start a cluster, and run it until Ctrl-C or with -d in the background
     ///
-    /// Prints `ready in …` and an `export KUBECONFIG=…` line once kubectl can use it. The data
+    /// Prints `ready in …` once kubectl can use it, and without -d an `export KUBECONFIG=…` line. The data
     /// directory keeps everything: the same directory brings the same cluster back.
     Up(Box<crate::up::UpArguments>),
     /// Show a cluster at a glance: addresses, parts, nodes, and why pods do not start

@@ -4,13 +4,13 @@
 //! reaches it.
 
 use std::fs::{self, File, Permissions};
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 use jiff::Timestamp;
 use kubelet_lite::runtime::host::untrusted::path_of;
 use serde::de::DeserializeOwned;
@@ -225,7 +225,10 @@ fn ask<T: DeserializeOwned>(data_dir: &Path, request: &Request) -> anyhow::Resul
         stream.write_all(&serde_json::to_vec(request)?)?;
         stream.shutdown(std::net::Shutdown::Write)?;
         let mut answer = Vec::new();
-        stream.read_to_end(&mut answer)?;
+        match stream.read_to_end(&mut answer) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => bail!("waited for {TIMEOUT:?}"),
+            read => read?,
+        };
         Ok(serde_json::from_slice(&answer)?)
     };
     exchange().with_context(|| format!("no answer on {}", data_dir.join(SOCKET).display()))

@@ -53,8 +53,10 @@ pub fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
     let mut source = source.with_context(|| {
         format!("{cluster} has kept no log: it went to the terminal that ran it; `coracle up -d` keeps one")
     })?;
+    let mut is_silent = arguments.tail != Some(0);
     let mut print = |line: Line| {
         if is_wanted(&line) {
+            is_silent = false;
             println!("{}", printable(&line.text));
         }
     };
@@ -63,7 +65,10 @@ pub fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
         None => source.read(&mut print)?,
     }
     if arguments.follow {
-        follow(&cluster, &mut source, &mut print)?;
+        return follow(&cluster, &mut source, &mut print);
+    }
+    if is_silent {
+        eprintln!("note: there are no such lines; a cluster with --log-level debug writes more");
     }
     Ok(())
 }

@@ -119,8 +119,8 @@ impl Case<'_> {
             true => text(self.event, "/message"),
             false => message,
         };
-        let cause =
-            cause.strip_prefix(&format!("Failed to pull image {image:?}: ")).unwrap_or(cause);
+        let preamble = format!("to pull image {image:?}: ");
+        let cause = cause.rsplit(preamble.as_str()).next().unwrap_or(cause).trim_end_matches('.');
         let advice = match text(spec, "/imagePullPolicy") {
             "Always" => {
                 "An image from this machine needs a tag other than `latest`, or imagePullPolicy: IfNotPresent, \
@@ -136,17 +136,20 @@ impl Case<'_> {
     /// `end` is the state `terminated` of the run in question.
     fn crash(&self, status: &Value, end: &Value) -> Problem {
         let (name, code) = (text(status, "/name"), end["exitCode"].as_i64().unwrap_or_default());
+        let killer = Some(text(self.event, "/message")).filter(|message| {
+            ["Liveness probe", "Startup probe", "PostStartHook"]
+                .iter()
+                .any(|check| message.starts_with(check))
+        });
         let mut cause = match (text(end, "/reason"), code) {
             ("OOMKilled", _) => "it was killed for using more memory than its limit".to_owned(),
             ("StartError" | "ContainerCannotRun", _) => "its command cannot be run".to_owned(),
+            _ if killer.is_some() => format!("its node has stopped it (exit code {code})"),
             (_, 0) => "it ends with exit code 0, but has to keep running".to_owned(),
             (_, 127) => "exit code 127, with which a shell reports an unknown command".to_owned(),
             _ => format!("exit code {code}"),
         };
-        let probe = Some(text(self.event, "/message")).filter(|message| {
-            message.starts_with("Liveness probe") || message.starts_with("Startup probe")
-        });
-        for detail in [text(end, "/message"), probe.unwrap_or_default()] {
+        for detail in [text(end, "/message"), killer.unwrap_or_default()] {
             cause.extend((!detail.is_empty()).then(|| format!("; {}", detail.trim())));
         }
         let (reason, message) = match status["restartCount"].as_u64().unwrap_or_default() {
@@ -284,6 +287,12 @@ mod tests {
             ),
             (&crashed(json!({"exitCode": 0})), &none, 1, "has to keep running"),
             (&crashed(json!({"exitCode": 137, "reason": "OOMKilled"})), &none, 1, "more memory"),
+            (
+                &crashed(json!({"exitCode": 0})),
+                &event("FailedPostStartHook", "PostStartHook failed: 1"),
+                1,
+                "has stopped it (exit code 0); PostStartHook failed",
+            ),
             (&again, &none, 10, "-c app --previous"),
             (&again, &none, 70, "Starting"),
             (&running, &probe, 5, "Starting"),

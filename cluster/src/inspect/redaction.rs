@@ -22,9 +22,10 @@ const KEPT: &str = "accessModes address apiVersion claimName clusterIP clusterIP
     nodeName operator pathType phase podCIDR podCIDRs podIP port priorityClassName protocol qosClass reason \
     reportingComponent resourceVersion restartPolicy runtimeClassName schedule schedulerName scheme secretName \
     serviceAccountName serviceName sessionAffinity sizeLimit startTime startedAt status storageClassName \
-    targetPort topologyKey type uid volumeMode volumeName";
+    targetPort topologyKey type uid volumeMode volumeName names serviceAccount preemptionPolicy \
+    terminationMessagePolicy architecture containerRuntimeVersion kernelVersion kubeletVersion osImage";
 /// Fields that are kept with all below them.
-const KEPT_WHOLE: &str = "affinity allocatable capabilities capacity labels limits matchLabels nodeInfo \
+const KEPT_WHOLE: &str = "affinity allocatable capabilities capacity labels limits matchLabels \
     nodeSelector requests selector taints tolerations";
 /// Maps whose keys anybody chooses, so that no key says anything about its value.
 const OPAQUE: &str = "annotations options parameters volumeAttributes";
@@ -103,7 +104,8 @@ impl Redactor {
                 let reason = fields.get("reason").and_then(Value::as_str);
                 let message = fields.get("message").and_then(Value::as_str).unwrap_or_default();
                 let keeps_message = reason.is_some_and(|reason| lists(KEPT_MESSAGES, reason))
-                    || (reason == Some("Failed") && message.starts_with("Failed to pull image"));
+                    || (reason == Some("Failed")
+                        && message.to_lowercase().starts_with("failed to pull image"));
                 for (name, field) in fields {
                     let is_leaf = !field.is_object() && !field[0].is_object();
                     let below = match name.as_str() {

@@ -87,8 +87,14 @@ pub fn gather(cluster: &LocalCluster, filter: &mut dyn FnMut(&mut Value)) -> Rep
         pid: data_dir::holder(path),
         ..Report::default()
     };
-    let mut survey =
-        Survey { path, report, commands: commands(cluster), now: Timestamp::now(), filter };
+    let mut survey = Survey {
+        path,
+        report,
+        commands: commands(cluster),
+        own_node: data_dir::node_name(path),
+        now: Timestamp::now(),
+        filter,
+    };
     match survey.report.pid {
         Some(_) => survey.running(),
         None => survey.stopped(),
@@ -115,6 +121,8 @@ struct Survey<'a, 'f> {
     path: &'a Path,
     report: Report,
     commands: Commands,
+    /// The node that is this host.
+    own_node: Option<String>,
     now: Timestamp,
     filter: &'f mut dyn FnMut(&mut Value),
 }

@@ -70,9 +70,9 @@ fn render(page: &Page, extent: Extent, width: usize) -> String {
     blocks.push(examples.fold(bold("Examples:"), |block, line| block + "\n  " + line));
     let (rare, shown): (Vec<_>, Vec<_>) =
         page.sections.iter().partition(|section| section.is_rare && extent != Extent::All);
-    let terms = shown.iter().flat_map(|section| &section.entries).map(|entry| entry.term.len());
-    let column = terms.filter(|length| *length <= MAX_TERM).max().unwrap_or(MAX_TERM);
     for section in &shown {
+        let terms = section.entries.iter().map(|entry| entry.term.len());
+        let column = terms.filter(|length| *length <= MAX_TERM).max().unwrap_or(MAX_TERM);
         let is_abridged = extent == Extent::Summary || !rare.is_empty();
         let mut block = bold(&format!("{}:", section.heading));
         for Entry { term, summary, text, .. } in &section.entries {
