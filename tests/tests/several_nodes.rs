@@ -150,7 +150,7 @@ fn nodes_run_pods_and_change_at_run_time() {
     node(&cluster, &["stop", "node-2"]).ok();
     let ready = r#"{.status.conditions[?(@.type=="Ready")].status}"#;
     assert_eq!(cluster.field(&["node", "node-2"], ready), "False");
-    assert_eq!(shims(&cluster.data_dir).len(), 3);
+    eventually("the end of its pod", || shims(&cluster.data_dir).len() == 3);
     assert!(get(PUBLISHED).is_err());
     assert!(node(&cluster, &["stop", "1"]).err().contains("coracle down"));
     assert_eq!(node(&cluster, &["add", "--label=new=yes"]).ok(), "node node-4 is ready\n");

@@ -75,7 +75,7 @@ impl Neighbours {
         Ok(settled)
     }
 
-    /// These four return the line for the user.
+    /// Returns the line for the user, as the other requests do.
     pub(super) async fn add(&mut self, labels: BTreeMap<String, String>) -> anyhow::Result<String> {
         let mut roster = self.neighbourhood.roster.clone();
         let next = self.neighbourhood.places().await?.next(&roster)?;
