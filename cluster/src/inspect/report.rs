@@ -87,14 +87,8 @@ pub fn gather(cluster: &LocalCluster, filter: &mut dyn FnMut(&mut Value)) -> Rep
         pid: data_dir::holder(path),
         ..Report::default()
     };
-    let mut survey = Survey {
-        path,
-        report,
-        commands: commands(cluster),
-        own_node: data_dir::node_name(path),
-        now: Timestamp::now(),
-        filter,
-    };
+    let mut survey =
+        Survey { path, report, commands: commands(cluster), now: Timestamp::now(), filter };
     match survey.report.pid {
         Some(_) => survey.running(),
         None => survey.stopped(),
@@ -121,8 +115,6 @@ struct Survey<'a, 'f> {
     path: &'a Path,
     report: Report,
     commands: Commands,
-    /// The node that is this host.
-    own_node: Option<String>,
     now: Timestamp,
     filter: &'f mut dyn FnMut(&mut Value),
 }
@@ -366,7 +358,7 @@ impl Survey<'_, '_> {
 
     fn service(&mut self, service: &Value) {
         // Without root, the host does not reach the addresses of its further nodes.
-        let own = lifecycle::data_dir::node_name(self.path);
+        let own = data_dir::node_name(self.path);
         let real = self.report.nodes.iter().filter(|node| node.ready && !node.simulated);
         let real = real.min_by_key(|node| Some(&node.name) != own.as_ref());
         let Some(host) = real.map(|node| node.address.clone()) else { return };
