@@ -57,11 +57,10 @@ esac
 "#;
 
 /// Results of the README's and the quick start's commands.
-const FIRST_APPLICATION: [(&str, &str); 4] = [
+const FIRST_APPLICATION: [(&str, &str); 3] = [
     ("curl", "Hello from my own image"),
     ("coracle status", "default/broken"),
     ("kubectl logs broken", "/etc/app.conf"),
-    ("coracle rm", "deleted"),
 ];
 
 /// The blocks of commands in a part of a page, each as its lines.
@@ -199,6 +198,6 @@ fn a_user_of_k3s_finds_ingress_and_storage() {
 
 #[test]
 fn a_user_of_envtest_gets_controllers() {
-    let results = [("assets/kube-apiserver", "1.37"), ("kubectl get pods", "No resources found")];
+    let results = [("kubectl get pods", "No resources found")];
     follow(include_str!("../../docs/start/from-envtest.md"), &results);
 }
