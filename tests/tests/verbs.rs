@@ -23,6 +23,9 @@ fn a_cluster_comes_back_with_its_settings_and_keeps_them_if_new_ones_fail() {
     shell.refuses("coracle cluster set coracle -- --nodes none", "--nodes");
     shell.refuses("coracle cluster set coracle -- --secure-port 7000", "runs again");
     assert_eq!(shell.ok("coracle cluster set coracle --unset nodes"), "--runtime=hollow");
+    eventually("the end of the former nodes", || {
+        !shell.ok("kubectl get nodes").contains("hollow-")
+    });
     shell.ok("kubectl get configmap kept; coracle rm");
     assert_eq!(shell.ok("kubectl config get-contexts -o name; ls /var/lib"), "");
 }
@@ -88,7 +91,8 @@ fn kind_loads_an_image_and_deletes_even_the_pods_of_a_killed_cluster() {
     let tag = tag(&data_dir).expect("it has a pod network");
     let pods = shims(&data_dir);
     // A container may have a cluster of its own at the same path.
-    let other = "mount -t tmpfs other clusters; coracle cluster create e2e; coracle rm e2e";
+    let other = "findmnt -rno TARGET | grep $HOME/clusters/ | xargs -r umount --lazy
+        mount -t tmpfs other clusters; coracle cluster create e2e; coracle rm e2e";
     shell.ok(&format!("unshare --mount sh -ec '{other}'"));
     shell.ok("kill -9 $(cat clusters/e2e/data/lock); flock clusters/e2e/data/lock true");
     assert_eq!((pods.len(), shims(&data_dir)), (1, pods));

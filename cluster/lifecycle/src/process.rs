@@ -50,9 +50,12 @@ pub fn output(command: &mut Command) -> anyhow::Result<String> {
     let output = command.output().with_context(cannot("run", &program))?;
     if !output.status.success() {
         let message = String::from_utf8_lossy(&output.stderr);
-        let lines = message.lines().filter(|line| !line.starts_with(choice::ANNOUNCEMENT));
-        let message = lines.collect::<Vec<_>>().join("\n");
-        match message.trim().trim_start_matches("error: ").trim_start_matches("Error: ") {
+        let is_progress =
+            |line: &&str| line.starts_with(choice::ANNOUNCEMENT) || line.ends_with(" ...");
+        let lines = message.lines().filter(|line| !is_progress(line));
+        let lines =
+            lines.map(|line| line.trim_start_matches("error: ").trim_start_matches("Error: "));
+        match lines.collect::<Vec<_>>().join("\n").trim() {
             "" => bail!("{} ended with {}", program.display(), output.status),
             message => bail!("{message}"),
         }

@@ -83,6 +83,7 @@ impl Role for Alone<'_> {
         _: &Tls,
         stage: &Stage,
     ) -> anyhow::Result<()> {
+        super::former_nodes::remove(stage, cluster, nodes);
         if nodes.run_containers() {
             super::cluster_info::start(stage, cluster, self.data_dir.pki().join("ca.crt"));
         }

@@ -9,6 +9,7 @@ mod command;
 pub(crate) mod control_plane;
 pub(crate) mod directory;
 mod erasure;
+mod former_nodes;
 mod hardened;
 mod kubelets;
 pub(crate) mod leading;

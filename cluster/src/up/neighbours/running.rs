@@ -205,7 +205,7 @@ async fn unmount(directory: &Path) -> anyhow::Result<()> {
 }
 
 /// The Node goes first, so that no pod is made for it again. Its pods would otherwise wait for their collector.
-async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()> {
+pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()> {
     let at_once = json!({"gracePeriodSeconds": 0});
     unless_gone(rest::delete(admin, &format!("/api/v1/nodes/{name}"), &at_once).await)?;
     let bound = ListParams::default().fields(&format!("spec.nodeName={name}"));
