@@ -2,17 +2,26 @@
 
 use objects::decode::{DecodeError, Decoded, Format, decode};
 
-/// The documents that have content. The line of an error is counted from the start of the file.
-pub fn decode_all(text: &str) -> Result<Vec<Decoded>, DecodeError> {
-    let lines: Vec<&str> = text.lines().collect();
+/// The text of each document that has content, after the number of the lines before it.
+pub fn split(text: &str) -> Vec<(usize, String)> {
+    // In YAML a carriage return alone ends a line too.
+    let lines: Vec<&str> = text.lines().flat_map(|line| line.split('\r')).collect();
     let (mut all, mut before) = (Vec::new(), 0);
     for part in lines.chunk_by(|_, next| after_marker(next).is_none()) {
         if !part.iter().all(|line| is_empty(line)) {
-            let source = part.join("\n") + "\n";
-            let read = |source: &str| decode(Format::Yaml, source.as_bytes());
-            all.push(read(&source).or_else(|_| read(&("\n".repeat(before) + &source)))?);
+            all.push((before, part.join("\n") + "\n"));
         }
         before += part.len();
+    }
+    all
+}
+
+/// The documents that have content. The line of an error is counted from the start of the file.
+pub fn decode_all(text: &str) -> Result<Vec<Decoded>, DecodeError> {
+    let read = |source: &str| decode(Format::Yaml, source.as_bytes());
+    let mut all = Vec::new();
+    for (before, source) in split(text) {
+        all.push(read(&source).or_else(|_| read(&("\n".repeat(before) + &source)))?);
     }
     all.retain(|document| !document.object.is_null());
     Ok(all)
@@ -38,6 +47,7 @@ mod tests {
         let all = decode_all(text).expect("accepted");
         let objects: Vec<String> = all.iter().map(|one| one.object.to_string()).collect();
         assert_eq!(objects, [r#"{"a":"---\n"}"#, r#"{"b":2}"#]);
+        assert_eq!(decode_all("# one\ra: 1\r---\rb: 2").expect("accepted").len(), 2);
         let refusal = decode_all("a: 1\n---\na: 1\n b: 2\n").expect_err("malformed").to_string();
         assert!(refusal.contains("line 4"), "{refusal}");
     }

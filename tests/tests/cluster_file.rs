@@ -88,7 +88,8 @@ fn the_node_has_the_files_images_and_dns() {
     let images = run(list.args(["image", "list", "--data-dir"]).arg(&cluster.data_dir), "").ok();
     assert!(images.contains("app:dev"), "{images}");
 
-    let pod = ["run", "client", "--image=coracle/hello:1", "--restart=OnFailure", "--"];
+    let pod =
+        ["run", "client", "--image=coracle/hello:1", "--restart=OnFailure", "--command", "--"];
     cluster
         .kubectl(&[&pod[..], &["nslookup", "kube-dns.kube-system.svc.shop.test."]].concat())
         .ok();

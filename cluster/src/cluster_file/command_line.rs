@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use lifecycle::cluster::flag_name;
+
 use super::flags::{Flags, Target};
 use super::translation::{Translation, source, translate};
 use crate::exit::Usage;
@@ -189,10 +191,6 @@ fn make_paths_absolute(words: &mut Vec<String>) -> Result<(), Usage> {
         }
     }
     Ok(())
-}
-
-fn flag_name(word: &str) -> &str {
-    word.split_once('=').map_or(word, |(name, _)| name)
 }
 
 /// The positions of the names of commands and of their operands, as far as [`OUTER_FLAGS`] let one tell.

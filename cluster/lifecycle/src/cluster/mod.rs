@@ -17,6 +17,6 @@ pub use down::Down;
 pub use listing::Listing;
 pub use named::Cluster;
 pub use removal::{ERASER, Removal};
-pub use settings::Merge;
+pub use settings::{Merge, flag_name};
 pub use start::{OnFailure, Request, Started};
 pub use up::Launch;

@@ -203,9 +203,12 @@ impl Patches<'_> {
                 "node-labels" => "node-label",
                 "register-with-taints" => "node-taint",
                 _ => {
-                    self.remark_unless_all(&field, nodes);
                     let value = self.host_value(&field, &name, value);
+                    let is_new = self.flags.value(&name).is_none();
                     self.flags.add_argument(&field, Part::Kubelet, &name, &value);
+                    if is_new && self.flags.value(&name).is_some() {
+                        self.remark_unless_all(&field, nodes);
+                    }
                     continue;
                 }
             };

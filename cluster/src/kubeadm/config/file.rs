@@ -44,17 +44,8 @@ pub fn sound_parts(source: &str, findings: &mut Findings) -> anyhow::Result<Vec<
 
 /// Each part begins with an empty line for each line before it, so that errors have the file's line numbers.
 fn split(source: &str) -> Vec<String> {
-    let is_blank = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
-    let source = source.replace("\r\n", "\n");
-    let lines: Vec<&str> = source.split(['\n', '\r']).collect();
-    let (mut parts, mut start) = (Vec::new(), 0);
-    for part in lines.split(|line| line.strip_prefix("---").is_some_and(is_blank)) {
-        if !part.iter().all(|line| is_blank(line)) && parts.len() <= MAX_DOCUMENTS {
-            parts.push("\n".repeat(start) + &part.join("\n"));
-        }
-        start += part.len() + 1;
-    }
-    parts
+    let parts = crate::documents::split(source).into_iter().take(MAX_DOCUMENTS + 1);
+    parts.map(|(before, part)| "\n".repeat(before) + &part).collect()
 }
 
 fn parse(source: &str) -> anyhow::Result<Value> {
