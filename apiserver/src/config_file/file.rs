@@ -30,7 +30,7 @@ pub fn without_quotation(error: &str) -> String {
 }
 
 pub fn yaml(source: &str) -> Result<Value, String> {
-    let decoded = decode(Format::Yaml, source.as_bytes())
+    let decoded = decode(Format::Yaml, findings::without_last_mark(source).as_bytes())
         .map_err(|error| findings::syntax_error(source, error))?;
     match decoded.duplicate_fields.first() {
         Some(field) => Err(format!("{field} is given twice")),

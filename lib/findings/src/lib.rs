@@ -10,6 +10,6 @@ mod typed;
 mod unread;
 
 pub use collector::{Findings, Ignored, Refusals};
-pub use syntax::syntax_error;
+pub use syntax::{syntax_error, without_last_mark};
 pub use typed::{LetterCase, read};
 pub use unread::{Unread, as_flag};

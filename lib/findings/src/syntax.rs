@@ -1,4 +1,4 @@
-//! Causes of syntax errors that a parser's message does not tell.
+//! YAML as people save it, and causes of syntax errors that a parser's message does not tell.
 
 use std::fmt::Display;
 
@@ -23,9 +23,26 @@ pub fn syntax_error(text: &str, error: impl Display) -> String {
     error + &cause.unwrap_or_default()
 }
 
+/// The text of a file with one document, without the `---` that templates leave after it.
+pub fn without_last_mark(text: &str) -> &str {
+    let is_blank = |line: &str| line.trim().is_empty() || line.trim_start().starts_with('#');
+    match text.rsplit_once("\n---") {
+        Some((document, rest)) if rest.lines().all(is_blank) => &text[..=document.len()],
+        _ => text,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_an_empty_last_document_is_left_out() {
+        assert_eq!(without_last_mark("a: b\r\n--- # end\r\n\r\n"), "a: b\r\n");
+        for whole in ["# a\n---\na: b", "a: b\n---\nc: d"] {
+            assert_eq!(without_last_mark(whole), whole);
+        }
+    }
 
     #[test]
     fn marks_of_web_pages_are_named_and_the_file_is_not_quoted() {
