@@ -51,6 +51,7 @@ mod services;
 mod several_nodes;
 mod streams;
 mod survival;
+mod unserved;
 mod verbs;
 mod which_cluster;
 mod workloads;

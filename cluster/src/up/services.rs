@@ -53,6 +53,8 @@ pub struct Services {
     bind_address: IpAddr,
     ingress: Option<ingress::Listeners>,
     embedding: Option<Embedding>,
+    /// False for an API alone, where tests of controllers expect no events but their own.
+    has_nodes: bool,
     tasks: Stage,
     /// Remarks about default ports that were replaced.
     pub notes: Vec<String>,
@@ -99,6 +101,7 @@ impl Services {
             bind_address,
             ingress,
             embedding: None,
+            has_nodes: all.runtime != kubelet_lite::RuntimeKind::None,
             tasks,
             notes,
         })
@@ -148,6 +151,14 @@ impl Services {
         let Some(embedding) = self.embedding.clone() else {
             if listeners.is_some() || pool.is_some() {
                 tracing::warn!("simulated pods get neither Ingresses nor load balancers");
+            }
+            if self.has_nodes {
+                let client =
+                    (cluster.connector)(Identity::new(CONTROLLER, &["system:authenticated"]));
+                let notices = Notices::start(client.clone(), &cluster.name, self.tasks.token());
+                self.tasks.job("unserved", (client, notices), |(client, notices), stop| {
+                    unserved::report_ingresses(client, notices, stop)
+                });
             }
             return;
         };

@@ -53,6 +53,11 @@ pub async fn report(
     stop.run_until_cancelled(both).await;
 }
 
+/// For simulated pods, which no add-on serves. Runs until `stop`.
+pub async fn report_ingresses(client: kube::Client, notices: Notices, stop: CancellationToken) {
+    report(client, notices, AddOns { has_ingress: false, has_pool: true }, stop).await;
+}
+
 async fn ingresses(
     client: &kube::Client,
     notices: &Notices,
