@@ -7,6 +7,12 @@ use tests::{Shell, eventually, install, leftovers, shims, tag};
 /// The environment that sudo gives to a command of `nobody`, whose home is `user`.
 const SUDO: &str = "SUDO_UID=65534 SUDO_GID=65534 SUDO_HOME=$HOME/user";
 const AS_USER: &str = "HOME=$HOME/user setpriv --reuid 65534 --regid 65534 --clear-groups";
+/// Starts a process like the shim of a cluster that has the same path in a container.
+const FOREIGN_SHIM: &str = r#"mkfifo ready hold; echo 'echo >ready; read line <hold' >shim
+    sandbox=$HOME/clusters/e2e/data/runtime/sandboxes/$(printf %064d 0)
+    unshare -m sh -ec "mount -t tmpfs x clusters; mkdir -p $sandbox; exec sh shim $sandbox" &
+    trap "kill $! || :" EXIT; read <ready"#;
+const ENDS_BY_SIGTERM: &str = "trap - EXIT; kill $!; wait $! || test $? = 143";
 
 #[test]
 fn a_cluster_comes_back_with_its_settings_and_keeps_them_if_new_ones_fail() {
@@ -89,14 +95,10 @@ fn kind_loads_an_image_and_deletes_even_the_pods_of_a_killed_cluster() {
 
     let data_dir = shell.home().join("clusters/e2e/data");
     let tag = tag(&data_dir).expect("it has a pod network");
-    let pods = shims(&data_dir);
-    // A container may have a cluster of its own at the same path.
-    let other = "findmnt -rno TARGET | grep $HOME/clusters/ | xargs -r umount --lazy
-        mount -t tmpfs other clusters; coracle cluster create e2e; coracle rm e2e";
-    shell.ok(&format!("unshare --mount sh -ec '{other}'"));
     shell.ok("kill -9 $(cat clusters/e2e/data/lock); flock clusters/e2e/data/lock true");
-    assert_eq!((pods.len(), shims(&data_dir)), (1, pods));
-    shell.ok("kind delete cluster --name e2e; kind delete cluster --name e2e");
+    assert_eq!(shims(&data_dir).len(), 1);
+    shell.ok(&format!("{FOREIGN_SHIM}\nkind delete cluster --name e2e\n{ENDS_BY_SIGTERM}"));
+    shell.ok("kind delete cluster --name e2e");
     assert_eq!(leftovers(&data_dir, &tag), Vec::<String>::new());
     assert_eq!(shell.ok("kind get clusters; kubectl config get-contexts -o name; ls clusters"), "");
 }
