@@ -3,4 +3,4 @@ FROM busybox:1.37
 COPY index.html /www/index.html
 # As the first process of a container, httpd ignores SIGTERM.
 STOPSIGNAL SIGKILL
-CMD ["busybox", "httpd", "-f", "-p", "8080", "-h", "/www"]
+CMD ["httpd", "-f", "-p", "8080", "-h", "/www"]

@@ -107,7 +107,8 @@ fn write_example_image(path: &Path) {
     let busybox = fs::read(require_tool("busybox")).expect("readable");
     let page = include_bytes!("../../examples/app/index.html");
     let files = [
-        Content { path: "bin/busybox", mode: 0o755, bytes: &busybox },
+        Content { path: "bin/httpd", mode: 0o755, bytes: &busybox },
+        Content { path: "bin/cat", mode: 0o755, bytes: &busybox },
         Content { path: "www/index.html", mode: 0o644, bytes: page },
     ];
     write_oci(path, "app:dev", &config, &files).expect("written");
