@@ -41,21 +41,21 @@ fn check_arguments(words: &[String]) -> anyhow::Result<()> {
     if words.first().is_some_and(|command| command == "agent" || command == "kubelet") {
         line = cluster::alone::kubelet::translate(line)?;
     }
-    let refuse = |error: clap::Error| match crate::help::answer(&error, &line) {
-        Some(_) => std::process::exit(0),
-        None => usage(error),
-    };
-    if let Command::Up(mut up) = Cli::try_parse_from(&line).map_err(refuse)?.command {
+    let cli = Cli::try_parse_from(line).map_err(|error| usage(&error, words))?;
+    if let Command::Up(mut up) = cli.command {
         up.options.harden()?;
         up.options.check()?;
     }
     Ok(())
 }
 
-/// The refusal of a command line that another one contains.
-pub fn usage(error: clap::Error) -> Usage {
+/// The refusal of a command line that another one contains: `words` are those after `coracle`. Ends the process
+/// if they ask for help or the version.
+pub fn usage(error: &clap::Error, words: &[String]) -> Usage {
+    if crate::help::answer(error, words).is_some() {
+        std::process::exit(0);
+    }
     if !error.use_stderr() {
-        // Help was asked for.
         error.exit();
     }
     Usage(error.to_string().trim_start_matches("error: ").trim_end().to_owned())

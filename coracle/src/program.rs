@@ -96,7 +96,8 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let cli = match Cli::read(&arguments) {
         Ok(cli) => cli,
         Err(error) => {
-            return help::answer(&error, &arguments).unwrap_or_else(|| exit::of_usage(&error));
+            return help::answer(&error, arguments.get(1..).unwrap_or_default())
+                .unwrap_or_else(|| exit::of_usage(&error));
         }
     };
     dispatch(cli, &arguments)

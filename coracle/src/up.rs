@@ -38,7 +38,9 @@ pub fn flags(words: &[String]) -> anyhow::Result<Vec<String>> {
     let command = clap::Command::new("coracle up").no_binary_name(true).args_override_self(true);
     let mut command = UpArguments::augment_args(LogOptions::augment_args(command))
         .mut_args(|flag| flag.requires(Resettable::<clap::Id>::Reset).env(None::<&'static str>));
-    let matches = command.try_get_matches_from_mut(words).map_err(operate::usage)?;
+    let matches = command
+        .try_get_matches_from_mut(words)
+        .map_err(|error| operate::usage(&error, &[&["up".to_owned()], words].concat()))?;
     let mut flags = Vec::new();
     for flag in command.get_arguments() {
         flags.extend(spell(flag, &matches)?);

@@ -35,7 +35,7 @@ pub struct Case<'a> {
 
 /// False for the warnings that only repeat the state of a container.
 pub fn tells_cause(event: &Value) -> bool {
-    event["reason"] != "BackOff" && !text(event, "/message").starts_with("Error: ")
+    !matches!(text(event, "/reason"), "BackOff" | "Failed")
 }
 
 impl Case<'_> {
@@ -115,12 +115,9 @@ impl Case<'_> {
         let mut all = lists.iter().flat_map(|list| elements(&self.pod["spec"][*list]));
         let spec = all.find(|spec| spec["name"] == status["name"]).unwrap_or(&Value::Null);
         let image = text(spec, "/image");
-        let cause = match reason == "ImagePullBackOff" && self.event["reason"] == "Failed" {
-            true => text(self.event, "/message"),
-            false => message,
-        };
-        let preamble = format!("to pull image {image:?}: ");
-        let cause = cause.rsplit(preamble.as_str()).next().unwrap_or(cause).trim_end_matches('.');
+        // Each layer has put the image's name in front of the cause.
+        let cause = message.rsplit(format!("image {image:?}: ").as_str()).next().unwrap_or(message);
+        let cause = cause.trim_start_matches("ErrImagePull: ").trim_end_matches('.');
         let advice = match text(spec, "/imagePullPolicy") {
             "Always" => {
                 "An image from this machine needs a tag other than `latest`, or imagePullPolicy: IfNotPresent, \
@@ -273,8 +270,11 @@ mod tests {
             (&full, &none, 1, "Insufficient cpu. -> coracle explain pod web -n shop --cluster dev"),
             (&waiting("ErrImagePull", "not found"), &none, 1, "image import app:dev --cluster dev"),
             (
-                &waiting("ImagePullBackOff", "Back-off"),
-                &event("Failed", "Failed to pull image \"app:dev\": denied"),
+                &waiting(
+                    "ImagePullBackOff",
+                    "Back-off pulling image \"app:dev\": ErrImagePull: denied",
+                ),
+                &none,
                 1,
                 "cannot get the image app:dev: denied.",
             ),

@@ -102,10 +102,7 @@ impl Redactor {
             Value::Array(items) => items.iter_mut().for_each(|item| self.walk(item, rule)),
             Value::Object(fields) => {
                 let reason = fields.get("reason").and_then(Value::as_str);
-                let message = fields.get("message").and_then(Value::as_str).unwrap_or_default();
-                let keeps_message = reason.is_some_and(|reason| lists(KEPT_MESSAGES, reason))
-                    || (reason == Some("Failed")
-                        && message.to_lowercase().starts_with("failed to pull image"));
+                let keeps_message = reason.is_some_and(|reason| lists(KEPT_MESSAGES, reason));
                 for (name, field) in fields {
                     let is_leaf = !field.is_object() && !field[0].is_object();
                     let below = match name.as_str() {

@@ -28,7 +28,7 @@ const COMMON: [(&str, &str); 11] = [
     ),
     (
         "agent",
-        "server token token-file node-name node-ip node-labels node-taints data-dir runtime hardened",
+        "config server token token-file node-name node-ip node-labels node-taints data-dir runtime hardened",
     ),
     (
         "apiserver",

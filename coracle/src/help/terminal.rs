@@ -1,6 +1,6 @@
 //! A page as `--help` prints it.
 
-use std::ffi::OsString;
+use std::ffi::OsStr;
 use std::process::ExitCode;
 
 use clap::builder::StyledStr;
@@ -24,9 +24,9 @@ enum Extent {
     All,
 }
 
-/// Prints the page that the command line asks for. `None` if `error` is no request for help.
-pub fn answer(error: &clap::Error, arguments: &[OsString]) -> Option<ExitCode> {
-    let words: Vec<_> = arguments.iter().skip(1).map(|word| word.to_string_lossy()).collect();
+/// Prints the page that the words after `coracle` ask for. `None` if `error` is no request for help.
+pub fn answer(error: &clap::Error, words: &[impl AsRef<OsStr>]) -> Option<ExitCode> {
+    let words: Vec<_> = words.iter().map(|word| word.as_ref().to_string_lossy()).collect();
     let has = |flag: &str| words.iter().any(|word| *word == flag);
     let lacks_command = error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand;
     let extent = match () {
