@@ -60,8 +60,10 @@ fn manifests_are_applied_at_each_start_and_parts_take_their_settings() {
     assert_eq!(cluster.field(&thing, "{.size}"), "1");
     assert_eq!(cluster.field(&["service", "web"], "{.spec.ports[0].nodePort}"), "9001");
     assert_eq!(cluster.field(&["nodes"], "{.items[0].status.capacity.pods}"), "7");
+    let pod = ["--namespace=shop", "pod", "web"];
+    assert_eq!(cluster.field(&pod, "{.spec.serviceAccountName}"), "default", "admission has run");
     eventually("the file's profile schedules the pod", || {
-        !cluster.field(&["--namespace=shop", "pod", "web"], "{.spec.nodeName}").is_empty()
+        !cluster.field(&pod, "{.spec.nodeName}").is_empty()
     });
 
     cluster.stop();

@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::bail;
 use kube::Client;
 use kube::api::{Patch, PatchParams, Request};
+use objects::Identity;
 use objects::fields::{flag, items, text, text_or};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -15,6 +16,8 @@ use tokio::time::Instant;
 use super::Manifest;
 use crate::up::control_plane::ControlPlane;
 
+/// An administrator like any other: the API server's own writes would skip admission.
+const USER: &str = "system:coracle:apply";
 const FIELD_MANAGER: &str = "coracle";
 /// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for all of the start.
 const TIMEOUT: Duration = Duration::from_secs(150);
@@ -57,7 +60,9 @@ pub async fn apply(cluster: &ControlPlane, all: Vec<Manifest>) -> anyhow::Result
     }
     // The pods of webhooks may need DNS.
     cluster.ready.cancel();
-    in_rounds(&cluster.admin(), &all).await.map(|()| None)
+    let client =
+        (cluster.connector)(Identity::new(USER, &["system:masters", "system:authenticated"]));
+    in_rounds(&client, &all).await.map(|()| None)
 }
 
 async fn in_rounds(client: &Client, all: &[Manifest]) -> anyhow::Result<()> {
