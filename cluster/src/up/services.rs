@@ -148,22 +148,20 @@ impl Services {
     /// Called once the cluster is ready, which does not wait for any of this.
     pub fn start(&mut self, cluster: &ControlPlane, exposure: &Exposure) {
         let (listeners, pool) = (self.ingress.take(), self.options.load_balancer_pool.take());
+        let [client, controller] = [proxy::USER, CONTROLLER]
+            .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let Some(embedding) = self.embedding.clone() else {
             if listeners.is_some() || pool.is_some() {
                 tracing::warn!("simulated pods get neither Ingresses nor load balancers");
             }
             if self.has_nodes {
-                let client =
-                    (cluster.connector)(Identity::new(CONTROLLER, &["system:authenticated"]));
-                let notices = Notices::start(client.clone(), &cluster.name, self.tasks.token());
-                self.tasks.job("unserved", (client, notices), |(client, notices), stop| {
+                let notices = Notices::start(client, &cluster.name, self.tasks.token());
+                self.tasks.job("unserved", (controller, notices), |(client, notices), stop| {
                     unserved::report_ingresses(client, notices, stop)
                 });
             }
             return;
         };
-        let [client, controller] = [proxy::USER, CONTROLLER]
-            .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let tasks = &self.tasks;
         let notices = Notices::start(client.clone(), &cluster.name, tasks.token());
         let arguments = self.options.proxy.clone();
