@@ -35,6 +35,20 @@ spec:
     served: true
     storage: true
     schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: small}
+spec:
+  matchConstraints:
+    resourceRules:
+    - {apiGroups: [example.com], apiVersions: [v1], operations: [UPDATE], resources: [things]}
+  validations: [{expression: object.size < 3}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: small}
+spec: {policyName: small, validationActions: [Deny]}
 ";
 const SCHEDULER: &str = "apiVersion: kubescheduler.config.k8s.io/v1\n\
                          kind: KubeSchedulerConfiguration\nprofiles: [{schedulerName: own}]";
@@ -61,7 +75,6 @@ fn manifests_are_applied_at_each_start_and_parts_take_their_settings() {
     assert_eq!(cluster.field(&["service", "web"], "{.spec.ports[0].nodePort}"), "9001");
     assert_eq!(cluster.field(&["nodes"], "{.items[0].status.capacity.pods}"), "7");
     let pod = ["--namespace=shop", "pod", "web"];
-    assert_eq!(cluster.field(&pod, "{.spec.serviceAccountName}"), "default", "admission has run");
     eventually("the file's profile schedules the pod", || {
         !cluster.field(&pod, "{.spec.nodeName}").is_empty()
     });
@@ -72,9 +85,12 @@ fn manifests_are_applied_at_each_start_and_parts_take_their_settings() {
     assert_eq!(cluster.field(&thing, "{.size}"), "2");
 
     cluster.stop();
-    fs::write(&manifests, MANIFESTS.replace("size: 1}", "size: big}")).expect("written");
+    fs::write(&manifests, MANIFESTS.replace("size: 1}", "size: 3}")).expect("written");
     let refusal = run(&mut up.command(&cluster.data_dir), "").err();
-    assert!(refusal.contains("shop.yaml: Thing shop/one: "), "{refusal}");
+    assert!(
+        refusal.contains("shop.yaml: Thing shop/one: ") && refusal.contains("small"),
+        "{refusal}"
+    );
     assert!(!cluster.data_dir.join("run.json").exists());
 }
 

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::Manifest;
 use crate::up::control_plane::ControlPlane;
 
-/// An administrator like any other: the API server's own writes would skip admission.
+/// An administrator like any other: the API server's own writes would skip webhooks and policies.
 const USER: &str = "system:coracle:apply";
 const FIELD_MANAGER: &str = "coracle";
 /// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for all of the start.
