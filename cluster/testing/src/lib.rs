@@ -1,0 +1,1 @@
+//! The controls of a test cluster, and the commands that call them.
