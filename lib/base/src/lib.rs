@@ -1,5 +1,6 @@
-//! The basics that every crate shares: files, durations, time, tasks, metrics and errors as text.
+//! The basics that every crate shares: files, durations, time, the clock, tasks, metrics and errors as text.
 
+pub mod clock;
 pub mod duration;
 pub mod error;
 pub mod file;
