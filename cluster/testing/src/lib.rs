@@ -1,1 +1,3 @@
 //! The controls of a test cluster, and the commands that call them.
+
+pub mod report;
