@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use base::file::sync_directory;
+use rustix::io::Errno;
 
 /// Changes files and directories. Unless a method says that its effect is durable, a crash of the
 /// machine may undo it wholly or in part.
@@ -30,11 +31,11 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// process wrote may be in the page cache only; and after a failed sync the cache may hold data
     /// that will never reach the disk.
     fn settle(&self, path: &Path) -> io::Result<()> {
-        let file = OpenOptions::new().write(true).open(path)?;
+        let file = OpenOptions::new().read(true).write(true).open(path)?;
         file.sync_data()?;
         // Drops clean pages, so that they are read from disk again. This is advice to the kernel:
         // where it is ignored, a failed sync of an earlier process goes unnoticed.
-        let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
+        let _ = base::system::drop_cached_pages(&file);
         Ok(())
     }
 
@@ -124,9 +125,11 @@ impl DiskFile for File {
 /// Reserves space, so that later writes neither grow the file nor run out of room. Where the file
 /// system cannot, the file only gets its length.
 fn reserve(file: &File, length: u64) -> io::Result<()> {
+    // The first two differ on macOS.
+    const UNSUPPORTED: [Errno; 3] = [Errno::NOTSUP, Errno::OPNOTSUPP, Errno::NOSYS];
     match rustix::fs::fallocate(file, rustix::fs::FallocateFlags::empty(), 0, length) {
         Ok(()) => Ok(()),
-        Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => file.set_len(length),
+        Err(error) if UNSUPPORTED.contains(&error) => file.set_len(length),
         Err(error) => Err(error.into()),
     }
 }

@@ -6,6 +6,7 @@ pub mod error;
 pub mod file;
 pub mod metrics;
 pub mod process;
+pub mod system;
 pub mod task;
 pub mod textfile;
 pub mod time;

@@ -4,6 +4,7 @@
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
+use base::system::ScratchFile;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
@@ -161,42 +162,14 @@ async fn next(
 struct Target {
     file: Option<(PathBuf, std::fs::File)>,
     written: u64,
-    temporary: Option<tempdir::Unlinked>,
-}
-
-mod tempdir {
-    //! An anonymous file.
-
-    use std::fs::File;
-    use std::io;
-    use std::os::fd::AsRawFd;
-    use std::path::PathBuf;
-
-    /// An anonymous memory file, for a member without a data directory.
-    #[derive(Debug)]
-    pub(super) struct Unlinked(File);
-
-    impl Unlinked {
-        pub(super) fn create() -> io::Result<Self> {
-            let flags = rustix::fs::MemfdFlags::CLOEXEC;
-            Ok(Self(File::from(rustix::fs::memfd_create("snapshot", flags)?)))
-        }
-
-        pub(super) fn path(&self) -> PathBuf {
-            format!("/proc/self/fd/{}", self.0.as_raw_fd()).into()
-        }
-
-        pub(super) fn file(&self) -> io::Result<File> {
-            self.0.try_clone()
-        }
-    }
+    temporary: Option<ScratchFile>,
 }
 
 impl Target {
     fn create(dir: Option<PathBuf>) -> io::Result<Self> {
         let Some(dir) = dir else {
-            let memory = tempdir::Unlinked::create()?;
-            let file = Some((memory.path(), memory.file()?));
+            let memory = ScratchFile::create()?;
+            let file = Some((memory.path(), memory.file().try_clone()?));
             return Ok(Self { file, written: 0, temporary: Some(memory) });
         };
         // Files with this suffix are removed at the next start.

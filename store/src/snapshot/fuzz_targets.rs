@@ -1,10 +1,8 @@
 //! Fuzz targets for snapshot files of both formats.
 
-use std::fs::File;
 use std::io::Write;
-use std::os::fd::AsRawFd;
-use std::path::PathBuf;
 
+use base::system::ScratchFile;
 use sha2::{Digest, Sha256};
 
 use super::decode::{self, Loaded};
@@ -16,24 +14,14 @@ use crate::mvcc::{Identity, Machine, State};
 use crate::raft::types::{SnapshotMeta, StoredMembership, log_id};
 use crate::types::*;
 
-/// An anonymous file in memory.
-struct AnonymousFile(File);
-
-impl AnonymousFile {
-    fn holding(bytes: &[u8]) -> Self {
-        let made = rustix::fs::memfd_create("hostile", rustix::fs::MemfdFlags::CLOEXEC);
-        let mut file = File::from(made.expect("there is memory for a name"));
-        file.write_all(bytes).expect("there is memory for what is in memory");
-        Self(file)
-    }
-
-    fn path(&self) -> PathBuf {
-        format!("/proc/self/fd/{}", self.0.as_raw_fd()).into()
-    }
+fn holding(bytes: &[u8]) -> ScratchFile {
+    let scratch = ScratchFile::create().expect("there is memory for a name");
+    scratch.file().write_all(bytes).expect("there is memory for what is in memory");
+    scratch
 }
 
 fn load(bytes: &[u8], check_hash: bool) -> Result<Loaded, SnapshotError> {
-    decode::load(&AnonymousFile::holding(bytes).path(), check_hash)
+    decode::load(&holding(bytes).path(), check_hash)
 }
 
 fn written(loaded: &Loaded) -> Vec<u8> {
@@ -48,7 +36,7 @@ fn written(loaded: &Loaded) -> Vec<u8> {
 
 /// Reads `data` as a snapshot file, with its hash and without.
 pub(crate) fn own(data: &[u8]) {
-    let file = AnonymousFile::holding(data);
+    let file = holding(data);
     let whole = decode::check(&file.path()).is_ok();
     let _ = decode::peek(&file.path());
     for check_hash in [true, false] {

@@ -1,0 +1,54 @@
+//! The calls of Linux.
+
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Advice, MemfdFlags, Mode, OFlags};
+use rustix::mm::{MlockAllFlags, mlockall};
+
+/// Drops the clean pages of a readable file, so that they are read from the disk again.
+pub fn drop_cached_pages(file: &File) -> io::Result<()> {
+    Ok(rustix::fs::fadvise(file, 0, None, Advice::DontNeed)?)
+}
+
+/// Keeps all present and future memory of this process out of swap.
+pub fn lock_memory() -> io::Result<()> {
+    Ok(mlockall(MlockAllFlags::CURRENT | MlockAllFlags::FUTURE)?)
+}
+
+/// The address of a socket that has no file.
+pub fn abstract_socket(name: &[u8]) -> io::Result<SocketAddr> {
+    SocketAddr::from_abstract_name(name)
+}
+
+/// A path to `socket` that fits into an address, and the descriptor that has to stay open for it.
+pub fn short_socket_path(socket: &Path) -> io::Result<(PathBuf, OwnedFd)> {
+    let open = rustix::fs::open(socket, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
+    Ok((path_of(&open), open))
+}
+
+/// A file that only this process uses, until it is dropped. It lies in memory.
+#[derive(Debug)]
+pub struct ScratchFile(File);
+
+impl ScratchFile {
+    pub fn create() -> io::Result<Self> {
+        Ok(Self(rustix::fs::memfd_create("scratch", MemfdFlags::CLOEXEC)?.into()))
+    }
+
+    pub fn file(&self) -> &File {
+        &self.0
+    }
+
+    pub fn path(&self) -> PathBuf {
+        path_of(&self.0)
+    }
+}
+
+fn path_of(open: &impl AsRawFd) -> PathBuf {
+    format!("/proc/self/fd/{}", open.as_raw_fd()).into()
+}
