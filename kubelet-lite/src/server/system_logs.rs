@@ -11,12 +11,13 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
+use rustix::fs::{CWD, OFlags};
 use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;
 
 use super::{Nodes, Refusal};
 use crate::checkpoint::blocking;
+use crate::runtime::host::kernel::{Within, look, look_within};
 use crate::runtime::host::untrusted::path_of;
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/');
@@ -74,10 +75,8 @@ fn open(root: &Path, relative: &str) -> io::Result<Found> {
     let real = root.join(relative).canonicalize()?;
     let inside = Path::new(".").join(real.strip_prefix(&root).map_err(io::Error::other)?);
     // The real path has no link, unless one was made just now.
-    let (flags, resolve) =
-        (OFlags::PATH | OFlags::CLOEXEC, ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS);
-    let root = openat(CWD, &root, flags, Mode::empty())?;
-    let found = File::from(openat2(root, &inside, flags, Mode::empty(), resolve)?);
+    let root = look(CWD, &root, OFlags::empty())?;
+    let found = look_within(&root, &inside, OFlags::empty(), Within::DirectoryWithoutLinks)?;
     let metadata = found.metadata()?;
     if metadata.is_file() {
         return Ok(Found::File(File::open(path_of(&found))?, metadata.len()));
@@ -106,7 +105,7 @@ mod tests {
     use std::fs;
     use std::os::unix::fs::symlink;
 
-    use rustix::fs::{FileType, mknodat};
+    use rustix::fs::{FileType, Mode, mknodat};
 
     use super::*;
 

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use objects::decode::{Format, decode};
 use objects::fields::{text, text_or};
-use rustix::fs::inotify::{self, CreateFlags, WatchFlags};
 use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -19,6 +18,7 @@ use crate::checkpoint::entries;
 use crate::pod::references::referenced_by;
 use crate::pod::types::Pod;
 use crate::runtime::Pipe;
+use crate::runtime::host::kernel;
 
 /// Interval of reads without a notification, as upstream: a directory may be replaced as a whole.
 const REREAD_INTERVAL: Duration = Duration::from_secs(20);
@@ -63,13 +63,7 @@ pub async fn follow(source: &StaticPods, node: &str, manifests: &watch::Sender<M
 }
 
 pub fn notifications(path: &Path) -> std::io::Result<Pipe> {
-    let fd = inotify::init(CreateFlags::CLOEXEC)?;
-    inotify::add_watch(
-        &fd,
-        path,
-        WatchFlags::CLOSE_WRITE | WatchFlags::MOVE | WatchFlags::CREATE | WatchFlags::DELETE,
-    )?;
-    Pipe::new(fd)
+    Pipe::new(kernel::watch(path)?)
 }
 
 /// A file with a fault is logged, and its `known` pod goes on running.

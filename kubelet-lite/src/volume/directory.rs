@@ -5,9 +5,8 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, PermissionsExt};
 use std::path::Path;
 
-use nix::mount::{MsFlags, mount};
-
 use super::spec::{EmptyDir, HostPath};
+use crate::runtime::host::kernel::{Mounting, mount};
 use crate::runtime::host::mounts::{mounts_below, unmount};
 
 /// Creates the directory of an emptyDir, once. `Memory` is a tmpfs where this process may mount, and
@@ -44,8 +43,7 @@ pub fn empty_dir(
 
 fn mount_tmpfs(path: &Path, size: Option<i64>) -> io::Result<bool> {
     let options = size.filter(|size| *size > 0).map(|size| format!("size={size}"));
-    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
-    match mount(Some("tmpfs"), path, Some("tmpfs"), flags, options.as_deref()) {
+    match mount(path, Mounting::RestrictedTmpfs { options: options.as_deref() }) {
         Ok(()) => Ok(true),
         Err(nix::Error::EPERM | nix::Error::EACCES) => Ok(false),
         Err(error) => Err(error.into()),

@@ -12,9 +12,10 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, fchown, symlink};
 use std::path::{Path, PathBuf};
 
 use base::file::optional;
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
+use rustix::fs::OFlags;
 
 use super::atomic::DATA;
+use crate::runtime::host::kernel::{Within, open_within};
 use crate::runtime::host::untrusted;
 
 /// Makes the entries show what `..data` has.
@@ -100,12 +101,11 @@ fn fill(volume: &Path, path: &Path) -> io::Result<()> {
     if untrusted::holds(&volume.join(path), &content) {
         return Ok(());
     }
-    let flags = OFlags::WRONLY | OFlags::TRUNC | OFlags::NONBLOCK | OFlags::CLOEXEC;
-    let within = ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
-    let mut file = match openat2(File::open(volume)?, path, flags, Mode::empty(), within) {
+    let flags = OFlags::WRONLY | OFlags::TRUNC | OFlags::NONBLOCK;
+    let mut file = match open_within(&File::open(volume)?, path, flags, Within::MountWithoutLinks) {
         // A container's mount has propagated here: the file is another volume's.
         Err(rustix::io::Errno::XDEV) => return Ok(()),
-        opened => File::from(opened?),
+        opened => opened?,
     };
     if let Some(metadata) = metadata {
         fchown(&file, Some(metadata.uid()), Some(metadata.gid()))?;

@@ -7,12 +7,12 @@ use std::path::Path;
 use std::{fs, io};
 
 use nix::errno::Errno;
-use nix::mount::{MsFlags, mount};
 
 use super::directory::is_mount_point;
 use super::spec::Volume;
 use crate::layout::Layout;
 use crate::pod::types::Pod;
+use crate::runtime::host::kernel::{Mounting, mount};
 use crate::runtime::host::mounts::remove_directory;
 
 /// The first Linux whose tmpfs can be mounted for a pod with `hostUsers: false`.
@@ -33,8 +33,7 @@ pub fn provide(pod: &Pod, path: &Path) -> io::Result<()> {
         tracing::warn!(path = %path.display(), "on disk: with hostUsers: false, a tmpfs needs Linux 6.3");
         return Ok(());
     }
-    let tmpfs =
-        |options: &str| mount(Some("tmpfs"), path, Some("tmpfs"), MsFlags::empty(), Some(options));
+    let tmpfs = |options| mount(path, Mounting::Tmpfs { options });
     match tmpfs("mode=755,noswap") {
         // `noswap` needs Linux 6.4 and root.
         Err(Errno::EINVAL | Errno::EPERM) => tmpfs("mode=755"),

@@ -5,11 +5,11 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{AtFlags, CWD, Gid, Mode, OFlags, chownat, openat};
+use rustix::fs::{CWD, OFlags};
 
 use crate::checkpoint::{Error, blocking, failed};
 use crate::pod::types::Pod;
-use crate::runtime::host::{tree, untrusted};
+use crate::runtime::host::{kernel, tree, untrusted};
 
 pub fn group(pod: &Pod) -> Option<u32> {
     pod.spec.security_context.as_ref()?.fs_group?.try_into().ok()
@@ -34,11 +34,11 @@ pub async fn apply(pod: &Pod, root: PathBuf) -> Result<(), Error> {
 fn share_tree(root: &Path, group: u32) -> io::Result<()> {
     tree::walk(root, |entry| share(entry.file, group))?;
     // Last, so that it vouches for the rest.
-    share(&openat(CWD, root, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?.into(), group)
+    share(&kernel::look(CWD, root, OFlags::empty())?, group)
 }
 
 fn share(file: &File, group: u32) -> io::Result<()> {
-    chownat(file, c"", None, Some(Gid::from_raw(group)), AtFlags::EMPTY_PATH)?;
+    kernel::set_group(file, group)?;
     // Only now: the change of the group has cleared the setuid bit.
     let metadata = file.metadata()?;
     if metadata.is_symlink() {

@@ -10,15 +10,12 @@ use std::path::{Component, Path};
 
 use base::file::optional;
 use nix::errno::Errno;
-use nix::mount::{MsFlags, mount};
-use rustix::fs::{CWD, Mode, OFlags, mkdirat, openat};
+use rustix::fs::{CWD, Mode, OFlags, mkdirat};
 
 use crate::runtime::Propagation;
+use crate::runtime::host::kernel::{Mounting, look, mount};
 use crate::runtime::host::mounts::{remove_directory, unmount};
 use crate::runtime::host::untrusted::path_of;
-
-const LOOK: OFlags = OFlags::PATH.union(OFlags::NOFOLLOW).union(OFlags::CLOEXEC);
-const NONE: Option<&str> = None;
 
 pub fn check(sub_path: &str) -> Result<(), String> {
     let is_plain = |part| matches!(part, Component::Normal(_) | Component::CurDir);
@@ -60,7 +57,7 @@ pub fn release(directory: &Path) -> io::Result<()> {
 fn open(volume: &Path, sub_path: &Path) -> io::Result<File> {
     let mut path = volume.canonicalize()?;
     let volume = path.clone();
-    let root = File::from(openat(CWD, &volume, LOOK, Mode::empty())?);
+    let root = look(CWD, &volume, OFlags::NOFOLLOW)?;
     let permissions = root.metadata()?.permissions();
     let mut place = root.try_clone()?;
     for name in sub_path {
@@ -83,7 +80,7 @@ fn open_without_links(root: &File, path: &Path) -> io::Result<File> {
 }
 
 fn look_at(parent: &File, name: &OsStr) -> io::Result<File> {
-    Ok(openat(parent, name, LOOK, Mode::empty())?.into())
+    Ok(look(parent, name, OFlags::NOFOLLOW)?)
 }
 
 fn create(parent: &File, name: &OsStr, permissions: Permissions) -> io::Result<()> {
@@ -92,7 +89,7 @@ fn create(parent: &File, name: &OsStr, permissions: Permissions) -> io::Result<(
         Err(rustix::io::Errno::EXIST) => return Ok(()),
         made => made?,
     }
-    let made = File::from(openat(parent, name, LOOK | OFlags::DIRECTORY, Mode::empty())?);
+    let made = look(parent, name, OFlags::NOFOLLOW | OFlags::DIRECTORY)?;
     fs::set_permissions(path_of(&made), permissions)
 }
 
@@ -107,34 +104,30 @@ fn attach(place: &File, target: &Path, propagation: Propagation) -> io::Result<(
         true => fs::create_dir(target)?,
         false => drop(File::create_new(target)?),
     }
-    let bind = |flags| mount(Some(&path_of(place)), target, NONE, MsFlags::MS_BIND | flags, NONE);
-    match bind(MsFlags::empty()) {
+    let source = &path_of(place);
+    match mount(target, Mounting::Bind { source }) {
         // In a user namespace, the host's mounts below the place must stay with it.
-        Err(Errno::EINVAL) => bind(MsFlags::MS_REC)?,
+        Err(Errno::EINVAL) => mount(target, Mounting::RecursiveBind { source })?,
         bound => bound?,
     }
     // As a peer of the volume's mount, it would take the host's mounts below the place along when it goes.
-    let changes: &[MsFlags] = match propagation {
-        Propagation::None => &[MsFlags::MS_PRIVATE],
-        Propagation::HostToContainer => &[MsFlags::MS_SLAVE, MsFlags::MS_SHARED],
+    let changes: &[Mounting<'_>] = match propagation {
+        Propagation::None => &[Mounting::RecursivePrivate],
+        Propagation::HostToContainer => &[Mounting::RecursiveSlave, Mounting::RecursiveShared],
         Propagation::Bidirectional => &[],
     };
-    Ok(changes.iter().try_for_each(|change| propagate(target, *change))?)
+    Ok(changes.iter().try_for_each(|change| mount(target, *change))?)
 }
 
 /// Removes nothing but the empty mount point.
 fn detach(target: &Path) -> io::Result<()> {
-    let _ = propagate(target, MsFlags::MS_PRIVATE); // Fails if nothing is mounted.
+    let _ = mount(target, Mounting::RecursivePrivate); // Fails if nothing is mounted.
     unmount(target)?;
     match optional(target.symlink_metadata())? {
         Some(point) if point.is_dir() => fs::remove_dir(target),
         Some(_) => fs::remove_file(target),
         None => Ok(()),
     }
-}
-
-fn propagate(target: &Path, kind: MsFlags) -> nix::Result<()> {
-    mount(NONE, target, NONE, kind | MsFlags::MS_REC, NONE)
 }
 
 #[cfg(test)]

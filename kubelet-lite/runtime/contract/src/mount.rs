@@ -4,8 +4,9 @@ use std::io;
 use std::path::PathBuf;
 
 use nix::errno::Errno;
-use nix::mount::{MsFlags, mount};
 use serde::{Deserialize, Serialize};
+
+use crate::host::kernel::{Mounting, mount};
 
 #[derive(Clone, Debug, Default)]
 pub struct Mount {
@@ -60,7 +61,7 @@ impl Mount {
             return Ok(());
         }
         for path in self.host_path.canonicalize()?.ancestors() {
-            match mount(None::<&str>, path, None::<&str>, MsFlags::MS_SHARED, None::<&str>) {
+            match mount(path, Mounting::Shared) {
                 Err(Errno::EINVAL) => {} // Not a mount point.
                 result => return Ok(result?),
             }

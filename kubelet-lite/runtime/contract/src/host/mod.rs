@@ -2,6 +2,7 @@
 
 pub mod dbus;
 pub mod disk;
+pub mod kernel;
 pub mod mounts;
 pub mod rotation;
 pub mod tree;

@@ -9,13 +9,13 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::{io, mem};
 
-use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, ResolveFlags, openat, openat2, unlinkat};
+use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, openat, unlinkat};
 use rustix::io::Errno;
+
+use super::kernel::{Within, look, look_within};
 
 /// Levels whose directories stay open. Deeper ones are opened again on the way back.
 const OPEN_LEVELS: usize = 32;
-/// To open a device or a pipe in earnest can have effects.
-const LOOK: OFlags = OFlags::PATH.union(OFlags::CLOEXEC);
 
 pub struct Entry<'a> {
     parent: &'a File,
@@ -38,7 +38,7 @@ struct Level {
 
 /// Visits all that is below `root`, a directory after its content. Blocking.
 pub fn walk(root: &Path, mut visit: impl FnMut(Entry<'_>) -> io::Result<()>) -> io::Result<()> {
-    let mut current = File::from(openat(CWD, root, LOOK, Mode::empty())?);
+    let mut current = look(CWD, root, OFlags::empty())?;
     let mut pending = visit_files(&current, &mut visit)?;
     let mut above: Vec<Level> = Vec::new();
     loop {
@@ -102,21 +102,20 @@ fn visit_files(parent: &File, visit: &mut Visit<'_>) -> io::Result<Vec<CString>>
 
 /// The entry itself, also if it is a link. `None` if it has gone or is a mount point.
 fn look_at(parent: &File, name: &CStr) -> io::Result<Option<File>> {
-    let flags = LOOK | OFlags::NOFOLLOW;
-    let opened = match openat2(parent, name, flags, Mode::empty(), ResolveFlags::NO_XDEV) {
+    let opened = match look_within(parent, name, OFlags::NOFOLLOW, Within::Mount) {
         // Before Linux 5.6, and under old seccomp profiles, only the mount table tells of mounts.
-        Err(Errno::NOSYS | Errno::PERM) => openat(parent, name, flags, Mode::empty()),
+        Err(Errno::NOSYS | Errno::PERM) => look(parent, name, OFlags::NOFOLLOW),
         opened => opened,
     };
     match opened {
         Err(Errno::NOENT | Errno::XDEV) => Ok(None),
-        opened => Ok(Some(opened?.into())),
+        opened => Ok(Some(opened?)),
     }
 }
 
 /// Fails if the directory was moved: the walk could leave the tree on its way up.
 fn parent_of(directory: &File, expected: (u64, u64)) -> io::Result<File> {
-    let parent = File::from(openat(directory, c"..", LOOK, Mode::empty())?);
+    let parent = look(directory, c"..", OFlags::empty())?;
     match identity(&parent)? == expected {
         true => Ok(parent),
         false => Err(io::Error::other("a directory was moved meanwhile")),
@@ -155,7 +154,7 @@ mod tests {
         let mut deepest = File::open(&tree).unwrap();
         for _ in 0..3000 {
             mkdirat(&deepest, "d", Mode::RWXU).unwrap();
-            deepest = openat(&deepest, "d", LOOK, Mode::empty()).unwrap().into();
+            deepest = look(&deepest, "d", OFlags::empty()).unwrap();
         }
         let before = disk::usage(&tree);
         let file = openat(&deepest, "f", OFlags::CREATE | OFlags::WRONLY, Mode::RUSR).unwrap();

@@ -5,14 +5,15 @@ use std::io::{self, Read};
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, openat, openat2};
+use rustix::fs::{CWD, OFlags};
+
+use super::kernel::{Within, look, look_within};
 
 /// Reads a regular file of up to `limit` bytes, and resolves links within `root`. Blocking.
 pub fn read(root: &Path, path: &Path, limit: u64) -> io::Result<Vec<u8>> {
     // Only looked at until its type is known: to open a device can have effects.
-    let flags = OFlags::PATH | OFlags::CLOEXEC;
-    let root = openat(CWD, root, flags | OFlags::DIRECTORY, Mode::empty())?;
-    let found = File::from(openat2(root, path, flags, Mode::empty(), ResolveFlags::IN_ROOT)?);
+    let root = look(CWD, root, OFlags::DIRECTORY)?;
+    let found = look_within(&root, path, OFlags::empty(), Within::Root)?;
     let metadata = found.metadata()?;
     if !metadata.is_file() || metadata.len() > limit {
         return Err(io::Error::other(format!("not a regular file of up to {limit} bytes")));
@@ -25,8 +26,7 @@ pub fn read(root: &Path, path: &Path, limit: u64) -> io::Result<Vec<u8>> {
 
 /// Opens a regular file that is no link, for a reader with a bound of its own. Blocking.
 pub fn open(path: &Path) -> io::Result<File> {
-    let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let found = File::from(openat(CWD, path, flags, Mode::empty())?);
+    let found = look(CWD, path, OFlags::NOFOLLOW)?;
     match found.metadata()?.is_file() {
         true => File::open(path_of(&found)),
         false => Err(io::Error::other("not a regular file")),
@@ -50,7 +50,7 @@ pub fn holds(path: &Path, content: &[u8]) -> bool {
 mod tests {
     use std::os::unix::fs::symlink;
 
-    use rustix::fs::{FileType, mknodat};
+    use rustix::fs::{FileType, Mode, mknodat};
 
     use super::*;
 

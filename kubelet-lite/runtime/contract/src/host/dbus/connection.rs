@@ -1,15 +1,15 @@
 //! A connection to a bus, or directly to a service.
 
-use std::io::{self, IoSliceMut};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::io;
+use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::time::Duration;
 
-use nix::sys::socket::{ControlMessageOwned, MsgFlags, recvmsg};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 use tokio::net::UnixStream;
 
 use super::message::{self, Argument, Message};
+use crate::host::kernel;
 
 /// The default of D-Bus clients.
 const TIMEOUT: Duration = Duration::from_secs(25);
@@ -122,23 +122,11 @@ fn read(
     buffer: &mut Vec<u8>,
     descriptor: &mut Option<OwnedFd>,
 ) -> io::Result<()> {
-    // Room for the kernel's maximum: descriptors of a truncated message could not be closed.
-    let (mut chunk, mut control) = ([0; 1024], nix::cmsg_space!([RawFd; 253]));
-    let mut slices = [IoSliceMut::new(&mut chunk)];
-    let received = recvmsg::<()>(
-        stream.as_raw_fd(),
-        &mut slices,
-        Some(&mut control),
-        MsgFlags::MSG_CMSG_CLOEXEC,
-    )?;
-    for message in received.cmsgs()? {
-        let ControlMessageOwned::ScmRights(descriptors) = message else { continue };
-        for raw in descriptors {
-            // SAFETY: the kernel has just made this descriptor, and nothing else knows it.
-            *descriptor = Some(unsafe { OwnedFd::from_raw_fd(raw) });
-        }
+    let mut chunk = [0; 1024];
+    let (length, received) = kernel::receive(stream, &mut chunk)?;
+    if received.is_some() {
+        *descriptor = received;
     }
-    let length = received.bytes;
     buffer.extend(&chunk[..length]);
     if length == 0 { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
 }
