@@ -148,7 +148,7 @@ fn split_port(host: &str) -> (&str, &str) {
 }
 
 /// `*` stands for any text, also none.
-fn matches_glob(pattern: &str, text: &str) -> bool {
+pub(crate) fn matches_glob(pattern: &str, text: &str) -> bool {
     match pattern.split_once('*') {
         None => pattern == text,
         Some((before, after)) => text.strip_prefix(before).is_some_and(|rest| {

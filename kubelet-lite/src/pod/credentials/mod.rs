@@ -13,6 +13,7 @@ mod providers;
 mod pull;
 mod secrets;
 
+pub(crate) use keyring::matches_glob;
 pub use keyring::{PullCredentials, ServiceAccount, Source};
 pub use node::NodeCredentials;
 pub use provider_config::ProviderConfig;

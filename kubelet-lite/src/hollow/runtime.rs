@@ -17,10 +17,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use base::clock::Clock;
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
-use crate::pod::time::{Clock, Time, system_clock};
+use crate::pod::time::{Time, now_nanos};
 use crate::runtime::events::Events;
 use crate::runtime::{
     Container, ContainerConfig, ContainerState, Error, ExecOutput, Image, PullAuth, Resources,
@@ -32,6 +33,7 @@ pub const EXIT_CODE: &str = "coracle.dev/hollow-exit-code";
 
 pub struct Hollow {
     shared: Arc<Shared>,
+    rules: Option<super::Rules>,
 }
 
 struct Shared {
@@ -96,7 +98,7 @@ impl Addresses {
 impl Hollow {
     /// Pods get addresses of `network/prefix`, except its first two (network, gateway) and its last.
     pub fn new(network: Ipv4Addr, prefix: u8) -> Self {
-        Self::with_clock(network, prefix, system_clock())
+        Self::with_clock(network, prefix, Clock::default())
     }
 
     pub fn with_clock(network: Ipv4Addr, prefix: u8, clock: Clock) -> Self {
@@ -104,7 +106,16 @@ impl Hollow {
         let base = u32::from(network) & !(size.wrapping_sub(1));
         let addresses = Addresses { base, size, next: 2, returned: BTreeSet::new() };
         let pods = Mutex::new(Pods { by_uid: HashMap::new(), addresses });
-        Self { shared: Arc::new(Shared { pods, events: Events::default(), clock }) }
+        Self { shared: Arc::new(Shared { pods, events: Events::default(), clock }), rules: None }
+    }
+
+    /// The runtime of a test cluster's node.
+    pub fn with_rules(self, rules: super::Rules) -> Self {
+        Self { rules: Some(rules), ..self }
+    }
+
+    pub fn rules(&self) -> Option<&super::Rules> {
+        self.rules.as_ref()
     }
 
     fn pods(&self) -> MutexGuard<'_, Pods> {
@@ -119,7 +130,7 @@ impl Shared {
 
     /// Ends a running container. False if it does not run.
     fn end(&self, id: &str, exit_code: i32, signal: i32) -> bool {
-        let now = (self.clock)();
+        let now = now_nanos(&self.clock);
         let mut pods = self.pods();
         let Some(entry) = pods.entry(id).filter(|entry| entry.state == ContainerState::Running)
         else {
@@ -209,7 +220,7 @@ impl Runtime for Hollow {
     }
 
     async fn run_pod_sandbox(&self, config: SandboxConfig) -> Result<Sandbox, Error> {
-        let created_at = (self.shared.clock)();
+        let created_at = now_nanos(&self.shared.clock);
         let mut pods = self.pods();
         let old = pods.by_uid.remove(&*config.uid);
         pods.addresses.returned.extend(old.and_then(|old| old.address));
@@ -236,7 +247,7 @@ impl Runtime for Hollow {
     }
 
     async fn stop_pod_sandbox(&self, id: &str) -> Result<(), Error> {
-        let now = (self.shared.clock)();
+        let now = now_nanos(&self.shared.clock);
         let mut pods = self.pods();
         let Some(pod) = pods.sandbox(id) else { return Ok(()) };
         pod.ready = false;
@@ -271,7 +282,7 @@ impl Runtime for Hollow {
         sandbox_id: &str,
         config: ContainerConfig,
     ) -> Result<String, Error> {
-        let created_at = (self.shared.clock)();
+        let created_at = now_nanos(&self.shared.clock);
         let mut pods = self.pods();
         let pod = pods
             .sandbox(sandbox_id)
@@ -294,7 +305,7 @@ impl Runtime for Hollow {
     }
 
     async fn start_container(&self, id: &str) -> Result<(), Error> {
-        let now = (self.shared.clock)();
+        let now = now_nanos(&self.shared.clock);
         let mut pods = self.pods();
         let entry = pods.entry(id).ok_or_else(|| Error::ContainerNotFound { id: id.to_owned() })?;
         (entry.state, entry.started_at) = (ContainerState::Running, now);
