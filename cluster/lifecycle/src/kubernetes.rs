@@ -11,6 +11,14 @@ use crate::{data_dir, wait};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// An answer with the code of an error.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Refused {
+    pub code: u16,
+    pub message: String,
+}
+
 pub struct Api {
     client: kube::Client,
     runtime: tokio::runtime::Runtime,
@@ -26,7 +34,7 @@ impl Api {
         Self::open(&path.join(data_dir::AGENT_KUBECONFIG))
     }
 
-    fn open(kubeconfig: &Path) -> anyhow::Result<Self> {
+    pub fn open(kubeconfig: &Path) -> anyhow::Result<Self> {
         let (runtime, kubeconfig) = (wait::runtime()?, Kubeconfig::read(kubeconfig)?);
         let client = runtime.block_on(async { kubeconfig.client("coracle") })?;
         Ok(Self { client, runtime, timeout: REQUEST_TIMEOUT })
@@ -65,12 +73,14 @@ impl Api {
         Ok(serde_json::from_str(&self.exchange(request)?)?)
     }
 
-    fn exchange(&self, request: http::Request<Vec<u8>>) -> anyhow::Result<String> {
+    pub fn exchange(&self, request: http::Request<Vec<u8>>) -> anyhow::Result<String> {
         let answer = self.runtime.block_on(async {
             tokio::time::timeout(self.timeout, self.client.request_text(request)).await
         });
         match answer.context("the API does not answer")? {
-            Err(kube::Error::Api(status)) => anyhow::bail!("{}", status.message),
+            Err(kube::Error::Api(status)) => {
+                Err(Refused { code: status.code, message: status.message }.into())
+            }
             other => Ok(other?),
         }
     }

@@ -1,3 +1,11 @@
 //! The controls of a test cluster, and the commands that call them.
 
+mod command;
+mod control_client;
 pub mod report;
+pub mod route;
+pub mod rules;
+
+pub use command::{TestArguments, run};
+pub use control_client::ControlClient;
+pub use route::Refusal;

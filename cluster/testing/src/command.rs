@@ -1,0 +1,43 @@
+//! The table of `coracle test …`.
+
+use std::path::PathBuf;
+
+use anyhow::Context;
+
+use crate::ControlClient;
+
+#[derive(Debug, clap::Args)]
+pub struct TestArguments {
+    /// The administrator's kubeconfig of the test cluster [default: $KUBECONFIG]
+    #[arg(long, global = true, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+    #[command(subcommand)]
+    command: TestCommand,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum TestCommand {
+    /// Set, show and clear the rules for pods and faults
+    #[command(subcommand)]
+    Rules(crate::rules::RulesCommand),
+}
+
+pub fn run(arguments: &TestArguments) -> anyhow::Result<()> {
+    let client = ControlClient::open(&arguments.kubeconfig()?)?;
+    match &arguments.command {
+        TestCommand::Rules(command) => command.run(&client),
+    }
+}
+
+impl TestArguments {
+    /// Never `~/.kube/config`, which is about clusters that people care for.
+    fn kubeconfig(&self) -> anyhow::Result<PathBuf> {
+        let inherited = || {
+            let list = std::env::var_os("KUBECONFIG")?;
+            std::env::split_paths(&list).find(|path| !path.as_os_str().is_empty())
+        };
+        self.kubeconfig.clone().or_else(inherited).context(
+            "no test cluster is named: run this inside `coracle run`, set KUBECONFIG, or give --kubeconfig",
+        )
+    }
+}
