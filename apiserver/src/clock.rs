@@ -2,12 +2,18 @@
 
 use std::sync::Arc;
 
+use base::clock::Clock;
 use jiff::Timestamp;
 use rand::Rng;
 
 /// Source of the current time, of uids and of random choices.
 pub trait Sources: Send + Sync {
-    fn now(&self) -> Timestamp;
+    fn clock(&self) -> &Clock;
+
+    /// Time for objects. Credentials and the Leases of elections go by real time instead.
+    fn now(&self) -> Timestamp {
+        self.clock().now()
+    }
 
     /// A random uuid (version 4).
     fn uid(&self) -> String;
@@ -18,13 +24,13 @@ pub trait Sources: Send + Sync {
 
 pub type SharedSources = Arc<dyn Sources>;
 
-/// The system's clock and random generator.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct SystemSources;
+/// A clock, by default the real one, and the system's random generator.
+#[derive(Clone, Debug, Default)]
+pub struct SystemSources(pub Clock);
 
 impl Sources for SystemSources {
-    fn now(&self) -> Timestamp {
-        Timestamp::now()
+    fn clock(&self) -> &Clock {
+        &self.0
     }
 
     fn uid(&self) -> String {

@@ -87,7 +87,7 @@ impl Config {
             parts: Arc::new(Vec::new),
             plugins: Plugins::default(),
             rows: resources::resource::builtin(),
-            sources: Arc::new(SystemSources),
+            sources: Arc::new(SystemSources::default()),
         }
     }
 }

@@ -1,36 +1,10 @@
-//! Wall-clock and monotonic time for the controllers' decisions.
+//! Timestamps and the time left, for the controllers' decisions.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use base::time;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-
-pub trait Clock: Send + Sync {
-    /// Wall-clock time, for timestamps in objects and comparisons with them.
-    fn now(&self) -> Timestamp;
-
-    /// Time since a fixed start, never going backwards: for measuring intervals.
-    fn monotonic(&self) -> Duration;
-}
-
-pub struct SystemClock(Instant);
-
-impl Default for SystemClock {
-    fn default() -> Self {
-        Self(Instant::now())
-    }
-}
-
-impl Clock for SystemClock {
-    fn now(&self) -> Timestamp {
-        Timestamp::now()
-    }
-
-    fn monotonic(&self) -> Duration {
-        self.0.elapsed()
-    }
-}
 
 /// Timestamp in whole seconds, as objects store it, so that it equals the value read back.
 pub fn stamp(now: Timestamp) -> Time {

@@ -1,13 +1,12 @@
 //! Configuration of the controller manager.
 
-use std::sync::Arc;
 use std::time::Duration;
 
+use base::clock::Clock;
 use client::Connector;
 use tokio::sync::watch;
 
 use crate::certificates::Signing;
-use crate::clock::{Clock, SystemClock};
 
 #[derive(Clone)]
 pub struct Config {
@@ -28,7 +27,7 @@ pub struct Config {
     /// Key that signs the tokens in Secrets. `None` asks the API server for them.
     pub token_keys: Option<certs::LiveTokenKeys>,
     pub metrics: Option<crate::Metrics>,
-    pub clock: Arc<dyn Clock>,
+    pub clock: Clock,
 }
 
 impl Config {
@@ -43,7 +42,7 @@ impl Config {
             disabled: Vec::new(),
             token_keys: None,
             metrics: None,
-            clock: Arc::new(SystemClock::default()),
+            clock: Clock::default(),
         }
     }
 }

@@ -33,15 +33,15 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
         task(certificates::run_approver(context, config.signing.clone()))
     }),
     ("certificatesigningrequest-signing", |context, config| {
-        task(certificates::run_signer(context, config.signing.clone()?))
+        task(certificates::run_signer(context.with_real_clock(), config.signing.clone()?))
     }),
     ("podcertificaterequest-signing", |context, _| task(pod_certificate::run(context))),
     ("certificatesigningrequest-cleaner", |context, _| task(certificates::run_cleaner(context))),
     ("clusterrole-aggregation", |context, _| task(role_aggregation::run(context))),
     ("bootstrap-signer", |context, config| {
-        task(bootstrap_token::run_signer(context, config.root_ca.clone()))
+        task(bootstrap_token::run_signer(context.with_real_clock(), config.root_ca.clone()))
     }),
-    ("token-cleaner", |context, _| task(bootstrap_token::run(context))),
+    ("token-cleaner", |context, _| task(bootstrap_token::run(context.with_real_clock()))),
     ("endpoints", |context, _| task(endpoints::run_subsets(context))),
     ("endpointslice", |context, _| task(endpoints::run_slices(context))),
     ("endpointslice-mirroring", |context, _| task(endpoints::run_mirror(context))),
@@ -55,7 +55,7 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("service-cidr", |context, _| task(service_cidr::run(context))),
     ("storage-protection", |context, _| task(storage_protection::run(context))),
     ("node-ipam", |context, config| task(node_ipam::run(context, config.cluster_cidr.subscribe()))),
-    ("node-lifecycle", |context, _| task(node_lifecycle::run_monitor(context))),
+    ("node-lifecycle", |context, _| task(node_lifecycle::run_monitor(context.with_real_timers()))),
     ("taint-eviction", |context, _| task(node_lifecycle::run_eviction(context))),
     ("deployment", |context, _| task(deployment::run(context))),
     ("replicaset", |context, _| task(replicaset::run::<ReplicaSet>(context))),

@@ -53,7 +53,6 @@ mod volume;
 
 pub use bootstrap_token::{FOLLOWS_AUTHORITY, sign_cluster_info};
 pub use certificates::{Authority, Signing};
-pub use clock::{Clock, SystemClock};
 pub use config::{Config, Timings};
 pub use controllers::unselected;
 pub use error::Error;

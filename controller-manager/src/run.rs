@@ -26,6 +26,7 @@ pub async fn run(config: Config, cancel: CancellationToken) {
         caches,
         connector: config.connector.clone(),
         clock: config.clock.clone(),
+        started: tokio::time::Instant::now(),
         timings: config.timings,
         cancel: cancel.clone(),
     };

@@ -5,11 +5,11 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use base::clock::Clock;
 use client::Connector;
 
 use crate::node::host::HostState;
 use crate::node::machine::Capacity;
-use crate::pod::time::{Clock, system_clock};
 use crate::runtime::{DnsConfig, Runtime};
 use crate::{StaticPods, eviction, shutdown};
 
@@ -60,6 +60,7 @@ pub struct KubeletConfig {
     pub shutdown: Option<shutdown::Policy>,
     /// Directories of the Container Device Interface.
     pub cdi_directories: Vec<PathBuf>,
+    /// Dates statuses and events, and times the pods. It must be the clock of the runtime.
     pub clock: Clock,
     /// True for a further node of a host. It keeps `node_ip`, and has no host network of its own.
     pub is_neighbour: bool,
@@ -146,7 +147,7 @@ impl KubeletConfig {
             capacity,
             shutdown: None,
             cdi_directories: vec!["/etc/cdi".into(), "/var/run/cdi".into()],
-            clock: system_clock(),
+            clock: Clock::default(),
             is_neighbour: false,
             pull_records: None,
             mounts: Default::default(),

@@ -164,7 +164,8 @@ impl Kubelet {
         let _tasks = cancel.clone().drop_guard();
         let (name, rate) = (&config.node_name, config.policy.event_rate);
         let events =
-            EventRecorder::start_at_rate(client.clone(), "kubelet", name, rate, cancel.clone());
+            EventRecorder::start_at_rate(client.clone(), "kubelet", name, rate, cancel.clone())
+                .with_clock(&config.clock);
         let observed = watch::Sender::default();
         let registration =
             Registration::new(config.clone(), client.clone(), events.clone(), observed.subscribe());

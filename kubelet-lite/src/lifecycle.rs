@@ -22,7 +22,7 @@ pub async fn run(
     hook: &Handler,
 ) -> Result<(), String> {
     if let Some(sleep) = &hook.sleep {
-        tokio::time::sleep(base::time::seconds(sleep.seconds)).await;
+        shared.config.clock.sleep(base::time::seconds(sleep.seconds)).await;
         return Ok(());
     }
     shared.provider.hook(shared, pod, container, id, hook).await

@@ -47,7 +47,7 @@ pub async fn authenticate(registry: &Registry, token: &str) -> Option<Identity> 
     registry.catch_up().await.ok()?;
     let name = format!("bootstrap-token-{}", token.id);
     let secret = registry.cached("", "secrets", NAMESPACE, &name)?;
-    let identity = identity_of(&secret, token, registry.sources.now());
+    let identity = identity_of(&secret, token, Timestamp::now());
     if identity.is_none() {
         tracing::debug!(secret = name, "a bootstrap token was refused");
     }

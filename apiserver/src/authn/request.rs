@@ -91,7 +91,7 @@ async fn locally(
         identity = bootstrap_token::authenticate(with.registry, token).await;
     }
     if let (None, Some(providers)) = (&identity, &settings.providers) {
-        identity = providers.authenticate(token, with.registry.sources.now()).await?;
+        identity = providers.authenticate(token, jiff::Timestamp::now()).await?;
     }
     Ok(identity.map(|identity| Holder { identity, audiences: Vec::new() }))
 }

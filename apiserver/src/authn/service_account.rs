@@ -21,7 +21,7 @@ pub async fn authenticate(
     let find = |kind: Bound, namespace: &str, name: &str| {
         registry.cached("", kind.plural(), namespace, name)
     };
-    tokens::check(&claims, registry.sources.now(), find)?;
+    tokens::check(&claims, jiff::Timestamp::now(), find)?;
     token_secret::check_current(registry, &claims, token).await?;
     Ok(Some(Holder { identity: claims.identity(), audiences }))
 }

@@ -152,8 +152,9 @@ impl World {
             has_unread,
             after,
         });
-        let options = table::Options::parse(None, Arc::new(SystemSources)).unwrap();
+        let options = table::Options::parse(None, Arc::new(SystemSources::default())).unwrap();
         let watch = WatchStream {
+            tap: None,
             cache: cache.clone(),
             subscription,
             reflector: self.reflector.clone(),

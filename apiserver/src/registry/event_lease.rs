@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use resources::Status;
 use store_contract::Store;
 use tokio::sync::Mutex;
+use tokio::task::JoinSet;
 
 use super::storage::refused;
 use crate::clock::SharedSources;
@@ -30,11 +31,12 @@ pub struct EventLeases {
     store: Arc<dyn Store>,
     sources: SharedSources,
     current: Mutex<Option<Shared>>,
+    revocations: Mutex<JoinSet<()>>,
 }
 
 impl EventLeases {
     pub fn new(store: Arc<dyn Store>, sources: SharedSources) -> Self {
-        Self { store, sources, current: Mutex::new(None) }
+        Self { store, sources, current: Mutex::new(None), revocations: Mutex::default() }
     }
 
     /// The lease for an Event written now. The lock is held while a lease is granted, so that
@@ -53,7 +55,23 @@ impl EventLeases {
         let ttl = EVENT_TTL_SECONDS + SHARED_FOR_SECONDS;
         let granted = self.store.lease_grant(0, ttl).await.map_err(refused)?;
         *current = Some(Shared { id: granted.id, granted: now, sharers: 1 });
+        if self.sources.clock().is_adjustable() {
+            self.revoke_at(granted.id, base::time::add_seconds(now, ttl)).await;
+        }
         Ok(granted.id)
+    }
+
+    /// The store counts real time, so a clock that is advanced has to end the lease itself.
+    async fn revoke_at(&self, id: i64, end: Timestamp) {
+        let (store, clock) = (self.store.clone(), self.sources.clock().clone());
+        let mut revocations = self.revocations.lock().await;
+        while revocations.try_join_next().is_some() {}
+        revocations.spawn(async move {
+            clock.sleep_until(clock.instant_at(end)).await;
+            if let Err(error) = store.lease_revoke(id).await {
+                tracing::debug!(%error, "the lease of some Events was not revoked");
+            }
+        });
     }
 
     /// Drops a lease that the store no longer has.

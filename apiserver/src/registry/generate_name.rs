@@ -32,10 +32,10 @@ mod tests {
 
     #[test]
     fn names_keep_the_base_and_fit_a_label() {
-        let short = generate("web-", &SystemSources);
+        let short = generate("web-", &SystemSources::default());
         assert!(short.starts_with("web-") && short.len() == 9);
         assert!(short[4..].bytes().all(|byte| ALPHABET.contains(&byte)));
-        assert_eq!(generate(&"a".repeat(80), &SystemSources).len(), 63);
-        assert_eq!(generate(&"é".repeat(40), &SystemSources).len(), 63);
+        assert_eq!(generate(&"a".repeat(80), &SystemSources::default()).len(), 63);
+        assert_eq!(generate(&"é".repeat(40), &SystemSources::default()).len(), 63);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::Duration;
 
 use client::light::csi::{Attachment, Driver};
 use client::light::{Claim, Node, Pod, Volume};
@@ -68,7 +68,7 @@ fn queue_listed(delta: &Delta<NodeVolumes>, api: &Session) {
 #[derive(Default)]
 struct AttachDetach {
     /// By node.
-    unwanted_since: Memory<BTreeMap<String, Instant>>,
+    unwanted_since: Memory<BTreeMap<String, Duration>>,
 }
 
 impl Reconciler for AttachDetach {
@@ -87,7 +87,7 @@ impl Reconciler for AttachDetach {
         let nodes = usage.nodes();
         since.retain(|node, _| nodes.contains(node) && !usage.pods.contains_key(node));
         for node in nodes.iter().filter(|node| !usage.pods.contains_key(*node)) {
-            since.entry(node.clone()).or_insert_with(Instant::now);
+            since.entry(node.clone()).or_insert(api.context.monotonic());
         }
         self.unwanted_since.set(volume, since.clone());
         for node in &nodes {
@@ -142,7 +142,7 @@ impl<'a> Usage<'a> {
         listing.chain(self.pods.keys().chain(self.attachments.keys()).cloned()).collect()
     }
 
-    fn facts(&self, name: &str, node: &NodeVolumes, unwanted_since: Option<&Instant>) -> Facts {
+    fn facts(&self, name: &str, node: &NodeVolumes, unwanted_since: Option<&Duration>) -> Facts {
         let is_shared = self.volume.spec.access_modes.iter().any(|mode| mode.ends_with("Many"));
         Facts {
             phase: match self.attachments.get(name) {
@@ -151,7 +151,8 @@ impl<'a> Usage<'a> {
                 Some(one) if one.status.attached => Phase::Attached,
                 Some(_) => Phase::Attaching,
             },
-            unwanted_for: unwanted_since.map(Instant::elapsed),
+            unwanted_for: unwanted_since
+                .map(|since| self.api.context.monotonic().saturating_sub(*since)),
             is_taken: !is_shared && !self.attachments.is_empty(),
             is_in_use: node.status.volumes_in_use.contains(&self.name),
             is_listed: is_listed(node, &self.name),
@@ -163,7 +164,7 @@ impl<'a> Usage<'a> {
         }
     }
 
-    async fn advance(&mut self, name: &str, unwanted_since: Option<&Instant>) -> Result<Requeue> {
+    async fn advance(&mut self, name: &str, unwanted_since: Option<&Duration>) -> Result<Requeue> {
         let (api, volume) = (self.api, self.volume.name());
         let node = api.cache::<NodeVolumes>().find("", name).unwrap_or_default();
         let mut listed = node.status.volumes_attached.clone();

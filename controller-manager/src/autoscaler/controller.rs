@@ -71,7 +71,7 @@ impl Reconciler for Autoscalers {
     const ACCOUNT: &'static str = "horizontal-pod-autoscaler";
 
     async fn reconcile(&self, api: &Session, hpa: &Autoscaler) -> Result<Requeue> {
-        let (mut known, now) = (self.known.get(hpa), api.context.clock.monotonic());
+        let (mut known, now) = (self.known.get(hpa), api.context.monotonic());
         if known.spec != hpa.spec {
             known = Known { spec: hpa.spec.clone(), due: now, target: None, ..known };
         }

@@ -104,7 +104,7 @@ impl DaemonSets {
         set: &DaemonSet,
         mut ended: Vec<Arc<Pod>>,
     ) -> Vec<Arc<Pod>> {
-        let (now, generation) = (api.context.clock.monotonic(), set.metadata.generation);
+        let (now, generation) = (api.context.monotonic(), set.metadata.generation);
         let mut backoffs = self.backoffs.get(set);
         backoffs.retain(|_, old| old.generation == generation && now < old.until + BACKOFF.max);
         ended.retain(|pod| {

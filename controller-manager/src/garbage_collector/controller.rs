@@ -66,7 +66,7 @@ pub async fn run(context: Context) {
     let shared = Arc::new(Shared {
         graph: Mutex::default(),
         kinds: Mutex::new(Arc::new(kinds)),
-        queue: WorkQueue::default(),
+        queue: WorkQueue::on(&context.clock),
         kinds_changed: Notify::new(),
         deleted_definitions: Mutex::default(),
     });
@@ -86,7 +86,8 @@ pub async fn run(context: Context) {
     if tokio::time::timeout(FIRST_LISTS, lists).await.is_err() {
         tracing::warn!("some kinds could not be listed yet; collecting without them");
     }
-    let recorder = EventRecorder::start(client.clone(), SOURCE, "", context.cancel.clone());
+    let recorder = EventRecorder::start(client.clone(), SOURCE, "", context.cancel.clone())
+        .with_clock(&context.clock);
     let collector = Collector { client, recorder, shared: shared.clone() };
     let collect = |key| collector.perform(key).map_ok(|()| None).boxed();
     let workers = work(&context, &shared.queue, WORKERS, &collect);

@@ -142,7 +142,7 @@ impl<R: Reconciler> Controller<R> {
     /// Runs until cancelled.
     pub async fn run(self) {
         let Self { context, reconciler, watches, followed } = self;
-        let (objects, queue) = (context.caches.of::<R::Object>(), WorkQueue::default());
+        let (objects, queue) = (context.caches.of::<R::Object>(), WorkQueue::on(&context.clock));
         let needed = Arc::new(Notify::new());
         let (changed, wake) = (queue.clone(), needed.clone());
         objects.on_change(move |delta| {
@@ -161,7 +161,8 @@ impl<R: Reconciler> Controller<R> {
                     None => reconciler.forget(&key),
                     Some(object) if R::concerns(&object) => {
                         let requeue = reconciler.reconcile(api, &object).await?;
-                        return Ok(requeue.map(|delay| delay.min(R::MAX_DELAY)));
+                        let limit = |delay| api.context.limit_delay(delay, R::MAX_DELAY);
+                        return Ok(requeue.map(limit));
                     }
                     Some(_) => {}
                 }
@@ -189,7 +190,7 @@ impl<S: Sweeper> Controller<S> {
     /// Runs until cancelled.
     pub async fn run_sweeps(self) {
         let Self { context, reconciler, watches, .. } = self;
-        let (queue, identity) = (WorkQueue::default(), Identity::controller(S::ACCOUNT));
+        let (queue, identity) = (WorkQueue::on(&context.clock), Identity::controller(S::ACCOUNT));
         let api = start(Session::new(&context, queue.clone(), identity, S::ACCOUNT), watches).await;
         work(&context, &queue, 1, &|_| reconciler.sweep(&api).boxed()).await;
     }

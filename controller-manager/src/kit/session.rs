@@ -81,12 +81,13 @@ impl Session {
 
     /// Lets a [`Sweeper`](super::Sweeper) run after `delay` at the latest.
     pub fn queue_sweep(&self, delay: Duration) {
-        self.queue.add_after(ObjectKey::cluster("cluster"), delay.min(MAX_DELAY));
+        self.queue
+            .add_after(ObjectKey::cluster("cluster"), self.context.limit_delay(delay, MAX_DELAY));
     }
 
     /// Reconciles the object again after `delay` at the latest, even if this reconcile fails.
     pub fn requeue(&self, object: &impl Cached, delay: Duration) {
-        self.queue.add_after(ObjectKey::of(object), delay.min(MAX_DELAY));
+        self.queue.add_after(ObjectKey::of(object), self.context.limit_delay(delay, MAX_DELAY));
     }
 
     pub fn normal(&self, object: &impl Cached, reason: &str, message: &str) {
@@ -101,6 +102,7 @@ impl Session {
         let cancel = &self.context.cancel;
         self.recorder.get_or_init(|| {
             EventRecorder::start(self.client.clone(), self.source, "", cancel.clone())
+                .with_clock(&self.context.clock)
         })
     }
 

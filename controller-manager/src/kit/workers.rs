@@ -41,8 +41,12 @@ pub async fn work<'a, K: Hash + Eq + Clone + Display>(
         queue.report_to(series.queues.clone());
     }
     run_workers(queue.clone(), workers, context.cancel.clone(), |key: K| async move {
-        let started = Instant::now();
+        let (started, offset) = (Instant::now(), context.clock.offset());
         let result = reconcile(key.clone()).await;
+        if context.clock.offset() != offset {
+            // Its delays were computed before the clock was advanced.
+            queue.add(key.clone());
+        }
         if let Some(series) = series {
             series.reconciled(started.elapsed(), result.is_err());
         }

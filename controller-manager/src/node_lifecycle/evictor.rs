@@ -63,7 +63,7 @@ impl Reconciler for Evictor {
             }
             return Ok(None);
         };
-        let now = api.context.clock.monotonic();
+        let now = api.context.monotonic();
         let started = started.unwrap_or(now);
         self.started.set(pod, Some(started));
         let left = after.saturating_sub(now.saturating_sub(started));

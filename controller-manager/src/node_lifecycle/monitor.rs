@@ -62,7 +62,7 @@ pub async fn run(context: Context) {
         .reads::<Pod>();
     let watch_for_pauses = async {
         loop {
-            monitor.state().note_awake(Instant::now(), context.clock.monotonic());
+            monitor.state().note_awake(Instant::now(), context.monotonic());
             tokio::time::sleep(AWAKE_INTERVAL).await;
         }
     };
@@ -78,7 +78,7 @@ impl Reconciler for Monitor {
     const WORKERS: usize = 8;
 
     async fn reconcile(&self, api: &Session, node: &Node) -> Result<Requeue> {
-        let now = api.context.clock.monotonic();
+        let now = api.context.monotonic();
         self.state().note_awake(Instant::now(), now);
         let heartbeat = self.state().heartbeats.get(node.name()).copied();
         let Some(heartbeat) = heartbeat else { return Ok(None) };
@@ -143,7 +143,7 @@ impl Monitor {
             lease_renewed: lease.and_then(|lease| Some(lease.spec.renew_time.as_ref()?.0)),
             status_posted: posted.map(|time| time.0),
         };
-        let (now, mut state) = (api.context.clock.monotonic(), self.state());
+        let (now, mut state) = (api.context.monotonic(), self.state());
         let heartbeat = state.heartbeats.entry(node.name().into());
         heartbeat.or_insert(Heartbeat::new(timestamps, now)).observe(timestamps, now);
     }
@@ -174,7 +174,7 @@ impl Monitor {
         if no_execute_key(node).is_none() || has_no_execute(node) {
             return NoExecuteChange::Update;
         }
-        let now = api.context.clock.monotonic();
+        let now = api.context.monotonic();
         let mut state = self.state();
         let last = state.last_tainted.get(&zone).copied();
         let left =

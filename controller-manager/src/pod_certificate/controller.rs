@@ -13,7 +13,8 @@ use crate::objects::PodCertificateRequest;
 const MAX_AGE: i64 = 15 * 60;
 
 pub async fn run(context: Context) {
-    tokio::join!(Controller::new(&context, Signer).run(), Controller::new(&context, Cleaner).run());
+    let real = context.clone().with_real_clock();
+    tokio::join!(Controller::new(&real, Signer).run(), Controller::new(&context, Cleaner).run());
 }
 
 struct Signer;

@@ -72,7 +72,7 @@ impl Sweeper for Collector {
 impl Collector {
     /// Nodes that Pods are bound to and that were absent for the whole quarantine.
     fn past_quarantine<'a>(&self, api: &Session, pods: &'a [Arc<Pod>]) -> HashSet<&'a str> {
-        let (nodes, now) = (api.cache::<Node>(), api.context.clock.monotonic());
+        let (nodes, now) = (api.cache::<Node>(), api.context.monotonic());
         let mut missing: HashSet<&str> = pods.iter().filter_map(|pod| pod.node()).collect();
         missing.retain(|node| nodes.find("", node).is_none());
         let mut absent = lock(&self.absent);

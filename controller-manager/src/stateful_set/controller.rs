@@ -100,7 +100,7 @@ impl StatefulSets {
         for (ordinal, pod) in state.pods {
             maintain(api, set, *ordinal, pod).await?;
         }
-        let now = api.context.clock.monotonic();
+        let now = api.context.monotonic();
         let pause = self.replace_from.get(set).saturating_sub(now);
         for step in state.plan() {
             match step {

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use base::task::catch_panic;
-use controller_manager::{Clock, Config, SystemClock};
-use jiff::Timestamp;
+use controller_manager::Config;
+use kube::Client;
 use objects::Identity;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
@@ -38,32 +37,34 @@ async fn a_deployment_that_last_progressed_in_the_year_9999_goes_on() {
     }
 }
 
-/// Panics when it is next asked for the time, once it is armed.
-#[derive(Default)]
-struct FaultyClock {
-    is_armed: AtomicBool,
-    clock: SystemClock,
-}
-
-impl Clock for FaultyClock {
-    fn now(&self) -> Timestamp {
-        assert!(!self.is_armed.swap(false, Ordering::Relaxed), "an injected panic");
-        self.clock.now()
-    }
-
-    fn monotonic(&self) -> Duration {
-        self.clock.monotonic()
-    }
+/// A client that panics in the caller of its next request, once it is armed.
+fn faulty(client: Client, is_armed: Arc<AtomicBool>) -> Client {
+    let send = move |request: http::Request<kube::client::Body>| {
+        let (client, is_armed) = (client.clone(), is_armed.clone());
+        async move {
+            assert!(!is_armed.swap(false, Ordering::Relaxed), "an injected panic");
+            client.send(request).await
+        }
+    };
+    Client::new(tower::service_fn(send), "default")
 }
 
 #[tokio::test]
 async fn a_reconcile_that_panics_is_tried_again() {
-    let clock = Arc::new(FaultyClock::default());
-    let cluster = Cluster::start_from(|config| config.clock = clock.clone()).await;
-    clock.is_armed.store(true, Ordering::Relaxed);
+    let is_armed = Arc::new(AtomicBool::new(true));
+    let cluster = Cluster::start_from(|config| {
+        let (connector, is_armed) = (config.connector.clone(), is_armed.clone());
+        config.connector = Arc::new(move |identity: Identity| {
+            match identity.user.ends_with(":deployment-controller") {
+                true => faulty(connector(identity), is_armed.clone()),
+                false => connector(identity),
+            }
+        });
+    })
+    .await;
     cluster.create(deployment(1, "hello", json!({}))).await;
     cluster.until(DEPLOYMENTS, "web", "one Pod", has_ready(1)).await;
-    assert!(!clock.is_armed.load(Ordering::Relaxed));
+    assert!(!is_armed.load(Ordering::Relaxed));
 }
 
 #[tokio::test]

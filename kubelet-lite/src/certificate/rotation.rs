@@ -17,7 +17,6 @@ use super::renewal::{has_begun, is_expired, renewal_time};
 use super::request::request_certificate;
 use super::spec::CertificateSpec;
 use super::store::Store;
-use crate::pod::time::Clock;
 
 /// Backoff of failed requests.
 const RETRY: Bounds = Bounds { base: Duration::from_secs(1), max: Duration::from_secs(60) };
@@ -42,7 +41,6 @@ pub struct Rotation {
     pub client: Client,
     /// Used when the node's own certificate has expired or is not valid yet.
     pub bootstrap: Option<Bootstrap>,
-    pub clock: Clock,
 }
 
 impl Rotation {
@@ -58,11 +56,12 @@ impl Rotation {
         // one's. Asking again would bring another of the kind.
         let mut is_fresh = false;
         loop {
-            let held = self.store.current().filter(|held| is_fresh || has_begun(held, self.now()));
-            let due = [Some(self.spec.clone()), self.spec.fallback()]
-                .iter()
-                .flatten()
-                .find_map(|spec| renewal_time(held.as_ref(), spec, self.now(), rand::random()));
+            let held =
+                self.store.current().filter(|held| is_fresh || has_begun(held, Timestamp::now()));
+            let due =
+                [Some(self.spec.clone()), self.spec.fallback()].iter().flatten().find_map(|spec| {
+                    renewal_time(held.as_ref(), spec, Timestamp::now(), rand::random())
+                });
             if let Some(due) = due {
                 there.send_replace(true);
                 self.sleep_until(due).await;
@@ -87,13 +86,15 @@ impl Rotation {
     /// The reason for a denial may have passed, so each start and each new address asks again.
     async fn replace_fallback(&self, there: &watch::Sender<bool>) {
         let Some(fallback) = self.spec.fallback() else { return };
-        let held = self.store.current().filter(|held| has_begun(held, self.now()));
-        let Some(due) = renewal_time(held.as_ref(), &fallback, self.now(), 0.0) else { return };
+        let held = self.store.current().filter(|held| has_begun(held, Timestamp::now()));
+        let Some(due) = renewal_time(held.as_ref(), &fallback, Timestamp::now(), 0.0) else {
+            return;
+        };
         there.send_replace(true);
         let mut backoff = Backoff::new(RETRY);
-        while self.now() < due {
+        while Timestamp::now() < due {
             let answer = request_certificate(&self.client, &self.spec, None).await;
-            match answer.and_then(|(pem, key)| self.store.update(&pem, &key, self.now())) {
+            match answer.and_then(|(pem, key)| self.store.update(&pem, &key, Timestamp::now())) {
                 Ok(()) | Err(Error::Denied { .. }) => return,
                 Err(error) => tracing::debug!(error = error.chain(), "keeping the reserved name"),
             }
@@ -102,7 +103,7 @@ impl Rotation {
     }
 
     async fn renew(&self) -> Result<(), Error> {
-        let (held, now) = (self.store.current(), self.now());
+        let (held, now) = (self.store.current(), Timestamp::now());
         let is_valid = held.is_some_and(|held| has_begun(&held, now) && !is_expired(&held, now));
         let (certificate, key) = match self.bootstrap.as_ref().filter(|_| !is_valid) {
             None => self.request().await?,
@@ -112,7 +113,7 @@ impl Rotation {
                 Err(error) => self.request().await.map_err(|_| error)?,
             },
         };
-        self.store.update(&certificate, &key, self.now())?;
+        self.store.update(&certificate, &key, Timestamp::now())?;
         tracing::info!(path = %self.store.current_path().display(), "certificate renewed");
         Ok(())
     }
@@ -132,15 +133,11 @@ impl Rotation {
     }
 
     async fn sleep_until(&self, due: Timestamp) {
-        while let Ok(left) = Duration::try_from(due.duration_since(self.now())) {
+        while let Ok(left) = Duration::try_from(due.duration_since(Timestamp::now())) {
             if left.is_zero() {
                 return;
             }
             tokio::time::sleep(left.min(LONGEST_SLEEP)).await;
         }
-    }
-
-    fn now(&self) -> Timestamp {
-        Timestamp::from_nanosecond(i128::from((self.clock)())).unwrap_or(Timestamp::UNIX_EPOCH)
     }
 }

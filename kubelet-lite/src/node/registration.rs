@@ -13,6 +13,7 @@
 
 use std::time::Duration;
 
+use base::clock::Clock;
 use client::EventRecorder;
 use client::EventType;
 use client::light::Node;
@@ -31,7 +32,7 @@ use super::object::{self, Facts, Transitions};
 use super::observed::Observed;
 use super::stored::Stored;
 use crate::config::KubeletConfig;
-use crate::pod::time::{NANOS_PER_SECOND, Time};
+use crate::pod::time::{NANOS_PER_SECOND, Time, now_nanos};
 use crate::rest::{self, PatchKind};
 
 /// As upstream: a quarter of the lease's duration.
@@ -255,7 +256,7 @@ impl Registration {
     }
 
     fn with_conditions(&self, status: &Value, observed: &Observed, since: &Transitions) -> Value {
-        let now = Time::from_nanos((self.config.clock)());
+        let now = Time(self.config.clock.now().as_second());
         let mut full = status.clone();
         full["conditions"] = json!(object::conditions(observed, since, now));
         full
@@ -279,7 +280,7 @@ impl Registration {
     /// A Lease that had run out makes the status due: the watch may be down, and not tell what the
     /// controller has written meanwhile.
     async fn renew(&mut self) -> kube::Result<()> {
-        let now = (self.config.clock)();
+        let now = now_nanos(&Clock::default()); // Heartbeats stay real in a test cluster.
         self.write_lease(now).await?;
         let last = std::mem::replace(&mut self.renewed, now);
         if last != 0 && now.saturating_sub(last) > object::LEASE_SECONDS * NANOS_PER_SECOND {

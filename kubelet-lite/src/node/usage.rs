@@ -3,8 +3,10 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use base::clock::Clock;
+
 use super::machine;
-use crate::pod::time::{NANOS_PER_SECOND, system_clock};
+use crate::pod::time::{NANOS_PER_SECOND, now_nanos};
 use crate::runtime::{Container, ContainerState, Error, Runtime, Sandbox, SandboxState, Usage};
 
 /// Unit of `/proc/stat`: a hundredth of a second.
@@ -64,7 +66,7 @@ impl Sample {
             let node = (Self::NODE.to_owned(), node);
             let usage =
                 ids.into_iter().filter_map(|id| runtime.usage(&id).map(|usage| (id, usage)));
-            Self { time: system_clock()(), pods, usage: usage.chain([node]).collect() }
+            Self { time: now_nanos(&Clock::default()), pods, usage: usage.chain([node]).collect() }
         };
         tokio::task::spawn_blocking(read)
             .await

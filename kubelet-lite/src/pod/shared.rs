@@ -9,6 +9,7 @@ use kube::{Client, Resource};
 use super::pull_records::PullRecords;
 use super::references::ReferenceCache;
 use super::service_cache::ServiceCache;
+use super::time::now_nanos;
 use super::types::Pod;
 use crate::config::KubeletConfig;
 use crate::device::Devices;
@@ -47,7 +48,7 @@ pub struct Shared {
 
 impl Shared {
     pub fn now(&self) -> i64 {
-        (self.config.clock)()
+        now_nanos(&self.config.clock)
     }
 
     /// The node's addresses: one of each family, separated by a comma.

@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use base::clock::Clock;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 pub const NANOS_PER_SECOND: i64 = 1_000_000_000;
@@ -53,14 +54,15 @@ impl<'de> Deserialize<'de> for Time {
     }
 }
 
-/// Clock in nanoseconds since the epoch; tests inject their own.
-pub type Clock = std::sync::Arc<dyn Fn() -> i64 + Send + Sync>;
+/// The clock's time in nanoseconds since the epoch, as runtimes tell it.
+pub fn now_nanos(clock: &Clock) -> i64 {
+    i64::try_from(clock.now().as_nanosecond()).unwrap_or(i64::MAX)
+}
 
-pub fn system_clock() -> Clock {
-    std::sync::Arc::new(|| {
-        let elapsed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-        elapsed.map_or(0, |elapsed| i64::try_from(elapsed.as_nanos()).unwrap_or(i64::MAX))
-    })
+/// Waits until [`now_nanos`] has reached `nanos`.
+pub fn sleep_until_nanos(clock: &Clock, nanos: i64) -> impl Future<Output = ()> + Send + '_ {
+    let time = jiff::Timestamp::from_nanosecond(nanos.into()).unwrap_or(jiff::Timestamp::MAX);
+    clock.sleep_until(clock.instant_at(time))
 }
 
 #[cfg(test)]

@@ -118,7 +118,7 @@ impl Prober {
         let delay = seconds(self.probe.initial_delay_seconds, 0);
         let age = self.shared.now().saturating_sub(self.started_at);
         let age = Duration::from_nanos(u64::try_from(age).unwrap_or(0));
-        tokio::time::sleep(delay.saturating_sub(age)).await;
+        self.shared.config.clock.sleep(delay.saturating_sub(age)).await;
         let period =
             seconds(self.probe.period_seconds, DEFAULT_PERIOD_SECONDS).max(Duration::from_secs(1));
         let timeout = seconds(self.probe.timeout_seconds, DEFAULT_TIMEOUT_SECONDS)

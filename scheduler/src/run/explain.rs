@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::clock::Clock;
 use client::light::Pod;
 use kube::Client;
 use tokio_util::sync::CancellationToken;
@@ -21,7 +22,7 @@ pub async fn explain(
 ) -> Result<Vec<Verdict>, String> {
     let token = CancellationToken::new();
     let _guard = token.clone().drop_guard();
-    let sources = Sources::start(&client, &token);
+    let sources = Sources::start(&client, &Clock::default(), &token);
     let profiles = sources.profiles(Profile::default_plugins(), settings);
     if !profiles.serves(&pod) {
         let name = pod.spec.scheduler_name.unwrap_or_default();

@@ -1,10 +1,10 @@
 //! Reports scheduling results to users: events and the pod's `PodScheduled` condition.
 
+use base::clock::Clock;
 use client::light::Pod;
 use client::{Cache, EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use k8s_openapi::jiff::Timestamp;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::{Api, Client};
 use serde_json::{Value, json};
@@ -20,6 +20,7 @@ pub(super) struct Report {
     pub recorder: EventRecorder,
     pub pods: Cache<Pod>,
     pub scheduler: String,
+    pub clock: Clock,
 }
 
 impl Report {
@@ -50,8 +51,9 @@ impl Report {
     pub async fn preempt(&self, victim: &PodInfo, preemptor: &PodInfo, node: &str) {
         let message =
             format!("{}: preempting to accommodate a higher priority pod", self.scheduler);
+        let now = Time(self.clock.now());
         let condition =
-            condition("DisruptionTarget", "True", "PreemptionByScheduler", &message, None);
+            condition("DisruptionTarget", "True", "PreemptionByScheduler", &message, now);
         let pods = self.api(victim);
         let result = async {
             let patch =
@@ -107,6 +109,7 @@ impl Report {
         }
         let since = old.filter(|old| old.status == "False");
         let since = since.and_then(|old| old.last_transition_time.clone());
+        let since = since.unwrap_or_else(|| Time(self.clock.now()));
         let mut condition = condition("PodScheduled", "False", reason, message, since);
         if let Some(generation) = current.metadata.generation {
             condition["observedGeneration"] = generation.into();
@@ -130,14 +133,14 @@ impl Report {
     }
 }
 
-fn condition(kind: &str, status: &str, reason: &str, message: &str, since: Option<Time>) -> Value {
+fn condition(kind: &str, status: &str, reason: &str, message: &str, since: Time) -> Value {
     json!({
         "type": kind,
         "status": status,
         "reason": reason,
         "message": message,
         "lastProbeTime": null,
-        "lastTransitionTime": since.unwrap_or_else(|| Time(Timestamp::now())),
+        "lastTransitionTime": since,
     })
 }
 

@@ -3,6 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use base::clock::Clock;
 use base::task::catch_panic;
 use client::{Cache, Connector, Delta, EventRecorder};
 use kube::Resource;
@@ -46,6 +47,8 @@ pub struct Config {
     pub profile: Profile,
     pub extenders: Vec<Arc<Extender>>,
     pub metrics: Option<Metrics>,
+    /// Dates conditions, allocations and events. The short pauses between attempts stay real.
+    pub clock: Clock,
 }
 
 impl Config {
@@ -59,6 +62,7 @@ impl Config {
             profile: Profile::default_plugins(),
             extenders: Vec::new(),
             metrics: None,
+            clock: Clock::default(),
         }
     }
 }
@@ -116,13 +120,14 @@ async fn schedule(config: Config, token: CancellationToken) {
         profile.bind.push(Arc::new(DefaultBinder(client.clone())));
     }
     profile.extend(&config.extenders);
-    let sources = Sources::start(&client, &token);
+    let sources = Sources::start(&client, &config.clock, &token);
     let whole_nodes = match config.extenders.iter().any(|extender| extender.needs_whole_nodes()) {
         true => sources.demand.start_whole_nodes().await,
         false => Objects::default(),
     };
     let profile = sources.profiles(profile, &config.profiles);
-    let recorder = EventRecorder::start(client.clone(), &profile.name, "", token);
+    let recorder =
+        EventRecorder::start(client.clone(), &profile.name, "", token).with_clock(&config.clock);
     let mut core = Core::new(config.percentage_of_nodes_to_score, config.seed);
     core.cluster.budgets = sources.budgets.clone();
     core.cluster.owners = sources.demand.owners.clone();
@@ -134,6 +139,7 @@ async fn schedule(config: Config, token: CancellationToken) {
             recorder,
             pods: sources.pods.clone(),
             scheduler: profile.name.clone(),
+            clock: config.clock,
         },
         profile,
         volumes: sources.volume_binding.clone(),

@@ -3,6 +3,7 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use base::clock::Clock;
 use client::light::{Affinity, Namespace, Node, Pod};
 use client::{Cache, cache};
 use kube::{Api, Client, Resource};
@@ -29,7 +30,7 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    pub fn start(client: &Client, token: &CancellationToken) -> Self {
+    pub fn start(client: &Client, clock: &Clock, token: &CancellationToken) -> Self {
         let (unfinished, every) = (cache::Config::fields(NOT_TERMINATED), cache::Config::default());
         let storage = Storage {
             claims: all(client, token),
@@ -53,7 +54,7 @@ impl Sources {
                 token: token.clone(),
                 owners: Arc::default(),
                 csi: storage.csi.clone(),
-                devices: Arc::new(DynamicResources::new(client.clone())),
+                devices: Arc::new(DynamicResources::new(client.clone(), clock.clone())),
             }),
             storage,
         }

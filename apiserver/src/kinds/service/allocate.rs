@@ -223,7 +223,7 @@ mod tests {
         if let Some(new) = &mut new {
             new["spec"]["ipFamilies"] = json!(["IPv4"]);
         }
-        plan(&network(), &[network().ranges.primary()], &SystemSources, in_use, old, new)
+        plan(&network(), &[network().ranges.primary()], &SystemSources::default(), in_use, old, new)
     }
 
     fn names(keys: &[Bytes]) -> Vec<String> {

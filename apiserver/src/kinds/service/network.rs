@@ -90,7 +90,9 @@ mod tests {
     fn every_address_is_found_before_the_range_is_full() {
         for (range, size) in [("10.96.0.0/27", 30), ("fd00::/123", 31), ("10.96.0.0/32", 0)] {
             let (range, mut taken) = (range.parse().unwrap(), HashSet::new());
-            while let Some(address) = pick_address(range, &SystemSources, |a| taken.contains(&a)) {
+            while let Some(address) =
+                pick_address(range, &SystemSources::default(), |a| taken.contains(&a))
+            {
                 assert!(is_usable(range, address) && taken.insert(address));
             }
             assert_eq!(taken.len(), size);
@@ -103,7 +105,7 @@ mod tests {
     fn the_lower_band_is_the_last_resort() {
         for range in ["10.96.0.0/24", "0.0.0.0/0", "fd00::/64", "::/0"] {
             let range = range.parse().unwrap();
-            let picked = pick_address(range, &SystemSources, |_| false).unwrap();
+            let picked = pick_address(range, &SystemSources::default(), |_| false).unwrap();
             assert!(picked >= address_at(range, 16) && is_usable(range, picked), "{picked}");
         }
     }
@@ -111,7 +113,7 @@ mod tests {
     #[test]
     fn ports_run_out() {
         let network = network("10.96.0.0/24");
-        assert_eq!(network.pick_port(&SystemSources, |port| port != 30001), Some(30001));
-        assert_eq!(network.pick_port(&SystemSources, |_| true), None);
+        assert_eq!(network.pick_port(&SystemSources::default(), |port| port != 30001), Some(30001));
+        assert_eq!(network.pick_port(&SystemSources::default(), |_| true), None);
     }
 }

@@ -75,7 +75,7 @@ fn absence(state: &State, program: &str) -> Option<String> {
         return own.down;
     }
     let lease = state.registry.cached("coordination.k8s.io", "leases", "kube-system", program);
-    let now = state.registry.sources.now().as_second();
+    let now = jiff::Timestamp::now().as_second();
     (!is_held(&lease.unwrap_or_default(), now))
         .then(|| format!("nobody holds the Lease kube-system/{program}"))
 }

@@ -52,7 +52,7 @@ async fn create_token(call: &Call, accounts: &Kind, warnings: &mut Vec<String>) 
     let audiences = items(&request, "spec.audiences").iter();
     let audiences = audiences.map(|audience| text(audience, "").to_owned()).collect();
     let seconds = number(&request, "spec.expirationSeconds");
-    let now = registry.sources.now();
+    let now = jiff::Timestamp::now();
     let claims =
         Claims::new(issuer, holder, audiences, Lifetime(seconds), now, registry.sources.uid());
     let token = sign(&call.state.token_keys.current(), &claims)

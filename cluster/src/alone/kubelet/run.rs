@@ -278,9 +278,7 @@ impl Node<'_> {
     }
 
     fn rotation(&self, store: Store, client: Client) -> Rotation {
-        let (spec, clock) =
-            (CertificateSpec::client(&self.name), kubelet_lite::pod::time::system_clock());
-        Rotation { store, spec, client, bootstrap: None, clock }
+        Rotation { store, spec: CertificateSpec::client(&self.name), client, bootstrap: None }
     }
 
     /// Serves the kubelet API as soon as there is a serving certificate.

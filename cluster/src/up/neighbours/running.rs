@@ -108,7 +108,7 @@ impl Neighbours {
             return Ok(format!("node {name} is stopped already"));
         }
         // Otherwise its pods would stay in their Services until the Lease has run out.
-        let now = Time::from_nanos((self.template.clock)());
+        let now = Time(self.template.clock.now().as_second());
         let ready = json!({
             "type": "Ready", "status": "False", "reason": "NodeStopped",
             "message": format!("stopped; `coracle node start {name}` starts it"),

@@ -19,7 +19,7 @@ use crate::pod::actual::Actual;
 use crate::pod::handle::Desired;
 use crate::pod::plan::{self, Action, Plan, Stage};
 use crate::pod::status::PodStatus;
-use crate::pod::time::Time;
+use crate::pod::time::{Time, sleep_until_nanos};
 use crate::pod::types::Pod;
 use crate::pod::{disruption, rejection, report};
 use crate::probe::results::ProbeResults;
@@ -120,12 +120,15 @@ impl Worker {
     async fn sleep(&mut self, until: Option<i64>) {
         let Scope { shared, handle } = &self.scope;
         let resync = shared.provider.profile().resync_interval;
-        let pause = until.map_or(resync, |until| {
-            Duration::from_nanos(u64::try_from(until.saturating_sub(shared.now())).unwrap_or(0))
-        });
+        let due = async {
+            match until {
+                Some(until) => sleep_until_nanos(&shared.config.clock, until).await,
+                None => std::future::pending().await,
+            }
+        };
         tokio::select! {
             () = handle.woken() => {}
-            () = tokio::time::sleep(pause.min(resync)) => {}
+            _ = tokio::time::timeout(resync, due) => {}
             () = self.starts.hook_finished() => {}
             () = self.stops.finished() => {}
             () = self.status.finished() => {}

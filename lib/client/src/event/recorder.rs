@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use base::clock::Clock;
 use http::Request;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -41,6 +42,7 @@ impl EventType {
 pub struct EventRecorder {
     queue: mpsc::Sender<Occurrence>,
     dropped: Arc<AtomicU64>,
+    clock: Clock,
 }
 
 struct Occurrence {
@@ -78,7 +80,12 @@ impl EventRecorder {
         tokio::spawn(async move {
             cancel.run_until_cancelled(writer.run(occurrences)).await;
         });
-        Self { queue, dropped: Arc::default() }
+        Self { queue, dropped: Arc::default(), clock: Clock::default() }
+    }
+
+    /// Dates the events by `clock`.
+    pub fn with_clock(self, clock: &Clock) -> Self {
+        Self { clock: clock.clone(), ..self }
     }
 
     /// Records an event about `object`. Never blocks and never fails: if the queue is full, the
@@ -106,7 +113,7 @@ impl EventRecorder {
             kind,
             reason: reason.to_owned(),
             message: message.into(),
-            at: Timestamp::now(),
+            at: self.clock.now(),
         };
         if self.queue.try_send(occurrence).is_err() {
             let dropped = self.dropped.fetch_add(1, Ordering::Relaxed) + 1;

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::hash::Hash;
 use std::sync::Arc;
 
+use base::clock::Deadline;
 use tokio::time::Instant;
 
 use super::delay::{Failures, Waiting};
@@ -27,6 +28,10 @@ pub(super) struct State<K> {
     waiting: Waiting<K>,
     shut_down: bool,
     meter: Option<Arc<Meter>>,
+    /// Due from the first key that is ready until the last one is done, so that a clock which is stepped from
+    /// timer to timer cannot pass a delay that a reconcile is about to ask for.
+    deadline: Deadline,
+    busy_since: Option<Instant>,
 }
 
 impl<K> Drop for State<K> {
@@ -38,7 +43,7 @@ impl<K> Drop for State<K> {
 }
 
 impl<K: Hash + Eq + Clone> State<K> {
-    pub fn new(limit: Bounds) -> Self {
+    pub fn new(limit: Bounds, deadline: Deadline) -> Self {
         Self {
             ready: VecDeque::new(),
             dirty: HashMap::new(),
@@ -47,6 +52,8 @@ impl<K: Hash + Eq + Clone> State<K> {
             waiting: Waiting::new(),
             shut_down: false,
             meter: None,
+            deadline,
+            busy_since: None,
         }
     }
 
@@ -68,11 +75,14 @@ impl<K: Hash + Eq + Clone> State<K> {
         if !self.processing.contains(&key) {
             self.ready.push_back(key);
         }
+        self.busy_since.get_or_insert(due);
+        self.update_deadline();
     }
 
     pub fn add_at(&mut self, key: K, at: Instant) {
         if !self.shut_down {
             self.waiting.insert(key, at);
+            self.update_deadline();
         }
     }
 
@@ -95,12 +105,17 @@ impl<K: Hash + Eq + Clone> State<K> {
         if self.processing.remove(key) && self.dirty.contains_key(key) {
             self.ready.push_back(key.clone());
         }
+        if self.ready.is_empty() && self.processing.is_empty() {
+            self.busy_since = None;
+        }
+        self.update_deadline();
     }
 
     /// Drops new keys from now on; those that are ready can still be taken.
     pub fn shut_down(&mut self) {
         self.shut_down = true;
         self.waiting.clear();
+        self.update_deadline();
     }
 
     pub fn is_shut_down(&self) -> bool {
@@ -116,5 +131,11 @@ impl<K: Hash + Eq + Clone> State<K> {
         while let Some((key, due)) = self.waiting.pop_due(now) {
             self.add(key, due);
         }
+        self.update_deadline();
+    }
+
+    fn update_deadline(&mut self) {
+        let due = self.busy_since.or_else(|| self.waiting.next_due());
+        self.deadline.set(due.filter(|_| !self.shut_down));
     }
 }

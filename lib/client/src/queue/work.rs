@@ -4,8 +4,8 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use base::clock::Clock;
 use tokio::sync::Notify;
-use tokio::time::Instant;
 
 use super::meter::Meter;
 use super::state::{Next, State};
@@ -24,6 +24,7 @@ struct Shared<K> {
     state: Mutex<State<K>>,
     /// Wakes one worker per change; a worker that takes a key wakes the next one.
     changed: Notify,
+    clock: Clock,
 }
 
 impl<K> Clone for WorkQueue<K> {
@@ -40,7 +41,17 @@ impl<K: Hash + Eq + Clone> Default for WorkQueue<K> {
 
 impl<K: Hash + Eq + Clone> WorkQueue<K> {
     pub fn new(limit: Bounds) -> Self {
-        Self(Arc::new(Shared { state: Mutex::new(State::new(limit)), changed: Notify::new() }))
+        Self::with(limit, Clock::default())
+    }
+
+    /// The default queue, with delays that pass on `clock`.
+    pub fn on(clock: &Clock) -> Self {
+        Self::with(RATE_LIMIT, clock.clone())
+    }
+
+    fn with(limit: Bounds, clock: Clock) -> Self {
+        let state = Mutex::new(State::new(limit, clock.deadline()));
+        Self(Arc::new(Shared { state, changed: Notify::new(), clock }))
     }
 
     /// Counts the keys in `meter` from now on, those that wait already included. The first meter stays.
@@ -51,7 +62,7 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
     /// Queues the key, unless it is queued already. A key that is being handled is queued again
     /// after [`WorkQueue::done`]. After `shutdown` keys are dropped.
     pub fn add(&self, key: K) {
-        self.state().add(key, Instant::now());
+        self.state().add(key, self.0.clock.instant());
         self.0.changed.notify_one();
     }
 
@@ -61,7 +72,7 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
         if delay.is_zero() {
             return self.add(key);
         }
-        self.state().add_at(key, Instant::now() + delay);
+        self.state().add_at(key, self.0.clock.instant() + delay);
         self.0.changed.notify_one();
     }
 
@@ -85,7 +96,7 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
     /// returned with [`WorkQueue::done`]. Cancel safe: a key is taken in the poll that returns it.
     pub async fn get(&self) -> Option<K> {
         loop {
-            let next = self.state().next(Instant::now());
+            let next = self.state().next(self.0.clock.instant());
             match next {
                 Next::Ready(key) => {
                     self.0.changed.notify_one();
@@ -96,10 +107,11 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
                     return None;
                 }
                 Next::Wait(None) => self.0.changed.notified().await,
-                Next::Wait(Some(due)) => {
-                    // On timeout or wake-up, the loop checks again.
-                    let _ = tokio::time::timeout_at(due, self.0.changed.notified()).await;
-                }
+                Next::Wait(Some(due)) => tokio::select! {
+                    biased;
+                    () = self.0.changed.notified() => {}
+                    () = self.0.clock.sleep_until(due) => {}
+                },
             }
         }
     }
@@ -122,7 +134,7 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
 
     /// Number of ready keys, without those that are delayed or being handled.
     pub fn len(&self) -> usize {
-        self.state().ready(Instant::now())
+        self.state().ready(self.0.clock.instant())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -131,5 +143,28 @@ impl<K: Hash + Eq + Clone> WorkQueue<K> {
 
     fn state(&self) -> MutexGuard<'_, State<K>> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use k8s_openapi::jiff::SignedDuration;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn the_clock_knows_when_a_key_is_due_and_until_it_is_done() {
+        let (clock, hour) = (Clock::adjustable(SignedDuration::ZERO), Duration::from_secs(3600));
+        let (queue, begun) = (WorkQueue::on(&clock), tokio::time::Instant::now());
+        queue.add_after("key", hour);
+        assert_eq!(clock.next_due(), Some(hour));
+        let (key, ()) = tokio::join!(queue.get(), async { clock.advance(hour) });
+        assert_eq!((key, begun.elapsed()), (Some("key"), Duration::ZERO));
+        queue.add_after("key", hour);
+        assert_eq!(clock.next_due(), Some(Duration::ZERO));
+        queue.done(&"key");
+        assert_eq!(clock.next_due(), Some(hour));
+        queue.shutdown();
+        assert_eq!(clock.next_due(), None);
     }
 }

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
+use base::clock::Clock;
 use client::light::resource_claim::FINALIZER;
 use futures::future::BoxFuture;
 use kube::{Client, ResourceExt};
@@ -27,6 +28,7 @@ const NAME: &str = "DynamicResources";
 
 pub struct DynamicResources {
     client: Client,
+    clock: Clock,
     pub caches: OnDemand<Devices>,
     state: Mutex<State>,
     changed: Notify,
@@ -55,9 +57,10 @@ impl State {
 }
 
 impl DynamicResources {
-    pub fn new(client: Client) -> Self {
+    pub fn new(client: Client, clock: Clock) -> Self {
         Self {
             client,
+            clock,
             caches: OnDemand::default(),
             state: Mutex::default(),
             changed: Notify::new(),
@@ -114,7 +117,7 @@ impl DynamicResources {
     }
 
     fn writer<'a>(&'a self, caches: &'a Devices) -> Writer<'a> {
-        Writer { client: &self.client, claims: &caches.claims }
+        Writer { client: &self.client, clock: &self.clock, claims: &caches.claims }
     }
 
     fn needs(&self, pod: &PodInfo) -> Result<Needs, Rejection> {

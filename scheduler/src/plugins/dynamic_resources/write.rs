@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base::clock::Clock;
 use client::light::resource_claim::{Claim, FINALIZER};
 use client::{Cache, ObjectKey};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -20,6 +21,7 @@ const CACHE_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) struct Writer<'a> {
     pub client: &'a Client,
+    pub clock: &'a Clock,
     pub claims: &'a Cache<Claim>,
 }
 
@@ -36,7 +38,7 @@ impl Writer<'_> {
             let patch = Patch::Strategic(json!({"metadata": metadata}));
             claim = api.patch(&name, &PatchParams::default(), &patch).await?;
             status["allocation"] = json!(allocation);
-            status["allocation"]["allocationTimestamp"] = json!(Time(jiff::Timestamp::now()));
+            status["allocation"]["allocationTimestamp"] = json!(Time(self.clock.now()));
         }
         let mut result = self.set_status(&claim, &status).await;
         for _ in 1..MAX_ATTEMPTS {
