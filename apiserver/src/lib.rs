@@ -18,7 +18,7 @@
 //! | handlers and background work | `rest`, `nonresource`, `connect`, `logs`, `aggregation`, `bootstrap`, `definitions` |
 //! | their shared state | `call`, `state`, `watch`, `filter`, `authn`, `authz`, `audit`, `flow_control`, `encryption` |
 //! | objects | `registry`, `admission`, `kinds`, `discovery`, `api_service`, `table`, `cache` |
-//! | types | `permission`, `negotiation`, `config_file`, `response`, `request` |
+//! | types | `permission`, `negotiation`, `config_file`, `response`, `request`, `intercept` |
 //!
 //! Calls to other servers are the exception: a write calls webhooks (`admission::dynamic`, `outbound`), which need
 //! the registry to convert objects and to resolve Services.
@@ -46,6 +46,7 @@ mod encryption;
 mod filter;
 mod flow_control;
 mod health;
+pub mod intercept;
 mod kinds;
 mod kubelet;
 mod listener;

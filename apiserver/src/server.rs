@@ -23,6 +23,7 @@ use crate::config::Config;
 use crate::definitions::Definitions;
 use crate::encryption::{Encrypted, find_undecryptable};
 use crate::flow_control::FlowControl;
+use crate::intercept::Interception;
 use crate::kinds::service::ServiceNetwork;
 use crate::kubelet::KubeletClient;
 use crate::listener::{serve_insecure, serve_refusing, unauthorized};
@@ -110,6 +111,7 @@ impl ApiServer {
             request_timeout: config.request_timeout,
             parts: config.parts,
             bootstrapped: OnceLock::new(),
+            interception: OnceLock::new(),
             tasks: tasks.tracker.clone(),
             stopping,
         });
@@ -206,6 +208,12 @@ impl ApiServer {
         Router::new().fallback(move |request: Request<Body>| {
             audited(state.clone(), router.clone(), recorded, request)
         })
+    }
+
+    /// Passes all later requests through the hook of a test cluster. A server has at most one.
+    pub fn intercept(&self, interception: Interception) {
+        let is_first = self.state.interception.set(interception).is_ok();
+        assert!(is_first, "an apiserver is intercepted twice");
     }
 
     /// The chain of authorizers that decides on requests.

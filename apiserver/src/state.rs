@@ -12,6 +12,7 @@ use crate::audit::Audit;
 use crate::authn::{Authentication, Authenticator};
 use crate::encryption::Encryption;
 use crate::flow_control::FlowControl;
+use crate::intercept::Interception;
 use crate::kubelet::KubeletClient;
 use crate::metrics::Metrics;
 use crate::parts::Parts;
@@ -35,6 +36,8 @@ pub struct State {
     pub parts: Parts,
     /// Set once the writes of the start are done, which a full store puts off.
     pub bootstrapped: OnceLock<()>,
+    /// Set only in a test cluster.
+    pub interception: OnceLock<Interception>,
     /// Tasks that outlive their request.
     pub tasks: TaskTracker,
     /// Cancelled when the server stops: watches and followed logs end.

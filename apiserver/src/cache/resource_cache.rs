@@ -239,6 +239,11 @@ impl ResourceCache {
         Some(Snapshot { objects, revision })
     }
 
+    /// The revision before the latest `count` changes, at least one, as far as the ring reaches.
+    pub fn revision_before(&self, count: usize) -> i64 {
+        self.read().ring.revision_before(count)
+    }
+
     /// One cached object, by its key after the prefix.
     pub fn get(&self, key: &[u8]) -> Option<Arc<Entry>> {
         self.read().objects.get(key).cloned()

@@ -140,6 +140,12 @@ impl Ring {
         Ok((batch, next))
     }
 
+    /// The revision before the latest `count` changes, or the oldest one that can be restored.
+    pub fn revision_before(&self, count: usize) -> i64 {
+        let first = self.changes.len().checked_sub(count).and_then(|at| self.changes.get(at));
+        first.map_or(self.oldest, |change| change.revision - 1)
+    }
+
     /// Changes newer than `revision`, newest first; `None` if some were dropped.
     pub fn newer_than(&self, revision: i64) -> Option<impl Iterator<Item = &Arc<Change>>> {
         if revision < self.oldest {

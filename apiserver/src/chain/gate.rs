@@ -12,6 +12,7 @@ use super::impersonation::acting;
 use crate::audit::Record;
 use crate::authn::authenticate;
 use crate::flow_control::Flow;
+use crate::intercept;
 use crate::metrics::{End, Waiting, note_end};
 use crate::permission::forbidden;
 use crate::request::{Attributes, ClientAddress, Head};
@@ -51,11 +52,16 @@ impl Passage {
             known.is_some() && other.is_none() && head.extensions.get::<ClientAddress>().is_none();
         let identity = other.unwrap_or(client);
         self.span.record("user", &*identity.user);
+        intercept::identify(|request| {
+            request.user.clone_from(&identity.user);
+            request.is_component = is_component;
+        });
         // Components in this process are bounded by their workers.
         if !is_component {
             self.queue(state, head, &identity).await?;
         }
         self.authorize(state, &head.by(&identity)).await.inspect_err(|refusal| {
+            intercept::note(|exchange| exchange.is_denied = true);
             if is_component {
                 tracing::warn!("a component of this cluster was refused: {}", refusal.message);
             }

@@ -14,9 +14,9 @@ use tokio::time::Instant;
 use tracing::field::Empty;
 use tracing::{Instrument, Span};
 
-use super::body;
 use super::deadline::deadline;
 use super::gate::Passage;
+use super::{body, intercepted};
 use crate::admission::with_annotations;
 use crate::call::Call;
 use crate::listener::ClientCertificateExpiry;
@@ -25,7 +25,7 @@ use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, want
 use crate::request::{self, Head, Path, Query, verb};
 use crate::response::{Reply, status_response, warnings};
 use crate::state::State;
-use crate::{aggregation, connect, nonresource, resource_metrics, rest};
+use crate::{aggregation, connect, intercept, nonresource, resource_metrics, rest};
 
 pub(super) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -42,7 +42,12 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
         target: "apiserver::request",
         "request", verb, path = request.uri().path(), user = Empty
     );
-    respond(state, request, path, query, verb, span.clone()).instrument(span).await
+    let Some(interception) = state.interception.get().cloned() else {
+        return respond(state, request, path, query, verb, span.clone()).instrument(span).await;
+    };
+    let described = intercepted::describe(verb, request.uri().path(), &path, &query);
+    let chain = Box::pin(respond(state, request, path, query, verb, span.clone()).instrument(span));
+    intercept::observe(interception, described, chain).await
 }
 
 async fn respond(
@@ -157,6 +162,9 @@ async fn answer(
                     identity: identity.clone(),
                     upgrade: parts.extensions.remove(),
                 };
+                if state.interception.get().is_some() {
+                    return Box::pin(intercepted::serve(call, &mut warnings)).await;
+                }
                 rest::serve(&call, &mut warnings).await
             }
         }

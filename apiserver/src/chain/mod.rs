@@ -10,6 +10,7 @@ mod deadline;
 mod gate;
 mod handle;
 mod impersonation;
+mod intercepted;
 
 pub use beside::{RecordedPath, audited};
 pub use handle::handle;

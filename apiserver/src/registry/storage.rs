@@ -10,6 +10,8 @@ use store_contract::{
 };
 use tokio::sync::Notify;
 
+use crate::intercept::{self, Write};
+
 /// A key outside of the registry; ranging over it returns only the revision.
 const REVISION_PROBE: &[u8] = b"compact_rev_key";
 
@@ -109,13 +111,24 @@ impl Storage {
         companions: Vec<Companion>,
     ) -> Result<Committed, store_contract::Error> {
         let claims: Vec<Bytes> = commit.claims.iter().map(|(key, _)| key.clone()).collect();
+        let observed = intercept::note(|_| {
+            let value = match &commit.action {
+                Action::Put { value, .. } => Some(value.clone()),
+                Action::Delete => None,
+            };
+            Box::new(Write { key: commit.key.clone(), revision: 0, value })
+        });
         let answer = self.store.txn(transaction(commit, companions)).await;
         if matches!(answer, Err(store_contract::Error::NoSpace)) {
             self.full.notify_one();
         }
         let answer = answer?;
         if answer.succeeded {
-            return Ok(Committed::At(answer.header.revision));
+            let revision = answer.header.revision;
+            if let Some(write) = observed {
+                intercept::note(|exchange| exchange.writes.push(Write { revision, ..*write }));
+            }
+            return Ok(Committed::At(revision));
         }
         let mut found = answer.responses.into_iter().map(|response| match response {
             ResponseOp::Range(range) => range.kvs.into_iter().next(),

@@ -35,6 +35,12 @@ impl Query {
             .filter(|v| !v.is_empty())
     }
 
+    /// Replaces all values of a parameter.
+    pub fn set(&mut self, name: &str, value: &str) {
+        self.0.retain(|(key, _)| key != name);
+        self.0.push((name.to_owned(), value.to_owned()));
+    }
+
     pub fn has(&self, name: &str) -> bool {
         self.0.iter().any(|(key, _)| key == name)
     }

@@ -19,7 +19,7 @@ use crate::filter::Filter;
 use crate::negotiation::{Form, MediaType, accepts_gzip, compress_events, mark_compressed};
 use crate::registry::Kind;
 use crate::response::{Reply, json_response};
-use crate::watch::{Beginning, Projection, Renderer, WatchStream, batches, events};
+use crate::watch::{Beginning, Projection, Renderer, Tap, WatchStream, batches, events};
 use crate::websocket;
 
 /// Maximum duration of a watch: a `timeoutSeconds` beyond it would overflow the clock.
@@ -62,6 +62,7 @@ pub async fn watch(call: &Call, kind: &Arc<Kind>, projection: Option<Projection>
         bookmarks: call.query.flag("allowWatchBookmarks"),
         deadline: base::time::deadline(Instant::now(), duration),
         stopping: call.state.stopping.clone(),
+        tap: Tap::of_request(),
     };
     let events = events(watch, beginning);
     let is_protobuf = output.1 == MediaType::Protobuf;

@@ -8,7 +8,9 @@
 mod batch;
 mod render;
 mod stream;
+mod tap;
 
 pub use batch::batches;
 pub use render::{Projection, Renderer};
 pub use stream::{Beginning, WatchStream, events};
+pub use tap::Tap;

@@ -12,10 +12,12 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::render::Renderer;
+use super::tap::Tap;
 use crate::cache::{
     Change, ChangeType, Cursor, Entry, Lagged, Reflector, ResourceCache, Subscription,
 };
 use crate::filter::Filter;
+use crate::intercept::WatchEnd;
 use crate::registry::Registry;
 use crate::registry::conversion::Converter;
 
@@ -52,6 +54,8 @@ pub struct WatchStream {
     pub deadline: Instant,
     /// Cancelled when the server stops.
     pub stopping: CancellationToken,
+    /// Set only in a test cluster.
+    pub tap: Option<Box<Tap>>,
 }
 
 /// The encoded events of a watch, each with a newline. One that cannot begin has a single event, the
@@ -162,7 +166,11 @@ impl Running {
             return false;
         }
         let Some(changes) = self.read_or_fail().await else { return true };
-        self.render(&changes);
+        if self.watch.tap.is_some() {
+            Box::pin(self.render_with_faults(&changes)).await;
+        } else {
+            self.render(&changes);
+        }
         if let Some(last) = changes.last() {
             self.reached = last.revision.max(self.reached);
         }
@@ -201,6 +209,40 @@ impl Running {
         if changes.is_empty() {
             self.send_deletion(None);
         }
+    }
+
+    /// As `render`, but late, or with the end of the watch in the place of a change.
+    async fn render_with_faults(&mut self, changes: &[Arc<Change>]) {
+        let (mut due, mut ending) = (Instant::now(), None);
+        let WatchStream { tap: Some(tap), filter, reflector, .. } = &mut self.watch else { return };
+        for (at, change) in changes.iter().enumerate() {
+            let seen_as = caught(|| change.seen_by(|entry| filter.matches(entry)));
+            if change.revision <= self.after || seen_as.is_none() {
+                continue;
+            }
+            let (not_before, end) = tap.decide(change, reflector.revision());
+            due = due.max(not_before);
+            if let Some(end) = end {
+                ending = Some((at, end));
+                break;
+            }
+        }
+        if due > Instant::now() {
+            let _lagging = tap.lags();
+            let lag = tokio::time::sleep_until(due.min(self.watch.deadline));
+            self.watch.stopping.run_until_cancelled(lag).await;
+        }
+        let Some((at, end)) = ending else { return self.render(changes) };
+        let revision = changes[at].revision;
+        if at > 0 {
+            self.render(&changes[..at]);
+        }
+        self.send_deletion(Some(revision));
+        if end == WatchEnd::Expired {
+            let expired = Status::too_old_resource_version(self.reached, revision);
+            self.ready.push_back(self.watch.renderer.error(&expired));
+        }
+        self.ended = true;
     }
 
     /// The end of a lease deletes many objects in one revision, and a connection can break between them.

@@ -1,0 +1,155 @@
+//! The steps of the chain that only a server with an [`Interception`] has.
+
+use http::Method;
+use objects::decode::{Format, decode};
+use objects::fields::text;
+use serde_json::Value;
+
+use crate::call::Call;
+use crate::intercept::{self, Interception, Request, note};
+use crate::negotiation::PatchType;
+use crate::request::{Path, Query, target};
+use crate::response::Reply;
+use crate::rest;
+
+/// The request as far as its head tells it.
+pub fn describe(verb: &str, uri_path: &str, path: &Path, query: &Query) -> Request {
+    let request =
+        Request { verb: verb.to_owned(), path: uri_path.to_owned(), ..Request::default() };
+    let Path::Resource(path) = target(path, verb, query).into_owned() else { return request };
+    Request {
+        group: path.group,
+        resource: path.plural,
+        subresource: path.subresource,
+        namespace: path.namespace,
+        name: path.name,
+        ..request
+    }
+}
+
+/// As [`rest::serve`], with the faults that the injector asks for.
+pub async fn serve(mut call: Call, warnings: &mut Vec<String>) -> Reply {
+    let Some((Interception { injector, .. }, mut request)) = intercept::target() else {
+        return serve_noting(&call, warnings).await;
+    };
+    complete(&mut request, &call);
+    note(|exchange| exchange.request = request.clone());
+    let before = injector.before(&request);
+    if !before.delay.is_zero() {
+        call.state.stopping.run_until_cancelled(tokio::time::sleep(before.delay)).await;
+    }
+    if before.behind > 0 && request.takes_any_version {
+        read_earlier(&mut call, before.behind);
+    }
+    let injected = match before.refusal {
+        Some(refusal) => refusal,
+        None => {
+            let reply = serve_noting(&call, warnings).await;
+            if !has_written() {
+                return reply;
+            }
+            let Some(lost) = injector.stored(&request).await else { return reply };
+            lost
+        }
+    };
+    note(|exchange| exchange.is_injected = true);
+    Err(injected)
+}
+
+fn has_written() -> bool {
+    note(|exchange| !exchange.writes.is_empty()).unwrap_or_default()
+}
+
+async fn serve_noting(call: &Call, warnings: &mut Vec<String>) -> Reply {
+    let response = Box::pin(rest::serve(call, warnings)).await?;
+    if response.status().is_success() && !has_written() && is_meant_to_change(call) {
+        note(|exchange| exchange.changed_nothing = true);
+    }
+    Ok(response)
+}
+
+/// False for a POST, since reviews and tokens are created without a write.
+fn is_meant_to_change(call: &Call) -> bool {
+    match call.method {
+        Method::PUT | Method::PATCH => call.query.get("dryRun").is_none(),
+        Method::DELETE => call.delete_options().is_ok_and(|options| !options.dry_run),
+        _ => false,
+    }
+}
+
+/// Adds what the query and the body tell. A body that cannot be read tells nothing: the handler refuses it.
+fn complete(request: &mut Request, call: &Call) {
+    let object = || call.any_object("").ok().flatten().unwrap_or_default();
+    match request.verb.as_str() {
+        "list" => {
+            request.takes_any_version = call.query.get("resourceVersion") == Some("0")
+                && call.query.get("continue").is_none()
+                && call.query.get("resourceVersionMatch").is_none_or(|rule| rule == "NotOlderThan");
+        }
+        "create" if request.name.is_empty() => {
+            request.name = text(&object(), "metadata.name").to_owned();
+        }
+        "update" => request.has_precondition = names_version(&object()),
+        "patch" => {
+            let format = match PatchType::parse(call.content_type()) {
+                Ok(PatchType::Apply) => Format::Yaml,
+                Ok(PatchType::Json | PatchType::Merge | PatchType::Strategic) | Err(_) => {
+                    Format::Json
+                }
+            };
+            request.has_precondition =
+                decode(format, &call.body).is_ok_and(|patch| names_version(&patch.object));
+        }
+        "delete" => {
+            let options = call.delete_options();
+            request.has_precondition =
+                options.is_ok_and(|options| options.preconditions.resource_version.is_some());
+        }
+        _ => {}
+    }
+}
+
+/// True if an object or a patch sets a resourceVersion. A JSON patch's `test` fails with 422, not with a conflict.
+fn names_version(body: &Value) -> bool {
+    match body.as_array() {
+        Some(operations) => operations.iter().any(|operation| {
+            operation["path"] == "/metadata/resourceVersion"
+                && matches!(text(operation, "op"), "add" | "replace")
+        }),
+        None => !matches!(text(body, "metadata.resourceVersion"), "" | "0"),
+    }
+}
+
+/// Turns a list of any version into one of the state before the resource's latest changes.
+fn read_earlier(call: &mut Call, changes: usize) {
+    let (registry, path) = (&call.state.registry, &call.path);
+    let Some(kind) = registry.kind(&path.group, &path.version, &path.plural) else { return };
+    let revision = kind.cache.revision_before(changes).max(registry.reflector.compacted()).max(1);
+    call.query.set("resourceVersion", &revision.to_string());
+    call.query.set("resourceVersionMatch", "Exact");
+    // A list of any version ignores its limit.
+    call.query.set("limit", "");
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_body_that_sets_a_version_can_conflict() {
+        let operation = |op| json!([{"op": op, "path": "/metadata/resourceVersion", "value": "7"}]);
+        for (body, expected) in [
+            (json!({"metadata": {"resourceVersion": "7"}}), true),
+            (json!({"metadata": {"resourceVersion": "0"}}), false),
+            (json!({"spec": {}}), false),
+            (operation("replace"), true),
+            (operation("test"), false),
+            (json!([7]), false),
+            (Value::Null, false),
+        ] {
+            assert_eq!(names_version(&body), expected, "{body}");
+        }
+    }
+}

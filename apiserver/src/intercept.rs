@@ -1,0 +1,206 @@
+//! The hook through which a test cluster injects faults and observes requests.
+//!
+//! A server without an [`Interception`] records nothing. With one, each request runs with a record in a
+//! task-local, to which the gate and the registry add. Only faults that Kubernetes can show have a form here.
+
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use resources::Status;
+use tokio::time::Instant;
+
+/// The status of a request whose client left before the answer, as nginx logs it.
+pub const CLIENT_LEFT: u16 = 499;
+
+/// The hook; see [`ApiServer::intercept`](crate::ApiServer::intercept).
+#[derive(Clone)]
+pub struct Interception {
+    pub injector: Arc<dyn Injector>,
+    pub observer: Arc<dyn Observer>,
+}
+
+/// A value of the observer's, which is dropped at the end of some work.
+pub type Guard = Box<dyn Send + Sync>;
+
+/// The receiver of all requests, those of components included. Calls must not block.
+pub trait Observer: Send + Sync {
+    /// A request is authenticated, and its body is not yet read. The guard lives until [`Observer::ended`] has
+    /// returned.
+    fn began(&self, request: &Request) -> Option<Guard>;
+
+    /// A watch holds events back. The guard lives until they are sent.
+    fn lags(&self, watch: &Request) -> Option<Guard>;
+
+    /// A request has its answer, or has lost its client. A watch or a stream counts as answered once it is open.
+    fn ended(&self, exchange: Exchange);
+}
+
+/// The source of faults. It is asked only about authorized requests for resources, and never about those of
+/// components.
+#[async_trait]
+pub trait Injector: Send + Sync {
+    /// Called before the request is served.
+    fn before(&self, request: &Request) -> Before;
+
+    /// Called when a write is stored; the answer waits for it. A status replaces the answer.
+    async fn stored(&self, request: &Request) -> Option<Status>;
+
+    /// Called before a watch sends a change. `watch` has the namespace and the name of the changed object.
+    fn event(&self, watch: &Request) -> BeforeEvent;
+}
+
+/// Faults of one request. The default is none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Before {
+    pub delay: Duration,
+    /// The answer, in the place of the work.
+    pub refusal: Option<Status>,
+    /// Number of the resource's latest changes that a list misses, if it [`Request::takes_any_version`].
+    pub behind: usize,
+}
+
+/// Faults of one event of a watch. The default is none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BeforeEvent {
+    /// The event, and so all later ones, comes at least this long after its change.
+    pub lag: Duration,
+    /// The watch ends in the place of the event.
+    pub end: Option<WatchEnd>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WatchEnd {
+    /// The stream closes, and the client resumes.
+    Cut,
+    /// An error with the code 410, after which the client lists again.
+    Expired,
+}
+
+/// A request, with the attributes that authorizers see.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Request {
+    /// After impersonation; empty if authentication failed.
+    pub user: String,
+    /// True for a client in this process.
+    pub is_component: bool,
+    pub verb: String,
+    /// The path of the URL, without the query.
+    pub path: String,
+    pub group: String,
+    /// The plural; empty for other paths, such as `/version`.
+    pub resource: String,
+    pub subresource: String,
+    pub namespace: String,
+    /// For a `create` the name in the body, which authorizers do not see; empty with `generateName`.
+    pub name: String,
+    /// True for a write that names the resourceVersion that it is based on. False for components.
+    pub has_precondition: bool,
+    /// True for a list with `resourceVersion=0`. False for components.
+    pub takes_any_version: bool,
+}
+
+/// A change that a request made in the store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Write {
+    /// Such as `/registry/pods/default/web`.
+    pub key: Bytes,
+    pub revision: i64,
+    /// The stored object, which has no resourceVersion; `None` for a deletion.
+    pub value: Option<Bytes>,
+}
+
+/// A request with its outcome.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Exchange {
+    pub request: Request,
+    /// Time of arrival, by the real clock.
+    pub began: SystemTime,
+    pub took: Duration,
+    /// The HTTP status, or [`CLIENT_LEFT`].
+    pub code: u16,
+    /// True if authorization refused the request.
+    pub is_denied: bool,
+    /// True if the status is that of an injected fault.
+    pub is_injected: bool,
+    /// True for an update, patch or delete that succeeded, was no dry run, and stored nothing.
+    pub changed_nothing: bool,
+    /// Several for a `deletecollection`. A request whose answer was lost has its writes too.
+    pub writes: Vec<Write>,
+}
+
+/// The record of a running request. The observer gets it when it is dropped, as a request can be at any await.
+struct Recording {
+    interception: Interception,
+    begun: Instant,
+    exchange: Mutex<Exchange>,
+    guard: OnceLock<Option<Guard>>,
+}
+
+impl Drop for Recording {
+    fn drop(&mut self) {
+        let exchange = self.exchange.get_mut().unwrap_or_else(PoisonError::into_inner);
+        self.interception.observer.ended(Exchange {
+            request: std::mem::take(&mut exchange.request),
+            writes: std::mem::take(&mut exchange.writes),
+            took: self.begun.elapsed(),
+            ..*exchange
+        });
+    }
+}
+
+tokio::task_local! {
+    static RECORDING: Recording;
+}
+
+/// Runs the whole chain for `request`, and tells the observer.
+pub(crate) async fn observe<B>(
+    interception: Interception,
+    request: Request,
+    chain: impl Future<Output = http::Response<B>>,
+) -> http::Response<B> {
+    let exchange = Mutex::new(Exchange {
+        request,
+        began: SystemTime::now(),
+        took: Duration::ZERO,
+        code: CLIENT_LEFT,
+        is_denied: false,
+        is_injected: false,
+        changed_nothing: false,
+        writes: Vec::new(),
+    });
+    let answered = async move {
+        let response = chain.await;
+        note(|exchange| exchange.code = response.status().as_u16());
+        response
+    };
+    let recording =
+        Recording { interception, begun: Instant::now(), exchange, guard: OnceLock::new() };
+    RECORDING.scope(recording, answered).await
+}
+
+/// Reads or changes the record of the running request; `None` if there is none.
+pub(crate) fn note<T>(change: impl FnOnce(&mut Exchange) -> T) -> Option<T> {
+    let locked = |recording: &Recording| {
+        change(&mut recording.exchange.lock().unwrap_or_else(PoisonError::into_inner))
+    };
+    RECORDING.try_with(locked).ok()
+}
+
+/// Names the client of the running request, and tells the observer that it has begun.
+pub(crate) fn identify(name_client: impl FnOnce(&mut Request)) {
+    let identified = |recording: &Recording| {
+        let mut exchange = recording.exchange.lock().unwrap_or_else(PoisonError::into_inner);
+        name_client(&mut exchange.request);
+        recording.guard.get_or_init(|| recording.interception.observer.began(&exchange.request));
+    };
+    RECORDING.try_with(identified).unwrap_or_default();
+}
+
+/// The running request with its hook; `None` if it can have no faults.
+pub(crate) fn target() -> Option<(Interception, Request)> {
+    let request =
+        note(|exchange| (!exchange.request.is_component).then(|| exchange.request.clone()))??;
+    Some((RECORDING.try_with(|recording| recording.interception.clone()).ok()?, request))
+}
