@@ -9,9 +9,9 @@ use super::{
     Lister, Operation, Request, Settings, always_pull_images, certificate_approval,
     certificate_signing, certificate_subject, default_ingress_class, default_toleration_seconds,
     deny_external_ips, device_admin_access, device_status, event_rate_limit, host_key,
-    limit_ranger, mountable_secrets, namespace_lifecycle, node_restriction, pod_resize,
-    pod_security, pod_topology_labels, priority, runtime_class, service_account, storage,
-    taint_nodes_by_condition, trust_bundle_attest,
+    limit_ranger, mountable_secrets, namespace_lifecycle, node_restriction, owner_references,
+    pod_resize, pod_security, pod_topology_labels, priority, runtime_class, service_account,
+    storage, taint_nodes_by_condition, trust_bundle_attest,
 };
 
 type Plugin = fn(&mut Request<'_>, &dyn Lister) -> Result<(), Status>;
@@ -40,6 +40,7 @@ const VALIDATING: &[(&str, Plugin)] = &[
     ("AlwaysPullImages", always_pull_images::validate),
     ("PodSecurity", pod_security::admit),
     ("EventRateLimit", event_rate_limit::admit),
+    ("OwnerReferencesPermissionEnforcement", owner_references::admit),
     ("PersistentVolumeClaimResize", storage::expansion::admit),
     ("CertificateApproval", certificate_approval::admit),
     ("CertificateSigning", certificate_signing::admit),
@@ -58,10 +59,15 @@ const ASYNCHRONOUS: [&str; 5] = [
     "ResourceQuota",
 ];
 
-const OFF_BY_DEFAULT: [&str; 3] = ["AlwaysPullImages", "DenyServiceExternalIPs", "EventRateLimit"];
+const OFF_BY_DEFAULT: [&str; 4] = [
+    "AlwaysPullImages",
+    "DenyServiceExternalIPs",
+    "EventRateLimit",
+    "OwnerReferencesPermissionEnforcement",
+];
 
 /// Upstream's other plug-ins, which can only be disabled.
-const MISSING: [&str; 12] = [
+const MISSING: [&str; 11] = [
     "AlwaysAdmit",
     "AlwaysDeny",
     "ExtendedResourceToleration",
@@ -70,7 +76,6 @@ const MISSING: [&str; 12] = [
     "NamespaceAutoProvision",
     "NamespaceExists",
     "NodeDeclaredFeatureValidator",
-    "OwnerReferencesPermissionEnforcement",
     "PodGroupProtection",
     "PodNodeSelector",
     "PodTolerationRestriction",

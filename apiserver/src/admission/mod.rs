@@ -30,6 +30,7 @@ mod node_labels;
 mod node_objects;
 mod node_restriction;
 mod node_tokens;
+mod owner_references;
 mod pod_resize;
 mod pod_security;
 mod pod_security_settings;

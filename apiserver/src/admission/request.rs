@@ -136,4 +136,7 @@ pub trait Lister {
 
     /// One label, without the cost of reading the whole node.
     fn node_label(&self, node: &str, key: &str) -> Option<String>;
+
+    /// The resource that serves objects of this `apiVersion` and `kind`.
+    fn resource_of(&self, api_version: &str, kind: &str) -> Option<Arc<Resource>>;
 }

@@ -47,6 +47,10 @@ impl Lister for World {
         self.get("", "nodes", "", node)?["metadata"]["labels"][key].as_str().map(str::to_owned)
     }
 
+    fn resource_of(&self, api_version: &str, kind: &str) -> Option<Arc<Resource>> {
+        builtin().into_iter().find(|row| row.kind == kind && row.api_version() == api_version)
+    }
+
     fn get(&self, _group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
         self.0.get(&(plural.into(), namespace.into(), name.into())).cloned()
     }

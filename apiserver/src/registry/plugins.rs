@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use objects::fields::text;
 use resources::Status;
+use resources::resource::Resource;
 use serde_json::Value;
 
 use super::core::Registry;
@@ -204,5 +205,9 @@ impl Lister for Cached<'_> {
     fn node_label(&self, node: &str, key: &str) -> Option<String> {
         let entry = self.0.resource("", "nodes")?.cache.get(node.as_bytes())?;
         entry.indexed.label(key).map(str::to_owned)
+    }
+
+    fn resource_of(&self, api_version: &str, kind: &str) -> Option<Arc<Resource>> {
+        Some(self.0.served().kind_named(api_version, kind)?.row.clone())
     }
 }

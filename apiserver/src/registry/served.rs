@@ -97,6 +97,11 @@ impl Served {
         self.kinds.get(&(group.to_owned(), version.to_owned(), plural.to_owned()))
     }
 
+    /// A resource by the `apiVersion` and `kind` of its objects.
+    pub fn kind_named(&self, api_version: &str, name: &str) -> Option<&Arc<Kind>> {
+        self.kinds().find(|kind| kind.row.kind == name && kind.row.api_version() == api_version)
+    }
+
     /// A resource by group and plural, in its stored version.
     pub fn resource(&self, group: &str, plural: &str) -> Option<&Arc<Kind>> {
         let resources = self.resources.get_or_init(|| {

@@ -17,8 +17,7 @@ use crate::cache::Entry;
 use crate::registry::{Kind, Registry, Served};
 
 fn resolve<'s>(served: &'s Served, param_kind: &Value) -> Option<&'s Arc<Kind>> {
-    let (api_version, name) = (text(param_kind, "apiVersion"), text(param_kind, "kind"));
-    served.kinds().find(|kind| kind.row.kind == name && kind.row.api_version() == api_version)
+    served.kind_named(text(param_kind, "apiVersion"), text(param_kind, "kind"))
 }
 
 impl Attempt<'_> {
