@@ -117,8 +117,8 @@ fn the_name_it_is_called_by_decides() {
         assert!(directory.path().join(suffix).exists(), "{suffix}");
     }
     assert!(text(&call("kube-apiserver", &["--help"]).stdout).contains("--etcd-servers"));
-    let output = call("kube-scheduler", &["--v=2", "--feature-gates=A=true"]);
+    let output = call("kube-scheduler", &["--v=2", "--feature-gates=WatchList=true,A=true"]);
     assert_eq!(output.status.code(), Some(2));
-    assert!(text(&output.stderr).contains("--feature-gates cannot be honoured"));
+    assert!(text(&output.stderr).contains("--feature-gates: A=true is no default"));
     assert!(text(&call("kube-controller-manager", &["--help"]).stdout).contains("--leader-elect"));
 }

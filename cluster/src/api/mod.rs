@@ -7,6 +7,7 @@ pub mod component_pages;
 mod contradiction;
 pub mod delegation;
 pub mod etcd;
+pub mod features;
 pub mod insecure_port;
 
 pub use contradiction::contradiction;

@@ -10,6 +10,7 @@ use super::flags::{Flags, Target};
 use crate::alone::apiserver;
 use crate::alone::component::{self, ControllerOptions, SchedulerOptions};
 use crate::alone::kubelet::{self, Setting, arguments_of_file};
+use crate::api::features::judge_versions;
 use crate::flags::name_and_value;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -101,7 +102,7 @@ impl Flags {
         }
         match (part, name) {
             (_, "feature-gates") => self.findings.feature_gates(field, value),
-            (Part::ApiServer, "runtime-config") => self.judge_versions(field, value),
+            (Part::ApiServer, "runtime-config") => judge_versions(&mut self.findings, field, value),
             (Part::Kubelet, "config") => self.add(field, "kubelet-config", value),
             (Part::Kubelet, _) => self.add_to_kubelet(field, name, value),
             (Part::ApiServer, _) => self.add_to_api(field, name, value),
@@ -195,27 +196,5 @@ impl Flags {
             false => format!("it is unknown or not supported; see `coracle {command} --help`"),
         };
         self.findings.refuse(field, reason);
-    }
-
-    /// Refuses each entry of `--runtime-config` that would change which versions are served.
-    pub(super) fn judge_versions(&mut self, field: &str, entries: &str) {
-        let rows = ::resources::resource::builtin();
-        for entry in entries.split(',').filter(|entry| !entry.is_empty()) {
-            let (key, value) = name_and_value(entry);
-            let is_served = rows.iter().any(|row| {
-                let version = format!("{}/{}", row.group, row.version);
-                let version = version.trim_start_matches('/');
-                key == version
-                    || key.strip_prefix("api/") == Some(version)
-                    || key == format!("{version}/{}", row.plural)
-            });
-            let is_on = key == "api/ga" || is_served;
-            let holds = key != "api/all" && is_on == matches!(value, "true" | "");
-            if !holds {
-                let reason =
-                    "cannot be honoured: the served versions cannot be chosen; leave it out";
-                self.findings.refuse(field, format!("{entry} {reason}"));
-            }
-        }
     }
 }

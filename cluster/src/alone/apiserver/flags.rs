@@ -29,6 +29,7 @@ const FIXED: &[Fixed] = &[
     ("enable-garbage-collector", &["true"], "it belongs to the controller manager here"),
     ("endpoint-reconciler-type", &["lease"], "servers keep their endpoints by leases"),
     ("event-ttl", &["1h", "60m", "1h0m0s"], "events are kept for an hour"),
+    ("insecure-bind-address", &["127.0.0.1"], "plain HTTP is served on loopback alone"),
     (
         "kubelet-preferred-address-types",
         &["InternalIP,ExternalIP,Hostname"],
@@ -76,7 +77,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("etcd-readycheck-timeout", NOTHING),
     ("etcd-servers-overrides", "all resources are in one etcd"),
     ("external-hostname", NOTHING),
-    ("feature-gates", "features cannot be chosen"),
     ("goaway-chance", NOTHING),
     ("http2-max-streams-per-connection", NOTHING),
     ("kubelet-port", "a kubelet's port is in its Node"),
@@ -90,7 +90,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("min-compatibility-version", NOTHING),
     ("peer-", NOTHING),
     ("permit-", NOTHING),
-    ("runtime-config", "the served versions cannot be chosen"),
     ("runtime-config-emulation-forward-compatible", NOTHING),
     ("service-account-max-token-expiration", ACCOUNTS),
     ("service-account-signing-endpoint", ACCOUNTS),
@@ -114,6 +113,10 @@ pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
     let mut arguments = arguments.into_iter().peekable();
     while let Some(argument) = arguments.next() {
         let text = argument.to_str().unwrap_or_default();
+        if argument.is_empty() && !translated.last().is_some_and(awaits_value) {
+            // The templates of envtest's arguments leave such words, and upstream skips them.
+            continue;
+        }
         let flag = text.strip_prefix("--").or_else(|| text.strip_prefix('-'));
         let (name, value) = match flag.map(|flag| flag.split_once('=').unwrap_or((flag, ""))) {
             Some((name, value)) if is_known(name) => (name.to_owned(), value.to_owned()),
@@ -132,6 +135,10 @@ pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
         translated.extend(settle(&name, &value)?);
     }
     Ok(translated)
+}
+
+fn awaits_value(argument: &OsString) -> bool {
+    argument.to_str().is_some_and(|text| text.starts_with('-') && !text.contains('='))
 }
 
 fn reason(name: &str) -> Option<&'static str> {
@@ -201,7 +208,8 @@ mod tests {
 
     #[test]
     fn what_agrees_is_accepted_and_the_rest_refused_by_name() {
-        let accepted: [(&[&str], &[&str]); 6] = [
+        let accepted: [(&[&str], &[&str]); 7] = [
+            (&["--a=1", "", "--b", "", ""], &["--a=1", "--b", ""]),
             (&["x", "--secure-port", "1"], &["x", "--secure-port", "1"]),
             (&["--allow-privileged", "--profiling=false", "rest"], &["rest"]),
             (&["--storage-backend", "etcd3", "--event-ttl=1h0m0s"], &[]),

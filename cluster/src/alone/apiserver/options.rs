@@ -11,6 +11,7 @@ use certs::{PairFiles, TlsVersion};
 use crate::api::access::{AccessOptions, FrontProxyOptions};
 use crate::api::admission_plugins::AdmissionPlugins;
 use crate::api::etcd::EtcdOptions;
+use crate::api::features::FeatureOptions;
 use crate::api::insecure_port::InsecurePort;
 use crate::exit::Usage;
 use crate::flags::{duration, duration_or_zero, port_range};
@@ -18,6 +19,8 @@ use crate::host::address::advertised_address;
 use crate::tls::{cipher_suite, pair, tls_version};
 
 #[derive(Clone, Debug, clap::Args)]
+// As with Go's flags, the last value counts.
+#[command(args_override_self = true)]
 pub struct Options {
     #[command(flatten)]
     pub etcd: EtcdOptions,
@@ -34,6 +37,8 @@ pub struct Options {
     pub insecure: InsecurePort,
     #[command(flatten)]
     pub admission: AdmissionPlugins,
+    #[command(flatten)]
+    pub features: FeatureOptions,
     /// Address at which nodes and pods reach this server [default: --bind-address, or that of the
     /// default route]
     #[arg(long, value_name = "IP")]
@@ -160,12 +165,15 @@ mod tests {
         let options = parse(&[
             etcd,
             "--service-cluster-ip-range=10.96.0.0/12",
+            "--service-node-port-range=1-2",
             "--service-node-port-range=30000+10",
+            "--etcd-servers=http://127.0.0.1:2380",
             "--etcd-compaction-interval=0",
             "--advertise-address=192.0.2.1",
         ]);
         let options = options.expect("accepted");
         assert_eq!(options.service_node_port_range, 30_000..=30_010);
+        assert_eq!(options.etcd.etcd_servers.len(), 2, "lists grow");
         assert!(options.etcd_compaction_interval.is_zero());
         assert_eq!(options.advertised(7), SocketAddr::from(([192, 0, 2, 1], 7)));
         for (arguments, part) in [

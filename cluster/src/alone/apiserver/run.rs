@@ -30,6 +30,9 @@ const SELF_SIGNED_YEARS: u32 = 1;
 pub fn run(options: &Options) -> anyhow::Result<()> {
     let started = Instant::now();
     options.check()?;
+    if let Some(warning) = options.features.judge()?.warning() {
+        tracing::warn!("{warning}");
+    }
     crate::host::runtime::serve(serve(options, started))
 }
 

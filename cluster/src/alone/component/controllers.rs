@@ -21,6 +21,7 @@ const PROGRAM: &str = "kube-controller-manager";
 const PORT: u16 = crate::api::component_pages::CONTROLLERS_PORT;
 
 #[derive(Debug, clap::Args)]
+#[command(args_override_self = true)]
 pub struct Options {
     /// Kubeconfig with the server and the credentials
     #[arg(long, value_name = "FILE")]

@@ -2,6 +2,8 @@
 
 use std::ffi::OsString;
 
+use findings::Findings;
+
 use crate::exit::Usage;
 
 const COMMANDS: [&str; 2] = ["controller-manager", "scheduler"];
@@ -14,7 +16,7 @@ const REFUSED: [(&[&str], &str); 6] = [
     ),
     (&["concurrent-", "kube-api-"], "workers are fixed, and requests are not rate-limited"),
     (&["cloud-", "configure-cloud-routes"], "there are no cloud controllers"),
-    (&["feature-gates", "emulated-version"], "features cannot be chosen"),
+    (&["emulated-version"], "features cannot be chosen"),
     (&["profiling", "contention-profiling"], "there are no profiles"),
     (&["master"], "the server is named in --kubeconfig"),
 ];
@@ -56,7 +58,17 @@ pub fn translate(name: &str, mut arguments: Vec<OsString>) -> Result<Vec<OsStrin
         {
             return Err(Usage(format!("--{name} cannot be honoured: {reason}; leave it out")));
         }
-        if matches!(name, "v" | "logging-format") {
+        if name == "feature-gates" {
+            let gates = match flag.split_once('=') {
+                Some((_, gates)) => gates.to_owned(),
+                None => arguments.next().unwrap_or_default().to_string_lossy().into_owned(),
+            };
+            let mut findings = Findings::default();
+            findings.feature_gates("--feature-gates", &gates);
+            if let Err(refusals) = findings.finish() {
+                return Err(Usage(refusals.to_string()));
+            }
+        } else if matches!(name, "v" | "logging-format") {
             // The same in all of upstream's programs.
             let value = if name == flag { arguments.next() } else { None };
             translated.extend(crate::alone::apiserver::translate(

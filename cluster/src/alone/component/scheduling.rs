@@ -14,6 +14,7 @@ const PROGRAM: &str = "kube-scheduler";
 const PORT: u16 = crate::api::component_pages::SCHEDULER_PORT;
 
 #[derive(Debug, clap::Args)]
+#[command(args_override_self = true)]
 pub struct Options {
     /// Kubeconfig with the server and the credentials [default: the one named in --config]
     #[arg(long, value_name = "FILE")]

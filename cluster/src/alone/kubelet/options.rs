@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use crate::exit::Usage;
 
 #[derive(Clone, Debug, clap::Args)]
+#[command(args_override_self = true)]
 pub struct Options {
     /// Kubeconfig of the node; written when it joins
     #[arg(long, value_name = "FILE", value_parser = absolute)]

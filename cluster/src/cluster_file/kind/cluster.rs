@@ -131,7 +131,8 @@ pub fn translate(document: &Value, flags: &mut Flags) {
         flags.findings.feature_gates("featureGates", &format!("{gate}={is_on}"));
     }
     for (key, value) in &cluster.runtime_config {
-        flags.judge_versions("runtimeConfig", &format!("{key}={}", findings::as_flag(value)));
+        let entry = format!("{key}={}", findings::as_flag(value));
+        crate::api::features::judge_versions(&mut flags.findings, "runtimeConfig", &entry);
     }
     Patches { flags: &mut *flags, numbers: 1..=count, count, mounts }.read(
         "",
