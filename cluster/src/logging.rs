@@ -6,7 +6,6 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::built_in::log::PartLogs;
 use crate::flags::Format;
 
 #[derive(Debug, clap::Args)]
@@ -44,8 +43,12 @@ pub fn start(options: &LogOptions) {
         .with_ansi(std::io::stderr().is_terminal())
         // A closed standard error must not stop a server.
         .log_internal_errors(false);
+    #[cfg(feature = "node")]
+    let copies = crate::built_in::log::PartLogs;
+    #[cfg(not(feature = "node"))]
+    let copies = tracing_subscriber::layer::Identity::new();
     match options.log_format {
-        Format::Text => builder.with_target(false).finish().with(PartLogs).init(),
-        Format::Json => builder.json().flatten_event(true).finish().with(PartLogs).init(),
+        Format::Text => builder.with_target(false).finish().with(copies).init(),
+        Format::Json => builder.json().flatten_event(true).finish().with(copies).init(),
     }
 }

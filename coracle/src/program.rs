@@ -5,35 +5,25 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Parser;
-use cluster::alone::{apiserver, kubelet, store};
+use cluster::alone::{apiserver, store};
 use cluster::logging;
-use cluster::{clean, image, inspect, token};
 
 use crate::choice::LocalClusters;
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
-use crate::{completion, exit, help, version};
+use crate::{completion, exit, help, node, version};
 
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
 pub fn run(arguments: Vec<OsString>) -> ExitCode {
     let name = arguments.first().map(called_name).unwrap_or_default();
-    let arguments = crate::go_flags::translate(&name, arguments);
     if let Some(name) = ctl::NAMES.into_iter().find(|known| *known == name) {
         return match ctl::parse(name, arguments) {
             Ok(arguments) => run_ctl(arguments),
             Err(error) => ctl::refuse(name, &error),
         };
     }
-    if crate::kind::is_name(&name) {
-        return crate::kind::run_by_name(&arguments);
-    }
-    if name == "ezctl" {
-        return crate::operate::run_ezctl(arguments);
-    }
-    if name == "kubeadm"
-        && let Some(code) = crate::kubeadm::run_by_name(&arguments)
-    {
+    if let Some(code) = node::run_by_name(&name, &arguments) {
         return code;
     }
     if name == "etcd" {
@@ -44,7 +34,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     }
     // Unknown to clap, which would offer them for completion.
     match arguments.get(1).and_then(|command| command.to_str()) {
-        Some(completion::names::COMMAND) => return completion::names::run(&arguments[2..]),
+        Some(completion::NAMES) => return node::print_names(&arguments[2..]),
         Some(help::reference::COMMAND) => {
             print!("{}", help::reference::markdown());
             return ExitCode::SUCCESS;
@@ -58,26 +48,10 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == "store") {
         return store::run(store::ProgramName::Coracle, arguments.into_iter().skip(2).collect());
     }
-    // Upstream's programs have a `--config` of their own.
-    let is_own = !name.starts_with("kube");
-    let arguments =
-        match if is_own { cluster::cluster_file::expand(arguments) } else { Ok(arguments) } {
-            Ok(arguments) => arguments,
-            Err(refusal) => return exit::of_result(Err(refusal.into())),
-        };
-    let is_kubelet = name == "kubelet"
-        || arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent");
-    let arguments = match if is_kubelet { kubelet::translate(arguments) } else { Ok(arguments) } {
+    let arguments = match node::translate(&name, arguments) {
         Ok(arguments) => arguments,
-        Err(refusal) => return exit::of_result(Err(refusal.into())),
+        Err(refusal) => return exit::of_result(Err(refusal)),
     };
-    if name == "kubelet" {
-        return run_kubelet(arguments);
-    }
-    if name == "kube-proxy" {
-        let command = ["coracle", "proxy"].map(OsString::from);
-        return run(command.into_iter().chain(arguments.into_iter().skip(1)).collect());
-    }
     if name == "kube-apiserver" {
         return run_apiserver(arguments);
     }
@@ -112,25 +86,8 @@ fn reorder_ctl_flags(mut arguments: Vec<OsString>) -> Vec<OsString> {
 
 fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
     logging::start(&cli.log);
-    if let Command::Up(_)
-    | Command::Server(_)
-    | Command::Agent(_)
-    | Command::Kubelet(_)
-    | Command::Image(_) = cli.command
-    {
-        cluster::host::shell::reset();
-    }
     let result = match cli.command {
-        Command::Up(arguments) => crate::up::run(*arguments, line),
-        Command::Status(arguments) => match inspect::status::run(&arguments) {
-            Ok(code) => return code,
-            Err(error) => Err(error),
-        },
-        Command::Logs(arguments) => inspect::logs::run(&arguments),
-        Command::Bundle(arguments) => inspect::bundle::run(&arguments),
-        Command::Server(arguments) => cluster::server::run(*arguments),
-        Command::Agent(arguments) => cluster::server::agent::run(*arguments),
-        Command::Witness(arguments) => cluster::server::witness::run(arguments),
+        Command::Node(command) => return node::run(*command, line),
         // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(
             "put the options after `store`: it takes etcd's, which include --log-level and \
@@ -148,19 +105,6 @@ fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
         Command::ControllerManager(options) => cluster::alone::component::run_controllers(*options),
         Command::Scheduler(options) => cluster::alone::component::run_scheduler(*options),
         Command::Explain(arguments) => cluster::explain::run(&arguments),
-        Command::Proxy(options) => cluster::alone::proxy::run(&options),
-        Command::Kubelet(options) => kubelet::run(&options),
-        Command::Kubeadm(command) => cluster::kubeadm::run(command),
-        Command::Kind(arguments) => return crate::kind::run(&arguments),
-        Command::Token(arguments) => token::run(&arguments),
-        Command::Dns(options) => cluster::alone::dns::run(&options),
-        Command::Network(options) => cluster::alone::pod_network::run(&options),
-        Command::Image(arguments) => image::run(arguments),
-        Command::Registry(arguments) => cluster::local_registry::run(arguments),
-        Command::Node(arguments) => cluster::up::neighbours::command::run(arguments),
-        Command::Doctor(arguments) => cluster::doctor::run(&arguments),
-        Command::Clean(arguments) => clean::run(arguments),
-        Command::Lifecycle(command) => crate::operate::run(&command),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
     };
@@ -176,17 +120,6 @@ fn run_apiserver(arguments: Vec<OsString>) -> ExitCode {
         Ok(cli) => {
             logging::start(&cli.log);
             exit::of_result(apiserver::run(&cli.options))
-        }
-        Err(error) => exit::of_usage(&error),
-    }
-}
-
-fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
-    match kubelet::Cli::try_parse_from(arguments) {
-        Ok(cli) => {
-            logging::start(&cli.log);
-            cluster::host::shell::reset();
-            exit::of_result(kubelet::run(&cli.options))
         }
         Err(error) => exit::of_usage(&error),
     }

@@ -3,8 +3,8 @@
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, anyhow, ensure};
-use nix::unistd::{Gid, Uid, User, geteuid, setfsgid, setfsuid};
+use anyhow::anyhow;
+use nix::unistd::{Uid, User, geteuid};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -46,17 +46,28 @@ impl SudoUser {
     /// Runs `action` with the file-system rights of the user: root must not follow the user's links. The
     /// kernel keeps these ids per thread, hence a thread of its own.
     pub fn act(&self, action: impl FnOnce() -> anyhow::Result<()> + Send) -> anyhow::Result<()> {
-        let user = Uid::from_raw(self.uid);
-        let run = || {
-            rustix::thread::set_thread_groups(&[]).context("cannot leave the groups of root")?;
-            setfsgid(Gid::from_raw(self.gid));
-            setfsuid(user);
-            // The call returns the previous id, whether or not it succeeded.
-            ensure!(setfsuid(user) == user, "cannot take the rights of user {user}");
-            action()
-        };
+        let run = || self.lend_rights_to_thread().and_then(|()| action());
         std::thread::scope(|scope| scope.spawn(run).join())
             .unwrap_or_else(|_| Err(anyhow!("the thread that writes it panicked")))
+    }
+
+    #[cfg(target_os = "linux")]
+    fn lend_rights_to_thread(&self) -> anyhow::Result<()> {
+        use anyhow::{Context, ensure};
+        use nix::unistd::{Gid, setfsgid, setfsuid};
+
+        let user = Uid::from_raw(self.uid);
+        rustix::thread::set_thread_groups(&[]).context("cannot leave the groups of root")?;
+        setfsgid(Gid::from_raw(self.gid));
+        setfsuid(user);
+        // The call returns the previous id, whether or not it succeeded.
+        ensure!(setfsuid(user) == user, "cannot take the rights of user {user}");
+        Ok(())
+    }
+
+    #[cfg(not(target_os = "linux"))]
+    fn lend_rights_to_thread(&self) -> anyhow::Result<()> {
+        Err(anyhow!("only on Linux can root act as user {}; run this without sudo", self.uid))
     }
 }
 

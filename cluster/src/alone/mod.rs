@@ -2,8 +2,12 @@
 
 pub mod apiserver;
 pub mod component;
+#[cfg(feature = "node")]
 pub mod dns;
+#[cfg(feature = "node")]
 pub mod kubelet;
+#[cfg(feature = "node")]
 pub mod pod_network;
+#[cfg(feature = "node")]
 pub mod proxy;
 pub mod store;

@@ -6,14 +6,20 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
 /// Containers inherit the limit, and some programs visit every possible descriptor at their start.
 const MAX_OPEN_FILES: u64 = 1 << 20;
+/// `OPEN_MAX`. macOS may refuse more, whatever the hard limit is.
+const MACOS_OPEN_FILES: u64 = 10_240;
 
 /// Raises the soft limit of open files to the hard one, as every Go program does.
 pub fn raise_open_files() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.unwrap_or(MAX_OPEN_FILES).min(MAX_OPEN_FILES);
-    if current.is_some_and(|current| current < wanted) {
-        // Up to the hard limit it cannot fail.
-        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum });
+    // On Linux the first cannot fail.
+    for limit in [wanted, wanted.min(MACOS_OPEN_FILES)] {
+        if current.is_none_or(|current| current >= limit)
+            || setrlimit(Resource::Nofile, Rlimit { current: Some(limit), maximum }).is_ok()
+        {
+            return;
+        }
     }
 }
 

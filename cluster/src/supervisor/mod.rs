@@ -12,11 +12,13 @@
 //! Parts are started in a [`Stage`] and stop with it. A role starts its stages in order and stops them in reverse, so
 //! that no part outlives its server. The health endpoints and the metric of restarts are views of [`Supervisor::parts`].
 
+mod member;
 mod policy;
 mod stage;
 mod table;
 #[cfg(test)]
 mod tests;
 
+pub use self::member::store_failure;
 pub use self::stage::Stage;
 pub use self::table::Supervisor;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, anyhow};
+use anyhow::Context;
 use store::{Embedded, Store};
 
 use super::Options;
@@ -61,12 +61,7 @@ impl ClusterStore {
     /// Waits until the store fails for good. An external one can always come back.
     pub async fn failed(&self) -> anyhow::Error {
         let Self::Member(store) = self else { return std::future::pending().await };
-        let mut failed = store.failed();
-        let reason = match failed.wait_for(Option::is_some).await {
-            Ok(reason) => reason.clone().unwrap_or_default(),
-            Err(_) => "the store has stopped".to_owned(),
-        };
-        anyhow!("the store failed and accepts no more writes: {reason}")
+        crate::supervisor::store_failure(store).await
     }
 
     pub async fn shutdown(&self) {

@@ -26,7 +26,10 @@ fn call(line: &str) -> Option<Vec<&str>> {
 /// Its own examples, or else the first of each of its commands.
 pub fn of(root: &Command, at: &Position<'_>) -> Vec<&'static str> {
     if at.path.is_empty() {
-        return paragraphs().take(1).collect();
+        return match root.find_subcommand("up") {
+            Some(_) => paragraphs().take(1).collect(),
+            None => paragraphs().filter(|text| text.contains("coracle run ")).take(1).collect(),
+        };
     }
     let belongs = |paragraph: &&str| {
         paragraph.lines().find_map(call).is_some_and(|words| locate(root, &words).path == at.path)

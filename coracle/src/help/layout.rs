@@ -118,6 +118,12 @@ pub const HEADINGS: [(&str, &str); 15] = [
     (LOGGING, "log-level log-format"),
 ];
 
+/// The place on the first page of the command that `path` begins with. `None` for the program itself.
+pub fn rank(path: &str) -> Option<usize> {
+    let first = path.split(' ').next()?;
+    GROUPS.iter().flat_map(|(_, names)| names.split_whitespace()).position(|name| name == first)
+}
+
 pub fn common_flags(path: &str) -> Vec<&'static str> {
     let rows = COMMON.iter().filter(|(command, _)| *command == path);
     rows.flat_map(|(_, flags)| flags.split_whitespace()).collect()

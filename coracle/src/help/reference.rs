@@ -1,5 +1,6 @@
 //! All pages as one page of the manual, in Markdown.
 
+use super::layout;
 use super::page::{Page, Section};
 use super::position::Position;
 
@@ -16,7 +17,9 @@ pub fn markdown() -> String {
          commands below it are listed once. The exit code is 0 for success, 1 for a failure and 2 for wrong usage."
             .to_owned(),
     ];
-    for at in Position::root(&root).descendants() {
+    let mut pages = Position::root(&root).descendants();
+    pages.sort_by_key(|at| layout::rank(&at.path));
+    for at in pages {
         let page = Page::new(&root, &at);
         let level = if at.path.contains(' ') { "###" } else { "##" };
         blocks.push(format!("{level} coracle {}", at.path).trim_end().to_owned());

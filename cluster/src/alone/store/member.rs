@@ -21,7 +21,7 @@ use super::settings::{ProgramName, Settings};
 use super::tls::MemberTls;
 use super::urls::Url;
 use super::{data_dir, notify};
-use crate::up::cluster_store::ClusterStore;
+use crate::supervisor::store_failure;
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -34,9 +34,8 @@ pub type Ended = crate::host::signals::StopSignal;
 /// Runs the member until a signal comes or it fails.
 pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
     if settings.lock_memory {
-        use rustix::mm::{MlockAllFlags, mlockall};
-        let flags = MlockAllFlags::CURRENT | MlockAllFlags::FUTURE;
-        mlockall(flags).context("cannot keep the memory out of swap (--memory-mlock)")?;
+        base::system::lock_memory()
+            .context("cannot keep the memory out of swap (--memory-mlock)")?;
     }
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get());
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -80,11 +79,10 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
         notify::ready();
         std::future::pending::<()>().await;
     };
-    let watched = ClusterStore::Member(store.clone());
     let outcome = tokio::select! {
         () = serving => unreachable!("serving never returns"),
         () = follow_revocations(&tls) => unreachable!("following files never returns"),
-        failure = watched.failed() => Err(failure),
+        failure = store_failure(&store) => Err(failure),
         signal = signals.next() => Ok(signal),
     };
     if let Ok(signal) = &outcome {

@@ -1,6 +1,5 @@
 //! Readiness notification for systemd units with `Type=notify`, such as etcd's.
 
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 
@@ -8,7 +7,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 pub fn ready() {
     let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return };
     let address = match path.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name),
+        Some(name) => base::system::abstract_socket(name),
         None => SocketAddr::from_pathname(&path),
     };
     let send = || -> std::io::Result<usize> {

@@ -8,7 +8,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, ValueHint};
 use cluster::logging::LogOptions;
 
-use crate::operate;
+use super::operate;
 
 #[derive(Debug, clap::Args)]
 pub struct UpArguments {

@@ -9,9 +9,6 @@ use lifecycle::choice::{ClusterChoice, Intent, Places};
 
 use crate::help::{Position, locate};
 
-/// The hidden command. It takes the words after `coracle`, of which the last is being typed.
-pub const COMMAND: &str = "__complete";
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Cluster,

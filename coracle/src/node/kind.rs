@@ -5,7 +5,8 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use crate::{exit, operate};
+use super::operate;
+use crate::exit;
 
 /// Create and use clusters of Coracle with kind's commands
 #[derive(Parser)]

@@ -19,7 +19,7 @@ pub fn host() -> lifecycle::Host {
     lifecycle::Host {
         node_name: cluster::node_name::host_name(),
         check_arguments,
-        up_flags: crate::up::flags,
+        up_flags: super::up::flags,
         claim_data_dir: |path| cluster::data_dir::claim(path).map(drop),
         enter_user_namespace: |data_dir| {
             rootless::enter_for_files(&cluster::data_dir::runtime_path(data_dir));
@@ -42,7 +42,9 @@ fn check_arguments(words: &[String]) -> anyhow::Result<()> {
         line = cluster::alone::kubelet::translate(line)?;
     }
     let cli = Cli::try_parse_from(line).map_err(|error| usage(&error, words))?;
-    if let Command::Up(mut up) = cli.command {
+    if let Command::Node(command) = cli.command
+        && let super::Command::Up(mut up) = *command
+    {
         up.options.harden()?;
         up.options.check()?;
     }

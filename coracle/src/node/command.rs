@@ -1,0 +1,182 @@
+//! The commands that need a node, or a cluster that may have one.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use cluster::alone::kubelet;
+use cluster::inspect::{bundle, logs, status};
+use cluster::logging::LogOptions;
+use cluster::{clean, image, token};
+
+use super::{kind, operate, up};
+use crate::cli::{self, Cli};
+use crate::exit;
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Start a cluster, and run it until Ctrl-C or with -d in the background
+    ///
+    /// Prints `ready in …` once kubectl can use it, and without -d an `export KUBECONFIG=…` line. The data
+    /// directory keeps everything: the same directory brings the same cluster back.
+    Up(Box<up::UpArguments>),
+    /// Show a cluster at a glance: addresses, parts, nodes, and why pods do not start
+    ///
+    /// Each problem comes with its reason and the command that tells more. The exit code is 0 if the cluster
+    /// runs without a problem, and 1 if it has one or does not run.
+    Status(status::StatusArguments),
+    /// Print the log of a cluster, or of one of its parts
+    ///
+    /// Works for a cluster in the background, under systemd or in another terminal. `kubectl logs` prints the
+    /// logs of pods.
+    Logs(logs::LogsArguments),
+    /// Write an archive for a bug report, without secrets
+    ///
+    /// It has the status, the checks of the host, the flags, the log, and nodes, events and workloads. The values
+    /// of variables, arguments and annotations are removed. Secrets, ConfigMaps, keys, kubeconfigs and the logs of
+    /// pods are left out.
+    Bundle(bundle::BundleArguments),
+    /// Run one of several servers: a member of the store, the control plane and a node
+    ///
+    /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server
+    /// and --token. Three servers, or two and a witness, survive the loss of one.
+    Server(Box<cluster::server::Arguments>),
+    /// Run a node that joins a cluster of servers, by a URL and a token
+    Agent(Box<cluster::server::agent::Arguments>),
+    /// Decide which of two servers goes on alone when they lose each other
+    ///
+    /// It stores no objects and has no keys of the cluster. Both servers name it with --witness.
+    Witness(cluster::server::witness::Arguments),
+    /// Run a node that joins an existing cluster
+    ///
+    /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests
+    /// its certificates from the cluster, and renews them; a restart uses those that it has.
+    Kubelet(Box<kubelet::Options>),
+    /// Run the service proxy alone
+    ///
+    /// Also under the name `kube-proxy`, with that program's flags and configuration file. Its rules stay
+    /// when it ends, until `--cleanup`.
+    Proxy(cluster::alone::proxy::Options),
+    /// Serve DNS alone, as a Corefile says
+    ///
+    /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
+    Dns(cluster::alone::dns::Options),
+    /// Run the pod network between hosts alone, for pods that CNI plug-ins attach
+    ///
+    /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
+    Network(Box<cluster::alone::pod_network::Options>),
+    #[command(flatten)]
+    Kubeadm(cluster::kubeadm::Command),
+    /// Create and use clusters with kind's commands
+    ///
+    /// Also under the name `kind`, for kubebuilder's scaffold, Skaffold and other tools that call it.
+    Kind(Box<cluster::kind::Arguments>),
+    /// Create, list and delete bootstrap tokens, with which nodes join
+    Token(token::Arguments),
+    /// Pull, import, list and remove the container images of a cluster
+    ///
+    /// All nodes on this machine share them. Works before the first start, while the cluster runs, and after.
+    Image(image::Arguments),
+    /// List and prune the images in the registry of `coracle up --registry`
+    Registry(cluster::local_registry::Arguments),
+    /// Add, list, stop, start and remove the nodes of a cluster on this machine
+    ///
+    /// For a cluster of `coracle up` that runs containers, with or without root. The cluster remembers its nodes,
+    /// and which of them are stopped. All have the same images.
+    Node(cluster::up::neighbours::command::NodeArguments),
+    /// Check this host and its running cluster, and print what mends each problem
+    ///
+    /// Checks the kernel, namespaces, cgroups, routes, ports, disk, clock, proxy variables and firewalls, for the
+    /// user who runs it. If the cluster runs, two pods in a namespace of their own try DNS, a Service and the
+    /// API. The exit code is 1 if there is a problem, and 0 if there are only warnings.
+    Doctor(cluster::doctor::Arguments),
+    /// Remove what killed clusters have left on this host
+    ///
+    /// After `kill -9` the pods of a cluster go on running, and its next start adopts them. If its data
+    /// directory has been deleted meanwhile, nobody does. This removes what all such clusters have left: pods,
+    /// mounts, interfaces, network namespaces and cgroups, and prints one line for each. Every start of a node
+    /// does the same. Clusters that run, or can be started again, are left alone.
+    Clean(clean::Arguments),
+    #[command(flatten)]
+    Lifecycle(lifecycle::Command),
+}
+
+/// The commands that have to run in little memory. Describing all the others to clap would touch megabytes
+/// of code.
+#[derive(Parser)]
+struct SmallCli {
+    #[command(flatten)]
+    log: LogOptions,
+    #[command(subcommand)]
+    command: SmallCommand,
+}
+
+#[derive(Subcommand)]
+enum SmallCommand {
+    Witness(cluster::server::witness::Arguments),
+    Dns(cluster::alone::dns::Options),
+}
+
+/// `None` unless this is a valid call of a small command.
+pub fn read_small(arguments: &[OsString]) -> Option<Cli> {
+    let SmallCli { log, command } = SmallCli::try_parse_from(arguments).ok()?;
+    let command = match command {
+        SmallCommand::Witness(arguments) => Command::Witness(arguments),
+        SmallCommand::Dns(options) => Command::Dns(options),
+    };
+    Some(Cli { log, command: cli::Command::Node(Box::new(command)) })
+}
+
+/// `line` is the whole command line.
+pub fn run(command: Command, line: &[OsString]) -> ExitCode {
+    if let Command::Up(_)
+    | Command::Server(_)
+    | Command::Agent(_)
+    | Command::Kubelet(_)
+    | Command::Image(_) = command
+    {
+        cluster::host::shell::reset();
+    }
+    exit::of_result(match command {
+        Command::Up(arguments) => up::run(*arguments, line),
+        Command::Status(arguments) => match status::run(&arguments) {
+            Ok(code) => return code,
+            Err(error) => Err(error),
+        },
+        Command::Logs(arguments) => logs::run(&arguments),
+        Command::Bundle(arguments) => bundle::run(&arguments),
+        Command::Server(arguments) => cluster::server::run(*arguments),
+        Command::Agent(arguments) => cluster::server::agent::run(*arguments),
+        Command::Witness(arguments) => cluster::server::witness::run(arguments),
+        Command::Proxy(options) => cluster::alone::proxy::run(&options),
+        Command::Kubelet(options) => kubelet::run(&options),
+        Command::Kubeadm(command) => cluster::kubeadm::run(command),
+        Command::Kind(arguments) => return kind::run(&arguments),
+        Command::Token(arguments) => token::run(&arguments),
+        Command::Dns(options) => cluster::alone::dns::run(&options),
+        Command::Network(options) => cluster::alone::pod_network::run(&options),
+        Command::Image(arguments) => image::run(arguments),
+        Command::Registry(arguments) => cluster::local_registry::run(arguments),
+        Command::Node(arguments) => cluster::up::neighbours::command::run(arguments),
+        Command::Doctor(arguments) => cluster::doctor::run(&arguments),
+        Command::Clean(arguments) => clean::run(arguments),
+        Command::Lifecycle(command) => operate::run(&command),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_build_without_these_commands_knows_their_names() {
+        let all = Command::augment_subcommands(clap::Command::new("coracle"));
+        let names = all.get_subcommands().flat_map(|command| {
+            std::iter::once(command.get_name()).chain(command.get_all_aliases())
+        });
+        let left_out = include_str!("../without_node/commands.txt").split_whitespace();
+        assert_eq!(names.collect::<BTreeSet<_>>(), left_out.collect());
+    }
+}

@@ -1,0 +1,17 @@
+//! The commands and programs of the feature `node`, which need Linux. `without_node` has the same items.
+
+mod command;
+mod go_flags;
+mod kind;
+mod kubeadm;
+mod names;
+mod operate;
+mod program;
+mod up;
+
+pub use self::command::{Command, read_small, run};
+pub use self::names::run as print_names;
+pub use self::program::{run_by_name, run_helper, translate};
+
+/// The end of the first page of help.
+pub const CLOSING: Option<&str> = None;

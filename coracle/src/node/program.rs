@@ -1,0 +1,70 @@
+//! The programs of a node that this binary stands for, and the helper processes that a node starts.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::Parser;
+use cluster::alone::kubelet;
+use cluster::{clean, logging};
+
+use super::{go_flags, kind, kubeadm, operate};
+use crate::exit;
+
+/// Hidden command that runs the shim process of one pod.
+const SHIM: &str = "shim";
+
+/// `None` if this process is no helper. A shim forks, so no thread may exist yet.
+pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
+    let rest = arguments.iter().skip(2).cloned();
+    match arguments.get(1).and_then(|first| first.to_str()) {
+        Some(SHIM) => {
+            let code = container_runtime::containers::shim_main(rest);
+            Some(u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from))
+        }
+        Some(clean::REAPER) => Some(clean::run_reaper(rest)),
+        Some(lifecycle::cluster::ERASER) => Some(clean::eraser::run(rest)),
+        Some(_) | None => network::cni::is_plugin_call().then(network::cni::plugin_main),
+    }
+}
+
+/// `None` if the command line goes on to `coracle`.
+pub fn run_by_name(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
+    match name {
+        "ezctl" => Some(operate::run_ezctl(arguments.to_vec())),
+        "kubeadm" => kubeadm::run_by_name(arguments),
+        "kubelet" => Some(run_kubelet(arguments.to_vec())),
+        "kube-proxy" => {
+            let command = ["coracle", "proxy"].map(OsString::from);
+            Some(crate::program::run(command.iter().chain(&arguments[1..]).cloned().collect()))
+        }
+        _ => kind::is_name(name).then(|| kind::run_by_name(arguments)),
+    }
+}
+
+/// Turns Go's flags, cluster files and the kubelet's flags into those that clap knows.
+pub fn translate(name: &str, arguments: Vec<OsString>) -> anyhow::Result<Vec<OsString>> {
+    let mut arguments = go_flags::translate(name, arguments);
+    // Upstream's programs have a `--config` of their own.
+    if !name.starts_with("kube") {
+        arguments = cluster::cluster_file::expand(arguments)?;
+    }
+    if arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent") {
+        arguments = kubelet::translate(arguments)?;
+    }
+    Ok(arguments)
+}
+
+fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
+    let arguments = match kubelet::translate(arguments) {
+        Ok(arguments) => arguments,
+        Err(refusal) => return exit::of_result(Err(refusal.into())),
+    };
+    match kubelet::Cli::try_parse_from(arguments) {
+        Ok(cli) => {
+            logging::start(&cli.log);
+            cluster::host::shell::reset();
+            exit::of_result(kubelet::run(&cli.options))
+        }
+        Err(error) => exit::of_usage(&error),
+    }
+}
