@@ -17,7 +17,7 @@ use crate::authz::Authorizers;
 use crate::background::Background;
 use crate::bootstrap::{self, BootstrapError, Existing, Peers, StartWrites};
 use crate::cache::ReflectorError;
-use crate::chain::{RecordedPath, audited, handle};
+use crate::chain::{RecordedPath, audited, for_administrators, handle};
 use crate::compaction;
 use crate::config::Config;
 use crate::definitions::Definitions;
@@ -196,6 +196,15 @@ impl ApiServer {
     pub fn router(&self) -> Router {
         let state = self.state.clone();
         Router::new().fallback(move |request: Request<Body>| handle(state.clone(), request))
+    }
+
+    /// As [`ApiServer::router`], with the controls of a test cluster below `/coracle/`, for administrators only.
+    pub fn router_with_controls(&self, controls: Router) -> Router {
+        let state = self.state.clone();
+        let guarded = move |request: Request<Body>| {
+            for_administrators(state.clone(), controls.clone(), request)
+        };
+        self.router().route("/coracle/{*control}", axum::routing::any(guarded))
     }
 
     /// Applies the audit policy to the requests that `router` answers itself: those for which `recorded`

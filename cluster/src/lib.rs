@@ -43,6 +43,7 @@ mod reserve;
 #[cfg(feature = "node")]
 pub mod server;
 mod supervisor;
+pub mod test_cluster;
 mod tls;
 #[cfg(feature = "node")]
 pub mod token;

@@ -6,6 +6,7 @@
 
 mod beside;
 mod body;
+mod controls;
 mod deadline;
 mod gate;
 mod handle;
@@ -13,4 +14,5 @@ mod impersonation;
 mod intercepted;
 
 pub use beside::{RecordedPath, audited};
+pub use controls::for_administrators;
 pub use handle::handle;

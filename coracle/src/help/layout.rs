@@ -1,8 +1,9 @@
 //! The order of commands and flags on the pages. Names are separated by spaces.
 
 /// The commands on the first page.
-pub const GROUPS: [(&str, &str); 7] = [
+pub const GROUPS: [(&str, &str); 8] = [
     ("Everyday", "up down ls rm status logs image registry node"),
+    ("Testing", "test"),
     ("Finding faults", "doctor explain bundle clean"),
     ("Several hosts", "server agent witness token install uninstall"),
     ("Operating", "cluster backup restore upgrade certs ctl"),

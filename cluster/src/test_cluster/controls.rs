@@ -1,0 +1,91 @@
+//! The assembly of the controls and a level's components around an API server.
+//!
+//! It has two steps, because some controls are part of the server's configuration and others are its clients.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use anyhow::Context;
+use apiserver::ApiServer;
+use axum::Router;
+use serde_json::Value;
+use testing::rules::RuleBook;
+
+use super::Level;
+use super::components::Components;
+use super::nodes::{KubeletTls, Nodes};
+use crate::exit::Usage;
+use crate::supervisor::Supervisor;
+
+/// The choices of the command that starts a test cluster.
+pub struct Setup {
+    pub level: Level,
+    /// Number of nodes at the level `cluster`.
+    pub nodes: u32,
+    /// For the files of hollow nodes. The caller removes it.
+    pub directory: PathBuf,
+    /// PEM of the authority of the API server's certificate, for `kube-root-ca.crt`.
+    pub root_ca: Option<String>,
+    pub signing: Option<controller_manager::Signing>,
+    /// The rules document of the start.
+    pub rules: Option<Value>,
+}
+
+impl Setup {
+    pub fn new(level: Level, directory: PathBuf) -> Self {
+        Self { level, nodes: 1, directory, root_ca: None, signing: None, rules: None }
+    }
+}
+
+/// The controls before the API server exists.
+pub struct Controls {
+    setup: Setup,
+    kubelet_tls: Option<KubeletTls>,
+}
+
+/// The running controls and components.
+pub struct Running {
+    /// The API with the controls, for `ApiServer::serve_router`.
+    pub router: Router,
+    components: Arc<Components>,
+}
+
+impl Controls {
+    /// Changes `config`, which has to be complete otherwise.
+    pub fn prepare(setup: Setup, config: &mut apiserver::Config) -> anyhow::Result<Self> {
+        let kubelet_tls = (setup.level == Level::Cluster).then(KubeletTls::generate).transpose()?;
+        if let Some(tls) = &kubelet_tls {
+            config.kubelet_client_tls = Some(tls.client.clone());
+        }
+        Ok(Self { setup, kubelet_tls })
+    }
+
+    /// Starts what the level runs, and returns once the default namespace accepts pods and the nodes are Ready.
+    pub async fn start(
+        self,
+        supervisor: &Supervisor,
+        apiserver: &ApiServer,
+    ) -> anyhow::Result<Running> {
+        let Self { setup, kubelet_tls } = self;
+        let connector = client::connector(apiserver.router());
+        let nodes = kubelet_tls.map(|tls| Nodes::new(&setup, supervisor, &connector, tls));
+        let components = Arc::new(Components::new(&setup, supervisor, &connector, nodes)?);
+
+        let rules = RuleBook::default();
+        if let Some(document) = &setup.rules {
+            rules.set(document).map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
+        }
+        let routes = vec![Arc::new(rules).routes()];
+
+        components.start().await.context("cannot start the cluster's components")?;
+        let router = apiserver.router_with_controls(testing::route::mount(routes));
+        Ok(Running { router, components })
+    }
+}
+
+impl Running {
+    /// Stops the components. The API server has to outlive them.
+    pub async fn stop(&self) {
+        self.components.stop().await;
+    }
+}
