@@ -11,6 +11,9 @@ use bytes::Bytes;
 use resources::Status;
 use tokio::time::Instant;
 
+use crate::permission::Decision;
+use crate::request::{Attributes, Path};
+
 /// The status of a request whose client left before the answer, as nginx logs it.
 pub const CLIENT_LEFT: u16 = 499;
 
@@ -85,6 +88,8 @@ pub struct Request {
     pub user: String,
     /// True for a client in this process.
     pub is_component: bool,
+    /// True for a member of `system:masters`.
+    pub is_administrator: bool,
     pub verb: String,
     /// The path of the URL, without the query.
     pub path: String,
@@ -109,6 +114,16 @@ pub struct Write {
     pub revision: i64,
     /// The stored object, which has no resourceVersion; `None` for a deletion.
     pub value: Option<Bytes>,
+    /// The object before the change; `None` for a creation.
+    pub previous: Option<Bytes>,
+}
+
+/// A right that was asked for beside that of the request itself, such as `create` for a patch that creates.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Check {
+    pub right: Request,
+    /// A refusal need not fail the request: another right may do.
+    pub is_allowed: bool,
 }
 
 /// A request with its outcome.
@@ -120,6 +135,9 @@ pub struct Exchange {
     pub took: Duration,
     /// The HTTP status, or [`CLIENT_LEFT`].
     pub code: u16,
+    /// The message of an error.
+    pub message: String,
+    pub checks: Vec<Check>,
     /// True if authorization refused the request.
     pub is_denied: bool,
     /// True if the status is that of an injected fault.
@@ -144,6 +162,8 @@ impl Drop for Recording {
         self.interception.observer.ended(Exchange {
             request: std::mem::take(&mut exchange.request),
             writes: std::mem::take(&mut exchange.writes),
+            message: std::mem::take(&mut exchange.message),
+            checks: std::mem::take(&mut exchange.checks),
             took: self.begun.elapsed(),
             ..*exchange
         });
@@ -165,6 +185,8 @@ pub(crate) async fn observe<B>(
         began: SystemTime::now(),
         took: Duration::ZERO,
         code: CLIENT_LEFT,
+        message: String::new(),
+        checks: Vec::new(),
         is_denied: false,
         is_injected: false,
         changed_nothing: false,
@@ -186,6 +208,27 @@ pub(crate) fn note<T>(change: impl FnOnce(&mut Exchange) -> T) -> Option<T> {
         change(&mut recording.exchange.lock().unwrap_or_else(PoisonError::into_inner))
     };
     RECORDING.try_with(locked).ok()
+}
+
+/// Adds a [`Check`] to the record of the running request.
+pub(crate) fn note_check(attributes: &Attributes<'_>, decision: &Decision) {
+    let Path::Resource(path) = attributes.path else { return };
+    note(|exchange| {
+        let right = Request {
+            user: attributes.identity.user.clone(),
+            verb: attributes.verb.to_owned(),
+            group: path.group.clone(),
+            resource: path.plural.clone(),
+            subresource: path.subresource.clone(),
+            namespace: path.namespace.clone(),
+            name: path.name.clone(),
+            ..Request::default()
+        };
+        let check = Check { right, is_allowed: decision.is_allowed() };
+        if !exchange.checks.contains(&check) {
+            exchange.checks.push(check);
+        }
+    });
 }
 
 /// Names the client of the running request, and tells the observer that it has begun.

@@ -75,7 +75,9 @@ impl State {
 
     /// 403 unless the request is allowed.
     pub async fn require(&self, attributes: &Attributes<'_>) -> Result<(), Status> {
-        match self.decide(attributes).await {
+        let decision = self.decide(attributes).await;
+        crate::intercept::note_check(attributes, &decision);
+        match decision {
             Decision::Allow(_) => Ok(()),
             refused => Err(forbidden(attributes, refused.reason())),
         }

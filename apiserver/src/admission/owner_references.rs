@@ -70,7 +70,7 @@ fn check_finalizers(
 fn decide(request: &Request<'_>, verb: &str, path: ResourcePath, subresource: &str) -> Decision {
     let path = Path::Resource(ResourcePath { subresource: subresource.to_owned(), ..path });
     let identity = request.identity;
-    request.authorizer.decide(&Attributes { identity, verb, path: &path, uri_path: "" })
+    request.authorizer.decide_further(&Attributes { identity, verb, path: &path, uri_path: "" })
 }
 
 /// The text is upstream's, which ends with the authorizer's reason and Go's empty error.

@@ -14,7 +14,7 @@ use crate::authn::authenticate;
 use crate::flow_control::Flow;
 use crate::intercept;
 use crate::metrics::{End, Waiting, note_end};
-use crate::permission::forbidden;
+use crate::permission::{MASTERS, forbidden};
 use crate::request::{Attributes, ClientAddress, Head};
 use crate::state::State;
 
@@ -55,6 +55,7 @@ impl Passage {
         intercept::identify(|request| {
             request.user.clone_from(&identity.user);
             request.is_component = is_component;
+            request.is_administrator = identity.is_in(MASTERS);
         });
         // Components in this process are bounded by their workers.
         if !is_component {

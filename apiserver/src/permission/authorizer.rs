@@ -52,8 +52,15 @@ pub trait Authorizer: Send + Sync {
         Box::pin(std::future::ready(self.decide(attributes)))
     }
 
+    /// Decides on a further right that the running request needs.
+    fn decide_further(&self, attributes: &Attributes<'_>) -> Decision {
+        let decision = self.decide(attributes);
+        crate::intercept::note_check(attributes, &decision);
+        decision
+    }
+
     fn allows(&self, attributes: &Attributes<'_>) -> bool {
-        self.decide(attributes).is_allowed()
+        self.decide_further(attributes).is_allowed()
     }
 
     /// Permissions in a namespace; for an empty one, those that hold in the whole cluster.

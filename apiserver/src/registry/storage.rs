@@ -116,9 +116,15 @@ impl Storage {
                 Action::Put { value, .. } => Some(value.clone()),
                 Action::Delete => None,
             };
-            Box::new(Write { key: commit.key.clone(), revision: 0, value })
+            Box::new(Write { key: commit.key.clone(), revision: 0, value, previous: None })
         });
-        let answer = self.store.txn(transaction(commit, companions)).await;
+        let mut txn = transaction(commit, companions);
+        match txn.success.first_mut().filter(|_| observed.is_some()) {
+            Some(RequestOp::Put(put)) => put.prev_kv = true,
+            Some(RequestOp::DeleteRange(delete)) => delete.prev_kv = true,
+            Some(RequestOp::Range(_) | RequestOp::Txn(_)) | None => {}
+        }
+        let answer = self.store.txn(txn).await;
         if matches!(answer, Err(store_contract::Error::NoSpace)) {
             self.full.notify_one();
         }
@@ -126,7 +132,8 @@ impl Storage {
         if answer.succeeded {
             let revision = answer.header.revision;
             if let Some(write) = observed {
-                intercept::note(|exchange| exchange.writes.push(Write { revision, ..*write }));
+                let write = Write { revision, previous: previous(&answer.responses), ..*write };
+                intercept::note(|exchange| exchange.writes.push(write));
             }
             return Ok(Committed::At(revision));
         }
@@ -140,6 +147,16 @@ impl Storage {
         // If every claim is free, the object itself has changed.
         Ok(if taken.is_empty() { Committed::Moved(current) } else { Committed::Taken(taken) })
     }
+}
+
+/// The value that the first operation of a transaction has replaced, if it asked for that.
+fn previous(responses: &[ResponseOp]) -> Option<Bytes> {
+    let replaced = match responses.first()? {
+        ResponseOp::Put(put) => put.prev_kv.as_ref(),
+        ResponseOp::DeleteRange(deleted) => deleted.prev_kvs.first(),
+        ResponseOp::Range(_) | ResponseOp::Txn(_) => None,
+    };
+    replaced.map(|kv| kv.value.clone())
 }
 
 fn transaction(commit: Commit, companions: Vec<Companion>) -> Txn {
