@@ -43,6 +43,7 @@ impl Components {
         }
         // There is no second API server that would have to learn of the deletion.
         controllers.timings.namespace_deletion_delay = Duration::ZERO;
+        controllers.clock = setup.clock.clone();
         controllers.root_ca = setup.root_ca.clone().map(|pem| watch::channel(pem).1);
         controllers.signing.clone_from(&setup.signing);
         Ok(Self {
@@ -66,8 +67,9 @@ impl Components {
             );
         }
         if self.level == Level::Cluster {
-            stage.part("kube-scheduler", self.connector.clone(), |connector, stop| {
-                let config = scheduler::Config::new(connector);
+            let parts = (self.connector.clone(), self.controllers.clock.clone());
+            stage.part("kube-scheduler", parts, |(connector, clock), stop| {
+                let config = scheduler::Config { clock, ..scheduler::Config::new(connector) };
                 scheduler::run(config, stop)
             });
         }

@@ -8,7 +8,10 @@ use std::sync::Arc;
 use anyhow::Context;
 use apiserver::ApiServer;
 use axum::Router;
+use base::clock::Clock;
+use jiff::SignedDuration;
 use serde_json::Value;
+use testing::report::Activity;
 use testing::rules::RuleBook;
 
 use super::Level;
@@ -29,11 +32,14 @@ pub struct Setup {
     pub signing: Option<controller_manager::Signing>,
     /// The rules document of the start.
     pub rules: Option<Value>,
+    /// The adjustable clock of all parts.
+    pub clock: Clock,
 }
 
 impl Setup {
     pub fn new(level: Level, directory: PathBuf) -> Self {
-        Self { level, nodes: 1, directory, root_ca: None, signing: None, rules: None }
+        let clock = Clock::adjustable(SignedDuration::ZERO);
+        Self { level, clock, nodes: 1, directory, root_ca: None, signing: None, rules: None }
     }
 }
 
@@ -41,6 +47,7 @@ impl Setup {
 pub struct Controls {
     setup: Setup,
     kubelet_tls: Option<KubeletTls>,
+    activity: Activity,
 }
 
 /// The running controls and components.
@@ -57,7 +64,8 @@ impl Controls {
         if let Some(tls) = &kubelet_tls {
             config.kubelet_client_tls = Some(tls.client.clone());
         }
-        Ok(Self { setup, kubelet_tls })
+        config.sources = Arc::new(apiserver::SystemSources(setup.clock.clone()));
+        Ok(Self { setup, kubelet_tls, activity: Activity::default() })
     }
 
     /// Starts what the level runs, and returns once the default namespace accepts pods and the nodes are Ready.
@@ -66,7 +74,7 @@ impl Controls {
         supervisor: &Supervisor,
         apiserver: &ApiServer,
     ) -> anyhow::Result<Running> {
-        let Self { setup, kubelet_tls } = self;
+        let Self { setup, kubelet_tls, activity } = self;
         let connector = client::connector(apiserver.router());
         let nodes = kubelet_tls.map(|tls| Nodes::new(&setup, supervisor, &connector, tls));
         let components = Arc::new(Components::new(&setup, supervisor, &connector, nodes)?);
@@ -75,7 +83,8 @@ impl Controls {
         if let Some(document) = &setup.rules {
             rules.set(document).map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
         }
-        let routes = vec![Arc::new(rules).routes()];
+        let routes =
+            vec![Arc::new(rules).routes(), testing::clock::routes(&setup.clock, &activity)];
 
         components.start().await.context("cannot start the cluster's components")?;
         let router = apiserver.router_with_controls(testing::route::mount(routes));

@@ -4,6 +4,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use base::clock::Clock;
 use certs::{Authority, ClientAuth, Leaf, LiveClient, LiveServer, Usage};
 use client::Connector;
 use client::light::Node;
@@ -39,6 +40,7 @@ impl KubeletTls {
 pub struct Nodes {
     names: Vec<String>,
     directory: PathBuf,
+    clock: Clock,
     supervisor: Supervisor,
     connector: Connector,
     tls: KubeletTls,
@@ -55,6 +57,7 @@ impl Nodes {
         Self {
             names: (1..=setup.nodes).map(|number| format!("node-{number}")).collect(),
             directory: setup.directory.join("nodes"),
+            clock: setup.clock.clone(),
             supervisor: supervisor.clone(),
             connector: connector.clone(),
             tls,
@@ -69,10 +72,14 @@ impl Nodes {
         let mut handles = Vec::new();
         for (index, name) in (0..).zip(&self.names) {
             let range = Ipv4Addr::from_bits(Ipv4Addr::new(10, 128, 0, 0).to_bits() + (index << 8));
-            let (runtime, root) = (Arc::new(Hollow::new(range, 24)), self.directory.join(name));
+            let (runtime, root) = (
+                Arc::new(Hollow::with_clock(range, 24, self.clock.clone())),
+                self.directory.join(name),
+            );
             let (connector, port) = (self.connector.clone(), address.port());
             let mut config = KubeletConfig::new(name, connector, runtime, root, address.ip(), port);
             config.pod_cidr = format!("{range}/24");
+            config.clock = self.clock.clone();
             let kubelet = Kubelet::new(config);
             handles.push(kubelet.handle());
             stage.part("kubelet", kubelet, |kubelet, stop| async move { kubelet.run(stop).await });

@@ -20,12 +20,15 @@ enum TestCommand {
     /// Set, show and clear the rules for pods and faults
     #[command(subcommand)]
     Rules(crate::rules::RulesCommand),
+    /// Show the cluster's time, or advance it
+    Clock(crate::clock::ClockArguments),
 }
 
 pub fn run(arguments: &TestArguments) -> anyhow::Result<()> {
     let client = ControlClient::open(&arguments.kubeconfig()?)?;
     match &arguments.command {
         TestCommand::Rules(command) => command.run(&client),
+        TestCommand::Clock(arguments) => arguments.run(&client),
     }
 }
 

@@ -1,5 +1,6 @@
 //! The controls of a test cluster, and the commands that call them.
 
+pub mod clock;
 mod command;
 mod control_client;
 pub mod report;
