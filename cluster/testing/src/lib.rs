@@ -3,6 +3,7 @@
 pub mod clock;
 mod command;
 mod control_client;
+pub mod faults;
 pub mod report;
 pub mod route;
 pub mod rules;
