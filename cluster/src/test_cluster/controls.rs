@@ -11,6 +11,7 @@ use axum::Router;
 use base::clock::Clock;
 use jiff::SignedDuration;
 use serde_json::Value;
+use testing::faults::Faults;
 use testing::report::Activity;
 use testing::rules::RuleBook;
 
@@ -34,12 +35,24 @@ pub struct Setup {
     pub rules: Option<Value>,
     /// The adjustable clock of all parts.
     pub clock: Clock,
+    /// Knows the controller's user, and whether the controller can be crashed.
+    pub faults: Arc<Faults>,
 }
 
 impl Setup {
     pub fn new(level: Level, directory: PathBuf) -> Self {
         let clock = Clock::adjustable(SignedDuration::ZERO);
-        Self { level, clock, nodes: 1, directory, root_ca: None, signing: None, rules: None }
+        let faults = Faults::new("controller".to_owned(), None);
+        Self {
+            level,
+            clock,
+            faults,
+            nodes: 1,
+            directory,
+            root_ca: None,
+            signing: None,
+            rules: None,
+        }
     }
 }
 
@@ -79,7 +92,8 @@ impl Controls {
         let nodes = kubelet_tls.map(|tls| Nodes::new(&setup, supervisor, &connector, tls));
         let components = Arc::new(Components::new(&setup, supervisor, &connector, nodes)?);
 
-        let rules = RuleBook::default();
+        let mut rules = RuleBook::default();
+        setup.faults.add_to(&mut rules);
         if let Some(document) = &setup.rules {
             rules.set(document).map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
         }
