@@ -51,6 +51,7 @@ mod services;
 mod several_nodes;
 mod streams;
 mod survival;
+mod test_clock;
 mod unserved;
 mod verbs;
 mod which_cluster;
