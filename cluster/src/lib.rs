@@ -21,6 +21,7 @@ pub mod data_dir;
 #[cfg(feature = "node")]
 pub mod doctor;
 mod documents;
+pub mod envtest;
 pub mod exit;
 pub mod explain;
 mod flags;

@@ -104,6 +104,7 @@ fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
         Command::Apiserver(options) => apiserver::run(&options),
         Command::ControllerManager(options) => cluster::alone::component::run_controllers(*options),
         Command::Scheduler(options) => cluster::alone::component::run_scheduler(*options),
+        Command::Envtest => cluster::envtest::run(),
         Command::Explain(arguments) => cluster::explain::run(&arguments),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),

@@ -1,6 +1,7 @@
 //! The host and this process: addresses, signals, inherited settings and namespaces.
 
 pub mod address;
+pub mod parent;
 #[cfg(feature = "node")]
 pub mod rootless;
 pub mod runtime;

@@ -131,9 +131,11 @@ impl Options {
         SocketAddr::new(ip, port)
     }
 
-    /// Certificate and key given by flags.
-    pub fn serving_pair(&self) -> Option<PairFiles> {
+    /// Certificate and key given by flags, or else those in `--cert-dir`.
+    pub fn serving_pair(&self) -> PairFiles {
+        let file = |suffix: &str| self.cert_dir.join(format!("apiserver.{suffix}"));
         pair(&self.tls_cert_file, &self.tls_private_key_file)
+            .unwrap_or_else(|| PairFiles { certificate: file("crt"), key: file("key") })
     }
 
     pub fn proxy_client_pair(&self) -> Option<PairFiles> {

@@ -13,12 +13,12 @@ use apiserver::ApiServer;
 use apiserver::access::{Access, AuthorityFile, DefaultRoles};
 use certs::x509::{Certificate, PrivateKey};
 use certs::{
-    Authorities, ClientConfigFiles, LiveClient, LiveServer, LiveTokenKeys, PairFiles, Protocol,
-    Trust,
+    Authorities, ClientConfigFiles, LiveClient, LiveServer, LiveTokenKeys, Protocol, Trust,
 };
 
 use super::Options;
 use crate::api::insecure_port;
+use crate::envtest;
 use crate::host::address::{listen, local_url};
 use crate::host::signals::Signals;
 use crate::node_name::host_name;
@@ -33,10 +33,12 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     if let Some(warning) = options.features.judge()?.warning() {
         tracing::warn!("{warning}");
     }
+    envtest::end_with_suite()?;
     crate::host::runtime::serve(serve(options, started))
 }
 
 async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
+    let level = envtest::level()?;
     let mut signals = Signals::install()?;
     let address = SocketAddr::new(options.bind_address, options.secure_port);
     let listener = listen(address, "--bind-address and --secure-port").await?;
@@ -46,15 +48,29 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
     let tls = tls(options, advertised).context("cannot use the certificates")?;
     let kubelets = kubelet_client(options).context("cannot use the certificates for kubelets")?;
     let supervisor = Supervisor::default();
-    let server =
-        Arc::new(signals.or_stop(start(options, &supervisor, advertised, kubelets)).await?);
+    let mut config = signals.or_stop(configure(options, &supervisor, advertised, kubelets)).await?;
+    let certificate = options.serving_pair().certificate;
+    let prepared = level.map(|level| envtest::prepare(level, &certificate, &mut config));
+    let (controls, _directory) = prepared.transpose()?.unzip();
+    let starting = async {
+        let server = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
+        let controls = match controls {
+            Some(controls) => Some(controls.start(&supervisor, &server).await?),
+            None => None,
+        };
+        anyhow::Ok((server, controls))
+    };
+    let (server, controls) = signals.or_stop(starting).await?;
+    let router = controls.as_ref().map_or_else(|| server.router(), |it| it.router.clone());
     if let Some(ranges) = server.other_service_ranges() {
         tracing::warn!(
             "--service-cluster-ip-range differs from the ServiceCIDR kubernetes, {ranges}"
         );
     }
     let (stage, serving, watched) = (supervisor.stage(), server.clone(), server.clone());
-    stage.vital("apiserver", async move |stop| serving.serve(listener, tls, stop).await);
+    stage.vital("apiserver", async move |stop| {
+        serving.serve_router(listener, tls, router, stop).await
+    });
     stage.vital("apiserver", |stop| {
         stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
     });
@@ -64,18 +80,22 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
     }
     announce(started.elapsed(), &url, options.insecure.note());
     let stop = async {
+        if let Some(controls) = &controls {
+            controls.stop().await;
+        }
         stage.stop().await;
         server.shutdown().await;
     };
     supervisor.run(&mut signals, "repeat it to stop at once", stop).await
 }
 
-async fn start(
+/// Waits for etcd.
+async fn configure(
     options: &Options,
     supervisor: &Supervisor,
     advertised: SocketAddr,
     kubelets: Option<LiveClient>,
-) -> anyhow::Result<ApiServer> {
+) -> anyhow::Result<apiserver::Config> {
     let signing = options.service_account_signing_key_file.clone();
     let mut others = options.service_account_key_file.clone();
     others.retain(|other| {
@@ -87,7 +107,7 @@ async fn start(
     let proxy_client = options.proxy_client_pair().map(apiserver::proxy_client).transpose();
     let proxy_client_tls = proxy_client.context("cannot use --proxy-client-cert-file")?;
     let store = options.etcd.connect().await?;
-    let config = apiserver::Config {
+    Ok(apiserver::Config {
         access,
         node_ports: options.service_node_port_range.clone(),
         plugins: options.admission.chosen()?,
@@ -100,8 +120,7 @@ async fn start(
         request_timeout: options.request_timeout,
         compaction_interval: options.etcd_compaction_interval,
         ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)
-    };
-    ApiServer::new(config).await.context("cannot start the API")
+    })
 }
 
 /// Envtest names the public half of the signing key by a certificate, which adds no key.
@@ -128,16 +147,12 @@ fn access(options: &Options) -> anyhow::Result<Access> {
 
 /// Without a certificate the server makes one, as upstream.
 fn tls(options: &Options, advertised: SocketAddr) -> Result<LiveServer, certs::Error> {
-    let pair = match options.serving_pair() {
-        Some(pair) => pair,
-        None => {
-            let file = |suffix: &str| options.cert_dir.join(format!("apiserver.{suffix}"));
-            let files = PairFiles { certificate: file("crt"), key: file("key") };
-            let hosts = ["localhost".to_owned(), "127.0.0.1".to_owned(), host_name()];
-            let hosts = [&hosts[..], &[advertised.ip().to_string()]].concat();
-            certs::self_signed_at(files, &hosts, SELF_SIGNED_YEARS)?
-        }
-    };
+    let mut pair = options.serving_pair();
+    if options.tls_cert_file.is_none() {
+        let hosts = ["localhost".to_owned(), "127.0.0.1".to_owned(), host_name()];
+        let hosts = [&hosts[..], &[advertised.ip().to_string()]].concat();
+        pair = certs::self_signed_at(pair, &hosts, SELF_SIGNED_YEARS)?;
+    }
     let protocol = crate::tls::protocol(options.tls_min_version, &options.tls_cipher_suites);
     crate::tls::server_with("the API", pair, options.client_ca_file.clone(), protocol)
 }

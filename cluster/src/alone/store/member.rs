@@ -33,6 +33,7 @@ pub type Ended = crate::host::signals::StopSignal;
 
 /// Runs the member until a signal comes or it fails.
 pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
+    crate::envtest::end_with_suite()?;
     if settings.lock_memory {
         base::system::lock_memory()
             .context("cannot keep the memory out of swap (--memory-mlock)")?;

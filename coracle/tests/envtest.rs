@@ -1,0 +1,162 @@
+//! `coracle envtest`: its folder, the levels, and the end of the servers with their suite.
+
+use std::fs;
+use std::net::TcpStream;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use tempfile::TempDir;
+use tests::{Answer, Follow, eventually, free_port, free_ports, require_tool, run};
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_coracle");
+
+fn envtest(program: impl AsRef<Path>, cache: &Path) -> Command {
+    let mut command = Command::new(program.as_ref());
+    command.arg("envtest").env("XDG_CACHE_HOME", cache).env_remove("CORACLE_ENVTEST");
+    command
+}
+
+fn folder(command: &mut Command) -> PathBuf {
+    run(command, "").ok().trim_end().into()
+}
+
+/// A program below a shell that stands for the suite. Dropping it kills only the shell.
+fn start_below_a_shell(program: &Path, line: &str, level: &str) -> (Follow, String) {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#""$@" >/dev/null & echo $!; wait"#, "sh"]).arg(program);
+    shell.args(line.split_whitespace()).env("CORACLE_ENVTEST", level);
+    let shell = Follow::start(shell);
+    let pid = shell.next_line().expect("the pid");
+    (shell, pid)
+}
+
+fn listens(port: u16) -> bool {
+    TcpStream::connect(("127.0.0.1", port)).is_ok()
+}
+
+fn etcd_flags(data: &Path, port: u16) -> String {
+    let url = format!("http://127.0.0.1:{port}");
+    format!(
+        "--data-dir={} --listen-client-urls={url} --advertise-client-urls={url} \
+         --listen-peer-urls=http://127.0.0.1:0 --unsafe-no-fsync",
+        data.display()
+    )
+}
+
+/// Both servers, with envtest's flags and some that suites add.
+struct Suite {
+    shells: Vec<Follow>,
+    /// Of etcd and of the API.
+    ports: [u16; 2],
+    directory: TempDir,
+}
+
+impl Suite {
+    fn start(level: &str) -> Self {
+        let directory = tempfile::tempdir().expect("a temporary directory can be made");
+        let (path, ports) = (directory.path(), free_ports::<2>());
+        let assets = folder(&mut envtest(PROGRAM, path));
+        fs::write(path.join("tokens"), "secret,tester,1,system:masters\n").expect("written");
+        let api = format!(
+            "--etcd-servers=http://127.0.0.1:{0} --bind-address=127.0.0.1 --secure-port=1 \
+             --secure-port={1} --cert-dir={2} --token-auth-file={2}/tokens --authorization-mode=RBAC \
+             --disable-admission-plugins=ServiceAccount --feature-gates=WatchList=true \
+             --enable-admission-plugins=OwnerReferencesPermissionEnforcement \
+             --runtime-config=resource.k8s.io/v1=true",
+            ports[0],
+            ports[1],
+            path.display()
+        );
+        let etcd = etcd_flags(&path.join("data"), ports[0]);
+        let mut shells = Vec::new();
+        for (name, line, port) in [("etcd", etcd, ports[0]), ("kube-apiserver", api, ports[1])] {
+            shells.push(start_below_a_shell(&assets.join(name), &line, level).0);
+            eventually("a server listens", || listens(port));
+        }
+        Self { shells, ports, directory }
+    }
+
+    fn kubectl(&self, line: &str) -> Answer {
+        let mut command = Command::new(require_tool("kubectl"));
+        command
+            .arg(format!("--server=https://127.0.0.1:{}", self.ports[1]))
+            .args(["--insecure-skip-tls-verify", "--token=secret", "--cache-dir"])
+            .arg(self.directory.path().join("kubectl"))
+            .args(line.split(' '))
+            .env("KUBECONFIG", "/dev/null");
+        run(&mut command, "")
+    }
+
+    /// Kills the shells, and waits for the end of their servers.
+    fn kill(mut self) {
+        self.shells.clear();
+        eventually("the servers have ended", || !self.ports.into_iter().any(listens));
+    }
+}
+
+#[test]
+fn each_place_of_the_binary_has_one_folder() {
+    let cache = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("made");
+    let target = |link: PathBuf| fs::canonicalize(link).expect("a link to a program");
+    let folders: Vec<PathBuf> = std::thread::scope(|scope| {
+        let calls = [(); 8].map(|()| scope.spawn(|| folder(&mut envtest(PROGRAM, cache.path()))));
+        calls.into_iter().map(|call| call.join().expect("no call fails")).collect()
+    });
+    let first = &folders[0];
+    assert!(folders.iter().all(|other| other == first), "{folders:?}");
+    let arch = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+    for directory in [first.clone(), first.join(format!("k8s/1.37.0-linux-{arch}"))] {
+        assert_eq!(target(directory.join("kube-apiserver")), target(PROGRAM.into()));
+        assert_eq!(target(directory.join("kubectl")), target(require_tool("kubectl")));
+    }
+
+    let moved = cache.path().join("coracle-moved");
+    fs::hard_link(PROGRAM, &moved).expect("on the same file system");
+    let second = folder(&mut envtest(&moved, cache.path()));
+    assert_eq!(target(second.join("etcd")), target(moved));
+    assert_eq!(target(first.join("etcd")), target(PROGRAM.into()));
+
+    let without_kubectl = folder(envtest(PROGRAM, cache.path()).env("PATH", cache.path()));
+    assert!(without_kubectl.join("etcd").exists() && !without_kubectl.join("kubectl").exists());
+    let refused = run(envtest(PROGRAM, cache.path()).env("CORACLE_ENVTEST", "all"), "");
+    assert!(refused.stderr.contains("use api, cleanup or cluster"), "{}", refused.stderr);
+}
+
+#[test]
+fn only_servers_from_the_folder_end_with_their_parent() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let (link, port) = (directory.path().join("etcd"), free_port());
+    std::os::unix::fs::symlink(PROGRAM, &link).expect("a link");
+    let (shell, pid) =
+        start_below_a_shell(&link, &etcd_flags(&directory.path().join("data"), port), "");
+    eventually("the other etcd listens", || listens(port));
+    drop(shell);
+
+    let suite = Suite::start("");
+    let has_controls = suite.kubectl("get --raw /coracle/v1").succeeded();
+    suite.kill();
+    let has_outlived = listens(port);
+    run(Command::new("sh").args(["-c", "kill -KILL $0", &pid]), "").ok();
+    assert!(has_outlived && !has_controls, "{has_outlived} {has_controls}");
+}
+
+#[test]
+fn the_level_cleanup_deletes_namespaces_and_adds_nothing() {
+    let suite = Suite::start("cleanup");
+    suite.kubectl("get --raw /coracle/v1").ok();
+    suite.kubectl("create namespace used").ok();
+    suite.kubectl("create deployment web --image=none -n used").ok();
+    suite.kubectl("delete namespace used --timeout=60s").ok();
+    assert_eq!(suite.kubectl("get nodes,serviceaccounts,deployments -A -o name").ok(), "");
+    suite.kill();
+}
+
+#[test]
+fn the_level_cluster_runs_pods() {
+    let suite = Suite::start("cluster");
+    suite.kubectl("create deployment web --image=none").ok();
+    suite.kubectl("rollout status deployment/web --timeout=60s").ok();
+    suite.kubectl("logs deployment/web").ok();
+    suite.kubectl("delete deployment web --cascade=foreground --timeout=60s").ok();
+    suite.kill();
+}
