@@ -199,6 +199,6 @@ fn a_user_of_k3s_finds_ingress_and_storage() {
 
 #[test]
 fn a_user_of_envtest_gets_controllers() {
-    let results = [("kubectl get pods", "No resources found")];
+    let results = [("ls", "kube-apiserver"), ("coracle run", "node-3")];
     follow(include_str!("../../docs/start/from-envtest.md"), &results);
 }
