@@ -253,7 +253,7 @@ impl Pods {
         let mut relist = tokio::time::interval(RELIST_EVERY);
         relist.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let cancel = self.cancel.clone();
-        let mut listed: Option<HashSet<String>> = None;
+        let mut listed = Vec::new();
         let mut synced = false;
         self.sync_static();
         loop {
@@ -288,18 +288,16 @@ impl Pods {
     fn apply_event(
         &mut self,
         event: watcher::Result<watcher::Event<Pod>>,
-        listed: &mut Option<HashSet<String>>,
+        listed: &mut Vec<Pod>,
     ) -> bool {
         match event {
-            Ok(watcher::Event::Init) => *listed = Some(HashSet::new()),
-            Ok(watcher::Event::InitApply(pod)) => {
-                if let Some(listed) = listed {
-                    listed.insert(pod.uid().to_owned());
-                }
-                self.upsert(pod);
-            }
+            Ok(watcher::Event::Init) => listed.clear(),
+            Ok(watcher::Event::InitApply(pod)) => listed.push(pod),
             Ok(watcher::Event::InitDone) => {
-                let listed = listed.take().unwrap_or_default();
+                let pods = std::mem::take(listed);
+                let listed: HashSet<String> = pods.iter().map(|pod| pod.uid().to_owned()).collect();
+                self.shared.provider.restore(&self.shared, &pods);
+                pods.into_iter().for_each(|pod| self.upsert(pod));
                 for handle in self.registry.all() {
                     let pod = handle.pod();
                     if !pod.is_static && !listed.contains(pod.uid()) {

@@ -45,24 +45,13 @@ async fn stream(
     options: &Options,
     sender: &mpsc::Sender<std::io::Result<Bytes>>,
 ) -> std::io::Result<()> {
-    let mut filter = Filter::new(options);
     if let Some(text) = runtime.log(&container) {
-        let mut text = std::io::Cursor::new(text);
-        let from = match options.tail_lines {
-            Some(lines) => tail::offset(&mut text, lines).await?,
-            None => 0,
-        };
-        let from = usize::try_from(from).unwrap_or(usize::MAX);
-        let bytes = text.into_inner();
-        send(sender, filter.feed(bytes.get(from..).unwrap_or_default())).await;
-        while options.follow && is_running(&*runtime, &container).await? && !filter.is_full() {
-            tokio::time::sleep(POLL_INTERVAL * 10).await;
-        }
-        return Ok(());
+        return stream_text(&*runtime, &container, text, options, sender).await;
     }
     let Some(mut file) = open_file(&*runtime, &container, options.follow).await? else {
         return Ok(());
     };
+    let mut filter = Filter::new(options);
     let size = file.metadata().await?.len();
     let from = match options.tail_lines {
         Some(lines) => tail::offset_within(&mut file, size, lines).await?,
@@ -98,6 +87,35 @@ async fn stream(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Streams a log that the runtime has in memory, and that is `text` at present.
+async fn stream_text(
+    runtime: &dyn Runtime,
+    container: &Container,
+    mut text: Bytes,
+    options: &Options,
+    sender: &mpsc::Sender<std::io::Result<Bytes>>,
+) -> std::io::Result<()> {
+    let mut filter = Filter::new(options);
+    let from = match options.tail_lines {
+        Some(lines) => tail::offset(&mut std::io::Cursor::new(text.clone()), lines).await?,
+        None => 0,
+    };
+    let from = usize::try_from(from).unwrap_or(usize::MAX);
+    send(sender, filter.feed(text.get(from..).unwrap_or_default())).await;
+    let mut follows = options.follow;
+    while follows && !filter.is_full() {
+        // Checked before reading: all that it wrote until its end is then in the text.
+        follows = is_running(runtime, container).await?;
+        let next = runtime.log(container).unwrap_or_default();
+        send(sender, filter.feed(next.strip_prefix(&text[..]).unwrap_or(&next[..]))).await;
+        text = next;
+        if follows {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+    Ok(())
 }
 
 /// A container that has just started may not have its file yet.

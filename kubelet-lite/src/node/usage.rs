@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use base::clock::Clock;
 
 use super::machine;
+use crate::hollow::Hollow;
 use crate::pod::time::{NANOS_PER_SECOND, now_nanos};
 use crate::runtime::{Container, ContainerState, Error, Runtime, Sandbox, SandboxState, Usage};
 
@@ -16,7 +17,7 @@ pub struct Sample {
     /// Nanoseconds since the epoch.
     pub time: i64,
     pub pods: Vec<PodSample>,
-    /// By the id of a sandbox or container, or [`Sample::NODE`]. Simulated pods have none.
+    /// By the id of a sandbox or container, or [`Sample::NODE`].
     pub usage: HashMap<String, Usage>,
 }
 
@@ -62,11 +63,19 @@ impl Sample {
             pods.push(PodSample { sandbox, containers });
         }
         let read = move || {
-            let node = of_machine(&machine::read("/proc/stat"), &machine::read("/proc/meminfo"));
+            // Autoscalers compare the time with that of pods, which follow a test cluster's clock.
+            let (node, time) = match Hollow::of(&*runtime) {
+                Some(hollow) => (hollow.node_usage(), Some(hollow.now())),
+                None => (
+                    of_machine(&machine::read("/proc/stat"), &machine::read("/proc/meminfo")),
+                    None,
+                ),
+            };
             let node = (Self::NODE.to_owned(), node);
             let usage =
                 ids.into_iter().filter_map(|id| runtime.usage(&id).map(|usage| (id, usage)));
-            Self { time: now_nanos(&Clock::default()), pods, usage: usage.chain([node]).collect() }
+            let time = time.unwrap_or_else(|| now_nanos(&Clock::default()));
+            Self { time, pods, usage: usage.chain([node]).collect() }
         };
         tokio::task::spawn_blocking(read)
             .await
@@ -85,7 +94,13 @@ fn of_machine(stat: &str, meminfo: &str) -> Usage {
     let memory_bytes = bytes("MemTotal:").saturating_sub(bytes("MemFree:"));
     let working_set_bytes = memory_bytes.saturating_sub(bytes("Inactive(file):"));
     let rss_bytes = Some(bytes("AnonPages:"));
-    Usage { cpu_nanos: ticks * NANOS_PER_TICK, memory_bytes, working_set_bytes, rss_bytes }
+    Usage {
+        cpu_nanos: ticks * NANOS_PER_TICK,
+        nano_cores: None,
+        memory_bytes,
+        working_set_bytes,
+        rss_bytes,
+    }
 }
 
 #[cfg(test)]
@@ -102,6 +117,7 @@ mod tests {
             usage,
             Usage {
                 cpu_nanos: 150_000_000,
+                nano_cores: None,
                 memory_bytes: 4096,
                 working_set_bytes: 1024,
                 rss_bytes: Some(2048)

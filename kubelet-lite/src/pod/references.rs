@@ -42,6 +42,14 @@ pub type Objects = BTreeSet<(Kind, String)>;
 
 /// The objects that the pod's volumes, variables and pull secrets refer to.
 pub fn referenced_by(pod: &Pod) -> Objects {
+    let mut wanted = read_by_containers(pod);
+    let secrets = pod.spec.image_pull_secrets.iter().filter(|secret| !secret.name.is_empty());
+    wanted.extend(secrets.map(|secret| (Kind::Secret, secret.name.clone())));
+    wanted
+}
+
+/// The objects that the pod's volumes and variables refer to.
+pub fn read_by_containers(pod: &Pod) -> Objects {
     let mut wanted = Objects::new();
     let mut add = |kind: Kind, name: &str| {
         if !name.is_empty() {
@@ -66,7 +74,6 @@ pub fn referenced_by(pod: &Pod) -> Objects {
             source.secret.iter().for_each(|source| add(Kind::Secret, &source.secret_name));
         }
     }
-    pod.spec.image_pull_secrets.iter().for_each(|secret| add(Kind::Secret, &secret.name));
     wanted
 }
 
@@ -209,7 +216,17 @@ impl Subscriptions {
         scope: &Scope,
         pod: &Pod,
     ) -> Result<env::References, NotSynced> {
-        scope.shared.references.subscribe(self, pod.namespace(), referenced_by(pod), &scope.handle);
+        self.read_some(scope, pod, referenced_by(pod)).await
+    }
+
+    /// [`Self::read`] for some of the pod's objects.
+    pub(crate) async fn read_some(
+        &mut self,
+        scope: &Scope,
+        pod: &Pod,
+        wanted: Objects,
+    ) -> Result<env::References, NotSynced> {
+        scope.shared.references.subscribe(self, pod.namespace(), wanted, &scope.handle);
         let mut values = env::References::default();
         for ((kind, name), reference) in &self.0 {
             let mut state = reference.state.clone();

@@ -210,9 +210,12 @@ fn waiting_reason(input: Input<'_>, spec: &Spec) -> State {
     if let Some(waiting_reason) = input.waiting_reasons.get(&spec.name) {
         return State::waiting(waiting_reason.reason, &waiting_reason.message);
     }
-    let has_init = !input.pod.spec.init_containers.is_empty();
-    let reason = if has_init { "PodInitializing" } else { "ContainerCreating" };
-    State::waiting(reason, "")
+    State::waiting(creating(input.pod), "")
+}
+
+/// The reason of a container that waits without a fault.
+pub fn creating(pod: &Pod) -> &'static str {
+    if pod.spec.init_containers.is_empty() { "ContainerCreating" } else { "PodInitializing" }
 }
 
 fn waiting_or_crash_loop(input: Input<'_>, spec: &Spec) -> State {

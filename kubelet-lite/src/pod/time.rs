@@ -59,6 +59,11 @@ pub fn now_nanos(clock: &Clock) -> i64 {
     i64::try_from(clock.now().as_nanosecond()).unwrap_or(i64::MAX)
 }
 
+/// The time so long after `nanos`, or the last one.
+pub fn nanos_after(nanos: i64, span: std::time::Duration) -> i64 {
+    nanos.saturating_add(i64::try_from(span.as_nanos()).unwrap_or(i64::MAX))
+}
+
 /// Waits until [`now_nanos`] has reached `nanos`.
 pub fn sleep_until_nanos(clock: &Clock, nanos: i64) -> impl Future<Output = ()> + Send + '_ {
     let time = jiff::Timestamp::from_nanosecond(nanos.into()).unwrap_or(jiff::Timestamp::MAX);

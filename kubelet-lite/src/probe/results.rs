@@ -42,6 +42,11 @@ impl ProbeResults {
         self.0.entry(id.to_owned()).or_default().insert(kind, good) != Some(good)
     }
 
+    /// Counts a probe as good until it has a result.
+    pub fn assume_success(&mut self, id: &str, kind: Kind) {
+        self.0.entry(id.to_owned()).or_default().entry(kind).or_insert(true);
+    }
+
     pub fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         self.0.retain(|id, _| keep(id));
     }
@@ -66,7 +71,7 @@ impl ProbeResults {
     /// A running container is ready once started and its readiness probe, if any, succeeds.
     pub fn is_ready(&self, id: &str, spec: &Container) -> bool {
         self.is_started(id, spec)
-            && (spec.readiness_probe.is_none() || self.get(id, Kind::Readiness) == Some(true))
+            && self.get(id, Kind::Readiness).unwrap_or(spec.readiness_probe.is_none())
     }
 }
 

@@ -12,17 +12,20 @@ use tokio::sync::watch;
 use super::host::Host;
 use super::simulated::Simulated;
 use super::{Refusal, SandboxError};
+use crate::hollow::Hollow;
 use crate::layout::{Layout, PodName};
+use crate::pod::actual::Actual;
 use crate::pod::shared::Shared;
 use crate::pod::status::PodStatus;
 use crate::pod::types::{Container as Spec, Handler, Pod};
 use crate::pod::worker::Scope;
 use crate::probe::handler::{Outcome, Target};
-use crate::runtime::{Container, ContainerConfig, Runtime, RuntimeKind, Sandbox, SandboxConfig};
+use crate::probe::results::ProbeResults;
+use crate::runtime::{Container, ContainerConfig, Runtime, Sandbox, SandboxConfig};
 
 /// The provider that goes with a runtime.
 pub fn of(runtime: &dyn Runtime) -> &'static dyn Provider {
-    if runtime.kind() == RuntimeKind::Hollow { &Simulated } else { &Host }
+    if Hollow::of(runtime).is_some() { &Simulated } else { &Host }
 }
 
 pub struct Profile {
@@ -40,6 +43,9 @@ pub trait Provider: Send + Sync {
     fn profile(&self) -> Profile;
 
     fn for_pod(&self) -> Box<dyn PodProvider>;
+
+    /// Learns of all pods of the node at once, before the new ones among them get their workers.
+    fn restore(&self, _: &Shared, _: &[Pod]) {}
 
     /// Looks after the machine for as long as it is polled.
     async fn keep_up(&self, _: &Shared, _registered: watch::Receiver<bool>) {}
@@ -81,6 +87,9 @@ pub trait Provider: Send + Sync {
 /// The part for one pod, owned by its worker.
 #[async_trait]
 pub trait PodProvider: Send + Sync {
+    /// Begins a round, before the runtime is read.
+    fn prepare(&mut self, _: &Scope, _: &Pod) {}
+
     /// Provides what the sandbox needs, and describes it.
     async fn sandbox_config(
         &mut self,
@@ -117,6 +126,8 @@ pub trait PodProvider: Send + Sync {
         static NONE: BTreeMap<String, String> = BTreeMap::new();
         &NONE
     }
+
+    fn complete_probes(&self, _: &Pod, _: &Actual, _now: i64, _: &mut ProbeResults) {}
 
     fn complete_status(&self, _: &Scope, _: &Pod, _: &mut PodStatus) {}
 

@@ -1,6 +1,12 @@
 //! Failures to start a sandbox or a container.
 
+use client::EventType::Warning;
+
+use crate::pod::backoff::BackOffs;
 use crate::pod::report::WaitingReason;
+use crate::pod::types::{Container as Spec, Pod};
+use crate::pod::worker::Scope;
+use crate::runtime::Error;
 
 /// The text is the message of an event.
 #[derive(Debug, thiserror::Error)]
@@ -37,6 +43,8 @@ pub struct Refusal {
 
 pub enum Retry {
     Soon,
+    /// At this time, in nanoseconds.
+    At(i64),
     AfterPullBackOff {
         seconds: i64,
     },
@@ -48,5 +56,41 @@ impl Refusal {
     pub fn new(reason: &'static str, message: String) -> Self {
         let event = Some(("Failed", format!("Error: {message}")));
         Self { waiting_reason: WaitingReason { reason, message }, event, retry: Retry::Soon }
+    }
+
+    pub fn of_image(image: &str, error: &Error) -> Self {
+        let Error::InvalidImageName { reason, .. } = error else {
+            let event = Some(("Failed", "Error: ErrImagePull".to_owned()));
+            return Self { event, ..Self::new("ErrImagePull", error.to_string()) };
+        };
+        let message = format!(
+            "Failed to apply default image tag \"{image}\": couldn't parse image name \"{image}\": {reason}"
+        );
+        let event = Some(("InspectFailed", message.clone()));
+        Self { event, ..Self::new("InvalidImageName", message) }
+    }
+
+    /// Reports a failed pull, and counts it in `pulls`.
+    pub fn of_pull(
+        scope: &Scope,
+        pod: &Pod,
+        spec: &Spec,
+        error: &Error,
+        pulls: &mut BackOffs,
+    ) -> Self {
+        let message = format!("Failed to pull image \"{}\": {error}", spec.image);
+        scope.shared.container_event(pod, &spec.name, Warning, "Failed", message);
+        pulls.advance(&spec.name, scope.shared.now());
+        let retry = Retry::AfterPullBackOff { seconds: pulls.delay_seconds(&spec.name) };
+        Self { retry, ..Self::of_image(&spec.image, error) }
+    }
+
+    /// Reports an image that only a pull would provide, against the container's policy.
+    pub fn never_pulled(scope: &Scope, pod: &Pod, spec: &Spec, fault: &str) -> Self {
+        let reason = "ErrImageNeverPull";
+        let message =
+            format!("Container image \"{}\" {fault} with pull policy of Never", spec.image);
+        scope.shared.container_event(pod, &spec.name, Warning, reason, message.clone());
+        Self::new(reason, message)
     }
 }

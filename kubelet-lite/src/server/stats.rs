@@ -37,8 +37,9 @@ pub(super) async fn summary(
 ) -> Result<Json<Value>, Refusal> {
     let node = nodes.addressed(&headers)?;
     let mut now = Arc::new(sample(node).await?);
-    let before = node.samples.baseline(&now);
-    if now.time - before.time < WINDOW.as_nanos() as i64 {
+    let has_rates = now.usage.values().all(|usage| usage.nano_cores.is_some());
+    let before = if has_rates { now.clone() } else { node.samples.baseline(&now) };
+    if !has_rates && now.time - before.time < WINDOW.as_nanos() as i64 {
         tokio::time::sleep(WINDOW).await;
         now = Arc::new(sample(node).await?);
     }
@@ -74,7 +75,7 @@ fn summarize(name: &str, before: &Sample, now: &Sample) -> Value {
         let Some(usage) = now.usage.get(id) else { return fields };
         let spent = usage.cpu_nanos.saturating_sub(before.usage.get(id).unwrap_or(usage).cpu_nanos);
         fields["cpu"] = json!({"time": time, "usageCoreNanoSeconds": usage.cpu_nanos,
-            "usageNanoCores": (spent as f64 / seconds) as u64});
+            "usageNanoCores": usage.nano_cores.unwrap_or((spent as f64 / seconds) as u64)});
         fields["memory"] = json!({"time": time, "usageBytes": usage.memory_bytes,
             "workingSetBytes": usage.working_set_bytes});
         if let Some(bytes) = usage.rss_bytes {

@@ -152,7 +152,7 @@ async fn a_kubelet_that_comes_back_adopts_what_runs_and_ends_what_is_gone() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pod_whose_sandbox_is_lost_gets_another_and_counts_on() {
-    let cluster = Cluster::hollow().await;
+    let cluster = Cluster::with(std::sync::Arc::new(Recorder::new())).await;
     let kubelet = cluster.kubelet().await;
     cluster.pod("web", json!({}), json!({})).await;
     cluster.until_phase("web", "Running").await;

@@ -7,6 +7,7 @@ mod eviction;
 mod extremes;
 mod files;
 mod guards;
+mod hollow;
 mod images;
 mod lifecycle;
 mod logs;

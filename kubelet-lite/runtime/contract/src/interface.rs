@@ -1,5 +1,6 @@
 //! The `Runtime` trait and its plain types. Times are nanoseconds since the epoch, as in CRI.
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
@@ -209,6 +210,8 @@ pub struct Image {
 pub struct Usage {
     /// Processor time since the start.
     pub cpu_nanos: u64,
+    /// The present rate, if the runtime knows it without a second sample.
+    pub nano_cores: Option<u64>,
     pub memory_bytes: u64,
     /// Memory without the file cache that the kernel drops first.
     pub working_set_bytes: u64,
@@ -275,7 +278,7 @@ impl std::fmt::Debug for PullAuth {
 }
 
 #[async_trait]
-pub trait Runtime: Send + Sync + 'static {
+pub trait Runtime: Any + Send + Sync {
     /// One of `Containers`, `Cri` and `Hollow`.
     fn kind(&self) -> RuntimeKind;
 

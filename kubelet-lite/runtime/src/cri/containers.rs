@@ -103,6 +103,7 @@ impl Cri {
         };
         Some(Usage {
             cpu_nanos: sum(|one| one.cpu.nanos)?,
+            nano_cores: None,
             working_set_bytes: sum(|one| one.memory.working_set_bytes)?,
             memory_bytes: sum(|one| one.memory.usage_bytes.or(one.memory.working_set_bytes))?,
             rss_bytes: sum(|one| one.memory.rss_bytes),

@@ -167,7 +167,9 @@ impl Worker {
         self.starts.end_waits(now);
         let start_time = self.admit(&pod, gone, &actual, now);
         self.probers.sync(&pod, gone, &actual);
-        let probe_results = &self.probers.probe_results();
+        let mut probe_results = self.probers.probe_results();
+        self.provider.complete_probes(&pod, &actual, now, &mut probe_results);
+        let probe_results = &probe_results;
         let crashes = self.starts.crashes();
         let input = plan::Input {
             pod: &pod,
@@ -188,7 +190,7 @@ impl Worker {
             return self.retry_release(&pod, "FailedUnprepareDynamicResources", message);
         }
         self.status.send_events(&self.scope, &pod, &plan);
-        let reports = plan.actions.is_empty() || self.scope.shared.provider.profile().reports_steps;
+        let reports = self.scope.shared.provider.profile().reports_steps || self.waits(&plan);
         let published = gone
             || reports && {
                 let want = self.report(&pod, &actual, &plan, probe_results, start_time);
@@ -213,6 +215,19 @@ impl Worker {
         let write = self.status.has_failed().then(|| self.scope.after(RETRY_SECONDS));
         let waits = [self.sandbox.retry_at(), self.starts.next_wake(now), self.resize.retry_at()];
         Next::Sleep([plan.wake, refresh, retry, write].into_iter().chain(waits).flatten().min())
+    }
+
+    /// True if the pod stays as it is for a while: nothing is to do, or something is held up.
+    fn waits(&self, plan: &Plan) -> bool {
+        let is_held_up = |action: &Action| match action {
+            Action::CreateSandbox { .. } => self.sandbox.retry_at().is_some(),
+            Action::StartContainer { name, .. } => self.starts.is_held_up(name),
+            Action::StopContainer { id, .. } => self.stops.is_in_progress(id),
+            Action::StopSandbox { .. }
+            | Action::RemoveContainer { .. }
+            | Action::RemoveSandbox { .. } => false,
+        };
+        plan.actions.is_empty() || plan.actions.iter().any(is_held_up)
     }
 
     fn pause(&self, seconds: i64) -> Next {
@@ -365,6 +380,7 @@ impl Worker {
 
     /// Reads the pod's state in the runtime.
     async fn observe(&mut self, pod: &Pod) -> Result<Actual, runtime::Error> {
+        self.provider.prepare(&self.scope, pod);
         let metrics = &self.scope.shared.metrics;
         let read = self.scope.runtime().pod(pod.uid());
         let (sandboxes, mut containers) = metrics.call("podsandbox_status", read).await?;

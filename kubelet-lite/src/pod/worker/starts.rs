@@ -53,6 +53,11 @@ impl Starts {
         &self.waiting_reasons
     }
 
+    /// True if the container's start waits for a time or for another container's hook.
+    pub fn is_held_up(&self, name: &str) -> bool {
+        self.waits.contains_key(name) || self.hook.is_running()
+    }
+
     /// Allows the attempts that are due by `time`.
     pub fn end_waits(&mut self, time: i64) {
         self.waits.retain(|_, wait| wait.until > time);
@@ -123,6 +128,9 @@ impl Starts {
             Retry::Soon => {
                 let wait = Wait { until: scope.after(RETRY_SECONDS), backs_off_at: None };
                 self.waits.insert(name.to_owned(), wait);
+            }
+            Retry::At(until) => {
+                self.waits.insert(name.to_owned(), Wait { until, backs_off_at: None });
             }
             Retry::AfterPullBackOff { seconds } => {
                 let backs_off_at = Some(scope.after(PULL_ERROR_SHOWN_SECONDS));

@@ -46,6 +46,10 @@ impl Stops {
         }
     }
 
+    pub fn is_in_progress(&self, id: &str) -> bool {
+        self.deadlines.contains_key(id)
+    }
+
     pub fn is_overdue(&self) -> bool {
         self.pod_deadline.is_some_and(|deadline| deadline <= Instant::now())
     }

@@ -13,7 +13,7 @@ use crate::pod::plan;
 use crate::pod::references::Subscriptions;
 use crate::pod::types::{Container as Spec, Pod, PullPolicy};
 use crate::pod::worker::Scope;
-use crate::provider::{Refusal, Retry};
+use crate::provider::Refusal;
 use crate::runtime::{Error, Image};
 
 #[derive(Default)]
@@ -40,7 +40,7 @@ impl Images {
         let present = runtime
             .image_status(&spec.image)
             .await
-            .map_err(|error| image_refusal(&spec.image, &error))?;
+            .map_err(|error| Refusal::of_image(&spec.image, &error))?;
         let credentials = self.credentials(scope, pod, &spec.image).await;
         let is_present = present.is_some();
         let mut usable = present.filter(|_| policy != PullPolicy::Always);
@@ -63,16 +63,7 @@ impl Images {
                     true => "is present, but not for this pod's credentials,",
                     false => "is not present",
                 };
-                let message =
-                    format!("Container image \"{}\" {fault} with pull policy of Never", spec.image);
-                scope.shared.container_event(
-                    pod,
-                    &spec.name,
-                    Warning,
-                    "ErrImageNeverPull",
-                    message.clone(),
-                );
-                Err(Refusal::new("ErrImageNeverPull", message))
+                Err(Refusal::never_pulled(scope, pod, spec, fault))
             }
             (PullPolicy::Always | PullPolicy::IfNotPresent, None) => {
                 self.pull(scope, pod, spec, credentials).await
@@ -121,15 +112,7 @@ impl Images {
                 scope.shared.container_event(pod, &spec.name, Normal, "Pulled", message);
                 Ok(image)
             }
-            Err(error) => {
-                let message = format!("Failed to pull image \"{}\": {error}", spec.image);
-                scope.shared.container_event(pod, &spec.name, Warning, "Failed", message);
-                self.pulls.advance(&spec.name, scope.shared.now());
-                let mut refusal = image_refusal(&spec.image, &error);
-                let seconds = self.pulls.delay_seconds(&spec.name);
-                refusal.retry = Retry::AfterPullBackOff { seconds };
-                Err(refusal)
-            }
+            Err(error) => Err(Refusal::of_pull(scope, pod, spec, &error, &mut self.pulls)),
         }
     }
 
@@ -199,16 +182,4 @@ async fn ending(Scope { shared, handle }: &Scope) {
         let _ = tokio::time::timeout(left, handle.woken()).await;
     }
     handle.wake(); // The worker's loop needs this wake-up too.
-}
-
-fn image_refusal(image: &str, error: &Error) -> Refusal {
-    let Error::InvalidImageName { reason, .. } = error else {
-        let event = Some(("Failed", "Error: ErrImagePull".to_owned()));
-        return Refusal { event, ..Refusal::new("ErrImagePull", error.to_string()) };
-    };
-    let message = format!(
-        "Failed to apply default image tag \"{image}\": couldn't parse image name \"{image}\": {reason}"
-    );
-    let event = Some(("InspectFailed", message.clone()));
-    Refusal { event, ..Refusal::new("InvalidImageName", message) }
 }

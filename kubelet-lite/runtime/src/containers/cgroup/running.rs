@@ -31,7 +31,7 @@ pub(crate) fn usage(group: &str) -> Option<Usage> {
     };
     let working_set_bytes = memory_bytes.saturating_sub(read("memory.stat", inactive)?);
     let rss_bytes = read("memory.stat", if is_unified() { "anon" } else { "total_rss" });
-    Some(Usage { cpu_nanos, memory_bytes, working_set_bytes, rss_bytes })
+    Some(Usage { cpu_nanos, nano_cores: None, memory_bytes, working_set_bytes, rss_bytes })
 }
 
 /// Sets the limits of a pod's group and its children. Changes nothing if a process would be killed for it.

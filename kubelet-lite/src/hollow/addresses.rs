@@ -1,0 +1,54 @@
+//! The addresses of one node's hollow pods.
+
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
+
+/// The network's own address and the gateway's come before it.
+const FIRST: u32 = 2;
+/// Bounds the list of free addresses, whatever a status claims. No node has nearly so many pods.
+const MAX_GAP: u32 = 1 << 16;
+
+/// Allocator for the addresses of one range, the lowest free one first.
+pub struct Addresses {
+    base: u32,
+    size: u32,
+    /// Offsets from `base`.
+    next: u32,
+    returned: BTreeSet<u32>,
+}
+
+impl Addresses {
+    pub fn new(network: Ipv4Addr, prefix: u8) -> Self {
+        let size = 1_u32.checked_shl(32 - u32::from(prefix.min(32))).unwrap_or(u32::MAX);
+        let base = u32::from(network) & !(size.wrapping_sub(1));
+        Self { base, size, next: FIRST, returned: BTreeSet::new() }
+    }
+
+    pub fn take(&mut self) -> Option<Ipv4Addr> {
+        let offset = self.returned.first().copied().unwrap_or(self.next);
+        self.claim(Ipv4Addr::from(self.base.wrapping_add(offset)))
+    }
+
+    /// Takes this very address, if it is in the range and free.
+    pub fn claim(&mut self, address: Ipv4Addr) -> Option<Ipv4Addr> {
+        let offset = u32::from(address).wrapping_sub(self.base);
+        if offset < self.next {
+            return self.returned.remove(&offset).then_some(address);
+        }
+        if offset >= self.size.saturating_sub(1) || offset - self.next > MAX_GAP {
+            return None;
+        }
+        self.returned.extend(self.next..offset);
+        self.next = offset + 1;
+        Some(address)
+    }
+
+    pub fn give_back(&mut self, address: Option<Ipv4Addr>) {
+        self.returned.extend(address.map(|address| u32::from(address).wrapping_sub(self.base)));
+    }
+
+    pub fn give_all_back(&mut self) {
+        self.returned.clear();
+        self.next = FIRST;
+    }
+}

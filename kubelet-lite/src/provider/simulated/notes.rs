@@ -1,0 +1,78 @@
+//! Events that tell what a hollow pod does not do, and the way out.
+
+use client::EventType::{self, Normal, Warning};
+
+use super::node::hollow;
+use crate::hollow::RUN_SECONDS;
+use crate::hollow::annotations::Fault;
+use crate::pod::types::Pod;
+use crate::pod::worker::Scope;
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Note {
+    /// The pod is meant to end, and nothing ends it.
+    Endless,
+    HelmHook,
+    /// It waits for an object, which a real pod may have been meant to create.
+    Missing,
+    /// With the name of the container.
+    Unready(String),
+    Annotation(Fault),
+}
+
+/// The notes that a pod has had.
+#[derive(Default)]
+pub struct Notes(Vec<Note>);
+
+impl Notes {
+    /// Sends the event, unless the pod has had it or is past caring.
+    pub fn tell(&mut self, scope: &Scope, pod: &Pod, note: Note) {
+        if self.0.contains(&note) || scope.handle.is_ending() || pod.status.is_terminal() {
+            return;
+        }
+        let (kind, reason, message) = event(scope, pod, &note);
+        scope.shared.event(pod, kind, reason, message);
+        self.0.push(note);
+    }
+}
+
+fn event(scope: &Scope, pod: &Pod, note: &Note) -> (EventType, &'static str, String) {
+    let has_rules = hollow(&scope.shared).rules().is_some();
+    let rule = |effect: &str| {
+        // The names of a Job's or Deployment's pods end in random letters.
+        let prefix = pod.metadata.generate_name.as_ref();
+        let name = prefix.map_or_else(|| pod.name().to_owned(), |prefix| format!("{prefix}*"));
+        format!("the pod rule {{name: \"{name}\", {effect}}} (coracle test rules set)")
+    };
+    let simulated = |message: String| (Normal, "Simulated", message);
+    match note {
+        Note::Endless => {
+            let way = match has_rules {
+                true => rule("exit: {code: 0}"),
+                false => format!("the annotation {RUN_SECONDS}: \"0\""),
+            };
+            simulated(format!("No process runs, so this pod never ends by itself; {way} ends it"))
+        }
+        Note::HelmHook => simulated(
+            "No process runs: this Helm hook succeeds at once, and creates nothing".to_owned(),
+        ),
+        Note::Missing => {
+            let way = match has_rules {
+                true => {
+                    format!(", or let {} start the pod without it", rule("ignoreMissing: true"))
+                }
+                false => String::new(),
+            };
+            simulated(format!(
+                "No process runs in this cluster: if a hook or an operator in a pod is to create the \
+                 missing object, create it yourself{way}"
+            ))
+        }
+        Note::Unready(name) => {
+            let message =
+                format!("Readiness probe failed: a pod rule keeps container {name} unready");
+            (Warning, "Unhealthy", message)
+        }
+        Note::Annotation(fault) => (Warning, "InvalidAnnotation", fault.to_string()),
+    }
+}
