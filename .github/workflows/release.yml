@@ -39,6 +39,19 @@ jobs:
         run: |
           sudo sysctl --ignore kernel.apparmor_restrict_unprivileged_userns=0
           sudo env "PATH=$PATH" tools/packaging/first-pod target/packages
+      - uses: ./kits/action
+        with:
+          base: target/packages
+      - name: Start a test cluster from the action's program, the wheel and the npm packages
+        run: |
+          coracle run -- true
+          unset CORACLE
+          cd "$(mktemp -d)"
+          python3 -m venv venv
+          venv/bin/pip install --no-index "$GITHUB_WORKSPACE"/target/packages/*.whl
+          PATH=/nowhere venv/bin/python -c 'import coracle_kube; coracle_kube.Cluster().stop()'
+          npm install --offline --prefix . "$GITHUB_WORKSPACE"/target/packages/*.tgz
+          PATH=/nowhere "$(command -v node)" -e 'require("coracle-kube").start().then((cluster) => cluster.stop())'
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.target }}

@@ -1,0 +1,49 @@
+"""The fixtures and the marker that pytest loads when this package is installed."""
+
+from collections.abc import Generator, Iterator
+from dataclasses import replace
+
+import pytest
+
+from .cluster import Cluster, Options
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "coracle(**options): changes coracle_options for the fixture coracle")
+
+
+@pytest.fixture(scope="session")
+def coracle_options() -> Options:
+    """The options of all clusters. Override this fixture in conftest.py."""
+    return Options()
+
+
+@pytest.fixture
+def coracle(
+    request: pytest.FixtureRequest, coracle_options: Options, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Cluster]:
+    """A cluster for this test alone. KUBECONFIG names it meanwhile."""
+    for marker in reversed(list(request.node.iter_markers("coracle"))):
+        if marker.args:
+            raise TypeError("the marker coracle takes keywords only, as in coracle(nodes=2)")
+        coracle_options = replace(coracle_options, **marker.kwargs)
+    with Cluster(coracle_options) as cluster:
+        monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+        yield cluster
+
+
+@pytest.fixture(scope="session")
+def coracle_session(coracle_options: Options) -> Iterator[Cluster]:
+    """One cluster for all tests of this process. KUBECONFIG stays as it is."""
+    with Cluster(coracle_options) as cluster:
+        yield cluster
+
+
+# The old form of a wrapper, since a plug-in that an older pytest cannot load would break all of its runs.
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """Adds the logs of a test's clusters to the output that pytest shows if the test fails."""
+    yield
+    for name, value in getattr(item, "funcargs", {}).items():
+        if isinstance(value, Cluster):
+            item.add_report_section("call", f"log of {name}", value.log())
