@@ -40,6 +40,7 @@ pub mod logging;
 #[cfg(feature = "node")]
 mod node;
 pub mod node_name;
+mod node_removal;
 mod reserve;
 #[cfg(feature = "node")]
 pub mod server;

@@ -24,6 +24,8 @@ pub struct Config {
     pub disabled: Vec<&'static str>,
     /// The built-in provisioner. `None` leaves all provisioning to others.
     pub local_volumes: Option<crate::LocalVolumes>,
+    /// True if the pods are hollow, so that volumes, load balancers and Helm's hooks are simulated too.
+    pub has_hollow_pods: bool,
     /// Key that signs the tokens in Secrets. `None` asks the API server for them.
     pub token_keys: Option<certs::LiveTokenKeys>,
     pub metrics: Option<crate::Metrics>,
@@ -39,6 +41,7 @@ impl Config {
             cluster_cidr: watch::Sender::default(),
             timings: Timings::default(),
             local_volumes: None,
+            has_hollow_pods: false,
             disabled: Vec::new(),
             token_keys: None,
             metrics: None,

@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::objects::{ReplicaSet, ReplicationController};
 use crate::{
     attach_detach, autoscaler, bootstrap_token, certificates, cron_job, daemon_set, deployment,
-    disruption, endpoints, garbage_collector, job, namespace, node_ipam, node_lifecycle,
+    disruption, endpoints, garbage_collector, hollow, job, namespace, node_ipam, node_lifecycle,
     pod_certificate, pod_gc, policy_status, replicaset, resource_claim, resource_quota,
     role_aggregation, root_ca, service_account, service_cidr, stateful_set, storage_migration,
     storage_protection, token_secret, volume,
@@ -76,6 +76,7 @@ pub const CONTROLLERS: &[(&str, Start)] = &[
     ("local-path", |context, config| {
         task(volume::run_local(context, config.local_volumes.clone()?))
     }),
+    ("hollow", |context, config| task(config.has_hollow_pods.then(|| hollow::run(context))?)),
 ];
 
 /// The controllers that `--controllers` leaves out: `*` is all, `name` adds one, `-name` removes it.

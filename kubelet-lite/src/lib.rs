@@ -27,7 +27,7 @@ pub use config::{ClusterDns, KubeletConfig};
 pub use kubelet::{Kubelet, NodeHandle};
 pub use runtime::RuntimeKind;
 pub use runtime_contract as runtime;
-pub use server::{KubeletServer, Nodes};
+pub use server::{KubeletServer, LiveNodes, Nodes};
 pub use static_pods::built_in;
 pub use static_pods::manifest::StaticPods;
 #[doc(hidden)] // For the fuzz targets.

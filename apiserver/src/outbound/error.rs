@@ -14,6 +14,11 @@ pub enum Error {
     NoPort { name: String, port: u16 },
     #[error("no endpoints available for service {0:?}")]
     NoEndpoints(String),
+    #[error(
+        "the pods of service {0:?} are simulated, and answer nothing: delete the webhook configuration or \
+         APIService that names it, or give the webhook the URL of a server that runs"
+    )]
+    Simulated(String),
     #[error("{}", base::error::chain(.0))]
     Client(http_client::Error),
     #[error("cannot build the request: {0}")]

@@ -50,8 +50,13 @@ impl ServicePort {
         let slices = self.slices(registry);
         let ready: Vec<_> =
             slices.iter().flat_map(|slice| ready(slice, text(port, "name"))).collect();
-        let chosen = ready.choose(&mut rand::rng()).map(|(host, port)| ((*host).to_owned(), *port));
-        chosen.ok_or_else(|| Error::NoEndpoints(self.name.clone()))
+        let chosen = ready.choose(&mut rand::rng());
+        let (host, port, node) = chosen.ok_or_else(|| Error::NoEndpoints(self.name.clone()))?;
+        // Whoever has that address on the host's network is not the pod.
+        if is_hollow(registry, node) {
+            return Err(Error::Simulated(self.name.clone()));
+        }
+        Ok(((*host).to_owned(), *port))
     }
 
     pub fn slices(&self, registry: &Registry) -> Vec<Value> {
@@ -66,14 +71,28 @@ impl ServicePort {
     }
 }
 
-/// The ready endpoints of an EndpointSlice for a named port.
-fn ready<'a>(slice: &'a Value, port_name: &str) -> Vec<(&'a str, u16)> {
+fn is_hollow(registry: &Registry, node: &str) -> bool {
+    let Some(kind) = registry.resource("", "nodes") else { return false };
+    let node = kind.cache.get(&kind.suffix("", node)).and_then(|entry| entry.shared_object());
+    node.is_some_and(|node| {
+        text(&node, "status.nodeInfo.containerRuntimeVersion").starts_with("hollow:")
+    })
+}
+
+/// Address, port and node of the ready endpoints of an EndpointSlice for a named port.
+fn ready<'a>(slice: &'a Value, port_name: &str) -> Vec<(&'a str, u16, &'a str)> {
     let port = items(slice, "ports").iter().find(|port| text(port, "name") == port_name);
     let port = port.and_then(|port| u16::try_from(number(port, "port")).ok());
     items(slice, "endpoints")
         .iter()
         .filter(|endpoint| at(endpoint, "conditions.ready") != Some(&Value::Bool(false)))
-        .filter_map(|endpoint| Some((items(endpoint, "addresses").first()?.as_str()?, port?)))
+        .filter_map(|endpoint| {
+            Some((
+                items(endpoint, "addresses").first()?.as_str()?,
+                port?,
+                text(endpoint, "nodeName"),
+            ))
+        })
         .collect()
 }
 
@@ -90,7 +109,7 @@ mod tests {
                 {"addresses": ["192.0.2.2"]},
             ],
         });
-        assert_eq!(ready(&slice, "hook"), [("192.0.2.2", 9443)]);
+        assert_eq!(ready(&slice, "hook"), [("192.0.2.2", 9443, "")]);
         assert_eq!(ready(&slice, "other"), []);
     }
 }

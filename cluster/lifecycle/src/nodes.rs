@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use ipnet::Ipv4Net;
+use objects::validation::names;
 use serde::{Deserialize, Serialize};
 
 use crate::choice::LocalCluster;
@@ -106,5 +107,14 @@ impl Roster {
 
     pub fn names(&self) -> Vec<String> {
         self.neighbours.iter().map(|neighbour| neighbour.name.clone()).collect()
+    }
+}
+
+/// Parser of `KEY=VALUE`, for clap.
+pub fn label(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("a label such as tier=gold is expected")?;
+    match [names::qualified_name(key), names::label_value(value)].concat().first() {
+        Some(fault) => Err(fault.clone()),
+        None => Ok((key.to_owned(), value.to_owned())),
     }
 }

@@ -1,5 +1,6 @@
 //! The controllers, the scheduler and the nodes of a level. A reset stops them and starts them afresh.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -15,7 +16,7 @@ use crate::supervisor::{Stage, Supervisor};
 
 const CLEANUP_CONTROLLERS: [&str; 2] = ["garbage-collector", "namespace"];
 /// A check reads the cache in this process and takes microseconds.
-const CHECK_INTERVAL: Duration = Duration::from_millis(2);
+pub const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 /// Longer than any start on a busy machine.
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -24,7 +25,7 @@ pub struct Components {
     supervisor: Supervisor,
     connector: Connector,
     controllers: controller_manager::Config,
-    nodes: Option<Nodes>,
+    nodes: Option<Arc<Nodes>>,
     running: Mutex<Option<Stage>>,
 }
 
@@ -33,7 +34,7 @@ impl Components {
         setup: &Setup,
         supervisor: &Supervisor,
         connector: &Connector,
-        nodes: Option<Nodes>,
+        nodes: Option<Arc<Nodes>>,
     ) -> anyhow::Result<Self> {
         let mut controllers = controller_manager::Config::new(connector.clone());
         if setup.level == Level::Cleanup {
@@ -44,6 +45,7 @@ impl Components {
         // There is no second API server that would have to learn of the deletion.
         controllers.timings.namespace_deletion_delay = Duration::ZERO;
         controllers.clock = setup.clock.clone();
+        controllers.has_hollow_pods = nodes.is_some();
         controllers.root_ca = setup.root_ca.clone().map(|pem| watch::channel(pem).1);
         controllers.signing.clone_from(&setup.signing);
         Ok(Self {
@@ -76,10 +78,9 @@ impl Components {
         *self.running.lock().await = Some(stage);
         let Some(nodes) = &self.nodes else { return Ok(()) };
         nodes.start().await?;
-        let admin = admin(&self.connector);
-        let accounts: Api<ServiceAccount> = Api::namespaced(admin.clone(), "default");
+        let accounts: Api<ServiceAccount> = Api::namespaced(admin(&self.connector), "default");
         let ready = async {
-            while accounts.get("default").await.is_err() || !nodes.are_ready(&admin).await {
+            while accounts.get("default").await.is_err() || !nodes.are_ready().await {
                 tokio::time::sleep(CHECK_INTERVAL).await;
             }
         };

@@ -7,17 +7,19 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use apiserver::ApiServer;
+use apiserver::intercept::Interception;
 use axum::Router;
 use base::clock::Clock;
 use jiff::SignedDuration;
 use serde_json::Value;
 use testing::faults::Faults;
-use testing::report::Activity;
+use testing::report::{Activity, Recorder};
 use testing::rules::RuleBook;
 
 use super::Level;
 use super::components::Components;
-use super::nodes::{KubeletTls, Nodes};
+use super::kubelet_tls::KubeletTls;
+use super::nodes::Nodes;
 use crate::exit::Usage;
 use crate::supervisor::Supervisor;
 
@@ -67,6 +69,7 @@ pub struct Controls {
 pub struct Running {
     /// The API with the controls, for `ApiServer::serve_router`.
     pub router: Router,
+    pub recorder: Recorder,
     components: Arc<Components>,
 }
 
@@ -76,6 +79,7 @@ impl Controls {
         let kubelet_tls = (setup.level == Level::Cluster).then(KubeletTls::generate).transpose()?;
         if let Some(tls) = &kubelet_tls {
             config.kubelet_client_tls = Some(tls.client.clone());
+            config.resource_metrics = true;
         }
         config.sources = Arc::new(apiserver::SystemSources(setup.clock.clone()));
         Ok(Self { setup, kubelet_tls, activity: Activity::default() })
@@ -89,20 +93,29 @@ impl Controls {
     ) -> anyhow::Result<Running> {
         let Self { setup, kubelet_tls, activity } = self;
         let connector = client::connector(apiserver.router());
-        let nodes = kubelet_tls.map(|tls| Nodes::new(&setup, supervisor, &connector, tls));
-        let components = Arc::new(Components::new(&setup, supervisor, &connector, nodes)?);
+        let nodes =
+            kubelet_tls.map(|tls| Arc::new(Nodes::new(&setup, supervisor, &connector, tls)));
+        let components = Arc::new(Components::new(&setup, supervisor, &connector, nodes.clone())?);
 
         let mut rules = RuleBook::default();
+        testing::pods::add_to(&mut rules, nodes.as_ref().map(|nodes| nodes.rules.clone()));
         setup.faults.add_to(&mut rules);
         if let Some(document) = &setup.rules {
             rules.set(document).map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
         }
-        let routes =
+        let mut routes =
             vec![Arc::new(rules).routes(), testing::clock::routes(&setup.clock, &activity)];
+        routes.extend(nodes.map(|nodes| testing::nodes::routes(nodes)));
 
         components.start().await.context("cannot start the cluster's components")?;
+        // Only now, so that the record leaves out the start, and the start does not pay for it.
+        let recorder = Recorder::new(activity);
+        setup.faults.report_to(&recorder);
+        let (injector, observer) = (setup.faults.clone(), Arc::new(recorder.clone()));
+        apiserver.intercept(Interception { injector, observer });
+        routes.push(recorder.routes());
         let router = apiserver.router_with_controls(testing::route::mount(routes));
-        Ok(Running { router, components })
+        Ok(Running { router, recorder, components })
     }
 }
 

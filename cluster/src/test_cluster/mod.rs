@@ -4,6 +4,8 @@
 
 mod components;
 mod controls;
+mod hollow_node;
+mod kubelet_tls;
 mod nodes;
 mod options;
 

@@ -14,7 +14,7 @@ use super::nodes::Nodes;
 use super::pki::{Pki, PkiConfig};
 use super::role::Role;
 use super::tls::Tls;
-use super::workloads::install_class;
+use super::workloads::{install_class, simulate_add_ons};
 use super::{Options, service_ranges};
 use crate::host::rootless;
 use crate::host::signals::Signals;
@@ -84,6 +84,9 @@ impl Role for Alone<'_> {
         stage: &Stage,
     ) -> anyhow::Result<()> {
         super::former_nodes::remove(stage, cluster, nodes);
+        if nodes.are_hollow() {
+            simulate_add_ons(stage, options, cluster).await?;
+        }
         if nodes.run_containers() {
             super::cluster_info::start(stage, cluster, self.data_dir.pki().join("ca.crt"));
         }

@@ -7,8 +7,8 @@ use objects::fields::text;
 use serde_json::Value;
 
 use super::control_plane::ControlPlane;
-use super::neighbours::delete_objects;
 use super::nodes::Nodes;
+use crate::node_removal::delete_objects;
 use crate::supervisor::Stage;
 
 pub fn remove(stage: &Stage, cluster: &ControlPlane, nodes: &Nodes) {

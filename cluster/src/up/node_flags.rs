@@ -7,8 +7,8 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::num::NonZeroU16;
 use std::path::{Component, Path, PathBuf};
 
+use lifecycle::nodes::label;
 use network::Protocol;
-use objects::validation::names;
 
 use crate::exit::Usage;
 
@@ -97,15 +97,6 @@ fn at_node(text: &str) -> Result<(&str, Option<u32>), String> {
             Ok(number @ 1..) => Ok((rest, Some(number))),
             _ => Err(format!("@{node}: the number of a node is expected, 1 for the first")),
         },
-    }
-}
-
-/// Parser of `KEY=VALUE`, for clap.
-pub fn label(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or("a label such as tier=gold is expected")?;
-    match [names::qualified_name(key), names::label_value(value)].concat().first() {
-        Some(fault) => Err(fault.clone()),
-        None => Ok((key.to_owned(), value.to_owned())),
     }
 }
 

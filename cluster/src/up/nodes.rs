@@ -203,6 +203,10 @@ impl Nodes {
         is_automatic && !self.are_real
     }
 
+    pub fn are_hollow(&self) -> bool {
+        !self.are_real && !self.names.is_empty()
+    }
+
     pub fn run_containers(&self) -> bool {
         self.are_real
     }

@@ -4,7 +4,9 @@ use controller_manager::LocalVolumes;
 use tokio_util::sync::CancellationToken;
 
 use super::Options;
+use super::control_plane::ControlPlane;
 use super::directory::DataDir;
+use crate::supervisor::Stage;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Workloads {
@@ -43,4 +45,28 @@ pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: Can
         tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");
         break;
     }
+}
+
+/// Starts the controller `hollow` apart from the others, which start before it is known whether this host can
+/// run containers.
+pub async fn simulate_add_ons(
+    stage: &Stage,
+    options: &Options,
+    cluster: &ControlPlane,
+) -> anyhow::Result<()> {
+    if options.workloads.no_controller_manager {
+        return Ok(());
+    }
+    if !options.workloads.no_local_volumes
+        && let Err(error) = controller_manager::install_hollow_class(&cluster.admin()).await
+    {
+        let error = base::error::chain(&error);
+        tracing::warn!(%error, "cannot create the StorageClass; the next start tries again");
+    }
+    let mut config = controller_manager::Config::new(cluster.connector.clone());
+    config.has_hollow_pods = true;
+    config.disabled =
+        controller_manager::unselected(&["hollow".to_owned()]).map_err(anyhow::Error::msg)?;
+    stage.part("hollow", config, controller_manager::run);
+    Ok(())
 }

@@ -20,6 +20,13 @@ enum TestCommand {
     /// Set, show and clear the rules for pods and faults
     #[command(subcommand)]
     Rules(crate::rules::RulesCommand),
+    /// Add, stop, start and remove hollow nodes
+    #[command(subcommand)]
+    Node(crate::nodes::NodeCommand),
+    /// Report what clients did: requests, denials, loops, changes, and the role that they need
+    Report(crate::report::ReportCommand),
+    /// Wait until no client or controller makes requests
+    Quiet(crate::report::QuietCommand),
     /// Show the cluster's time, or advance it
     Clock(crate::clock::ClockArguments),
 }
@@ -28,6 +35,9 @@ pub fn run(arguments: &TestArguments) -> anyhow::Result<()> {
     let client = ControlClient::open(&arguments.kubeconfig()?)?;
     match &arguments.command {
         TestCommand::Rules(command) => command.run(&client),
+        TestCommand::Node(command) => command.run(&client),
+        TestCommand::Report(command) => command.run(&client),
+        TestCommand::Quiet(command) => command.run(&client),
         TestCommand::Clock(arguments) => arguments.run(&client),
     }
 }

@@ -4,6 +4,8 @@ pub mod clock;
 mod command;
 mod control_client;
 pub mod faults;
+pub mod nodes;
+pub mod pods;
 pub mod report;
 pub mod route;
 pub mod rules;

@@ -8,19 +8,18 @@ use std::path::{Path, PathBuf};
 use client::light::{Claim, Node, StorageClass, Volume};
 use client::local_volume::{self, HOLDS_VOLUMES, PREFIX, Step};
 use kube::Client;
-use kube::api::Patch;
+use kube::api::{DeleteParams, Patch};
 use serde_json::{Value, json};
 use tokio::fs;
 
 use super::plan::{DEFAULT_CLASS, is_default};
-use super::{PROVISIONED_BY, PROVISIONER, orders};
+use super::{CLASS, PROVISIONED_BY, PROVISIONER, hollow, orders};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 
 const NAME: &str = "coracle.io/local-path";
-const CLASS: &str = "standard";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Keeps a volume that is deleted before its claim until its directory is removed.
@@ -37,10 +36,17 @@ pub struct LocalVolumes {
 
 impl LocalVolumes {
     /// Creates the StorageClass, as the default unless there is one. An existing one follows the
-    /// node's name.
+    /// node's name, and one from a start with hollow pods is replaced.
     pub async fn install_class(&self, admin: &Client) -> Result<()> {
         let objects = Collection::of::<StorageClass>(admin, "");
-        let classes: Vec<StorageClass> = objects.list().await?;
+        let mut classes: Vec<StorageClass> = objects.list().await?;
+        let hollow = classes
+            .iter()
+            .position(|class| class.name() == CLASS && class.provisioner == hollow::NAME);
+        if let Some(index) = hollow {
+            objects.delete(CLASS, &DeleteParams::default()).await?;
+            classes.remove(index);
+        }
         let nodes = json!([
             {"matchLabelExpressions": [{"key": HOSTNAME, "values": [self.node]}]},
             {"matchLabelExpressions": [{"key": HOLDS_VOLUMES, "values": ["true"]}]},

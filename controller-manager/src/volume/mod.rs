@@ -1,10 +1,11 @@
 //! PersistentVolumes and their claims: binding, release, and the claims of ephemeral volumes.
 //!
 //! Volumes are created and deleted by provisioners, which find their work by annotations. `local`
-//! is one of them and has no other privileges.
+//! and `hollow` are two of them and have no other privileges.
 
 mod binder;
 mod ephemeral;
+mod hollow;
 mod local;
 mod orders;
 mod plan;
@@ -13,10 +14,13 @@ mod unowned;
 
 pub use binder::run as run_binder;
 pub use ephemeral::run as run_ephemeral;
+pub use hollow::{install_class as install_hollow_class, run as run_hollow};
 pub use local::{LocalVolumes, run as run_local};
 
 const ACCOUNT: &str = "persistent-volume-binder";
 const SOURCE: &str = "persistentvolume-controller";
+/// The StorageClass of the built-in provisioners.
+const CLASS: &str = "standard";
 
 /// Annotation of a claim: the provisioner that is asked for a volume.
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";

@@ -20,7 +20,7 @@ use sha2::{Digest, Sha256};
 use tokio::sync::Semaphore;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-use super::{Nodes, Refusal};
+use super::{LiveNodes, Refusal};
 use crate::kubelet::NodeHandle;
 use crate::rest;
 
@@ -59,7 +59,7 @@ struct User {
 }
 
 pub struct Access {
-    nodes: Nodes,
+    nodes: LiveNodes,
     /// By the hash of the review, so that no token is kept.
     answers: Mutex<HashMap<[u8; 32], (Instant, Answer)>>,
     reviews: Semaphore,
@@ -96,7 +96,11 @@ pub async fn guard(
     if let Some(user) = user {
         let (verb, subresources) = attributes(request.method(), request.uri().path());
         // The server answers for the pods of all its nodes, so the right is needed for each.
-        for node in access.nodes.iter() {
+        let nodes = access.nodes.get();
+        if nodes.iter().next().is_none() {
+            return Err((StatusCode::FORBIDDEN, "Forbidden: no node can ask the API".to_owned()));
+        }
+        for node in nodes.iter() {
             access.authorize(node, &user, verb, subresources).await?;
         }
     }
@@ -104,7 +108,7 @@ pub async fn guard(
 }
 
 impl Access {
-    pub fn new(nodes: Nodes) -> Self {
+    pub fn new(nodes: LiveNodes) -> Self {
         Self { nodes, answers: Mutex::default(), reviews: Semaphore::new(MAX_REVIEWS) }
     }
 
@@ -113,7 +117,8 @@ impl Access {
             headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
         if let Some((_, token)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"))
         {
-            let node = self.nodes.addressed(headers)?;
+            let nodes = self.nodes.get();
+            let node = nodes.addressed(headers)?;
             let status =
                 self.review(node, "authentication", "TokenReview", json!({"token": token})).await?;
             if status.authenticated {

@@ -12,7 +12,7 @@ mod stats;
 mod streams;
 mod system_logs;
 
-pub use routes::{Nodes, router};
+pub use routes::{LiveNodes, Nodes, router};
 pub use serve::KubeletServer;
 
 /// An error response: plain text, as upstream's.

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use axum::Router;
+use axum::extract::FromRef;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{any, get};
+use tokio::sync::watch;
 
 use super::{Refusal, configz, logs, metrics, pods, stats, streams, system_logs};
 use crate::kubelet::NodeHandle;
@@ -14,6 +16,32 @@ use crate::pod::handle::Handle;
 /// The nodes that one server serves.
 #[derive(Clone)]
 pub struct Nodes(Arc<[NodeHandle]>);
+
+/// Nodes that can be replaced while the server runs. Each request sees one set.
+#[derive(Clone)]
+pub struct LiveNodes(watch::Sender<Nodes>);
+
+impl LiveNodes {
+    pub fn get(&self) -> Nodes {
+        self.0.borrow().clone()
+    }
+
+    pub fn set(&self, nodes: Nodes) {
+        self.0.send_replace(nodes);
+    }
+}
+
+impl From<Nodes> for LiveNodes {
+    fn from(nodes: Nodes) -> Self {
+        Self(watch::Sender::new(nodes))
+    }
+}
+
+impl FromRef<LiveNodes> for Nodes {
+    fn from_ref(live: &LiveNodes) -> Self {
+        live.get()
+    }
+}
 
 impl Nodes {
     pub fn new(nodes: Vec<NodeHandle>) -> Self {
@@ -37,7 +65,8 @@ impl Nodes {
     }
 }
 
-pub fn router(nodes: Nodes) -> Router {
+pub fn router(nodes: impl Into<LiveNodes>) -> Router {
+    let nodes: LiveNodes = nodes.into();
     let command = get(streams::command).post(streams::command);
     let port_forward = get(streams::port_forward).post(streams::port_forward);
     Router::new()

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use tower::util::MapRequest;
 use tracing::Instrument;
 
-use super::{Nodes, access, router};
+use super::{LiveNodes, access, router};
 
 const LIMITS: Limits = Limits {
     // The apiserver is the main client, with a connection per log reader.
@@ -36,9 +36,10 @@ impl KubeletServer {
     pub async fn serve(
         listener: TcpListener,
         tls: impl Into<LiveServer>,
-        nodes: Nodes,
+        nodes: impl Into<LiveNodes>,
         cancel: CancellationToken,
     ) {
+        let nodes: LiveNodes = nodes.into();
         let access = Arc::new(access::Access::new(nodes.clone()));
         let service =
             router(nodes).layer(from_fn_with_state(access, access::guard)).layer(from_fn(in_span));

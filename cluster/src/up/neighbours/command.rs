@@ -5,7 +5,6 @@ use lifecycle::choice::{ClusterChoice, Intent, LocalCluster};
 use lifecycle::output::{self, OutputFlag};
 
 use super::control::{Connection, Request};
-use crate::up::node_flags::label;
 
 /// Arguments of `coracle node`. Its help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -21,7 +20,7 @@ enum NodeCommand {
     /// Add a node to the running cluster, and wait until it is ready
     Add {
         /// Label of the node; may be repeated
-        #[arg(long, alias = "node-label", value_name = "KEY=VALUE", value_parser = label)]
+        #[arg(long, alias = "node-label", value_name = "KEY=VALUE", value_parser = lifecycle::nodes::label)]
         label: Vec<(String, String)>,
     },
     /// List the nodes that this host runs

@@ -13,4 +13,4 @@ mod running;
 
 pub(super) use self::control::start;
 pub(super) use self::neighbourhood::Neighbourhood;
-pub(super) use self::running::{Neighbours, delete_objects};
+pub(super) use self::running::Neighbours;

@@ -7,8 +7,6 @@ use std::sync::Arc;
 
 use anyhow::{Context, bail};
 use certs::LiveServer;
-use client::light::Pod;
-use kube::api::{Api, ListParams};
 use kubelet_lite::layout::Layout;
 use kubelet_lite::pod::time::Time;
 use kubelet_lite::rest::{self, PatchKind};
@@ -22,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::neighbourhood::Neighbourhood;
 use super::places;
+use crate::node_removal::{delete_objects, unless_gone};
 use crate::supervisor::{Stage, Supervisor};
 use crate::up::kubelets::Launcher;
 use crate::up::published::PublishedPorts;
@@ -202,22 +201,4 @@ enum Stopped {
 async fn unmount(directory: &Path) -> anyhow::Result<()> {
     let layout = Layout::new(directory);
     unmount_all(&layout).await.context("cannot unmount all volumes of pods")
-}
-
-/// The Node goes first, so that no pod is made for it again. Its pods would otherwise wait for their collector.
-pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()> {
-    let at_once = json!({"gracePeriodSeconds": 0});
-    unless_gone(rest::delete(admin, &format!("/api/v1/nodes/{name}"), &at_once).await)?;
-    let bound = ListParams::default().fields(&format!("spec.nodeName={name}"));
-    for pod in Api::<Pod>::all(admin.clone()).list(&bound).await?.items {
-        let [namespace, name] =
-            [pod.metadata.namespace, pod.metadata.name].map(Option::unwrap_or_default);
-        let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
-        unless_gone(rest::delete(admin, &path, &at_once).await)?;
-    }
-    Ok(())
-}
-
-fn unless_gone(result: kube::Result<()>) -> kube::Result<()> {
-    result.or_else(|error| if rest::is_not_found(&error) { Ok(()) } else { Err(error) })
 }

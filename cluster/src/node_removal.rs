@@ -1,0 +1,24 @@
+//! The deletion of a Node with its pods.
+
+use client::light::Pod;
+use kube::api::{Api, ListParams};
+use kubelet_lite::rest;
+use serde_json::json;
+
+/// The Node goes first, so that no pod is made for it again. Its pods would otherwise wait for their collector.
+pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()> {
+    let at_once = json!({"gracePeriodSeconds": 0});
+    unless_gone(rest::delete(admin, &format!("/api/v1/nodes/{name}"), &at_once).await)?;
+    let bound = ListParams::default().fields(&format!("spec.nodeName={name}"));
+    for pod in Api::<Pod>::all(admin.clone()).list(&bound).await?.items {
+        let [namespace, name] =
+            [pod.metadata.namespace, pod.metadata.name].map(Option::unwrap_or_default);
+        let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
+        unless_gone(rest::delete(admin, &path, &at_once).await)?;
+    }
+    Ok(())
+}
+
+pub fn unless_gone(result: kube::Result<()>) -> kube::Result<()> {
+    result.or_else(|error| if rest::is_not_found(&error) { Ok(()) } else { Err(error) })
+}
