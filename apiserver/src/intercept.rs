@@ -140,8 +140,8 @@ pub struct Exchange {
     pub checks: Vec<Check>,
     /// True if authorization refused the request.
     pub is_denied: bool,
-    /// True if the status is that of an injected fault.
-    pub is_injected: bool,
+    /// The texts of [`note_fault`].
+    pub faults: Vec<String>,
     /// True for an update, patch or delete that succeeded, was no dry run, and stored nothing.
     pub changed_nothing: bool,
     /// Several for a `deletecollection`. A request whose answer was lost has its writes too.
@@ -164,6 +164,7 @@ impl Drop for Recording {
             writes: std::mem::take(&mut exchange.writes),
             message: std::mem::take(&mut exchange.message),
             checks: std::mem::take(&mut exchange.checks),
+            faults: std::mem::take(&mut exchange.faults),
             took: self.begun.elapsed(),
             ..*exchange
         });
@@ -188,7 +189,7 @@ pub(crate) async fn observe<B>(
         message: String::new(),
         checks: Vec::new(),
         is_denied: false,
-        is_injected: false,
+        faults: Vec::new(),
         changed_nothing: false,
         writes: Vec::new(),
     });
@@ -208,6 +209,11 @@ pub(crate) fn note<T>(change: impl FnOnce(&mut Exchange) -> T) -> Option<T> {
         change(&mut recording.exchange.lock().unwrap_or_else(PoisonError::into_inner))
     };
     RECORDING.try_with(locked).ok()
+}
+
+/// Adds the description of a fault to the record of the running request.
+pub fn note_fault(description: String) {
+    note(|exchange| exchange.faults.push(description));
 }
 
 /// Adds a [`Check`] to the record of the running request.

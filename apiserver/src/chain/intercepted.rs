@@ -52,7 +52,6 @@ pub async fn serve(mut call: Call, warnings: &mut Vec<String>) -> Reply {
             lost
         }
     };
-    note(|exchange| exchange.is_injected = true);
     Err(injected)
 }
 

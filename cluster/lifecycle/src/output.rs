@@ -32,12 +32,36 @@ pub fn json(value: &impl serde::Serialize) -> anyhow::Result<()> {
 
 /// Prints columns as kubectl does.
 pub fn table(header: &[&str], rows: Vec<Vec<String>>) {
+    println!("{}", table_text(header, rows));
+}
+
+/// The same as text, without a final newline.
+pub fn table_text(header: &[&str], rows: Vec<Vec<String>>) -> String {
     let mut table = comfy_table::Table::new();
     table.load_preset(comfy_table::presets::NOTHING).set_header(header).add_rows(rows);
     for column in table.column_iter_mut() {
         column.set_padding((0, 3));
     }
-    println!("{}", table.trim_fmt());
+    table.trim_fmt()
+}
+
+/// One line, without the characters that steer a terminal or reorder text.
+pub fn printable(text: &str) -> String {
+    let replaced = text.chars().map(|letter| match letter {
+        '\n' | '\t' => ' ',
+        '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => char::REPLACEMENT_CHARACTER,
+        _ if letter.is_control() => char::REPLACEMENT_CHARACTER,
+        _ => letter,
+    });
+    replaced.collect()
+}
+
+/// The first `chars` characters, with an ellipsis if there are more.
+pub fn cut(text: &str, chars: usize) -> String {
+    match text.char_indices().nth(chars) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
 pub fn size(bytes: u64) -> String {

@@ -14,11 +14,11 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use lifecycle::choice::{ClusterChoice, Intent, LocalCluster};
 use lifecycle::data_dir;
+use lifecycle::output::printable;
 use lifecycle::progress::Progress;
 use serde_json::Value;
 
 use super::log_source::Source;
-use super::problem::printable;
 use super::redaction::Redactor;
 use super::report::{self, Report};
 use super::{logs, objects, status};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use lifecycle::choice::{ClusterChoice, Intent, LocalCluster};
+use lifecycle::output::printable;
 
 use super::endpoint;
 use super::log_source::Source;
-use super::problem::printable;
 use crate::built_in::KINDS;
 use crate::built_in::recent::Line;
 use crate::exit::Usage;

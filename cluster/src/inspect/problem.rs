@@ -1,7 +1,8 @@
-//! A finding of `coracle status`, and text that is safe to print.
+//! A finding of `coracle status`.
 
 use std::time::Duration;
 
+use lifecycle::output::{cut, printable};
 use serde::Serialize;
 
 const MAX_CHARS: usize = 600;
@@ -34,23 +35,9 @@ pub struct Commands {
     pub choice: String,
 }
 
-/// One line, without the characters that steer a terminal or reorder text.
-pub fn printable(text: &str) -> String {
-    let replaced = text.chars().map(|letter| match letter {
-        '\n' | '\t' => ' ',
-        '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => char::REPLACEMENT_CHARACTER,
-        _ if letter.is_control() => char::REPLACEMENT_CHARACTER,
-        _ => letter,
-    });
-    replaced.collect()
-}
-
 /// As [`printable`], and of bounded length.
 pub fn excerpt(text: &str) -> String {
-    match text.trim().char_indices().nth(MAX_CHARS) {
-        Some((end, _)) => printable(&text.trim()[..end]) + "…",
-        None => printable(text.trim()),
-    }
+    printable(&cut(text.trim(), MAX_CHARS))
 }
 
 /// In its largest unit, as in `5m`.

@@ -4,9 +4,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use lifecycle::choice::{ClusterChoice, Intent};
-use lifecycle::output::{self, OutputFlag};
+use lifecycle::output::{self, OutputFlag, printable};
 
-use super::problem::{Problem, printable, roughly};
+use super::problem::{Problem, roughly};
 use super::report::{self, NodeRow, Phase, PodCounts, Report};
 
 /// Rows of each list in the text.

@@ -1,7 +1,7 @@
 //! The fault rules in force, and the record of the faults that fired.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::SystemTime;
 
 use apiserver::intercept::{Before, BeforeEvent, Injector, Request, WatchEnd};
@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
 use super::rule::{Fault, FaultRule, Occasion, is_well_formed, resource_of};
+use crate::report::Recorder;
 use crate::rules::{Rule, RuleBook};
 
 /// Faults that are remembered; a rule with `times: always` has no end.
@@ -56,6 +57,7 @@ pub struct Faults {
     controller: String,
     crashes: Option<mpsc::Sender<Crash>>,
     state: Mutex<State>,
+    recorder: OnceLock<Recorder>,
 }
 
 #[derive(Default)]
@@ -84,7 +86,12 @@ impl Rule for WithoutCrash {
 impl Faults {
     /// Without `crashes`, rules for a crash are refused.
     pub fn new(controller: String, crashes: Option<mpsc::Sender<Crash>>) -> Arc<Self> {
-        Arc::new(Self { controller, crashes, state: Mutex::default() })
+        Arc::new(Self { controller, crashes, state: Mutex::default(), recorder: OnceLock::new() })
+    }
+
+    /// Tells the report of each fault that fires. The first recorder stays.
+    pub fn report_to(&self, recorder: &Recorder) {
+        self.recorder.get_or_init(|| recorder.clone());
     }
 
     /// Adds the list `faults`.
@@ -157,7 +164,11 @@ impl Faults {
                     fired.pop_front();
                 }
                 let (rule, request) = (rule.clone(), request.clone());
-                fired.push_back(Fired { at: SystemTime::now(), rule, request });
+                let hit = Fired { at: SystemTime::now(), rule, request };
+                if let Some(recorder) = self.recorder.get() {
+                    recorder.fault(&hit);
+                }
+                fired.push_back(hit);
             }
         }
     }

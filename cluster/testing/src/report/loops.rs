@@ -1,0 +1,105 @@
+//! Detection of objects that are written in a loop.
+//!
+//! A run is one user's writes to one object in quick succession. It ends when an administrator changes the
+//! object, since the next write then answers the test and not the writer's own last one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::model::{ChangeKind, Entry, Field, Loop, Outcome, Target, UserKind, rounded};
+use super::table::Table;
+
+/// Length from which a run is a loop. A reconciliation that converges takes fewer writes.
+const MIN_WRITES: u64 = 10;
+/// Seconds without a write that end a run.
+const MAX_PAUSE: f64 = 2.0;
+/// Fields, and other users, that a loop names.
+const MAX_NAMES: usize = 10;
+
+#[derive(Default)]
+pub(super) struct Loops {
+    /// By object and user. Ended runs are swept, so the rate of writes bounds it.
+    runs: BTreeMap<Target, BTreeMap<String, Run>>,
+    swept_at: f64,
+    pub longest: Table<(String, Target), Loop>,
+}
+
+#[derive(Default)]
+struct Run {
+    first: f64,
+    last: f64,
+    writes: u64,
+    fields: BTreeSet<String>,
+    others: BTreeSet<String>,
+}
+
+impl Loops {
+    pub fn add(&mut self, entry: &Entry, kind: UserKind) {
+        if entry.at - self.swept_at > MAX_PAUSE {
+            self.swept_at = entry.at;
+            self.runs.retain(|_, runs| runs.values().any(|run| run.goes_on(entry.at)));
+        }
+        for change in &entry.changes {
+            self.changed(entry, kind, &change.object);
+            let fields = if change.kind == ChangeKind::Updated { &change.fields[..] } else { &[] };
+            self.written(entry, kind, &change.object, fields);
+        }
+        if entry.outcome == Outcome::Unchanged {
+            let target = &entry.action.target;
+            let object = Target { resource: target.plural().to_owned(), ..target.clone() };
+            self.written(entry, kind, &object, &[]);
+        }
+    }
+
+    /// Tells the runs of other users.
+    fn changed(&mut self, entry: &Entry, kind: UserKind, object: &Target) {
+        let (Some(runs), user) = (self.runs.get_mut(object), &entry.action.user) else { return };
+        if kind == UserKind::Administrator {
+            runs.retain(|writer, _| writer == user);
+        }
+        for (_, run) in runs.iter_mut().filter(|(writer, _)| *writer != user) {
+            name(&mut run.others, user);
+        }
+    }
+
+    fn written(&mut self, entry: &Entry, kind: UserKind, object: &Target, fields: &[Field]) {
+        if kind == UserKind::BuiltIn || object.name.is_empty() || object.is_bookkeeping() {
+            return;
+        }
+        let user = &entry.action.user;
+        let run = self.runs.entry(object.clone()).or_default().entry(user.clone()).or_default();
+        if run.writes == 0 || !run.goes_on(entry.at) {
+            *run = Run { first: entry.at, ..Run::default() };
+        }
+        run.last = run.last.max(entry.at);
+        run.writes += 1;
+        for field in fields {
+            name(&mut run.fields, &field.path);
+        }
+        if run.writes >= MIN_WRITES
+            && let Some(longest) = self.longest.row((user.clone(), object.clone()))
+            && longest.writes < run.writes
+        {
+            *longest = Loop {
+                user: user.clone(),
+                target: object.clone(),
+                writes: run.writes,
+                seconds: rounded(Duration::from_secs_f64(run.last - run.first)),
+                fields: run.fields.iter().cloned().collect(),
+                others: run.others.iter().cloned().collect(),
+            };
+        }
+    }
+}
+
+impl Run {
+    fn goes_on(&self, now: f64) -> bool {
+        now - self.last <= MAX_PAUSE
+    }
+}
+
+fn name(names: &mut BTreeSet<String>, name: &str) {
+    if names.len() < MAX_NAMES {
+        names.insert(name.to_owned());
+    }
+}

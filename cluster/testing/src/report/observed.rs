@@ -1,0 +1,127 @@
+//! The translation of the API server's [`Exchange`] into the terms of the report.
+
+use std::time::SystemTime;
+
+use apiserver::intercept::{CLIENT_LEFT, Exchange, Request, Write};
+use bytes::Bytes;
+use objects::fields::text;
+
+use super::fields::{self, shortened};
+use super::model::{Action, Change, ChangeKind, Entry, Outcome, Target, UserKind, rounded};
+
+/// The user of a request that failed before it had one.
+pub(super) const UNKNOWN_USER: &str = "(unknown)";
+
+pub(super) struct Observed {
+    pub began: SystemTime,
+    pub kind: UserKind,
+    /// Without its time in the record.
+    pub entry: Entry,
+    /// The rights that the request needed, as far as it got.
+    pub needed: Vec<Action>,
+    /// The right that it lacked.
+    pub lacked: Option<Action>,
+}
+
+impl From<Exchange> for Observed {
+    fn from(exchange: Exchange) -> Self {
+        let request = &exchange.request;
+        let own = action(request);
+        let refused = exchange.checks.iter().find(|check| !check.is_allowed);
+        let lacked = match refused {
+            _ if exchange.is_denied => Some(own.clone()),
+            Some(check) if exchange.code == 403 => Some(action(&check.right)),
+            _ => None,
+        };
+        // A user who may not `bind` or `escalate` passes with the rights that it grants, which no check shows.
+        let further = exchange.checks.iter().filter(|check| {
+            check.is_allowed || matches!(check.right.verb.as_str(), "bind" | "escalate")
+        });
+        let further = further.map(|check| action(&check.right));
+        let needed = further.chain([own.clone()]).chain(lacked.clone()).collect();
+        let outcome = match exchange.code {
+            _ if lacked.is_some() => Outcome::Denied,
+            400.. => Outcome::Failed,
+            _ if exchange.changed_nothing => Outcome::Unchanged,
+            _ => Outcome::Ok,
+        };
+        // Validation and webhooks may quote a Secret's values.
+        let may_quote = own.target.is("", "secrets") && !exchange.is_denied;
+        let is_shown = !(request.is_component && is_routine(request));
+        let writes = exchange.writes.iter().filter(|_| is_shown);
+        let entry = Entry {
+            at: 0.0,
+            seconds: rounded(exchange.took),
+            code: Some(exchange.code).filter(|code| *code != CLIENT_LEFT),
+            outcome,
+            message: if may_quote { String::new() } else { shortened(&exchange.message) },
+            faults: exchange.faults.clone(),
+            changes: writes.filter_map(|write| change(request, write)).collect(),
+            action: own,
+        };
+        Self { began: exchange.began, kind: user_kind(request), entry, needed, lacked }
+    }
+}
+
+pub(super) fn action(request: &Request) -> Action {
+    let resource = match (request.resource.as_str(), request.subresource.as_str()) {
+        ("", _) => request.path.clone(),
+        (plural, "") => plural.to_owned(),
+        (plural, subresource) => format!("{plural}/{subresource}"),
+    };
+    // Authorizers see a namespace as lying in itself.
+    let is_namespace = request.group.is_empty() && request.resource == "namespaces";
+    let target = Target {
+        group: shortened(&request.group),
+        resource: shortened(&resource),
+        namespace: shortened(if is_namespace { "" } else { &request.namespace }),
+        name: shortened(&request.name),
+    };
+    let user = if request.user.is_empty() { UNKNOWN_USER } else { &request.user };
+    Action { user: shortened(user), target, verb: request.verb.clone() }
+}
+
+pub(super) fn user_kind(request: &Request) -> UserKind {
+    match (request.is_component, request.is_administrator) {
+        (true, _) => UserKind::BuiltIn,
+        (false, true) => UserKind::Administrator,
+        (false, false) => UserKind::Client,
+    }
+}
+
+/// True for the requests that go on in a cluster at rest: Leases, heartbeats of nodes, and probes.
+pub(super) fn is_routine(request: &Request) -> bool {
+    match (request.group.as_str(), request.resource.as_str()) {
+        ("coordination.k8s.io", "leases") => true,
+        ("", "nodes") => request.user.starts_with("system:node:") && request.verb != "create",
+        (_, "") => ["/healthz", "/livez", "/readyz", "/metrics"]
+            .iter()
+            .any(|probe| request.path.starts_with(probe)),
+        _ => false,
+    }
+}
+
+/// `None` if the write is no JSON object, which only another program could have stored.
+fn change(request: &Request, write: &Write) -> Option<Change> {
+    let decode = |value: &Option<Bytes>| Some(objects::object::decode(value.as_ref()?).ok()?.0);
+    let (old, new) = (decode(&write.previous), decode(&write.value));
+    let known = new.as_ref().or(old.as_ref())?;
+    let resource = match (request.group.as_str(), request.resource.as_str()) {
+        ("", "bindings") => "pods",
+        (_, plural) => plural,
+    };
+    let object = Target {
+        group: request.group.clone(),
+        resource: resource.to_owned(),
+        namespace: text(known, "metadata.namespace").to_owned(),
+        name: shortened(text(known, "metadata.name")),
+    };
+    let kind = match (&write.previous, &write.value) {
+        (_, None) => ChangeKind::Deleted,
+        (None, Some(_)) => ChangeKind::Created,
+        (Some(_), Some(_)) => ChangeKind::Updated,
+    };
+    let (fields, more_fields) =
+        new.as_ref().map(|new| fields::changed(&object, old.as_ref(), new)).unwrap_or_default();
+    Some(Change { kind, object, resource_version: write.revision.to_string(), fields, more_fields })
+}

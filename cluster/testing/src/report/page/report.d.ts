@@ -1,0 +1,48 @@
+// The JSON of the report, as ../model.rs writes it.
+
+export interface Target {
+  group?: string;
+  resource: string;
+  namespace?: string;
+  name?: string;
+}
+
+export interface Action extends Target {
+  user: string;
+  verb: string;
+}
+
+export interface Change extends Target {
+  type: "created" | "updated" | "deleted";
+  resourceVersion: string;
+  fields: { path: string; from?: unknown; to?: unknown }[];
+  moreFields: number;
+}
+
+export interface Entry extends Action {
+  at: number;
+  seconds: number;
+  code?: number;
+  outcome: "ok" | "unchanged" | "denied" | "failed" | "fault";
+  message?: string;
+  faults?: string[];
+  changes?: Change[];
+}
+
+export interface Report {
+  since: string;
+  seconds: number;
+  users: { name: string; kind: "client" | "administrator" | "builtIn"; requests: number }[];
+  requests: (Action & Record<"count" | "failed" | "denied" | "unchanged" | "faults", number>)[];
+  denials: (Action & { count: number })[];
+  unchangedWrites: (Action & { count: number })[];
+  loops: (Target & { user: string; writes: number; seconds: number; fields: string[]; others: string[] })[];
+  timeline: Entry[];
+}
+
+export interface Data {
+  report: Report;
+  role: string;
+  /** Sentences about what the limits of the record have dropped. */
+  dropped: string[];
+}
