@@ -37,6 +37,7 @@ pub mod kubeadm;
 #[cfg(feature = "node")]
 pub mod local_registry;
 pub mod logging;
+mod manifests;
 #[cfg(feature = "node")]
 mod node;
 pub mod node_name;

@@ -1,8 +1,11 @@
 //! Logging to standard error, as text or JSON.
 
+use std::fs::File;
 use std::io::IsTerminal;
+use std::sync::Arc;
 
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -34,13 +37,24 @@ fn parse_level(text: &str) -> Result<String, String> {
 
 /// Installs the process's log subscriber. Called once.
 pub fn start(options: &LogOptions) {
+    install(options, None);
+}
+
+/// As [`start`], into a file.
+pub fn start_into(options: &LogOptions, file: Arc<File>) {
+    install(options, Some(file));
+}
+
+fn install(options: &LogOptions, file: Option<Arc<File>>) {
+    let has_colours = file.is_none() && std::io::stderr().is_terminal();
+    let writer = file.map_or_else(|| BoxMakeWriter::new(std::io::stderr), BoxMakeWriter::new);
     // `info` messages of these libraries are of no use to operators.
     let quiet = "openraft=error,h2=warn,hyper=warn,rustls=warn,sled=warn,kube_client=warn";
     let filter = EnvFilter::new(format!("{quiet},{}", options.log_level));
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
+        .with_writer(writer)
+        .with_ansi(has_colours)
         // A closed standard error must not stop a server.
         .log_internal_errors(false);
     #[cfg(feature = "node")]

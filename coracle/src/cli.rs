@@ -6,7 +6,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use cluster::alone::apiserver;
 use cluster::logging::LogOptions;
 
-use crate::{completion, node, version};
+use crate::{completion, node, test_commands, version};
 
 /// A whole Kubernetes cluster in one binary.
 ///
@@ -24,7 +24,8 @@ pub struct Cli {
 impl Cli {
     /// Help and errors always come from the whole description.
     pub fn read(arguments: &[OsString]) -> Result<Self, clap::Error> {
-        node::read_small(arguments).map_or_else(|| Self::try_parse_from(arguments), Ok)
+        let small = test_commands::read(arguments).or_else(|| node::read_small(arguments));
+        small.map_or_else(|| Self::try_parse_from(arguments), Ok)
     }
 }
 
@@ -62,6 +63,8 @@ fn certs(command: clap::Command) -> clap::Command {
 pub enum Command {
     #[command(flatten)]
     Node(Box<node::Command>),
+    #[command(flatten)]
+    Testing(test_commands::Command),
     /// Print a folder with which envtest runs its suites on Coracle
     ///
     /// The folder is for KUBEBUILDER_ASSETS, and for KUBE_API_TEST_DIR of fabric8's kube-api-test. It has this

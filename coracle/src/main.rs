@@ -14,6 +14,7 @@ mod help;
 mod node;
 mod program;
 mod snapshots;
+mod test_commands;
 mod version;
 #[cfg(not(feature = "node"))]
 mod without_node;

@@ -11,7 +11,7 @@ use cluster::logging;
 use crate::choice::LocalClusters;
 use crate::cli::{Cli, Command};
 use crate::snapshots::StoreSnapshots;
-use crate::{completion, exit, help, node, version};
+use crate::{completion, exit, help, node, test_commands, version};
 
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
 /// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
@@ -85,8 +85,11 @@ fn reorder_ctl_flags(mut arguments: Vec<OsString>) -> Vec<OsString> {
 }
 
 fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
-    logging::start(&cli.log);
+    if !matches!(cli.command, Command::Testing(_)) {
+        logging::start(&cli.log);
+    }
     let result = match cli.command {
+        Command::Testing(command) => return test_commands::run(&command, &cli.log),
         Command::Node(command) => return node::run(*command, line),
         // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(

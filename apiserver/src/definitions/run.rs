@@ -90,7 +90,13 @@ impl Definitions {
 
     /// Writes statuses and starts clean-ups; false if something has to be tried again.
     async fn perform(&mut self, kind: &Arc<Kind>, plan: Plan) -> bool {
-        self.cleanups.retain(|_, task| !task.is_finished());
+        self.cleanups.retain(|name, task| {
+            // It would go on to delete the objects of a new definition of that name.
+            if !plan.terminating.contains(name) {
+                task.abort();
+            }
+            !task.is_finished() && plan.terminating.contains(name)
+        });
         while self.tasks.try_join_next().is_some() {}
         for name in plan.terminating {
             if self.cleanups.contains_key(&name) {

@@ -13,6 +13,13 @@ pub fn serve<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result
     run_on(Builder::new_multi_thread(), work)
 }
 
+/// Runs a server that shares the machine with many of its kind. Each thread costs memory.
+pub fn serve_small<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    let mut builder = Builder::new_multi_thread();
+    builder.worker_threads(2);
+    run_on(builder, work)
+}
+
 /// Runs a short or small command on this thread.
 pub fn block_on<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
     run_on(Builder::new_current_thread(), work)

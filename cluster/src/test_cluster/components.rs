@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use async_trait::async_trait;
 use client::Connector;
 use client::light::ServiceAccount;
 use kube::Api;
 use objects::Identity;
+use testing::state::{Restartable, SavedNode};
 use tokio::sync::{Mutex, watch};
 
 use super::nodes::Nodes;
@@ -96,6 +98,25 @@ impl Components {
         if let Some(stage) = running {
             stage.stop().await;
         }
+    }
+}
+
+#[async_trait]
+impl Restartable for Components {
+    async fn nodes(&self) -> Vec<SavedNode> {
+        Vec::new()
+    }
+
+    async fn halt(&self) {
+        self.stop().await;
+    }
+
+    async fn until_served(&self, name: &str) -> anyhow::Result<()> {
+        crate::manifests::until_served(&admin(&self.connector), name).await
+    }
+
+    async fn restart(&self, _nodes: &[SavedNode]) -> anyhow::Result<()> {
+        self.start().await
     }
 }
 

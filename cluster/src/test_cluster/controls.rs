@@ -12,9 +12,11 @@ use axum::Router;
 use base::clock::Clock;
 use jiff::SignedDuration;
 use serde_json::Value;
+use store::Store;
 use testing::faults::Faults;
 use testing::report::{Activity, Recorder};
 use testing::rules::RuleBook;
+use testing::state::{Keys, States};
 
 use super::Level;
 use super::components::Components;
@@ -33,6 +35,8 @@ pub struct Setup {
     /// PEM of the authority of the API server's certificate, for `kube-root-ca.crt`.
     pub root_ca: Option<String>,
     pub signing: Option<controller_manager::Signing>,
+    /// The keys that go into saved states.
+    pub keys: Option<Keys>,
     /// The rules document of the start.
     pub rules: Option<Value>,
     /// The adjustable clock of all parts.
@@ -53,6 +57,7 @@ impl Setup {
             directory,
             root_ca: None,
             signing: None,
+            keys: None,
             rules: None,
         }
     }
@@ -61,6 +66,7 @@ impl Setup {
 /// The controls before the API server exists.
 pub struct Controls {
     setup: Setup,
+    store: Arc<dyn Store>,
     kubelet_tls: Option<KubeletTls>,
     activity: Activity,
 }
@@ -70,6 +76,7 @@ pub struct Running {
     /// The API with the controls, for `ApiServer::serve_router`.
     pub router: Router,
     pub recorder: Recorder,
+    pub states: Arc<States>,
     components: Arc<Components>,
 }
 
@@ -82,7 +89,7 @@ impl Controls {
             config.resource_metrics = true;
         }
         config.sources = Arc::new(apiserver::SystemSources(setup.clock.clone()));
-        Ok(Self { setup, kubelet_tls, activity: Activity::default() })
+        Ok(Self { setup, store: config.store.clone(), kubelet_tls, activity: Activity::default() })
     }
 
     /// Starts what the level runs, and returns once the default namespace accepts pods and the nodes are Ready.
@@ -91,20 +98,25 @@ impl Controls {
         supervisor: &Supervisor,
         apiserver: &ApiServer,
     ) -> anyhow::Result<Running> {
-        let Self { setup, kubelet_tls, activity } = self;
+        let Self { setup, store, kubelet_tls, activity } = self;
         let connector = client::connector(apiserver.router());
         let nodes =
             kubelet_tls.map(|tls| Arc::new(Nodes::new(&setup, supervisor, &connector, tls)));
         let components = Arc::new(Components::new(&setup, supervisor, &connector, nodes.clone())?);
 
+        let states =
+            States::new(store, components.clone(), setup.clock.clone(), setup.keys.clone());
         let mut rules = RuleBook::default();
         testing::pods::add_to(&mut rules, nodes.as_ref().map(|nodes| nodes.rules.clone()));
         setup.faults.add_to(&mut rules);
         if let Some(document) = &setup.rules {
             rules.set(document).map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
         }
-        let mut routes =
-            vec![Arc::new(rules).routes(), testing::clock::routes(&setup.clock, &activity)];
+        let mut routes = vec![
+            Arc::new(rules).routes(),
+            states.routes(),
+            testing::clock::routes(&setup.clock, &activity),
+        ];
         routes.extend(nodes.map(|nodes| testing::nodes::routes(nodes)));
 
         components.start().await.context("cannot start the cluster's components")?;
@@ -115,7 +127,7 @@ impl Controls {
         apiserver.intercept(Interception { injector, observer });
         routes.push(recorder.routes());
         let router = apiserver.router_with_controls(testing::route::mount(routes));
-        Ok(Running { router, recorder, components })
+        Ok(Running { router: states.holding_writes(router), states, recorder, components })
     }
 }
 

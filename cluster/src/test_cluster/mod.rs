@@ -2,12 +2,22 @@
 //!
 //! [`Controls`] and [`Components`](components::Components) fit any API server. Nothing here needs Linux.
 
+mod child;
 mod components;
 mod controls;
+mod credentials;
+mod janitor;
+mod log;
 mod hollow_node;
 mod kubelet_tls;
 mod nodes;
 mod options;
+mod plan;
+mod run;
+mod serve;
+mod start;
 
 pub use self::controls::{Controls, Running, Setup};
 pub use self::options::{Level, TestClusterOptions};
+pub use self::run::{RunArguments, run};
+pub use self::serve::serve;

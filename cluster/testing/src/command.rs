@@ -27,6 +27,10 @@ enum TestCommand {
     Report(crate::report::ReportCommand),
     /// Wait until no client or controller makes requests
     Quiet(crate::report::QuietCommand),
+    /// Save the cluster's objects, to a file or for `reset`
+    Save(crate::state::SaveArguments),
+    /// Bring a saved state back, while clients keep running
+    Reset(crate::state::ResetArguments),
     /// Show the cluster's time, or advance it
     Clock(crate::clock::ClockArguments),
 }
@@ -38,6 +42,8 @@ pub fn run(arguments: &TestArguments) -> anyhow::Result<()> {
         TestCommand::Node(command) => command.run(&client),
         TestCommand::Report(command) => command.run(&client),
         TestCommand::Quiet(command) => command.run(&client),
+        TestCommand::Save(arguments) => arguments.run(&client),
+        TestCommand::Reset(arguments) => arguments.run(&client),
         TestCommand::Clock(arguments) => arguments.run(&client),
     }
 }

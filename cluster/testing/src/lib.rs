@@ -9,6 +9,7 @@ pub mod pods;
 pub mod report;
 pub mod route;
 pub mod rules;
+pub mod state;
 
 pub use command::{TestArguments, run};
 pub use control_client::ControlClient;

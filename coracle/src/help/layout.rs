@@ -3,7 +3,7 @@
 /// The commands on the first page.
 pub const GROUPS: [(&str, &str); 8] = [
     ("Everyday", "up down ls rm status logs image registry node"),
-    ("Testing", "test envtest"),
+    ("Testing", "run test-cluster test envtest"),
     ("Finding faults", "doctor explain bundle clean"),
     ("Several hosts", "server agent witness token install uninstall"),
     ("Operating", "cluster backup restore upgrade certs ctl"),

@@ -2,10 +2,8 @@
 
 mod apply;
 mod images;
-mod manifests;
 mod options;
 
 pub use self::apply::apply;
 pub use self::images::{is_archive, load_images};
-pub use self::manifests::Manifest;
 pub use self::options::PreloadOptions;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use kubelet_lite::RuntimeKind;
 
 use super::images::{Image, image};
-use super::manifests::{self, Manifest};
 use crate::exit::Usage;
+use crate::manifests::{self, Manifest};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PreloadOptions {

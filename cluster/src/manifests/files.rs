@@ -22,6 +22,13 @@ pub struct Manifest {
     pub(super) object: Value,
 }
 
+impl Manifest {
+    /// Its name, if it is a CustomResourceDefinition.
+    pub fn definition(&self) -> Option<&str> {
+        (text(&self.object, "kind") == FIRST[0]).then(|| text(&self.object, "metadata.name"))
+    }
+}
+
 impl fmt::Display for Manifest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [kind, namespace, name] =
@@ -32,7 +39,7 @@ impl fmt::Display for Manifest {
 }
 
 /// Definitions and namespaces come first, and all else in the order of the paths and of the names in a directory.
-pub(super) fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Refusals> {
+pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Refusals> {
     let (mut all, mut findings) = (Vec::new(), Findings::default());
     for path in paths {
         let files = findings.check(path.display(), files(path)).unwrap_or_default();

@@ -1,0 +1,62 @@
+//! The commands of test clusters.
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use cluster::logging::{self, LogOptions};
+use cluster::test_cluster::{self, RunArguments, TestClusterOptions};
+
+use crate::cli::{self, Cli};
+use crate::exit;
+
+#[derive(Debug, Subcommand)]
+pub enum Command {
+    /// Run a command with a test cluster of its own
+    ///
+    /// The command gets KUBECONFIG, CORACLE_CONTROLLER_KUBECONFIG, USE_EXISTING_CLUSTER=true and CORACLE, and its
+    /// exit code is returned. The cluster has hollow pods, listens on loopback, and keeps nothing.
+    Run(Box<RunArguments>),
+    /// Start a test cluster for a program, and print one line of JSON
+    ///
+    /// The line has `server`, `kubeconfig`, `controllerKubeconfig`, `version` and `pid`. The cluster ends when the
+    /// pipe on its standard input closes, when its parent ends, or on a signal.
+    TestCluster(Box<TestClusterOptions>),
+    /// Control a test cluster: rules, nodes, report, saved states and clock
+    ///
+    /// Acts on the cluster of $KUBECONFIG. Only a cluster of `coracle run`, `coracle test-cluster` or envtest
+    /// has these controls.
+    Test(Box<testing::TestArguments>),
+}
+
+/// These commands run for each test, so they do not pay for the description of all others.
+#[derive(Parser)]
+struct TestCli {
+    #[command(flatten)]
+    log: LogOptions,
+    #[command(subcommand)]
+    command: Command,
+}
+
+pub fn read(arguments: &[OsString]) -> Option<Cli> {
+    if !Command::has_subcommand(arguments.get(1)?.to_str()?) {
+        return None;
+    }
+    let TestCli { log, command } = TestCli::try_parse_from(arguments).ok()?;
+    Some(Cli { log, command: cli::Command::Testing(command) })
+}
+
+/// Starts the logging too.
+pub fn run(command: &Command, log: &LogOptions) -> ExitCode {
+    match command {
+        Command::Run(arguments) => test_cluster::run(arguments, log),
+        Command::TestCluster(options) => {
+            logging::start(log);
+            exit::of_result(test_cluster::serve(options))
+        }
+        Command::Test(arguments) => {
+            logging::start(log);
+            exit::of_result(testing::run(arguments))
+        }
+    }
+}
