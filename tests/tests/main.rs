@@ -17,6 +17,7 @@ mod etcdctl;
 mod firewalls;
 mod full_disk;
 mod hardening;
+mod hollow_pods;
 mod host_changes;
 mod host_shapes;
 mod identity;
