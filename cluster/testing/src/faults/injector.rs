@@ -1,6 +1,6 @@
 //! The fault rules in force, and the record of the faults that fired.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::SystemTime;
 
@@ -16,8 +16,8 @@ use super::rule::{Fault, FaultRule, Occasion, is_well_formed, resource_of};
 use crate::report::Recorder;
 use crate::rules::{Rule, RuleBook};
 
-/// Faults that are remembered; a rule with `times: always` has no end.
-const MAX_FIRED: usize = 10_000;
+/// Rules that are remembered as fired; a suite can set new ones without end.
+const MAX_FIRED: usize = 4096;
 /// Sites that are counted; a client can make up resources.
 const MAX_SITES: usize = 4096;
 
@@ -43,12 +43,11 @@ pub struct Site {
     pub resource: String,
 }
 
-/// A rule in force, with the numbers of occasions that it has selected and hit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Tally {
-    pub rule: Arc<FaultRule>,
-    pub selected: u64,
-    pub fired: u64,
+/// A rule in force, with the number of occasions that it has selected.
+struct Tally {
+    rule: Arc<FaultRule>,
+    selected: u64,
+    has_fired: bool,
 }
 
 /// The faults of one cluster.
@@ -63,7 +62,7 @@ pub struct Faults {
 #[derive(Default)]
 struct State {
     rules: Vec<Tally>,
-    fired: VecDeque<Fired>,
+    fired: Vec<FaultRule>,
     sites: BTreeMap<Site, u64>,
 }
 
@@ -108,17 +107,23 @@ impl Faults {
 
     /// Replaces all rules. They count from now on, also on the watches that are open.
     pub fn set(&self, rules: Vec<FaultRule>) {
-        let tally = |rule| Tally { rule: Arc::new(rule), selected: 0, fired: 0 };
+        let tally = |rule| Tally { rule: Arc::new(rule), selected: 0, has_fired: false };
         self.state().rules = rules.into_iter().map(tally).collect();
     }
 
-    /// The latest faults, oldest first.
-    pub fn fired(&self) -> Vec<Fired> {
-        self.state().fired.iter().cloned().collect()
+    /// The rules that have fired, also those that are no longer in force.
+    pub fn fired(&self) -> Vec<FaultRule> {
+        self.state().fired.clone()
     }
 
-    pub fn tallies(&self) -> Vec<Tally> {
-        self.state().rules.clone()
+    /// A warning for each rule in force that has not fired.
+    pub fn idle(&self) -> Vec<String> {
+        let warning = |Tally { rule, selected, .. }: &Tally| {
+            let (user, occasions) =
+                (rule.user.as_ref().unwrap_or(&self.controller), rule.fault.occasion().plural());
+            format!("the rule {rule} never fired; it selected {selected} {occasions} of {user}")
+        };
+        self.state().rules.iter().filter(|tally| !tally.has_fired).map(warning).collect()
     }
 
     /// The number of the controller's occasions at each site, whether or not a rule selected them.
@@ -159,16 +164,13 @@ impl Faults {
             }
             tally.selected += 1;
             if rule.hits(tally.selected) && apply(rule) {
-                tally.fired += 1;
-                if fired.len() == MAX_FIRED {
-                    fired.pop_front();
+                if !std::mem::replace(&mut tally.has_fired, true) && fired.len() < MAX_FIRED {
+                    fired.push(FaultRule::clone(rule));
                 }
-                let (rule, request) = (rule.clone(), request.clone());
-                let hit = Fired { at: SystemTime::now(), rule, request };
                 if let Some(recorder) = self.recorder.get() {
-                    recorder.fault(&hit);
+                    let (rule, request) = (rule.clone(), request.clone());
+                    recorder.fault(&Fired { at: SystemTime::now(), rule, request });
                 }
-                fired.push_back(hit);
             }
         }
     }
@@ -274,7 +276,7 @@ mod tests {
         let other = Request { user: "admin".into(), ..versioned.clone() };
         let codes = [&other, &blind, &versioned, &versioned, &versioned].map(code);
         assert_eq!(codes, [None, None, Some(409), Some(429), None]);
-        let fired = Vec::from_iter(faults.fired().iter().map(|fired| fired.rule.fault));
+        let fired = Vec::from_iter(faults.fired().iter().map(|rule| rule.fault));
         assert_eq!(fired, [Fault::Conflict, Fault::Throttle]);
         let counts = Vec::from_iter(faults.sites().into_iter().map(|(site, n)| (site.occasion, n)));
         assert_eq!(counts, [(Occasion::Request, 4), (Occasion::Precondition, 3)]);

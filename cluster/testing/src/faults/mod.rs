@@ -1,7 +1,12 @@
-//! Faults on request: the rules, and the injector that plays them in the API server's chain.
+//! Faults on request: the rules, the injector that plays them in the API server's chain, and the drawing and
+//! shrinking of rules for seeds.
 
+mod draw;
 mod injector;
 mod rule;
+mod shrink;
 
-pub use self::injector::{Crash, Faults, Fired, Site, Tally};
+pub use self::draw::draw;
+pub use self::injector::{Crash, Faults, Fired, Site};
 pub use self::rule::{Fault, FaultRule, Occasion};
+pub use self::shrink::shrink;
