@@ -14,6 +14,7 @@ mod doctor;
 mod egress;
 mod erasure;
 mod etcdctl;
+mod faults;
 mod firewalls;
 mod full_disk;
 mod hardening;

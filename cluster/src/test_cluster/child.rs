@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use anyhow::Context;
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, sigaction};
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, kill, sigaction};
+use nix::unistd::Pid;
 use tokio::process::{Child, Command};
 
 use super::janitor::Janitor;
@@ -68,6 +69,26 @@ impl Guarded {
             self.janitor.aim(None)?;
         }
         Ok(exit_code(status))
+    }
+
+    /// Sends SIGTERM.
+    pub fn terminate(&self) -> anyhow::Result<()> {
+        self.signal(Signal::SIGTERM)
+    }
+
+    /// Sends SIGKILL, and waits for the program's end.
+    pub async fn kill(mut self) -> anyhow::Result<()> {
+        self.signal(Signal::SIGKILL)?;
+        self.wait().await?;
+        self.janitor.aim(None)
+    }
+
+    fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        match kill(Pid::from_raw(self.target), signal) {
+            // macOS answers EPERM for a group of zombies.
+            Ok(()) | Err(Errno::ESRCH | Errno::EPERM) => Ok(()),
+            Err(error) => Err(error).with_context(|| format!("cannot send {signal}")),
+        }
     }
 }
 

@@ -36,7 +36,7 @@ impl ClusterLog {
     }
 }
 
-fn tail(file: &File) -> std::io::Result<String> {
+pub fn tail(file: &File) -> std::io::Result<String> {
     let length = file.metadata()?.len();
     let start = length.saturating_sub(SHOWN_BYTES);
     let mut bytes = vec![0; (length - start) as usize];

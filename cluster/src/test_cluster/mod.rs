@@ -4,6 +4,7 @@
 
 mod child;
 mod components;
+mod controller;
 mod controls;
 mod credentials;
 mod janitor;
@@ -14,6 +15,7 @@ mod nodes;
 mod options;
 mod plan;
 mod run;
+mod seeds;
 mod serve;
 mod start;
 
