@@ -143,7 +143,7 @@ impl<'a> Search<'a> {
         let fired = failed.outcome.fired.clone();
         eprintln!("seed {seed} breaks the suite; shrinking its faults ({}) ...", fired.len());
         let (name, mut is_repeated) = (format!("a part of seed {seed}"), false);
-        let mut fails = |rules: &[FaultRule]| -> anyhow::Result<Option<Vec<FaultRule>>> {
+        let fails = |rules: &[FaultRule]| -> anyhow::Result<Option<Vec<FaultRule>>> {
             let run = self.trial(&name, rules)?;
             if run.has_passed() {
                 return Ok(None);
@@ -152,7 +152,7 @@ impl<'a> Search<'a> {
             failed = run;
             Ok(Some(failed.outcome.fired.clone()))
         };
-        let rules = shrink(fired, &mut fails)?;
+        let rules = shrink(fired, fails)?;
         if !is_repeated && !rules.is_empty() {
             is_repeated = !self.trial(&name, &rules)?.has_passed();
         }
