@@ -9,7 +9,7 @@ use client::Connector;
 use client::light::ServiceAccount;
 use kube::Api;
 use objects::Identity;
-use testing::state::{Restartable, SavedNode};
+use testing::state::Restartable;
 use tokio::sync::{Mutex, watch};
 
 use super::nodes::Nodes;
@@ -103,10 +103,6 @@ impl Components {
 
 #[async_trait]
 impl Restartable for Components {
-    async fn nodes(&self) -> Vec<SavedNode> {
-        Vec::new()
-    }
-
     async fn halt(&self) {
         self.stop().await;
     }
@@ -115,7 +111,7 @@ impl Restartable for Components {
         crate::manifests::until_served(&admin(&self.connector), name).await
     }
 
-    async fn restart(&self, _nodes: &[SavedNode]) -> anyhow::Result<()> {
+    async fn restart(&self) -> anyhow::Result<()> {
         self.start().await
     }
 }

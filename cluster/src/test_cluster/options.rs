@@ -21,7 +21,7 @@ pub struct TestClusterOptions {
     /// Apply a manifest, or all in a directory, before the cluster is ready; may be repeated
     #[arg(long, value_name = "PATH")]
     pub apply: Vec<PathBuf>,
-    /// Number of hollow nodes at the level `cluster` [default: 1, or the nodes of --from]
+    /// Number of hollow nodes at the level `cluster`; those of --from count, and all stay [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(..=5000))]
     pub nodes: Option<u32>,
     /// The parts that run beside the API server

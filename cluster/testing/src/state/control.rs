@@ -16,7 +16,7 @@ use store::{DeleteRangeRequest, KeyRange, PutRequest, Store};
 use tokio::sync::{Mutex, RwLock};
 
 use super::difference::{DEFINITIONS, Difference};
-use super::{Keys, SavedNode, State, snapshot};
+use super::{Keys, State, snapshot};
 use crate::Refusal;
 use crate::route::PREFIX;
 
@@ -26,15 +26,13 @@ const ROUNDS: usize = 3;
 /// The components of a cluster. Their expectations and their records of ended pods do not survive a reset.
 #[async_trait]
 pub trait Restartable: Send + Sync {
-    async fn nodes(&self) -> Vec<SavedNode>;
-
     async fn halt(&self);
 
     /// Waits until the API follows a CustomResourceDefinition that was written past it.
     async fn until_served(&self, name: &str) -> anyhow::Result<()>;
 
     /// Starts them afresh, and returns when the cluster is ready.
-    async fn restart(&self, nodes: &[SavedNode]) -> anyhow::Result<()>;
+    async fn restart(&self) -> anyhow::Result<()>;
 }
 
 pub struct States {
@@ -73,7 +71,6 @@ impl States {
         Ok(State {
             saved_at: self.clock.now().as_second(),
             keys: self.keys.clone(),
-            nodes: self.components.nodes().await,
             entries: snapshot::lasting(&*self.store).await?,
         })
     }
@@ -88,7 +85,7 @@ impl States {
         let written = self.write_forward(saved).await;
         // The components may call webhooks, which may write.
         drop(held);
-        let restarted = self.components.restart(&saved.nodes).await;
+        let restarted = self.components.restart().await;
         Ok(written.and(restarted).context("the reset is incomplete")?)
     }
 

@@ -19,13 +19,11 @@ const VERSION: u32 = 1;
 /// Stored values by their keys.
 pub(super) type Entries = BTreeMap<Bytes, Bytes>;
 
-#[derive(Clone, Default)]
 pub struct State {
     /// The time of the cluster's clock at the save, in Unix seconds.
     pub saved_at: i64,
     /// `None` from envtest, whose keys are not the server's to give away.
     pub keys: Option<Keys>,
-    pub nodes: Vec<SavedNode>,
     pub(super) entries: Entries,
 }
 
@@ -36,16 +34,6 @@ pub struct Keys {
     pub authority_certificate: String,
     pub authority_key: String,
     pub token_key: String,
-}
-
-/// A hollow node. Other Node objects have no kubelet.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct SavedNode {
-    pub name: String,
-    /// Its place among the nodes, from which its range of addresses follows.
-    pub index: u32,
-    pub stopped: bool,
 }
 
 /// The fields that every version of the file has.
@@ -62,7 +50,6 @@ struct Header {
     format: Format,
     saved_at: i64,
     entries: usize,
-    nodes: Vec<SavedNode>,
     keys: Option<Keys>,
 }
 
@@ -103,7 +90,7 @@ impl State {
         if entries.len() != header.entries {
             return Err(FileError::Incomplete { found: entries.len(), expected: header.entries });
         }
-        Ok(Self { saved_at: header.saved_at, keys: header.keys, nodes: header.nodes, entries })
+        Ok(Self { saved_at: header.saved_at, keys: header.keys, entries })
     }
 
     pub(super) fn encode(&self) -> Result<String, FileError> {
@@ -111,7 +98,6 @@ impl State {
             format: Format { kind: KIND.to_owned(), version: VERSION },
             saved_at: self.saved_at,
             entries: self.entries.len(),
-            nodes: self.nodes.clone(),
             keys: self.keys.clone(),
         };
         let mut file = serde_json::to_string(&header).expect("a header is plain data") + "\n";
@@ -158,7 +144,6 @@ mod tests {
         State {
             saved_at: 7,
             keys: None,
-            nodes: vec![SavedNode { name: "node-1".to_owned(), index: 0, stopped: true }],
             entries: entries.into_iter().map(|(key, value)| (key.into(), value.into())).collect(),
         }
     }
@@ -166,7 +151,7 @@ mod tests {
     #[test]
     fn a_file_gives_the_state_back() {
         let read = State::decode(state().encode().expect("text").into()).expect("accepted");
-        assert_eq!((read.saved_at, read.nodes, read.entries), (7, state().nodes, state().entries));
+        assert_eq!((read.saved_at, read.entries), (7, state().entries));
     }
 
     #[test]

@@ -11,4 +11,4 @@ mod snapshot;
 
 pub use self::command::{ResetArguments, SaveArguments};
 pub use self::control::{Restartable, States};
-pub use self::file::{FileError, Keys, SavedNode, State};
+pub use self::file::{FileError, Keys, State};
