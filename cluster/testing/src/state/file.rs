@@ -102,8 +102,9 @@ impl State {
         };
         let mut file = serde_json::to_string(&header).expect("a header is plain data") + "\n";
         for (key, value) in &self.entries {
+            let is_plain = value.starts_with(b"{") || !is_object(key);
             let key = String::from_utf8_lossy(key);
-            let is_line = |text: &&str| !text.contains('\n') && !text.starts_with("k8s");
+            let is_line = |text: &&str| is_plain && !text.contains('\n');
             let value = std::str::from_utf8(value).ok().filter(is_line);
             let value = value.ok_or_else(|| FileError::NotText(key.to_string()))?;
             file.extend([serde_json::Value::from(key).to_string().as_str(), "\t", value, "\n"]);
