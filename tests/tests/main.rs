@@ -6,6 +6,7 @@ mod certificates;
 mod clean;
 mod cluster_file;
 mod components;
+mod controller_report;
 mod ctl;
 mod custom_resources;
 mod differential;

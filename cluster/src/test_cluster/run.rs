@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use testing::faults::{Fault, Faults};
-use testing::report::ReportFile;
+use testing::report::{ReportFile, print_summary};
 use tokio::process::Command;
 
 use super::child::Guarded;
@@ -92,6 +92,9 @@ impl RunArguments {
                 return trial.finish(code, &faults, recorder.report()).map(|()| 0);
             }
             faults.idle().iter().for_each(|warning| eprintln!("warning: {warning}"));
+            if code != Some(0) {
+                print_summary(&recorder.report());
+            }
             if let Some(file) = &self.report {
                 file.write(&recorder.report())?;
             }

@@ -8,7 +8,7 @@ use lifecycle::output::printable;
 use lifecycle::progress::Progress;
 use serde_json::{Map, Value};
 use testing::faults::{Fault, FaultRule, draw, shrink};
-use testing::report::ReportFile;
+use testing::report::{ReportFile, print_summary};
 
 use super::finding::{Finding, with_drawn};
 use super::trial::{Finished, Order};
@@ -162,6 +162,7 @@ impl<'a> Search<'a> {
             return Ok(());
         }
         failed.show()?;
+        print_summary(&failed.outcome.report);
         if self.findings.is_empty() {
             self.write_report(&failed)?;
         }

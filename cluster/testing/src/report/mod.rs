@@ -23,4 +23,4 @@ pub use activity::{Activity, Busy, NotQuiet, Work};
 pub use command::{QuietCommand, ReportCommand, ReportFile};
 pub use model::Report;
 pub use recorder::Recorder;
-pub use text::summary;
+pub use text::print_summary;

@@ -4,7 +4,7 @@ use apiserver::intercept::{Check, Exchange, Request, Write};
 use bytes::Bytes;
 use serde_json::json;
 
-use super::super::{summary, text};
+use super::super::text::{summary, whole};
 use super::*;
 
 const START: SystemTime = SystemTime::UNIX_EPOCH;
@@ -89,7 +89,7 @@ fn counts_and_findings_outlast_the_timeline() {
     assert_eq!((report.timeline.len(), report.dropped.entries), (MAX_ENTRIES, 5));
     assert_eq!(report.users[0].requests, MAX_ENTRIES as u64 + 5);
     assert_eq!(report.denials[0].action.to_string(), "controller: get secrets in shop");
-    assert!(text::whole(&report).contains("5 oldest entries were dropped"));
+    assert!(whole(&report).contains("5 oldest entries were dropped"));
 }
 
 #[test]

@@ -25,8 +25,15 @@ pub(super) fn whole(report: &Report) -> String {
     join(sections)
 }
 
-/// The likeliest causes of a failure; empty if the cluster saw none.
-pub fn summary(report: &Report) -> String {
+/// Prints the likeliest causes of a command's failure on standard error, if the cluster saw any.
+pub fn print_summary(report: &Report) {
+    let summary = summary(report);
+    if !summary.is_empty() {
+        eprint!("\ncoracle: the command failed. This is what its cluster saw:\n\n{summary}");
+    }
+}
+
+pub(super) fn summary(report: &Report) -> String {
     join([
         denials(report, SUMMARY_ROWS),
         loops(report, SUMMARY_ROWS),

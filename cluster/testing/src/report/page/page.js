@@ -237,7 +237,11 @@ function select(item) {
 function drawRows() {
   const first = Math.max(0, Math.floor(list.scrollTop / ROW_HEIGHT) - 10);
   const visible = state.shown.slice(first, first + Math.ceil(list.clientHeight / ROW_HEIGHT) + 20);
-  const nothing = element("p", "muted", items.length ? "No entry matches. Esc clears the filters." : "Nothing was recorded.");
+  const nothing = element(
+    "p",
+    "nothing muted",
+    items.length ? "No entry matches. Esc clears the filters." : "Nothing was recorded.",
+  );
   byId("rows").replaceChildren(...(visible.length ? visible.map((item, at) => row(item, first + at)) : [nothing]));
 }
 

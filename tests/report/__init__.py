@@ -1,0 +1,1 @@
+"""The page of `coracle test report -o html` in a real browser."""

@@ -1,0 +1,101 @@
+"""Chromium without a window or a network, driven through its DevTools pipe. Needs root for the namespace."""
+
+import base64
+import contextlib
+import json
+import subprocess
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from lab import TIMEOUT, Failure, Namespace
+
+# Chromium reads commands from the descriptor 3 and answers on 4. Its sandbox does not run as root.
+CHROMIUM = """exec timeout {timeout} chromium --headless --no-sandbox --disable-gpu --disable-background-networking \
+    --no-first-run --remote-debugging-pipe --user-data-dir="$HOME" 3<&0 4>&1 </dev/null >"$HOME/log" 2>&1"""
+
+
+class Browser:
+    """One tab."""
+
+    def __init__(self, process: subprocess.Popen[bytes], log: Path) -> None:
+        assert process.stdin and process.stdout
+        self._commands, self._answers, self._log = process.stdin, process.stdout, log
+        self._unread, self._last_id = b"", 0
+        self._session: dict[str, str] = {}
+        self.events: list[dict[str, Any]] = []
+        tab = self.call("Target.createTarget", url="about:blank")
+        self._session = self.call("Target.attachToTarget", flatten=True, **tab)
+        for domain in ("Page", "Runtime", "Log", "Network"):
+            self.call(f"{domain}.enable")
+
+    def _receive(self) -> Any:
+        while b"\0" not in self._unread:
+            if not (more := self._answers.read(1 << 20)):
+                raise Failure(f"Chromium has ended:\n{self._log.read_text()}")
+            self._unread += more
+        text, self._unread = self._unread.split(b"\0", 1)
+        message = json.loads(text)
+        if "method" in message:
+            self.events.append(message)
+        return message
+
+    def call(self, method: str, **parameters: object) -> Any:
+        self._last_id += 1
+        command = {"id": self._last_id, "method": method, "params": parameters, **self._session}
+        self._commands.write(json.dumps(command).encode() + b"\0")
+        while (message := self._receive()).get("id") != self._last_id:
+            pass
+        if "error" in message:
+            raise Failure(f"{method}: {message['error']}")
+        return message["result"]
+
+    def open(self, page: Path, width: int = 1280, height: int = 720, scheme: str = "light") -> None:
+        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+        self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+        self.events.clear()
+        self.call("Page.navigate", url=page.as_uri())
+        while not any(event["method"] == "Page.loadEventFired" for event in self.events):
+            self._receive()
+
+    def value(self, expression: str) -> Any:
+        """The value of JavaScript, after the page has drawn what is pending."""
+        later = f"new Promise(go => requestAnimationFrame(() => requestAnimationFrame(go))).then(() => {expression})"
+        answer = self.call("Runtime.evaluate", expression=later, awaitPromise=True, returnByValue=True)
+        if "exceptionDetails" in answer:
+            raise Failure(f"{expression}: {answer['result'].get('description')}")
+        return answer["result"].get("value")
+
+    def text(self, selector: str) -> str:
+        return str(self.value(f"document.querySelector({selector!r}).innerText"))
+
+    def press(self, *keys: str) -> None:
+        for key in keys:
+            self.call("Input.dispatchKeyEvent", type="keyDown", key=key, text=key if len(key) == 1 else "")
+            self.call("Input.dispatchKeyEvent", type="keyUp", key=key)
+
+    def drag(self, selector: str, start: float, end: float) -> None:
+        """Drags through the middle of an element, between two fractions of its width."""
+        box = self.value(f"document.querySelector({selector!r}).getBoundingClientRect().toJSON()")
+        for action, fraction in (("mousePressed", start), ("mouseMoved", end), ("mouseReleased", end)):
+            x, y = box["x"] + fraction * box["width"], box["y"] + box["height"] / 2
+            self.call("Input.dispatchMouseEvent", type=action, x=x, y=y, button="left", clickCount=1)
+
+    def click(self, selector: str) -> None:
+        self.drag(selector, 0.5, 0.5)
+
+    def picture(self) -> bytes:
+        self.value("0")
+        return base64.b64decode(self.call("Page.captureScreenshot")["data"])
+
+
+@contextlib.contextmanager
+def browser() -> Iterator[Browser]:
+    with tempfile.TemporaryDirectory() as home:
+        command = ["env", f"HOME={home}", f"TMPDIR={home}", "sh", "-c", CHROMIUM.format(timeout=TIMEOUT)]
+        with Namespace().entered():
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        # Chromium ends when the pipe closes.
+        with process:
+            yield Browser(process, Path(home, "log"))
