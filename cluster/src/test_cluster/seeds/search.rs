@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use testing::faults::{Fault, FaultRule, draw, shrink};
 use testing::report::{ReportFile, print_summary};
 
-use super::finding::{Finding, with_drawn};
+use super::finding::{Finding, documents, with_drawn};
 use super::trial::{Finished, Order};
 use crate::exit::Usage;
 use crate::test_cluster::plan::Plan;
@@ -156,17 +156,20 @@ impl<'a> Search<'a> {
         if !is_repeated && !rules.is_empty() {
             is_repeated = !self.trial(&name, &rules)?.has_passed();
         }
-        let finding = Finding { seed, rules, ending: failed.ending(), is_repeated };
-        if let Some(known) = self.findings.iter().find(|known| known.is_like(&finding)) {
-            eprintln!("seed {seed} fails like seed {}", known.seed);
-            return Ok(());
+        let (ending, symptom) = (failed.ending(), failed.symptom()?);
+        let finding = Finding { seed, rules, ending, is_repeated, symptom };
+        let is_alike =
+            |known: &&Finding| known.has_faults_of(&finding) || known.looks_like(&finding);
+        match self.findings.iter().find(is_alike) {
+            Some(known) => eprintln!("seed {seed} fails like seed {}", known.seed),
+            None => failed.show()?,
         }
-        failed.show()?;
-        print_summary(&failed.outcome.report);
         if self.findings.is_empty() {
             self.write_report(&failed)?;
         }
-        self.findings.push(finding);
+        if !self.findings.iter().any(|known| known.has_faults_of(&finding)) {
+            self.findings.push(finding);
+        }
         Ok(())
     }
 
@@ -176,7 +179,8 @@ impl<'a> Search<'a> {
 
     /// Standard output is YAML: a document of rules for each failure.
     fn print_verdict(&self, tried: u64, fired: usize) {
-        let failures = self.findings.len();
+        let documents = documents(&self.findings, &self.own);
+        let failures = documents.len();
         eprintln!("seeds tried: {tried}, rules that fired: {fired}, distinct failures: {failures}");
         if fired == 0 {
             eprintln!("warning: no drawn rule has fired; a suite that sets rules removes them");
@@ -184,8 +188,7 @@ impl<'a> Search<'a> {
         if self.findings.iter().any(|finding| !finding.rules.is_empty()) {
             eprintln!("to replay a failure, save its document and give it to --rules");
         }
-        let documents = self.findings.iter().map(|finding| finding.document(&self.own));
-        print!("{}", Vec::from_iter(documents).join("---\n"));
+        print!("{}", documents.join("---\n"));
         self.print_denials();
     }
 

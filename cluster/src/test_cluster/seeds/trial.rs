@@ -14,6 +14,7 @@ use testing::faults::{FaultRule, Faults, Site};
 use testing::report::Report;
 use tokio::process::Command;
 
+use super::finding::Symptom;
 use crate::exit::Usage;
 use crate::host::runtime;
 use crate::test_cluster::child::Guarded;
@@ -119,6 +120,11 @@ impl Finished {
             Some(code) => format!("exit code {code}"),
             None => format!("stopped after {} s; see --run-timeout", self.took.as_secs()),
         }
+    }
+
+    pub fn symptom(&self) -> anyhow::Result<Symptom> {
+        let output = std::fs::read(self.scratch.path().join(OUTPUT))?;
+        Ok(Symptom::of(&String::from_utf8_lossy(&output)))
     }
 
     /// Prints the end of the controller's output and all of the command's, on standard error.
