@@ -30,9 +30,11 @@ fn every_link_leads_to_a_file() {
     assert!(count > 100, "{count} links and paths");
 }
 
-/// True for `directory/…`, where the directory is at the top of the repository. Images have a colon.
+/// True for `directory/…`, where the directory is at the top of the repository. Images have a colon, and `target` has
+/// only what was built.
 fn is_path(root: &Path, code: &str) -> bool {
-    let top = code.split_once('/').map(|(top, _)| top).filter(|top| *top != "..");
+    let top =
+        code.split_once('/').map(|(top, _)| top).filter(|top| !["..", "target"].contains(top));
     top.is_some_and(|top| !top.is_empty() && root.join(top).is_dir())
         && !code.contains(|char: char| char.is_whitespace() || char == ':')
 }

@@ -113,7 +113,8 @@ fn refusals_of_all_documents_come_at_once() {
     let faults = "clusterNam: a\nnetworking: {dnsDomain: a..b, podSubnet: 10.96.0.0/16}\n\
                   apiServerExtraArgs: {sideways: x}\n---\n\
                   {apiVersion: kubeproxy.config.k8s.io/v1alpha1, kind: KubeProxyConfiguration, mode: x}";
-    let found = outcome(&V1BETA3.replace("scheduler: {}", faults));
+    let with_proxy = V1BETA3.replace("skipPhases: [addon/kube-proxy]\n", "");
+    let found = outcome(&with_proxy.replace("scheduler: {}", faults));
     for part in ["clusterNam", "dnsDomain", "podSubnet", "sideways", "KubeProxyConfiguration.mode"]
     {
         assert!(found.starts_with("5 settings") && found.contains(part), "{part}: {found}");
