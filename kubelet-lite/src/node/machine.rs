@@ -24,8 +24,8 @@ impl Capacity {
         let memory_bytes = memory_bytes(&read("/proc/meminfo")).unwrap_or(0);
         let ephemeral_storage_bytes = root
             .ancestors()
-            .find_map(|path| nix::sys::statvfs::statvfs(path).ok())
-            .map_or(0, |stat| stat.blocks().saturating_mul(stat.fragment_size()));
+            .find_map(|path| rustix::fs::statvfs(path).ok())
+            .map_or(0, |stat| stat.f_blocks.saturating_mul(stat.f_frsize));
         Self {
             milli_cpu: cpus as u64 * 1000,
             memory_bytes,

@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use nix::fcntl::{self, OFlag};
-use nix::sys::stat::Mode;
 use tar::{EntryType, Header};
 
 use crate::files::{self, cannot};
@@ -47,11 +46,10 @@ impl<'a> Archive<'a> {
             name.display(),
             MAX_DEPTH - 1
         );
-        let mut flags = OFlag::O_PATH | OFlag::O_CLOEXEC;
+        let mut flags = OFlag::O_CLOEXEC;
         flags.set(OFlag::O_NOFOLLOW, owner == Owner::Pods);
-        let opened = files::optional(fcntl::open(path, flags, Mode::empty()).map_err(Into::into));
+        let opened = files::optional(open_place(path, flags));
         let Some(handle) = opened.with_context(cannot("back up", name))? else { return Ok(()) };
-        let handle = File::from(handle);
         let mut children =
             self.entry(&handle, name, owner).with_context(cannot("back up", name))?;
         // A fixed order lets a repository recognize what has not changed.
@@ -102,6 +100,16 @@ impl<'a> Archive<'a> {
     }
 }
 
+#[cfg(target_os = "linux")]
+fn open_place(path: &Path, flags: OFlag) -> io::Result<File> {
+    Ok(fcntl::open(path, flags | OFlag::O_PATH, nix::sys::stat::Mode::empty())?.into())
+}
+
+#[cfg(not(target_os = "linux"))]
+fn open_place(_: &Path, _: OFlag) -> io::Result<File> {
+    Err(io::Error::new(io::ErrorKind::Unsupported, "backups need Linux"))
+}
+
 fn path_of(handle: &File) -> PathBuf {
     format!("/proc/self/fd/{}", handle.as_raw_fd()).into()
 }
@@ -117,7 +125,7 @@ mod tests {
         files::write(&from.path().join(&long), 0o640, b"content")?;
         fs::hard_link(from.path().join(&long), from.path().join("second"))?;
         std::os::unix::fs::symlink(to.path(), from.path().join("out"))?;
-        nix::unistd::mkfifo(&from.path().join("pipe"), Mode::S_IRWXU)?;
+        nix::unistd::mkfifo(&from.path().join("pipe"), nix::sys::stat::Mode::S_IRWXU)?;
         let mut bytes = Vec::new();
         let mut archive = Archive::new(&mut bytes);
         archive.add(from.path(), Path::new("v"), Owner::Pods)?;
