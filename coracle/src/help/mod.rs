@@ -6,9 +6,8 @@
 mod examples;
 mod layout;
 mod page;
-mod position;
+pub mod position;
 pub mod reference;
 mod terminal;
 
-pub use self::position::{Position, locate};
 pub use self::terminal::answer;

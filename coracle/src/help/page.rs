@@ -3,7 +3,7 @@
 use clap::builder::StyledStr;
 use clap::{Arg, Command};
 
-use super::position::Position;
+use super::position::{Position, locate};
 use super::{examples, layout};
 
 const OPTIONS: &str = "Options";
@@ -90,7 +90,7 @@ fn flags(root: &Command, at: &Position<'_>) -> Vec<Section> {
     });
     let is_long = flags.iter().filter(|flag| !flag.is_global_set()).count() > MAX_UNSORTED;
     let parent = at.path.split(' ').collect::<Vec<_>>();
-    let parent = super::locate(root, &parent[..parent.len() - 1]).command;
+    let parent = locate(root, &parent[..parent.len() - 1]).command;
 
     let mut sections = vec![section(OPTIONS, Vec::new())];
     sections.extend(layout::HEADINGS.iter().map(|(heading, _)| section(heading, Vec::new())));

@@ -7,7 +7,7 @@ use clap::Arg;
 use container_runtime::image::Store;
 use lifecycle::choice::{ClusterChoice, Intent, Places};
 
-use crate::help::{Position, locate};
+use crate::help::position::{Position, locate};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
