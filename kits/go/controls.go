@@ -48,12 +48,12 @@ func (c *Cluster) ClearRules(ctx context.Context) error {
 	return c.run(ctx, "rules", "clear")
 }
 
-// AddNode adds a hollow node.
-func (c *Cluster) AddNode(ctx context.Context, name string) error {
-	return c.run(ctx, "node", "add", name)
+// AddNode adds a hollow node, with flags such as "--label=zone=a".
+func (c *Cluster) AddNode(ctx context.Context, name string, flags ...string) error {
+	return c.run(ctx, append([]string{"node", "add", name}, flags...)...)
 }
 
-// StopNode stops a node, as if its machine had lost power.
+// StopNode cuts a node off, so that it is unreachable.
 func (c *Cluster) StopNode(ctx context.Context, name string) error {
 	return c.run(ctx, "node", "stop", name)
 }

@@ -39,7 +39,8 @@ export interface Cluster {
   /** Replaces the lists `pods` and `faults`, as far as the document has them. A string is YAML or JSON. */
   setRules(rules: string | Rules): Promise<void>;
   clearRules(): Promise<void>;
-  addNode(name: string): Promise<void>;
+  /** Adds a hollow node, with flags such as "--label=zone=a". */
+  addNode(name: string, ...flags: string[]): Promise<void>;
   stopNode(name: string): Promise<void>;
   startNode(name: string): Promise<void>;
   removeNode(name: string): Promise<void>;

@@ -120,7 +120,7 @@ function controls(binary, kubeconfig) {
       await command(["rules", "set", "-"], typeof rules === "string" ? rules : JSON.stringify(rules));
     },
     clearRules: () => run("rules", "clear"),
-    addNode: (name) => run("node", "add", name),
+    addNode: (name, ...flags) => run("node", "add", name, ...flags),
     stopNode: (name) => run("node", "stop", name),
     startNode: (name) => run("node", "start", name),
     removeNode: (name) => run("node", "rm", name),

@@ -141,8 +141,9 @@ class Cluster:
     def clear_rules(self) -> None:
         self.command("rules", "clear")
 
-    def add_node(self, name: str) -> None:
-        self.command("node", "add", name)
+    def add_node(self, name: str, *flags: str) -> None:
+        """Adds a hollow node, with flags such as "--label=zone=a"."""
+        self.command("node", "add", name, *flags)
 
     def stop_node(self, name: str) -> None:
         self.command("node", "stop", name)

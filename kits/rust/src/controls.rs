@@ -25,8 +25,9 @@ impl Cluster {
         self.run(&["rules", "clear"]).await
     }
 
-    pub async fn add_node(&self, name: &str) -> Result<(), Error> {
-        self.run(&["node", "add", name]).await
+    /// Adds a hollow node, with flags such as `--label=zone=a`.
+    pub async fn add_node(&self, name: &str, flags: &[&str]) -> Result<(), Error> {
+        self.run(&[["node", "add", name].as_slice(), flags].concat()).await
     }
 
     pub async fn stop_node(&self, name: &str) -> Result<(), Error> {

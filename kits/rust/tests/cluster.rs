@@ -53,7 +53,7 @@ async fn nodes_states_and_the_clock_are_controlled() {
     cluster.reset(None).await.unwrap();
     assert!(kubectl(cluster.kubeconfig(), "get configmap later").err().contains("NotFound"));
 
-    cluster.add_node("extra").await.unwrap();
+    cluster.add_node("extra", &[]).await.unwrap();
     cluster.stop_node("extra").await.unwrap();
     cluster.start_node("extra").await.unwrap();
     kubectl(cluster.kubeconfig(), "get node extra").ok();
