@@ -8,7 +8,7 @@ use lifecycle::output::printable;
 use lifecycle::progress::Progress;
 use serde_json::{Map, Value};
 use testing::faults::{Fault, FaultRule, draw, shrink};
-use testing::report::{ReportFile, print_summary};
+use testing::report::ReportFile;
 
 use super::finding::{Finding, documents, with_drawn};
 use super::trial::{Finished, Order};
