@@ -129,7 +129,7 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::help::Position;
+    use crate::help::position::Position;
 
     fn text(root: &clap::Command, at: &Position<'_>, extent: Extent) -> String {
         StyledStr::from(render(&Page::new(root, at), extent, MAX_WIDTH)).to_string()
