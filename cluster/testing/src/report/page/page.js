@@ -130,8 +130,8 @@ const state = {
 
 // Filters
 
-/** @param {Item} item */
-const isProblem = (item) => item.tone !== "read" && item.tone !== "change";
+/** @param {Item} item A 404 is none, since controllers look before they create. */
+const isProblem = ({ tone, entry }) => tone !== "read" && tone !== "change" && entry.code !== 404;
 
 /** @param {string} user */
 function isChosen(user) {
@@ -372,9 +372,13 @@ function drawChart() {
   for (const tag of TAG_NAMES.toReversed()) {
     pen.fillStyle = colour(tag);
     const inset = tag === "read" ? 7 : 3;
+    /** @type {number[]} The last mark of each lane, since thousands of entries share few pixels. */
+    const drawn = [];
     for (const item of state.shown.filter(({ tone }) => tone === tag)) {
-      const width = isProblem(item) ? 3 : 2;
-      pen.fillRect(x(item.entry.at) - 1, laneOf(item) * LANE_HEIGHT + inset, width, LANE_HEIGHT - 2 * inset);
+      const [lane, at] = [laneOf(item), Math.round(x(item.entry.at))];
+      if (drawn[lane] === at) continue;
+      drawn[lane] = at;
+      pen.fillRect(at - 1, lane * LANE_HEIGHT + inset, isProblem(item) ? 3 : 2, LANE_HEIGHT - 2 * inset);
     }
   }
   pen.fillStyle = pen.strokeStyle = colour("accent");
@@ -464,7 +468,7 @@ function drawTables() {
   byId("findings").append(
     ...table(
       "Denied requests",
-      "The user lacks these rights. The view Role has them all.",
+      "The user lacks these rights. The roles in the view Role include them.",
       ["User", "Verb", "Resource", "Requests"],
       report.denials.map((denial) => [denial.user, denial.verb, actionLink(denial, "denied"), denial.count]),
     ),
