@@ -48,17 +48,24 @@ pub trait Fleet: Send + Sync {
     async fn remove(&self, name: &str) -> Result<(), Refusal>;
 }
 
+/// By name, because the API server's route has a parameter too.
+#[derive(serde::Deserialize)]
+struct Named {
+    name: String,
+}
+
 type Shared = State<Arc<dyn Fleet>>;
 
 pub fn routes(fleet: Arc<dyn Fleet>) -> Router {
     let list = |State(fleet): Shared| async move { Json(fleet.list().await) };
     let set = |state: NodeState| {
-        post(move |State(fleet): Shared, Path(name): Path<String>| async move {
+        post(move |State(fleet): Shared, Path(Named { name }): Path<Named>| async move {
             fleet.set_state(&name, state).await
         })
     };
-    let remove =
-        |State(fleet): Shared, Path(name): Path<String>| async move { fleet.remove(&name).await };
+    let remove = |State(fleet): Shared, Path(Named { name }): Path<Named>| async move {
+        fleet.remove(&name).await
+    };
     Router::new()
         .route("/nodes", get(list).post(add))
         .route("/nodes/{name}", delete(remove))
