@@ -49,7 +49,7 @@ pub trait Fleet: Send + Sync {
 }
 
 /// By name, because the API server's route has a parameter too.
-#[derive(serde::Deserialize)]
+#[derive(Deserialize)]
 struct Named {
     name: String,
 }
