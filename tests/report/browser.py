@@ -64,7 +64,7 @@ class Browser:
         later = f"new Promise(go => requestAnimationFrame(() => requestAnimationFrame(go))).then(() => {expression})"
         answer = self.call("Runtime.evaluate", expression=later, awaitPromise=True, returnByValue=True)
         if "exceptionDetails" in answer:
-            raise Failure(f"{expression}: {answer['result'].get('description')}")
+            raise Failure(f"{expression}: {answer['exceptionDetails']}")
         return answer["result"].get("value")
 
     def text(self, selector: str) -> str:
@@ -94,7 +94,8 @@ class Browser:
 def browser() -> Iterator[Browser]:
     with tempfile.TemporaryDirectory() as home:
         command = ["env", f"HOME={home}", f"TMPDIR={home}", "sh", "-c", CHROMIUM.format(timeout=TIMEOUT)]
-        with Namespace().entered():
+        network = Namespace()
+        with network.file, network.entered():
             process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
         # Chromium ends when the pipe closes.
         with process:

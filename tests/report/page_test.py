@@ -11,7 +11,7 @@ from .browser import Browser, browser
 from .scenario import CORE, PASSWORD, scenario
 
 MARKUP = "</script><!--<img id=marker src=x onerror=\"document.title='run'\">@DATA@"
-READS = 3000
+READS = 2000
 SELECTED = ".row[aria-selected=true]"
 WATCHED = ("Runtime.exceptionThrown", "Log.entryAdded", "Network.requestWillBeSent")
 

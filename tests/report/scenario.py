@@ -71,6 +71,7 @@ def scenario(binary: Path) -> Iterator[Scenario]:
     flags = ["--apply", str(HERE / "cluster.yaml"), "--controller-account=default/operator"]
     with (
         tempfile.TemporaryDirectory() as directory,
+        network.file,
         network.entered(),
         subprocess.Popen([binary, "test-cluster", *flags], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as cluster,
     ):

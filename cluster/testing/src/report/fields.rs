@@ -56,6 +56,7 @@ struct Walk {
 
 impl Walk {
     fn compare(&mut self, path: &str, old: Option<&Value>, new: Option<&Value>) {
+        let [old, new] = [old, new].map(|side| side.filter(|value| !value.is_null()));
         if old == new || OBVIOUS.contains(&path) {
             return;
         }
@@ -80,17 +81,19 @@ impl Walk {
 
     /// Pairs items by `name` or `type` where that tells them apart, as with containers and conditions.
     fn compare_lists(&mut self, path: &str, old: &[Value], new: &[Value]) {
-        let keyed = ["name", "type"]
-            .into_iter()
-            .find_map(|key| Some((names(old, key)?, names(new, key)?)))
-            // A new order, which often causes a loop, shows only by index.
-            .filter(|(old, new)| is_same_order(old, new));
+        let keyed =
+            ["name", "type"].into_iter().find_map(|key| names(old, key).zip(names(new, key)));
         let Some((old_names, new_names)) = keyed else {
             for index in 0..old.len().max(new.len()) {
                 self.compare(&format!("{path}[{index}]"), old.get(index), new.get(index));
             }
             return;
         };
+        // A changing order often causes a loop.
+        if !is_same_order(&old_names, &new_names) {
+            let [old, new] = [&old_names, &new_names].map(|names| Value::from(names.join(", ")));
+            self.add(&format!("{path} (order)"), Some(&old), Some(&new));
+        }
         let added = new_names.iter().filter(|name| !old_names.contains(name));
         for name in old_names.iter().chain(added) {
             let find = |names: &[&str]| names.iter().position(|other| other == name);
@@ -173,12 +176,12 @@ mod tests {
     fn changed_leaves_are_named_by_their_paths() {
         let (a, b) = (json!({"name": "a"}), json!({"name": "b"}));
         let rows: [(Value, Value, &[&str]); 8] = [
-            (json!({"a": 1, "b": 2}), json!({"a": 3, "b": 2}), &["s.a 1 3"]),
+            (json!({"a": 1, "b": 2}), json!({"a": 3, "b": 2, "c": null}), &["s.a 1 3"]),
             (json!({"a": {"b": true}}), json!({"c": {}}), &["s.a.b true -", "s.c - {}"]),
             (json!({"x.io/y": "1"}), json!({}), &[r#"s["x.io/y"] "1" -"#]),
             (json!([1]), json!([1, 2]), &["s[1] - 2"]),
             (json!([a, b]), json!([b]), &[r#"s[a].name "a" -"#]),
-            (json!([a, b]), json!([b, a]), &[r#"s[0].name "a" "b""#, r#"s[1].name "b" "a""#]),
+            (json!([a, b]), json!([b, a]), &[r#"s (order) "a, b" "b, a""#]),
             (json!([{"type": "Up", "n": 1}]), json!([{"type": "Up", "n": 2}]), &["s[Up].n 1 2"]),
             (json!([1]), json!("one"), &[r#"s [1] "one""#]),
         ];

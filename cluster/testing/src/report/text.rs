@@ -28,7 +28,8 @@ pub(super) fn whole(report: &Report) -> String {
 /// Prints the likeliest causes of a command's failure on standard error, if the cluster saw any.
 pub fn print_summary(report: &Report) {
     let summary = summary(report);
-    if !summary.is_empty() {
+    let was_used = report.users.iter().any(|user| user.kind != UserKind::BuiltIn);
+    if was_used && !summary.is_empty() {
         eprint!("\ncoracle: the command failed. This is what its cluster saw:\n\n{summary}");
     }
 }
@@ -142,7 +143,10 @@ fn field_lines(change: &Change) -> Vec<String> {
     if change.kind != ChangeKind::Updated {
         return Vec::new();
     }
-    let shown = change.fields.iter().take(FIELDS);
+    // The times of conditions tell least.
+    let mut fields = Vec::from_iter(&change.fields);
+    fields.sort_by_key(|field| field.path.ends_with("Time"));
+    let shown = fields.into_iter().take(FIELDS);
     let mut lines = Vec::from_iter(shown.map(|Field { path, from, to }| {
         format!("{path}: {} -> {}", value(from.as_ref()), value(to.as_ref()))
     }));
