@@ -56,7 +56,7 @@ func TestTheControllerMeetsFaultsAndIsInTheReport(t *testing.T) {
 	if rows := report["requests"].([]any); len(rows) != 1 || rows[0].(map[string]any)["resource"] != "widgets" {
 		t.Fatalf("the report has the requests %v", rows)
 	}
-	mustFail(t, cluster.SetRules(ctx, "pods: [{redy: false}]"), "redy")
+	mustFail(t, cluster.SetRules(ctx, "faults: [{fault: error, verbb: get}]"), "verbb")
 }
 
 func TestStatesAndNodesAreControlled(t *testing.T) {

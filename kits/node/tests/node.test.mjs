@@ -26,7 +26,7 @@ test("the controller meets faults and is in the report", async (t) => {
   assert.match(kubectl(cluster.controllerKubeconfig, "get widgets"), /No resources found/);
   await cluster.waitUntilQuiet();
   assert.match(JSON.stringify((await cluster.report("--user=controller")).requests), /widgets/);
-  await assert.rejects(cluster.setRules("pods: [{redy: false}]"), /redy/);
+  await assert.rejects(cluster.setRules("faults: [{fault: error, verbb: get}]"), /verbb/);
 });
 
 test("states, nodes and the clock are controlled", async (t) => {

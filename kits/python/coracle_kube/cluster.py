@@ -128,7 +128,7 @@ class Cluster:
     def command(self, *arguments: StrPath, stdin: str = "") -> str:
         """Runs `coracle test ARGUMENTS` on this cluster, and returns its output."""
         environment = {**os.environ, "KUBECONFIG": str(self.kubeconfig)}
-        command = [self.binary, "test", *map(os.fspath, arguments)]
+        command = [self.binary, "test", *(os.fspath(argument) for argument in arguments)]
         done = subprocess.run(command, input=stdin, env=environment, capture_output=True, encoding="utf-8", check=False)
         if done.returncode != 0:
             raise Error(f"coracle {' '.join(command[1:])} failed:\n{done.stderr}")

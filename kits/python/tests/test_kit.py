@@ -34,8 +34,8 @@ def test_the_controller_meets_faults_and_is_in_the_report(coracle: Cluster) -> N
     assert "No resources found" in kubectl(as_controller)
     coracle.wait_until_quiet()
     assert "widgets" in [row["resource"] for row in coracle.report("--user=controller")["requests"]]
-    with pytest.raises(Error, match="redy"):
-        coracle.set_rules("pods: [{redy: false}]")
+    with pytest.raises(Error, match="verbb"):
+        coracle.set_rules("faults: [{fault: error, verbb: get}]")
 
 
 @pytest.mark.coracle(level="cluster", nodes=2, clock_start="-48h")
