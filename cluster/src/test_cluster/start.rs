@@ -36,6 +36,9 @@ const AUTHENTICATED: &str = "system:authenticated";
 const SERVICE_RANGE: &str = "10.96.0.0/16";
 /// Above the API server's limit of 3 MiB for a body.
 const MAX_STORE_REQUEST_BYTES: usize = 4 << 20;
+/// A single member holds no elections, but its requests time out after twice this. Many clusters that start at
+/// once can starve each other for longer than the usual 7 s.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// No pod has to start for a manifest, and a webhook behind a hollow one never answers.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
 /// As upstream's `--cluster-signing-duration`.
@@ -100,6 +103,8 @@ impl TestCluster {
         });
         preload(plan, &connector).await?;
         running.states.keep().await?;
+        // The report is about the test, not about its start.
+        drop(running.recorder.take());
         Ok(Self { server, kubeconfig, controller_kubeconfig, running, supervisor })
     }
 
@@ -113,6 +118,7 @@ async fn open_store(plan: &Plan) -> anyhow::Result<Arc<dyn Store>> {
     let config = store::Config {
         data_dir: None,
         max_request_bytes: MAX_STORE_REQUEST_BYTES,
+        cluster: store::Cluster { election_timeout: ELECTION_TIMEOUT, ..store::Cluster::default() },
         ..store::Config::default()
     };
     let store: Arc<dyn Store> = Embedded::open(config).await.context("cannot open the store")?;
