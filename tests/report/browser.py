@@ -13,7 +13,8 @@ from lab import TIMEOUT, Failure, Namespace
 
 # Chromium reads commands from the descriptor 3 and answers on 4. Its sandbox does not run as root.
 CHROMIUM = """exec timeout {timeout} chromium --headless --no-sandbox --disable-gpu --disable-background-networking \
-    --no-first-run --remote-debugging-pipe --user-data-dir="$HOME" 3<&0 4>&1 </dev/null >"$HOME/log" 2>&1"""
+    --no-first-run --disable-lcd-text --remote-debugging-pipe --user-data-dir="$HOME" \
+    3<&0 4>&1 </dev/null >"$HOME/log" 2>&1"""
 
 
 class Browser:

@@ -5,7 +5,7 @@ import os
 import unittest
 from pathlib import Path
 
-from lab import Failure
+from lab import Failure, run
 
 from .browser import Browser, browser
 from .scenario import CORE, PASSWORD, scenario
@@ -27,6 +27,7 @@ class Page(unittest.TestCase):
         played.test.send("GET", f"{CORE}/configmaps/%3Cb%20id=marker%3E")
         for _ in range(READS):
             played.controller.send("GET", f"{CORE}/configmaps/markup")
+        run(*played.command, "quiet")
         played.test.send("DELETE", f"{CORE}/configmaps/markup")
         cls.page = played.write_page()
         cls.tab = cls.enterClassContext(browser())
@@ -46,7 +47,7 @@ class Page(unittest.TestCase):
 
     def test_keys_lead_from_the_first_problem_to_the_next_and_to_an_objects_history(self) -> None:
         self.assertIn('cannot get resource "secrets"', self.tab.text("#details"))
-        self.tab.press("ArrowDown")
+        self.tab.press("/", *"default:operator", "Enter", "ArrowDown")
         self.assertRegex(self.tab.text("#details"), r'data.password\s+"\(hidden\)"')
         self.tab.press("n")
         self.assertRegex(self.tab.text("#details"), r"(?s)create deployments.apps default/shop.*500.*Fault\s+error")

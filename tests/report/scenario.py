@@ -4,6 +4,7 @@ import contextlib
 import json
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
 from http.client import HTTPSConnection
 from pathlib import Path
@@ -36,7 +37,7 @@ class Scenario:
         self.controller = Client(announced["controllerKubeconfig"], directory / "controller.json")
         self.page = directory / "report.html"
 
-    def play(self) -> None:
+    def play(self, pause: float) -> None:
         send = self.controller.send
         run(*self.command, "rules", "set", "-", stdin=RULES)
         run(*self.command, "report", "--clear")
@@ -56,7 +57,7 @@ class Scenario:
             if turn < 3:
                 send("PATCH", f"{APPS}/deployments/shop", {"spec": {"replicas": 3}})
             send("PATCH", f"{CORE}/configmaps/shop", {"data": {"syncs": str(turn)}})
-            run(*self.command, "quiet", "--for=5ms")
+            time.sleep(pause)
 
     def write_page(self) -> Path:
         self.page.write_text(run(*self.command, "report", "-o=html"))
@@ -64,11 +65,11 @@ class Scenario:
 
 
 @contextlib.contextmanager
-def scenario(binary: Path) -> Iterator[Scenario]:
-    """A test cluster in a network namespace, into which this thread moves."""
+def scenario(binary: Path, pause: float = 0) -> Iterator[Scenario]:
+    """Plays it in a network namespace, into which this thread moves. A pause spreads the loop, for a picture."""
     network = Namespace()
     network.ip("link set lo up")
-    flags = ["--apply", str(HERE / "cluster.yaml"), "--controller-account=default/operator"]
+    flags = ["--log-level=warn", "--apply", str(HERE / "cluster.yaml"), "--controller-account=default/operator"]
     with (
         tempfile.TemporaryDirectory() as directory,
         network.file,
@@ -78,5 +79,5 @@ def scenario(binary: Path) -> Iterator[Scenario]:
         assert cluster.stdout
         played = Scenario(binary, json.loads(cluster.stdout.readline()), Path(directory))
         with contextlib.closing(played.test.connection), contextlib.closing(played.controller.connection):
-            played.play()
+            played.play(pause)
             yield played

@@ -81,7 +81,7 @@ fn a_report_tells_who_changed_what_until_it_is_cleared() {
 }
 
 #[test]
-fn quiet_waits_for_the_controllers_and_for_a_lagging_watch() {
+fn quiet_ignores_an_open_watch_but_not_a_lagging_one() {
     let (cluster, cache) = (TestCluster::start(&[]), tempfile::tempdir().expect("a directory"));
     let watch = ["get", "configmaps", "--watch"];
     cluster.apply(SETTINGS);

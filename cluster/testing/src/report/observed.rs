@@ -49,7 +49,7 @@ impl From<Exchange> for Observed {
         let may_quote = own.target.is("", "secrets") && !exchange.is_denied;
         let is_shown = !(request.is_component && is_routine(request));
         let writes = exchange.writes.iter().filter(|_| is_shown);
-        let entry = Entry {
+        let mut entry = Entry {
             at: 0.0,
             seconds: rounded(exchange.took),
             code: Some(exchange.code).filter(|code| *code != CLIENT_LEFT),
@@ -59,6 +59,10 @@ impl From<Exchange> for Observed {
             changes: writes.filter_map(|write| change(request, write)).collect(),
             action: own,
         };
+        // A generated name is known only now.
+        if let ("create", [change]) = (request.verb.as_str(), &entry.changes[..]) {
+            entry.action.target.name.clone_from(&change.object.name);
+        }
         Self { began: exchange.began, kind: user_kind(request), entry, needed, lacked }
     }
 }

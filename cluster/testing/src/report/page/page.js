@@ -308,12 +308,12 @@ function changeDetails(change) {
     element(
       "div",
       "field",
-      path,
+      ...path.split(/(?=[.[])/).flatMap((part) => [part, element("wbr", "")]),
       ...(from === undefined ? [] : [element("del", "", JSON.stringify(from))]),
       ...(to === undefined ? [] : [element("ins", "", JSON.stringify(to))]),
     ),
   );
-  const version = element("span", "muted", ` · version ${change.resourceVersion}`);
+  const version = element("span", "muted", ` version\u00a0${change.resourceVersion}`);
   const isEmpty = change.type === "updated" && fields.length === 0;
   return [
     element("h3", "", `${change.type} ${targetText(change)}`, version),
@@ -499,7 +499,7 @@ function drawTables() {
       const target = builtIn.has(user.name) ? targetText(count) : actionLink(count);
       return [target, verb, count.count, failed, denied, unchanged, faults];
     });
-    const kind = { client: "a client", administrator: "an administrator", builtIn: "a built-in component" }[user.kind];
+    const kind = { client: "a client", administrator: "an administrator", builtIn: "a built-in part" }[user.kind];
     const header = ["Resource", "Verb", "Requests", "Failed", "Denied", "No change", "Faults"];
     byId("requests").append(...table(user.name, `Requests of ${kind}: ${number(user.requests)}.`, header, rows));
   }
