@@ -7,11 +7,11 @@ use tests::{Answer, TestCluster, coracle, require_tool, run};
 
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
-/// Makes a Secret and then notes that it has: a crash in between makes a second one. It also lacks a right.
+/// Makes a Secret and then notes that it has: only a crash in between makes a second one. It also lacks a right.
 const CONTROLLER: &str = r#"set -e
-post() { echo "$2" | "$KUBECTL" create --raw "/api/v1/namespaces/default/$1" -f -; }
+post() { echo "$2" | "$KUBECTL" create --raw "/api/v1/namespaces/default/$1" -f - 2>&1; }
 if [ ! -e "$KUBECONFIG.done" ]; then
-  post secrets '{"metadata": {"generateName": "password-"}}'
+  until post secrets '{"metadata": {"generateName": "password-"}}' | grep -qE 'uid|Timeout'; do :; done
   "$KUBECTL" get --raw /api/v1/nodes || true
   touch "$CORACLE_CONTROLLER_KUBECONFIG.done"
 fi

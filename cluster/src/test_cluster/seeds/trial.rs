@@ -118,7 +118,7 @@ impl Finished {
     pub fn ending(&self) -> String {
         match self.outcome.code {
             Some(code) => format!("exit code {code}"),
-            None => format!("stopped after {} s; see --run-timeout", self.took.as_secs()),
+            None => format!("stopped after {:.1} s; see --run-timeout", self.took.as_secs_f64()),
         }
     }
 
