@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::core::Registry;
 use super::deletion::{DeleteOptions, DeletePlan, plan};
-use super::metadata::{mark_deleting, metadata_mut};
+use super::metadata::{is_deleting, mark_deleting, metadata_mut};
 use super::plugins::{Operation, Write};
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed};
@@ -59,7 +59,9 @@ impl Registry {
                 self.admit(write, None, warnings).await?;
             }
             let now = self.sources.now();
-            let (action, value) = match plan(&scope.kind.row, &old, options, now) {
+            let planned = plan(&scope.kind.row, &old, options, now);
+            let gone = matches!(planned, DeletePlan::Remove);
+            let (action, value) = match planned {
                 DeletePlan::Wait => {
                     return Ok(Deleted::Waiting(Written {
                         value: kv.value,
@@ -76,11 +78,17 @@ impl Registry {
                     // The answer shows that none was left.
                     let mut last = old.clone();
                     mark_deleting(&mut last, now, 0);
-                    (Action::Delete, scope.kind.encode(&last, &managed))
+                    metadata_mut(&mut last).remove("resourceVersion");
+                    let value = scope.kind.encode(&last, &managed);
+                    match is_deleting(&old) {
+                        true => (Action::Delete, value),
+                        // As upstream, watchers see a pod's `deletionTimestamp` before it goes.
+                        false => (Action::Put { value: value.clone(), lease: kv.lease }, value),
+                    }
                 }
                 DeletePlan::Remove => (Action::Delete, kv.value.clone()),
             };
-            let gone = action == Action::Delete;
+            let removes = action == Action::Delete;
             let answer = |revision: i64| {
                 let last = Written { value: value.clone(), revision, created: false };
                 if gone { Deleted::Gone { last, uid: uid(&old) } } else { Deleted::Waiting(last) }
@@ -88,7 +96,7 @@ impl Registry {
             if options.dry_run {
                 return Ok(answer(kv.mod_revision));
             }
-            let releases = if gone {
+            let releases = if removes {
                 self.allocate(scope, &[], Some(&old), None)?.releases
             } else {
                 Vec::new()
@@ -101,11 +109,38 @@ impl Registry {
                 releases,
             };
             match self.commit(commit).await? {
+                Committed::At(marked) if gone && !removes => {
+                    return self.remove_marked(scope, &old, marked).await.map(answer);
+                }
                 Committed::At(revision) => return Ok(answer(revision)),
                 Committed::Moved(newer) => current = newer,
                 Committed::Taken(_) => {
                     return Err(Status::internal("a delete claims nothing, yet a claim was taken"));
                 }
+            }
+        }
+        Err(self.too_contended(scope))
+    }
+
+    /// Removes an object that was marked at the revision `marked`, unless another write does so first. Returns the
+    /// last revision that is known of it.
+    async fn remove_marked(
+        &self,
+        scope: &Scope<'_>,
+        object: &Value,
+        marked: i64,
+    ) -> Result<i64, Status> {
+        let mut expected = marked;
+        for _ in 0..MAX_ATTEMPTS {
+            let releases = self.allocate(scope, &[], Some(object), None)?.releases;
+            let (key, action) = (scope.key(), Action::Delete);
+            let commit = Commit { key, expected, action, claims: Vec::new(), releases };
+            match self.commit(commit).await? {
+                Committed::At(revision) => return Ok(revision),
+                Committed::Moved(Some(newer)) if newer.create_revision <= marked => {
+                    expected = newer.mod_revision;
+                }
+                Committed::Moved(_) | Committed::Taken(_) => return Ok(expected),
             }
         }
         Err(self.too_contended(scope))

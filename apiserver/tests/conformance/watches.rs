@@ -198,7 +198,13 @@ async fn a_kubelet_sees_its_own_pods_only() {
     for name in ["a", "b"] {
         world.delete_with(&format!("{PODS}/{name}"), &immediately).await.expect(200);
     }
-    assert_eq!(events.next_named().await, event("DELETED", "b"));
+    // Controllers react to the timestamp, so even a pod that goes at once shows it first.
+    for change in ["MODIFIED", "DELETED"] {
+        let told = events.next().await.unwrap();
+        let metadata = &told["object"]["metadata"];
+        assert_eq!((&told["type"], &metadata["name"]), (&json!(change), &json!("b")));
+        assert!(metadata["deletionTimestamp"].is_string(), "{told}");
+    }
 }
 
 /// Writes past the API, and so fast that a watcher which does not read is overtaken.
