@@ -13,6 +13,7 @@ from pathlib import Path
 from outcome import Outcome, results_of
 
 from lab import Failure, run
+from lab.namespace import kill_all
 
 HERE = Path(__file__).resolve().parent
 BUILD_TIMEOUT = 3600
@@ -68,11 +69,17 @@ class Built:
         begun = time.monotonic()
         with (
             log.open("wb") as output,
-            subprocess.Popen(command, cwd=self.directory, env=environment, stdout=output, stderr=output) as suite,
+            subprocess.Popen(
+                command, cwd=self.directory, env=environment, stdout=output, stderr=output, start_new_session=True
+            ) as suite,
         ):
-            while suite.poll() is None:
-                servers |= usage_of_children(suite.pid)
-                time.sleep(SAMPLE_INTERVAL)
+            try:
+                while suite.poll() is None:
+                    servers |= usage_of_children(suite.pid)
+                    time.sleep(SAMPLE_INTERVAL)
+            finally:
+                # The stock servers would outlive an interrupted suite.
+                kill_all(lambda: [str(suite.pid)] if suite.poll() is None else [])
         outcome = Outcome(
             results=results_of(json.loads(report.read_text())) if report.exists() else {},
             seconds=time.monotonic() - begun,
