@@ -39,6 +39,7 @@ fn start(flags: &[&str]) -> TestCluster {
         {"labels": {"app": "succeeds"}, "exit": {"code": 0}},
         {"labels": {"app": "crashes"}, "exit": {"code": 1}},
         {"labels": {"app": "hangs"}, "ready": false},
+        {"labels": {"app": "runs"}, "logs": ["started"]},
     ]});
     cluster.test(&["rules", "set", "-"], &rules.to_string()).ok();
     cluster
@@ -89,7 +90,11 @@ fn a_jump_ends_deadlines_and_lifetimes_but_no_heartbeat_or_token() {
     let scheduled = r#".items[?(@.reason=="Scheduled")].reason"#;
     expect(&cluster, "events", scheduled, &["Scheduled"; 5].join(" "));
 
+    let recent_log = || cluster.kubectl(&["logs", "deployment/runs", "--since=1h"]).ok();
+    assert_eq!(recent_log(), "started\n");
+
     advance(&cluster, &["48h"]);
+    assert_eq!(recent_log(), "");
     expect(&cluster, "deployment/runs", ".status.availableReplicas", "1");
     let progress = r#".status.conditions[?(@.type=="Progressing")].reason"#;
     expect(&cluster, "deployment/hangs", progress, "ProgressDeadlineExceeded");
