@@ -62,7 +62,8 @@ impl TestCluster {
     #[track_caller]
     pub fn apply(&self, manifest: &str) {
         let args = ["apply", "--validate=false", "-f", "-"];
-        self.kubectl_with(&self.kubeconfig, &args, manifest).ok();
+        // Older versions of kubectl take YAML that begins with a brace for JSON.
+        self.kubectl_with(&self.kubeconfig, &args, &format!("---\n{manifest}")).ok();
     }
 
     /// `coracle test ARGS`, with `input` on its standard input.
