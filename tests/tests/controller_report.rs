@@ -13,8 +13,7 @@ metadata: {name: all-rights}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
 subjects: [{kind: ServiceAccount, name: operator, namespace: default}]
 ";
-const SETTINGS: &str =
-    "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {a: b}}";
+const SETTINGS: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: b}";
 
 /// The apply needs `create` too, and the binding needs `bind`; neither is the verb of a request.
 fn work(cluster: &TestCluster) {
