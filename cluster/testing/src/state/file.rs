@@ -82,7 +82,8 @@ impl State {
         let mut lines = text.lines();
         let header = header(lines.next().unwrap_or_default())?;
         let read = |(line, text): (usize, &str)| {
-            let damaged = |error| FileError::Damaged { line, reason: format!("{error:#}") };
+            let damaged =
+                |error: anyhow::Error| FileError::Damaged { line, reason: error.to_string() };
             let (key, value) = entry(text).map_err(damaged)?;
             Ok((key, file.slice_ref(value.as_bytes())))
         };
