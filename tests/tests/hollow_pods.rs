@@ -1,6 +1,6 @@
 //! Hollow pods and nodes of a test cluster, with the controllers that react to them.
 
-use tests::{TestCluster, until};
+use tests::{TestCluster, eventually, until};
 
 const CHART: &str = "
 apiVersion: apps/v1
@@ -80,7 +80,7 @@ fn a_chart_becomes_ready_and_its_webhook_says_why_it_fails() {
         if text.contains("service \"db\" are simulated") { Ok(()) } else { Err(text) }
     });
     cluster.kubectl(&["delete", "sts/db", "pvc/data-db-0"]).ok();
-    shows(cluster, "pv", "{.items[*].metadata.name}none", "none");
+    eventually("the volume goes", || field(cluster, "pv", "{.items[*].metadata.name}").is_empty());
 }
 
 #[test]
@@ -108,8 +108,8 @@ fn a_node_is_added_stopped_started_and_removed() {
     assert!(node(&["add", "node-2"]).err().contains("exists"));
     assert_eq!(field(cluster, "node/node-2", "{.status.allocatable.cpu}"), "2");
     cluster.apply(
-        "{apiVersion: v1, kind: Pod, metadata: {name: p},
-          spec: {nodeSelector: {zone: b}, containers: [{name: c, image: app}]}}",
+        "apiVersion: v1\nkind: Pod\nmetadata: {name: p}\n\
+         spec: {nodeSelector: {zone: b}, containers: [{name: c, image: app}]}",
     );
     shows(cluster, "pod/p", READY, "True");
 
