@@ -140,8 +140,9 @@ fn up_and_server_have_no_controls() {
 #[test]
 fn a_command_gets_its_cluster_and_returns_its_code() {
     let place = Place::new();
+    // kubectl's cache goes into the cluster's directory, so that the home has to stay empty.
     let script = r#"sleep 600 >/dev/null 2>&1 &
-        "$KUBECTL" get --raw /readyz --kubeconfig "$CORACLE_CONTROLLER_KUBECONFIG"
+        HOME=$(dirname "$KUBECONFIG") KUBECONFIG=$CORACLE_CONTROLLER_KUBECONFIG "$KUBECTL" get --raw /readyz
         "$CORACLE" test save && echo " $USE_EXISTING_CLUSTER"; exit 7"#;
     let answer = run(&mut place.script(&[], script), "");
     assert_eq!((answer.code, &*answer.stdout, &*answer.stderr), (Some(7), "ok true\n", ""));
