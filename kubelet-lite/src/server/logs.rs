@@ -23,8 +23,8 @@ pub(super) async fn logs(
     let pairs = query.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     // The nodes of a process share their clock.
     let now = nodes.iter().next().map_or_else(jiff::Timestamp::now, |node| node.clock.now());
-    let options = Options::parse(pairs, now)
-        .map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
+    let options =
+        Options::parse(pairs, now).map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
     if let Some((_, part)) = built_in::find(&nodes, &namespace, &pod) {
         return of_part(&part, &container, &options);
     }
