@@ -68,7 +68,7 @@ impl ApiServer {
         let network =
             ServiceNetwork { ranges: config.service_ranges, node_ports: config.node_ports.clone() };
         let authorizer = Arc::new(Authorizers::default());
-        let registry = Arc::new(Registry::new(
+        let mut registry = Registry::new(
             &config.rows,
             config.store.clone(),
             network.clone(),
@@ -76,7 +76,9 @@ impl ApiServer {
             authorizer.clone(),
             config.advertise.to_string(),
             config.plugins.clone(),
-        ));
+        );
+        registry.pod_removal_delay = config.pod_removal_delay;
+        let registry = Arc::new(registry);
         authorizer.start(&config.access.authorizers, &registry);
         if config.resource_metrics {
             registry.serve_own_metrics().await;

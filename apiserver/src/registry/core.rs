@@ -39,6 +39,7 @@ pub struct Registry {
     pub(super) admission: Admission,
     pub network: ServiceNetwork,
     pub(super) event_leases: EventLeases,
+    pub pod_removal_delay: Duration,
 }
 
 /// The served resources.
@@ -68,6 +69,7 @@ impl Registry {
             storage: Storage::new(store.clone()),
             reflector: Arc::new(Reflector::new(store.clone(), caches)),
             event_leases: EventLeases::new(store, sources.clone()),
+            pod_removal_delay: Duration::ZERO,
             sources,
             authorizer,
             network,

@@ -130,6 +130,9 @@ impl Registry {
         object: &Value,
         marked: i64,
     ) -> Result<i64, Status> {
+        if !self.pod_removal_delay.is_zero() {
+            tokio::time::sleep(self.pod_removal_delay).await;
+        }
         let mut expected = marked;
         for _ in 0..MAX_ATTEMPTS {
             let releases = self.allocate(scope, &[], Some(object), None)?.releases;

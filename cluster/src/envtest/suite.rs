@@ -1,6 +1,7 @@
 //! The servers of a suite: their end with it, and the level that `CORACLE_ENVTEST` chooses.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::Context;
 use apiserver::access::{DefaultRoles, Mode};
@@ -12,11 +13,19 @@ use crate::exit::Usage;
 use crate::test_cluster::{Controls, Level, Setup};
 
 const VARIABLE: &str = "CORACLE_ENVTEST";
+/// A few round trips between kube-apiserver and etcd on a busy machine.
+const POD_REMOVAL_DELAY: Duration = Duration::from_millis(20);
 
 /// envtest gives its servers process groups of their own, so nothing else stops them when the suite is killed.
 /// Started from anywhere else, a server outlives its parent.
 pub fn end_with_suite() -> anyhow::Result<()> {
     if folder::is_origin() { crate::host::parent::end_with_parent() } else { Ok(()) }
+}
+
+/// Suites delete pods that have no node, and count on their controller to see the `deletionTimestamp` in its cache
+/// before the pod goes. Upstream's slower writes leave it the time.
+pub fn pod_removal_delay() -> Duration {
+    if folder::is_origin() { POD_REMOVAL_DELAY } else { Duration::ZERO }
 }
 
 /// The level of this API server. `None` is a plain one, without the controls of a test cluster.
