@@ -78,8 +78,8 @@ class Built:
                     servers |= usage_of_children(suite.pid)
                     time.sleep(SAMPLE_INTERVAL)
             finally:
-                # The stock servers would outlive an interrupted suite.
-                kill_all(lambda: [str(suite.pid)] if suite.poll() is None else [])
+                # The stock servers outlive a suite that is interrupted, or that does not stop them.
+                kill_all(lambda: members_of_session(suite.pid))
         outcome = Outcome(
             results=results_of(json.loads(report.read_text())) if report.exists() else {},
             seconds=time.monotonic() - begun,
@@ -103,3 +103,14 @@ def usage_of_children(parent: int) -> dict[str, tuple[float, float]]:
                     seconds = sum(map(int, times)) / os.sysconf("SC_CLK_TCK")
                     usage[status["Name"]] = (seconds, int(status["VmHWM"].split()[0]) / 1024)
     return usage
+
+
+def members_of_session(leader: int) -> list[str]:
+    """The ids of the living processes in a session."""
+    found = []
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):  # It has ended.
+            state, _, _, session = (process / "stat").read_text().rpartition(")")[2].split()[:4]
+            if state != "Z" and int(session) == leader:
+                found.append(process.name)
+    return found
