@@ -82,7 +82,8 @@ fn a_report_tells_who_changed_what_until_it_is_cleared() {
 #[test]
 fn quiet_ignores_an_open_watch_but_not_a_lagging_one() {
     let (cluster, cache) = (TestCluster::start(&[]), tempfile::tempdir().expect("a directory"));
-    let watch = ["get", "configmaps", "--watch"];
+    let watch =
+        ["get", "configmaps", "--watch", "--field-selector=metadata.name!=kube-root-ca.crt"];
     cluster.apply(SETTINGS);
     let watcher = Follow::start(kubectl(&cluster.controller_kubeconfig, cache.path(), &watch));
     assert!(watcher.take(2)[1].contains("settings"));
