@@ -41,7 +41,7 @@ mod manifests;
 #[cfg(feature = "node")]
 mod node;
 pub mod node_name;
-mod node_removal;
+mod node_objects;
 mod reserve;
 #[cfg(feature = "node")]
 pub mod server;

@@ -8,12 +8,12 @@ use async_trait::async_trait;
 use client::Connector;
 use client::light::ServiceAccount;
 use kube::Api;
-use objects::Identity;
 use testing::state::Restartable;
 use tokio::sync::{Mutex, watch};
 
 use super::nodes::Nodes;
 use super::{Level, Setup};
+use crate::api::admin;
 use crate::supervisor::{Stage, Supervisor};
 
 const CLEANUP_CONTROLLERS: [&str; 2] = ["garbage-collector", "namespace"];
@@ -114,9 +114,4 @@ impl Restartable for Components {
     async fn restart(&self) -> anyhow::Result<()> {
         self.start().await
     }
-}
-
-/// A client with all rights, which counts as a component.
-pub fn admin(connector: &Connector) -> kube::Client {
-    connector(Identity::new("system:apiserver", &["system:masters"]))
 }

@@ -22,6 +22,7 @@ use super::Level;
 use super::components::Components;
 use super::kubelet_tls::KubeletTls;
 use super::nodes::Nodes;
+use super::plan::CONTROLLER;
 use crate::exit::Usage;
 use crate::supervisor::Supervisor;
 
@@ -48,7 +49,7 @@ pub struct Setup {
 impl Setup {
     pub fn new(level: Level, directory: PathBuf) -> Self {
         let clock = Clock::adjustable(SignedDuration::ZERO);
-        let faults = Faults::new("controller".to_owned(), None);
+        let faults = Faults::new(CONTROLLER.to_owned(), None);
         Self {
             level,
             clock,

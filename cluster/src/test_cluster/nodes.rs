@@ -16,7 +16,7 @@ use client::light::Node;
 use kube::Api;
 use kubelet_lite::hollow::{Hollow, Rules};
 use kubelet_lite::pod::time::Time;
-use kubelet_lite::rest::{self, PatchKind};
+use kubelet_lite::rest;
 use kubelet_lite::{Kubelet, KubeletConfig, KubeletServer, LiveNodes};
 use objects::fields::items;
 use serde_json::{Value, json};
@@ -26,10 +26,11 @@ use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 
 use super::Setup;
-use super::components::{CHECK_INTERVAL, admin};
+use super::components::CHECK_INTERVAL;
 use super::hollow_node::{HollowNode, RANGE_PREFIX};
 use super::kubelet_tls::KubeletTls;
-use crate::node_removal::{delete_objects, unless_gone};
+use crate::api::admin;
+use crate::node_objects::{delete_objects, set_conditions};
 use crate::supervisor::{Stage, Supervisor};
 
 const NODES: &str = "/api/v1/nodes";
@@ -213,10 +214,7 @@ impl Nodes {
             json!({"type": kind, "status": "Unknown", "lastTransitionTime": now,
                 "reason": "NodeStatusUnknown", "message": "Kubelet stopped posting node status."})
         });
-        let (path, patch) =
-            (format!("{NODES}/{name}/status"), json!({"status": {"conditions": conditions}}));
-        let patched = rest::patch::<Value>(&self.admin, &path, PatchKind::Strategic, &patch).await;
-        unless_gone(patched.map(drop))
+        set_conditions(&self.admin, name, &conditions).await
     }
 }
 

@@ -20,10 +20,10 @@ use store::{Embedded, Store};
 use testing::faults::Faults;
 use tokio::net::TcpListener;
 
-use super::components::admin;
 use super::credentials::Credentials;
 use super::plan::{CONTROLLER, Plan};
 use super::{Controls, Level, Running, Setup};
+use crate::api::admin;
 use crate::api::authority::FilesAuthority;
 use crate::exit::Usage;
 use crate::host::address::local_url;

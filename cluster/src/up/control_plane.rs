@@ -27,7 +27,7 @@ use super::rotation::PkiStatus;
 use super::tls::Tls;
 use crate::api::authority::FilesAuthority;
 use crate::api::component_pages::{CONTROLLERS_PORT, SCHEDULER_PORT};
-use crate::api::insecure_port;
+use crate::api::{admin, insecure_port};
 use crate::built_in::{Board, CONTROLLERS, Kind, SCHEDULER, workloads};
 use crate::host::watch::HostWatch;
 use crate::supervisor::{Stage, Supervisor};
@@ -228,10 +228,6 @@ impl ControlPlane {
         self.apiserver.shutdown().await;
         self.store.shutdown().await;
     }
-}
-
-fn admin(connector: &Connector) -> kube::Client {
-    connector(Identity::new("system:apiserver", &["system:masters"]))
 }
 
 /// The controllers, and beside them the workloads of built-in parts.

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::control_plane::ControlPlane;
 use super::nodes::Nodes;
-use crate::node_removal::delete_objects;
+use crate::node_objects::delete_objects;
 use crate::supervisor::Stage;
 
 pub fn remove(stage: &Stage, cluster: &ControlPlane, nodes: &Nodes) {

@@ -9,18 +9,17 @@ use anyhow::{Context, bail};
 use certs::LiveServer;
 use kubelet_lite::layout::Layout;
 use kubelet_lite::pod::time::Time;
-use kubelet_lite::rest::{self, PatchKind};
 use kubelet_lite::runtime::host::mounts::remove_directory;
 use kubelet_lite::volume::setup::unmount_all;
 use kubelet_lite::{KubeletConfig, KubeletServer};
 use lifecycle::nodes::Neighbour;
 use network::{ipam, node_netns};
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::neighbourhood::Neighbourhood;
 use super::places;
-use crate::node_removal::{delete_objects, unless_gone};
+use crate::node_objects::{delete_objects, set_conditions};
 use crate::supervisor::{Stage, Supervisor};
 use crate::up::kubelets::Launcher;
 use crate::up::published::PublishedPorts;
@@ -113,11 +112,8 @@ impl Neighbours {
             "message": format!("stopped; `coracle node start {name}` starts it"),
             "lastHeartbeatTime": now, "lastTransitionTime": now,
         });
-        let path = format!("/api/v1/nodes/{name}/status");
-        let patch = json!({"status": {"conditions": [ready]}});
-        let admin = &self.neighbourhood.admin;
-        let patched = rest::patch::<Value>(admin, &path, PatchKind::Strategic, &patch).await;
-        unless_gone(patched.map(drop))
+        set_conditions(&self.neighbourhood.admin, &name, &[ready])
+            .await
             .context("the node is stopped, and its Node does not tell")?;
         Ok(format!("node {name} is stopped"))
     }

@@ -1,9 +1,9 @@
-//! The deletion of a Node with its pods.
+//! The changes of the API for a node that is stopped or removed.
 
 use client::light::Pod;
 use kube::api::{Api, ListParams};
-use kubelet_lite::rest;
-use serde_json::json;
+use kubelet_lite::rest::{self, PatchKind};
+use serde_json::{Value, json};
 
 /// The Node goes first, so that no pod is made for it again. Its pods would otherwise wait for their collector.
 pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()> {
@@ -19,6 +19,17 @@ pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()
     Ok(())
 }
 
-pub fn unless_gone(result: kube::Result<()>) -> kube::Result<()> {
+/// Replaces the conditions of these types, if the Node still exists.
+pub async fn set_conditions(
+    admin: &kube::Client,
+    name: &str,
+    conditions: &[Value],
+) -> kube::Result<()> {
+    let path = format!("/api/v1/nodes/{name}/status");
+    let patch = json!({"status": {"conditions": conditions}});
+    unless_gone(rest::patch::<Value>(admin, &path, PatchKind::Strategic, &patch).await.map(drop))
+}
+
+fn unless_gone(result: kube::Result<()>) -> kube::Result<()> {
     result.or_else(|error| if rest::is_not_found(&error) { Ok(()) } else { Err(error) })
 }
