@@ -34,6 +34,7 @@ pub mod server;
 pub mod simulation;
 pub mod snapshot;
 mod start;
+mod values;
 mod wal;
 mod watch;
 mod work;

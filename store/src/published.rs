@@ -14,6 +14,7 @@ use crate::mvcc::{Identity, State};
 use crate::raft::types::{LogId, StoredMembership, term_of};
 use crate::raft::waiters::Waiters;
 use crate::types::*;
+use crate::values::Values;
 use crate::watch::Hub;
 use crate::write_behind::{Mailbox, View};
 
@@ -23,6 +24,8 @@ use crate::write_behind::{Mailbox, View};
 pub struct Published {
     pub identity: Identity,
     pub state: Arc<ArcSwap<State>>,
+    /// The home of the values of `state`.
+    pub values: Values,
     pub membership: ArcSwap<StoredMembership>,
     pub hub: Arc<Hub>,
     pub lessor: Arc<Lessor>,
@@ -54,12 +57,13 @@ pub struct Published {
 }
 
 impl Published {
-    pub fn new(identity: Identity, lessor: Arc<Lessor>, tokens: Tokens) -> Self {
+    pub fn new(identity: Identity, lessor: Arc<Lessor>, tokens: Tokens, values: Values) -> Self {
         let state = Arc::new(ArcSwap::from_pointee(State::default()));
         Self {
             identity,
             hub: Hub::new(Arc::clone(&state)),
             state,
+            values,
             membership: ArcSwap::default(),
             lessor,
             meters: Meters::default(),

@@ -32,6 +32,7 @@ use crate::raft::tuning;
 use crate::raft::types::TypeConfig;
 use crate::snapshot::SnapshotDir;
 use crate::start;
+use crate::values::Values;
 use crate::wal;
 
 /// Timeout of recovery when a store is opened.
@@ -79,7 +80,7 @@ impl Embedded {
         };
         let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
         let tokens = Tokens::new(Arc::clone(&config.clock), config.auth_token_ttl);
-        let published = Arc::new(Published::new(identity, lessor, tokens));
+        let published = Arc::new(Published::new(identity, lessor, tokens, Values::default()));
         let machine = match &disk {
             None => StateMachine::in_memory(identity, Arc::clone(&published)),
             Some(disk) => {

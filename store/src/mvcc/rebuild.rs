@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::state::{Change, Changes, Lease, Side, State, value_before};
 use crate::types::*;
+use crate::values::Values;
 
 impl State {
     /// The revision whose key space is the base: all changes after it are in history.
@@ -30,12 +31,18 @@ static EVERYTHING: LazyLock<KeyRange> = LazyLock::new(|| KeyRange::prefix(""));
 #[derive(Debug, Default)]
 pub struct Rebuild {
     state: State,
+    values: Values,
 }
 
 impl Rebuild {
     pub fn new(revision: i64, compacted: i64, side: Side) -> Self {
         let side = Arc::new(side);
-        Self { state: State { revision, compacted, side, ..State::default() } }
+        Self { state: State { revision, compacted, side, ..State::default() }, ..Self::default() }
+    }
+
+    /// Moves the values that follow into `values` as they come. Without this they stay on the heap.
+    pub fn keeping_in(self, values: &Values) -> Self {
+        Self { values: values.clone(), ..self }
     }
 
     /// A lease of which `remaining_ttl` seconds were left at its last checkpoint.
@@ -45,7 +52,8 @@ impl Rebuild {
     }
 
     /// A key as it was at the compact revision. A later call for the same key counts.
-    pub fn base(&mut self, kv: KeyValue) {
+    pub fn base(&mut self, mut kv: KeyValue) {
+        self.values.keep([&mut kv.value]);
         self.state.replace_live(Arc::new(kv));
     }
 
@@ -56,7 +64,8 @@ impl Rebuild {
 
     /// The changes of one revision, in their order. A put carries the whole new value, a delete the
     /// key and revision.
-    pub fn changes(&mut self, revision: i64, events: Vec<(EventType, KeyValue)>) {
+    pub fn changes(&mut self, revision: i64, mut events: Vec<(EventType, KeyValue)>) {
+        self.values.keep(events.iter_mut().map(|(_, kv)| &mut kv.value));
         let in_base = revision <= self.state.compacted;
         let mut changes = Vec::with_capacity(events.len());
         for (event_type, kv) in events {

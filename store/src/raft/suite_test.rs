@@ -23,7 +23,7 @@ type Storage<G> = Result<(G, LogStore, StateMachine), StorageError<TypeConfig>>;
 fn published() -> Arc<Published> {
     let lessor = Arc::new(Lessor::new(TokioClock::shared()));
     let tokens = Tokens::new(TokioClock::shared(), DEFAULT_TOKEN_TTL);
-    Arc::new(Published::new(Identity::default(), lessor, tokens))
+    Arc::new(Published::new(Identity::default(), lessor, tokens, Default::default()))
 }
 
 struct InMemory;
