@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::str::FromStr;
 
-use crate::node::machine::{meminfo, read};
+use base::memory::meminfo;
+
+use crate::node::machine::read;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Signal {

@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
-use crate::node::machine::{meminfo, read};
+use base::memory::meminfo;
+
+use crate::node::machine::read;
 use crate::runtime::{DiskTraffic, Interface, Statistics};
 
 /// Unit of `/proc/diskstats`, whatever the disk's own is.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use base::memory::meminfo;
+
 /// Default number of pods per node, as upstream.
 pub const MAX_PODS: u32 = 110;
 
@@ -102,11 +104,6 @@ fn first_line(text: &str) -> String {
 
 fn memory_bytes(text: &str) -> Option<u64> {
     meminfo(text, "MemTotal")
-}
-
-pub(crate) fn meminfo(text: &str, name: &str) -> Option<u64> {
-    let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-    line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok().map(|kib| kib * 1024)
 }
 
 fn os_image(os_release: &str) -> String {

@@ -4,6 +4,7 @@ pub mod clock;
 pub mod duration;
 pub mod error;
 pub mod file;
+pub mod memory;
 pub mod metrics;
 pub mod process;
 pub mod system;
