@@ -53,8 +53,9 @@ pub struct Config {
     pub request_timeout: Duration,
     /// Interval at which the store's history is compacted; zero for never.
     pub compaction_interval: Duration,
-    /// Time for which a pod that is deleted at once stays, with its `deletionTimestamp`.
-    pub pod_removal_delay: Duration,
+    /// Time that watchers get to act: before a pod that is deleted at once goes, and before the first list after a
+    /// write is answered.
+    pub head_start: Duration,
     /// Serve `metrics.k8s.io` from the summaries of kubelets.
     pub resource_metrics: bool,
     /// The parts of this process, for the health checks.
@@ -85,7 +86,7 @@ impl Config {
             min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
             compaction_interval: compaction::INTERVAL,
-            pod_removal_delay: Duration::ZERO,
+            head_start: Duration::ZERO,
             resource_metrics: false,
             parts: Arc::new(Vec::new),
             plugins: Plugins::default(),

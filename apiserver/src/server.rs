@@ -77,7 +77,7 @@ impl ApiServer {
             config.advertise.to_string(),
             config.plugins.clone(),
         );
-        registry.pod_removal_delay = config.pod_removal_delay;
+        registry.head_start = config.head_start;
         let registry = Arc::new(registry);
         authorizer.start(&config.access.authorizers, &registry);
         if config.resource_metrics {

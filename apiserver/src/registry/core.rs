@@ -1,6 +1,7 @@
 //! The [`Registry`]: its parts, and look-up of resources.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -39,7 +40,9 @@ pub struct Registry {
     pub(super) admission: Admission,
     pub network: ServiceNetwork,
     pub(super) event_leases: EventLeases,
-    pub pod_removal_delay: Duration,
+    pub head_start: Duration,
+    /// The latest revision after which a list has waited for `head_start`.
+    paused_after: AtomicI64,
 }
 
 /// The served resources.
@@ -69,11 +72,25 @@ impl Registry {
             storage: Storage::new(store.clone()),
             reflector: Arc::new(Reflector::new(store.clone(), caches)),
             event_leases: EventLeases::new(store, sources.clone()),
-            pod_removal_delay: Duration::ZERO,
+            head_start: Duration::ZERO,
+            paused_after: AtomicI64::new(0),
             sources,
             authorizer,
             network,
         }
+    }
+
+    /// Gives watchers their head start, unless they have had it since the last write.
+    pub async fn pause_before_list(&self) -> Result<(), Status> {
+        if self.head_start.is_zero() {
+            return Ok(());
+        }
+        let revision = self.storage.revision().await?;
+        if revision > self.paused_after.load(Ordering::Relaxed) {
+            tokio::time::sleep(self.head_start).await;
+            self.paused_after.fetch_max(revision, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Serves these resources from now on, and no others but custom ones. Objects that the store

@@ -130,8 +130,8 @@ impl Registry {
         object: &Value,
         marked: i64,
     ) -> Result<i64, Status> {
-        if !self.pod_removal_delay.is_zero() {
-            tokio::time::sleep(self.pod_removal_delay).await;
+        if !self.head_start.is_zero() {
+            tokio::time::sleep(self.head_start).await;
         }
         let mut expected = marked;
         for _ in 0..MAX_ATTEMPTS {

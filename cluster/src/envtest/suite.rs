@@ -14,7 +14,7 @@ use crate::test_cluster::{Controls, Level, Setup};
 
 const VARIABLE: &str = "CORACLE_ENVTEST";
 /// A few round trips between kube-apiserver and etcd on a busy machine.
-const POD_REMOVAL_DELAY: Duration = Duration::from_millis(20);
+const HEAD_START: Duration = Duration::from_millis(20);
 
 /// envtest gives its servers process groups of their own, so nothing else stops them when the suite is killed.
 /// Started from anywhere else, a server outlives its parent.
@@ -22,10 +22,10 @@ pub fn end_with_suite() -> anyhow::Result<()> {
     if folder::is_origin() { crate::host::parent::end_with_parent() } else { Ok(()) }
 }
 
-/// Suites delete pods that have no node, and count on their controller to see the `deletionTimestamp` in its cache
-/// before the pod goes. Upstream's slower writes leave it the time.
-pub fn pod_removal_delay() -> Duration {
-    if folder::is_origin() { POD_REMOVAL_DELAY } else { Duration::ZERO }
+/// Suites count on their controller to see a pod's `deletionTimestamp` before the pod goes, and to have acted on a
+/// write by the time that they have listed something. Upstream's slower answers leave it the time.
+pub fn head_start() -> Duration {
+    if folder::is_origin() { HEAD_START } else { Duration::ZERO }
 }
 
 /// The level of this API server. `None` is a plain one, without the controls of a test cluster.

@@ -118,7 +118,7 @@ async fn configure(
         parts: supervisor.health(),
         min_request_timeout: Duration::from_secs(options.min_request_timeout.into()),
         request_timeout: options.request_timeout,
-        pod_removal_delay: envtest::pod_removal_delay(),
+        head_start: envtest::head_start(),
         compaction_interval: options.etcd_compaction_interval,
         ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)
     })
