@@ -73,18 +73,30 @@ impl Suite {
             shells.push(start_below_a_shell(&assets.join(name), &line, level).0);
             eventually("a server listens", || listens(port));
         }
+        let server = format!("https://127.0.0.1:{}", ports[1]);
+        let kubeconfig = format!(
+            "---\n{{apiVersion: v1, kind: Config, current-context: c, \
+             clusters: [{{name: c, cluster: {{server: '{server}', insecure-skip-tls-verify: true}}}}], \
+             users: [{{name: c, user: {{token: secret}}}}], \
+             contexts: [{{name: c, context: {{cluster: c, user: c}}}}]}}"
+        );
+        fs::write(path.join("kubeconfig"), kubeconfig).expect("written");
         Self { shells, ports, directory }
     }
 
     fn kubectl(&self, line: &str) -> Answer {
         let mut command = Command::new(require_tool("kubectl"));
-        command
-            .arg(format!("--server=https://127.0.0.1:{}", self.ports[1]))
-            .args(["--insecure-skip-tls-verify", "--token=secret", "--cache-dir"])
-            .arg(self.directory.path().join("kubectl"))
-            .args(line.split(' '))
-            .env("KUBECONFIG", "/dev/null");
-        run(&mut command, "")
+        command.arg("--cache-dir").arg(self.directory.path().join("kubectl"));
+        self.call(&mut command, line, "")
+    }
+
+    fn control(&self, line: &str, input: &str) -> Answer {
+        self.call(Command::new(PROGRAM).arg("test"), line, input)
+    }
+
+    fn call(&self, command: &mut Command, line: &str, input: &str) -> Answer {
+        let kubeconfig = self.directory.path().join("kubeconfig");
+        run(command.args(line.split(' ')).env("KUBECONFIG", kubeconfig), input)
     }
 
     /// Kills the shells, and waits for the end of their servers.
@@ -158,5 +170,24 @@ fn the_level_cluster_runs_pods() {
     suite.kubectl("rollout status deployment/web --timeout=60s").ok();
     suite.kubectl("logs deployment/web").ok();
     suite.kubectl("delete deployment web --cascade=foreground --timeout=60s").ok();
+    suite.kill();
+}
+
+#[test]
+fn the_controls_work_in_a_suite() {
+    let suite = Suite::start("cluster");
+    suite.kubectl("create cronjob hourly --image=none --schedule=@hourly").ok();
+    suite.control("save", "").ok();
+
+    suite.control("rules set -", "faults: [{fault: lostAnswer, user: tester, verb: create}]").ok();
+    let lost = suite.kubectl("create configmap stored");
+    assert!(!lost.succeeded(), "{}", lost.stdout);
+    suite.kubectl("get configmap stored").ok();
+
+    suite.control("reset", "").ok();
+    assert_eq!(suite.kubectl("get configmap stored --ignore-not-found").ok(), "");
+
+    suite.control("clock advance 1h", "").ok();
+    eventually("the CronJob has run", || !suite.kubectl("get jobs -o name").ok().is_empty());
     suite.kill();
 }
