@@ -23,6 +23,11 @@ pub fn drop_cached_pages(file: &File) -> io::Result<()> {
     }
 }
 
+/// Does nothing: pages that are read ahead do not make later writes larger here.
+pub fn disable_readahead(_file: &File) -> io::Result<()> {
+    Ok(())
+}
+
 pub fn lock_memory() -> io::Result<()> {
     Err(io::Error::new(ErrorKind::Unsupported, "macOS cannot lock all memory of a process"))
 }
