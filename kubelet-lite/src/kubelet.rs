@@ -22,7 +22,6 @@ use objects::Identity;
 use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
-use tracing::Instrument;
 
 use crate::config::{ClusterDns, KubeletConfig};
 use crate::device;
@@ -81,10 +80,7 @@ impl Registry {
     /// The pod of that name. If an old one is still terminating, the one that the API has.
     pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<Handle>> {
         let pods = self.lock();
-        let named = |handle: &&Arc<Handle>| {
-            let pod = handle.pod();
-            pod.namespace() == namespace && pod.name() == name
-        };
+        let named = |handle: &&Arc<Handle>| handle.is_named(namespace, name);
         pods.values().filter(named).min_by_key(|handle| handle.is_gone()).cloned()
     }
 }
@@ -168,9 +164,14 @@ impl Kubelet {
         let events =
             EventRecorder::start_at_rate(client.clone(), "kubelet", name, rate, cancel.clone())
                 .with_clock(&config.clock);
-        let observed = watch::Sender::default();
-        let registration =
-            Registration::new(config.clone(), client.clone(), events.clone(), observed.subscribe());
+        let (observed, own_node) = (watch::Sender::default(), watch::Sender::default());
+        let registration = Registration::new(
+            config.clone(),
+            client.clone(),
+            events.clone(),
+            observed.subscribe(),
+            own_node.clone(),
+        );
         let version = config.runtime.version();
         let id_prefix = format!("{}://", version.split("://").next().unwrap_or(&version));
         let shared = Arc::new(Shared {
@@ -188,6 +189,7 @@ impl Kubelet {
             csi: csi::Csi::default(),
             devices: device::Devices::default(),
             observed,
+            own_node,
             metrics,
             id_prefix,
             client,
@@ -252,7 +254,8 @@ impl Pods {
         let stream = watcher(api, watcher::Config::default().fields(&selector)).default_backoff();
         let mut stream = std::pin::pin!(stream);
         let mut events = self.shared.config.runtime.subscribe();
-        let mut relist = tokio::time::interval(RELIST_EVERY);
+        let first_relist = tokio::time::Instant::now() + RELIST_EVERY;
+        let mut relist = tokio::time::interval_at(first_relist, RELIST_EVERY);
         relist.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let cancel = self.cancel.clone();
         let mut listed = Vec::new();
@@ -277,13 +280,16 @@ impl Pods {
                     }
                 }
                 Ok(()) = self.manifests.changed() => self.sync_static(),
-                _ = relist.tick() => if synced {
-                    self.end_orphans().await;
-                },
+                _ = relist.tick(), if synced && self.resyncs() => self.end_orphans().await,
                 Some(done) = self.workers.join_next() => self.finished(done),
             }
         }
         self.workers.shutdown().await;
+    }
+
+    /// False if nothing happens in the runtime without a worker's knowledge.
+    fn resyncs(&self) -> bool {
+        self.shared.provider.profile().resync_interval.is_some()
     }
 
     /// True at the end of a list, when every pod of the node is known.
@@ -300,9 +306,8 @@ impl Pods {
                 let listed: HashSet<String> = pods.iter().map(|pod| pod.uid().to_owned()).collect();
                 self.shared.provider.restore(&self.shared, &pods);
                 pods.into_iter().for_each(|pod| self.upsert(pod));
-                for handle in self.registry.all() {
-                    let pod = handle.pod();
-                    if !pod.is_static && !listed.contains(pod.uid()) {
+                for (uid, handle) in self.registry.lock().iter() {
+                    if !handle.is_static() && !listed.contains(uid) {
                         handle.mark_gone();
                     }
                 }
@@ -325,7 +330,10 @@ impl Pods {
         false
     }
 
-    fn upsert(&mut self, pod: Pod) {
+    fn upsert(&mut self, mut pod: Pod) {
+        if self.resyncs() {
+            pod.source = None; // Its worker is never quiet.
+        }
         let pod = Arc::new(pod);
         if pod.annotation(mirror::ANNOTATION).is_some() {
             return self.shared.mirrors.send_modify(|all| _ = all.insert(pod.key(), pod));
@@ -342,7 +350,7 @@ impl Pods {
             return;
         }
         let mut wanted = self.manifests.borrow().clone();
-        for handle in self.registry.all().iter().filter(|handle| handle.pod().is_static) {
+        for handle in self.registry.all().iter().filter(|handle| handle.is_static()) {
             let pod = handle.pod();
             if wanted.remove(&pod.key()).is_none_or(|manifest| manifest.pod.uid() != pod.uid()) {
                 handle.mark_gone();
@@ -356,14 +364,15 @@ impl Pods {
     }
 
     fn start(&mut self, pod: Arc<Pod>, gone: bool) {
-        let uid = pod.uid().to_owned();
-        // At this level it is on whenever a line is, so that warnings name their pod too.
-        let node = &self.shared.config.node_name;
-        let span = tracing::error_span!(parent: None, "pod", pod = %pod.key(), %node);
+        let (uid, has_begun) = (pod.uid().to_owned(), pod.status.start_time.is_some());
         let handle = Arc::new(Handle::new(pod, gone));
+        if has_begun {
+            // After a restart, all pods of a process wait for their first round at the same time.
+            handle.pack();
+        }
         self.registry.lock().insert(uid.clone(), handle.clone());
         let scope = Scope { shared: self.shared.clone(), handle };
-        self.workers.spawn(worker::run(scope).map(|()| uid).instrument(span));
+        self.workers.spawn(worker::run(scope).map(|()| uid));
     }
 
     fn finished(&mut self, done: Result<String, JoinError>) {

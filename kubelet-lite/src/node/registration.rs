@@ -19,11 +19,13 @@ use client::EventType;
 use client::light::Node;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::api::{ApiResource, DynamicObject};
 use kube::runtime::watcher;
 use kube::{Api, Client};
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
-use tokio::sync::watch::Receiver;
+use tokio::sync::watch::{Receiver, Sender};
 use tokio_util::sync::CancellationToken;
 
 use super::host;
@@ -53,6 +55,7 @@ pub struct Registration {
     /// The Node was in the initial list of the watch.
     listed: bool,
     observed: Receiver<Observed>,
+    own_node: Sender<Option<ObjectMeta>>,
     /// From the watch, or from the answer to a write.
     stored: Stored,
     /// Time of the last renewal of the Lease by the wall clock.
@@ -66,6 +69,7 @@ impl Registration {
         client: Client,
         events: EventRecorder,
         observed: Receiver<Observed>,
+        own_node: Sender<Option<ObjectMeta>>,
     ) -> Self {
         Self {
             config,
@@ -75,6 +79,7 @@ impl Registration {
             uid: String::new(),
             listed: false,
             observed,
+            own_node,
             stored: Stored::default(),
             renewed: 0,
             has_failed: false,
@@ -82,11 +87,7 @@ impl Registration {
     }
 
     /// Runs until cancelled. Sets `registered` each time the Node has been registered.
-    pub async fn run(
-        mut self,
-        cancel: CancellationToken,
-        registered: tokio::sync::watch::Sender<bool>,
-    ) {
+    pub async fn run(mut self, cancel: CancellationToken, registered: Sender<bool>) {
         let first = cancel.run_until_cancelled(self.register()).await;
         if first.is_none() {
             return;
@@ -105,7 +106,9 @@ impl Registration {
         let mut watch = std::pin::pin!(kube::runtime::WatchStreamExt::default_backoff(watch));
         let mut renew = tokio::time::interval_at(self.first_renewal(), RENEW_EVERY);
         renew.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut report = tokio::time::Instant::now() + REPORT_EVERY;
+        // As upstream, between a half and one and a half periods, so that nodes do not report at once.
+        let mut report =
+            tokio::time::Instant::now() + REPORT_EVERY.mul_f64(0.5 + rand::random::<f64>());
         let mut host = self.config.host.clone();
         loop {
             let lost = tokio::select! {
@@ -139,7 +142,9 @@ impl Registration {
                 self.listed = true;
                 self.stored = Stored::of(&node.data);
                 // Another client may have created it again: it is this kubelet's all the same.
-                self.uid = node.metadata.uid.unwrap_or_default();
+                self.uid = node.metadata.uid.clone().unwrap_or_default();
+                self.own_node
+                    .send_replace(Some(ObjectMeta { managed_fields: None, ..node.metadata }));
             }
             Some(Ok(watcher::Event::InitDone)) => return !self.listed,
             Some(Ok(watcher::Event::Delete(node))) => {
@@ -294,10 +299,10 @@ impl Registration {
         let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
         let path = format!("{leases}/{name}");
         let renewal = object::renewal(name, &self.uid, now);
-        match rest::patch::<Value>(&self.client, &path, PatchKind::Merge, &renewal).await {
+        match rest::patch::<IgnoredAny>(&self.client, &path, PatchKind::Merge, &renewal).await {
             Err(error) if rest::is_not_found(&error) => {
                 let lease = object::lease(name, &self.uid, now);
-                rest::create::<Value>(&self.client, leases, &lease).await.map(|_| ())
+                rest::create::<IgnoredAny>(&self.client, leases, &lease).await.map(|_| ())
             }
             result => result.map(|_| ()),
         }

@@ -1,10 +1,14 @@
 //! Desired state of one pod: written by the watch and by status updates, read by the pod's worker.
+//!
+//! The handle of a quiet hollow pod is [packed](Handle::pack). Readers get the same pod either way.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
 use super::disruption::Disruption;
+use super::packed::Packed;
+use super::rejection::Held;
 use super::status::PodStatus;
 use super::types::Pod;
 use crate::metrics::probes::ProbeCounts;
@@ -16,14 +20,47 @@ pub struct Handle {
     pub(crate) probes: ProbeCounts,
 }
 
-#[derive(Default)]
 struct Slot {
-    pod: Arc<Pod>,
+    form: Form,
     gone: bool,
     allocated: Option<Arc<Pod>>,
     references_changed: bool,
     reported: Option<Arc<PodStatus>>,
     disruption: Option<Arc<Disruption>>,
+}
+
+enum Form {
+    Parsed(Arc<Pod>),
+    /// `is_allocated` stands in for [`Slot::allocated`], which would be this very pod.
+    Packed {
+        pod: Packed,
+        is_allocated: bool,
+    },
+}
+
+impl Slot {
+    fn resource_version(&self) -> u64 {
+        match &self.form {
+            Form::Parsed(pod) => pod.resource_version(),
+            Form::Packed { pod, .. } => pod.resource_version,
+        }
+    }
+
+    fn pod(&self) -> Arc<Pod> {
+        match &self.form {
+            Form::Parsed(pod) => pod.clone(),
+            Form::Packed { pod, .. } => Arc::new(pod.unpack()),
+        }
+    }
+
+    fn unpack(&mut self) -> Arc<Pod> {
+        let pod = self.pod();
+        if let Form::Packed { is_allocated, .. } = self.form {
+            self.allocated = is_allocated.then(|| pod.clone());
+            self.form = Form::Parsed(pod.clone());
+        }
+        pod
+    }
 }
 
 /// Desired state at one point in time.
@@ -38,7 +75,14 @@ pub struct Desired {
 
 impl Handle {
     pub fn new(pod: Arc<Pod>, gone: bool) -> Self {
-        let slot = Slot { pod, gone, ..Slot::default() };
+        let slot = Slot {
+            form: Form::Parsed(pod),
+            gone,
+            allocated: None,
+            references_changed: false,
+            reported: None,
+            disruption: None,
+        };
         Self {
             slot: Mutex::new(slot),
             wake: Notify::new(),
@@ -55,12 +99,13 @@ impl Handle {
     /// is ignored.
     pub fn update(&self, pod: Arc<Pod>) {
         let mut slot = self.slot();
-        if pod.resource_version() > slot.pod.resource_version() {
+        if pod.resource_version() > slot.resource_version() {
+            let old = slot.unpack();
             // downwardAPI volumes contain them.
-            let (old, new) = (&slot.pod.metadata, &pod.metadata);
+            let (old, new) = (&old.metadata, &pod.metadata);
             let metadata_changed = old.labels != new.labels || old.annotations != new.annotations;
             slot.references_changed |= metadata_changed;
-            slot.pod = pod;
+            slot.form = Form::Parsed(pod);
             drop(slot);
             self.wake();
             self.updated.notify_waiters();
@@ -71,7 +116,7 @@ impl Handle {
     pub async fn reached(&self, version: u64) {
         loop {
             let updated = self.updated.notified();
-            if self.is_gone() || self.pod().resource_version() >= version {
+            if self.is_gone() || self.slot().resource_version() >= version {
                 return;
             }
             updated.await;
@@ -110,8 +155,51 @@ impl Handle {
         self.wake.notified().await;
     }
 
+    /// Parses a packed pod anew at each call.
     pub fn pod(&self) -> Arc<Pod> {
-        self.slot().pod.clone()
+        self.slot().pod()
+    }
+
+    /// Keeps only the pod's text, until it changes or is unpacked. Does nothing to a pod without its
+    /// [`source`](Pod::source), or with other resources than it has been granted. No status write may be
+    /// under way.
+    pub(crate) fn pack(&self) {
+        let mut slot = self.slot();
+        let Form::Parsed(pod) = &slot.form else { return };
+        if slot.allocated.as_ref().is_some_and(|allocated| !Arc::ptr_eq(allocated, pod)) {
+            return;
+        }
+        let Some(pod) = Packed::of(pod) else { return };
+        let is_allocated = slot.allocated.take().is_some();
+        slot.form = Form::Packed { pod, is_allocated };
+        slot.reported = None;
+    }
+
+    /// As [`Self::pod`], but the pod stays parsed.
+    pub(crate) fn unpack(&self) -> Arc<Pod> {
+        self.slot().unpack()
+    }
+
+    pub fn is_packed(&self) -> bool {
+        matches!(self.slot().form, Form::Packed { .. })
+    }
+
+    pub(crate) fn is_named(&self, namespace: &str, name: &str) -> bool {
+        match &self.slot().form {
+            Form::Parsed(pod) => pod.namespace() == namespace && pod.name() == name,
+            Form::Packed { pod, .. } => *pod.namespace == *namespace && *pod.name == *name,
+        }
+    }
+
+    pub(crate) fn is_static(&self) -> bool {
+        matches!(&self.slot().form, Form::Parsed(pod) if pod.is_static)
+    }
+
+    pub(super) fn held(&self) -> Held {
+        match &self.slot().form {
+            Form::Parsed(pod) => Held::by(pod),
+            Form::Packed { pod, .. } => pod.held,
+        }
     }
 
     /// Notes a status before it is written: a client may see it before this kubelet has the answer.
@@ -119,12 +207,13 @@ impl Handle {
         self.slot().reported = Some(status);
     }
 
-    /// The status that this kubelet reported last, since its start.
+    /// The status that this kubelet reported last, since its start or since the pod was packed.
     pub fn reported(&self) -> Option<Arc<PodStatus>> {
         self.slot().reported.clone()
     }
 
-    /// The pod with the resources that the node has granted it, once its worker runs.
+    /// The pod with the resources that the node has granted it, once its worker runs. `None` while it is
+    /// packed: then it has those of its spec.
     pub fn allocated(&self) -> Option<Arc<Pod>> {
         self.slot().allocated.clone()
     }
@@ -136,7 +225,8 @@ impl Handle {
     /// True if nothing new may be started for this pod.
     pub fn is_ending(&self) -> bool {
         let slot = self.slot();
-        slot.gone || slot.pod.is_deleted() || slot.disruption.is_some()
+        let is_deleted = matches!(&slot.form, Form::Parsed(pod) if pod.is_deleted());
+        slot.gone || is_deleted || slot.disruption.is_some()
     }
 
     pub fn is_gone(&self) -> bool {
@@ -147,9 +237,50 @@ impl Handle {
     pub fn take(&self) -> Desired {
         let mut slot = self.slot();
         Desired {
-            pod: slot.pod.clone(),
+            pod: slot.unpack(),
             gone: slot.gone,
             references_changed: std::mem::take(&mut slot.references_changed),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn pod(version: u64, cpu: &str) -> Arc<Pod> {
+        let object = json!({
+            "metadata": {"namespace": "n", "name": "a", "resourceVersion": version.to_string()},
+            "spec": {"containers": [{"name": "c", "resources": {"requests": {"cpu": cpu}}}]},
+            "status": {"phase": "Running", "startTime": "2026-01-01T00:00:00Z"},
+        });
+        Arc::new(serde_json::from_value(object).expect("a pod"))
+    }
+
+    #[test]
+    fn a_packed_pod_is_let_go_and_still_known() {
+        let handle = Handle::new(pod(2, "1"), false);
+        handle.set_allocated(handle.pod());
+        let (parsed, held) = (Arc::downgrade(&handle.pod()), handle.held());
+        handle.pack();
+        handle.update(pod(1, "3"));
+        assert!(handle.is_named("n", "a") && !handle.is_named("n", "b"));
+        assert_eq!((handle.held(), handle.pod().resource_version()), (held, 2));
+        assert_ne!(held, Held::default());
+        assert!(handle.is_packed() && parsed.upgrade().is_none());
+    }
+
+    #[test]
+    fn the_granted_resources_outlast_packing_and_a_resize() {
+        let handle = Handle::new(pod(1, "1"), false);
+        handle.set_allocated(handle.pod());
+        handle.pack();
+        handle.update(pod(2, "2"));
+        handle.pack();
+        assert!(!handle.is_packed());
+        let allocated = handle.allocated().expect("it was granted");
+        assert_eq!(allocated.spec.containers[0].resources.requests["cpu"], "1");
     }
 }

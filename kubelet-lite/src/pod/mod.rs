@@ -14,6 +14,7 @@ pub mod field;
 pub mod handle;
 pub mod image_gc;
 pub(crate) mod mount_status;
+mod packed;
 pub mod plan;
 pub mod policy;
 pub mod publish;

@@ -2,7 +2,6 @@
 //! messages are upstream's.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use super::actual::is_sidecar;
 use super::plan::Failure;
@@ -71,24 +70,40 @@ pub fn port_conflict(pod: &Pod, other: &Pod) -> Option<Failure> {
     collides.then(|| rejected("NodePorts", message))
 }
 
+/// The resources that a pod keeps from others.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Held {
+    milli_cpu: i64,
+    memory_bytes: i64,
+}
+
+impl Held {
+    /// Its requests, from its start until its end or deletion.
+    pub fn by(pod: &Pod) -> Self {
+        if pod.status.start_time.is_none() || pod.status.is_terminal() || pod.is_deleted() {
+            return Self::default();
+        }
+        Self { milli_cpu: qos::requested(pod, "cpu"), memory_bytes: qos::requested(pod, "memory") }
+    }
+}
+
 /// Rejection of a new pod that asks for more than the pods which have begun leave of `allocatable`.
 pub fn lack_of_room(
     pod: &Pod,
-    others: impl Fn() -> Vec<Arc<Pod>>,
+    others: impl Fn() -> Vec<Held>,
     allocatable: &BTreeMap<String, String>,
 ) -> Option<Failure> {
-    let holds = |other: &Arc<Pod>| {
-        other.status.start_time.is_some() && !other.status.is_terminal() && !other.is_deleted()
-    };
-    [("cpu", "OutOfcpu"), ("memory", "OutOfmemory")].into_iter().find_map(|(name, reason)| {
+    let lack = |name: &str, reason: &'static str, amount: fn(Held) -> i64| {
         let requested = Some(qos::requested(pod, name)).filter(|amount| *amount > 0)?;
-        let held = others().into_iter().filter(holds).map(|other| qos::requested(&other, name));
+        let held = others().into_iter().map(amount);
         let (used, capacity) = (held.fold(0, i64::saturating_add), qos::listed(allocatable, name));
         (requested.saturating_add(used) > capacity).then(|| {
             let figures = format!("requested: {requested}, used: {used}, capacity: {capacity}");
             rejected(reason, &format!("Node didn't have enough resource: {name}, {figures}"))
         })
-    })
+    };
+    lack("cpu", "OutOfcpu", |held| held.milli_cpu)
+        .or_else(|| lack("memory", "OutOfmemory", |held| held.memory_bytes))
 }
 
 fn overlap(a: &ContainerPort, b: &ContainerPort) -> bool {
@@ -112,12 +127,11 @@ mod tests {
     fn a_pod_gets_only_the_room_that_running_pods_leave() {
         let pod = |requests, status| {
             let spec = json!({"containers": [{"resources": {"requests": requests}}]});
-            let pod = serde_json::from_value(json!({"spec": spec, "status": status}));
-            Arc::<Pod>::new(pod.expect("a pod"))
+            serde_json::from_value::<Pod>(json!({"spec": spec, "status": status})).expect("a pod")
         };
         let begun = |phase| json!({"phase": phase, "startTime": "2026-01-01T00:00:00Z"});
         let others = [begun("Running"), begun("Failed"), json!({})]
-            .map(|status| pod(json!({"cpu": "1500m"}), status));
+            .map(|status| Held::by(&pod(json!({"cpu": "1500m"}), status)));
         let room = [("cpu", "2"), ("memory", "1Gi")].map(|(a, b)| (a.to_owned(), b.to_owned()));
         for (requests, wanted) in [
             (json!({"cpu": "500m", "memory": "1Gi"}), None),

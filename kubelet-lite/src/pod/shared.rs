@@ -4,6 +4,7 @@ use std::sync::{Mutex, PoisonError};
 
 use client::{EventRecorder, EventType};
 use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, Resource};
 
 use super::pull_records::PullRecords;
@@ -36,6 +37,8 @@ pub struct Shared {
     pub(crate) csi: Csi,
     pub(crate) devices: Devices,
     pub observed: tokio::sync::watch::Sender<Observed>,
+    /// Metadata of the Node, as the registration's watch has last brought it.
+    pub own_node: tokio::sync::watch::Sender<Option<ObjectMeta>>,
     pub references: ReferenceCache,
     pub pull_records: std::sync::Arc<PullRecords>,
     pub services: ServiceCache,

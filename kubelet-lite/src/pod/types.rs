@@ -1,8 +1,7 @@
 //! The pod as the kubelet reads it: only the fields that it uses.
 //!
-//! A typed k8s-openapi Pod takes 24 KB; this one takes a tenth, so that one process can hold
-//! thousands of hollow pods. Rare and large parts are boxed. Fields that the kubelet does not
-//! support are here too, so that they can be refused.
+//! A typed k8s-openapi Pod is several times as large. Rare and large parts are boxed. Fields that the
+//! kubelet does not support are here too, so that they can be refused.
 
 use std::collections::BTreeMap;
 
@@ -35,12 +34,15 @@ pub struct Pod {
     pub status: PodStatus,
     /// True for a pod from a file on the node.
     pub is_static: bool,
+    /// The text that it was read from, as which a quiet hollow pod is kept.
+    pub source: Option<Box<str>>,
 }
 
 impl<'de> Deserialize<'de> for Pod {
     /// Works with serde_json alone, and in a watch event only after its `type`, as servers send it.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::parse(Box::<RawValue>::deserialize(deserializer)?.get()).map_err(de::Error::custom)
+        Self::with_source(Box::<RawValue>::deserialize(deserializer)?.into())
+            .map_err(de::Error::custom)
     }
 }
 
@@ -63,7 +65,12 @@ impl Pod {
             drop_nulls(&mut value);
             serde_json::from_str(&value.to_string())
         })?;
-        Ok(Self { metadata, spec, status, is_static: false })
+        Ok(Self { metadata, spec, status, is_static: false, source: None })
+    }
+
+    pub(crate) fn with_source(json: Box<str>) -> serde_json::Result<Self> {
+        let pod = Self::parse(&json)?;
+        Ok(Self { source: Some(json), ..pod })
     }
 
     pub fn name(&self) -> &str {

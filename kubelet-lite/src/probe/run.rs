@@ -113,7 +113,7 @@ fn seconds(given: Option<i64>, default: i64) -> Duration {
 }
 
 impl Prober {
-    /// Probes until it is aborted. An attempt that could not be made does not count.
+    /// Probes until it is aborted, or a hollow container until its first verdict. An attempt that could not be made does not count.
     async fn run(mut self) {
         let delay = seconds(self.probe.initial_delay_seconds, 0);
         let age = self.shared.now().saturating_sub(self.started_at);
@@ -162,6 +162,9 @@ impl Prober {
                 drop(probe_results);
                 if changed {
                     self.handle.wake();
+                }
+                if !self.shared.provider.profile().repeats_probes {
+                    return;
                 }
             }
         }

@@ -29,8 +29,11 @@ pub fn of(runtime: &dyn Runtime) -> &'static dyn Provider {
 }
 
 pub struct Profile {
-    /// Interval of a worker's rounds without an event, a safety net.
-    pub resync_interval: Duration,
+    /// Interval of a worker's rounds without an event, a safety net. `None` if the worker causes or foresees
+    /// every change in the runtime, so that a pod can be quiet.
+    pub resync_interval: Option<Duration>,
+    /// False if a probe always has the same outcome, so that its first verdict stands.
+    pub repeats_probes: bool,
     /// False if steps take no time, so that only their result is worth a status or an event.
     pub reports_steps: bool,
     /// Message of the event `Started`.

@@ -5,12 +5,9 @@ use std::time::Duration;
 use std::{fs, io};
 
 use client::EventType::Warning;
-use client::light::{Node, Volume};
+use client::light::Volume;
 use client::local_volume::{self, HOLDS_VOLUMES, Step};
-use futures::StreamExt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::Api;
-use kube::runtime::{WatchStreamExt, watcher};
 use serde_json::{Value, json};
 
 use crate::checkpoint::blocking;
@@ -23,15 +20,12 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// Keeps the node's announcement true, and carries out orders.
 pub async fn run(shared: &Shared) {
-    let own = format!("metadata.name={}", shared.config.node_name);
-    let nodes = Api::<Node>::all(shared.client.clone());
-    let watch = watcher(nodes, watcher::Config::default().fields(&own));
-    let mut watch = std::pin::pin!(watch.default_backoff().applied_objects());
+    let mut own = shared.own_node.subscribe();
+    own.mark_changed();
     let mut unfinished = None;
     loop {
         let node = tokio::select! {
-            // Registration has a watch of the same Node, and reports its errors.
-            Some(node) = watch.next() => node.ok().map(|node| node.metadata),
+            Ok(()) = own.changed() => own.borrow_and_update().clone(),
             () = tokio::time::sleep(RETRY_PAUSE), if unfinished.is_some() => unfinished.take(),
             else => return,
         };

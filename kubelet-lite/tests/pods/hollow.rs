@@ -182,3 +182,23 @@ async fn a_kubelet_that_starts_changes_no_status_of_its_pods() {
     }
     assert!(before[1..].iter().all(|pod| pod["status"]["podIP"] != new["status"]["podIP"]));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_quiet_pod_is_packed_and_still_takes_room_and_changes() {
+    let cluster = Cluster::hollow().await;
+    let kubelet = cluster.kubelet_with(|config| config.capacity.milli_cpu = 1000).await;
+    let spec = json!({"containers": [{
+        "name": "c", "image": "i", "resources": {"requests": {"cpu": "600m"}},
+        "readinessProbe": {"tcpSocket": {"port": 80}},
+    }]});
+    cluster.pod("first", json!({}), spec.clone()).await;
+    let is_packed =
+        || kubelet.node.pods.find("default", "first").is_some_and(|one| one.is_packed());
+    let is_quiet = |pod: &Value| condition(pod, "Ready")["status"] == "True" && is_packed();
+    cluster.until_pod("first", "ready and packed", is_quiet).await;
+
+    cluster.pod("second", json!({}), spec).await;
+    assert_eq!(cluster.until_phase("second", "Failed").await["status"]["reason"], "OutOfcpu");
+    assert!(is_packed());
+    cluster.remove_pod("first").await;
+}

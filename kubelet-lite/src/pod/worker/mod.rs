@@ -6,6 +6,9 @@
 //! (stopping a container, writing a status) run in tasks of their own, so that a deletion never
 //! waits for them.
 //!
+//! A hollow pod that has nothing to wait for is quiet: its worker keeps no timer, span or future of a round,
+//! and its handle is packed.
+//!
 //! The loop is in `round`. Each other file has a type that owns one part of the worker's state, with its
 //! tasks. The pod's files, volumes and images belong to its [`PodProvider`](crate::provider::PodProvider).
 

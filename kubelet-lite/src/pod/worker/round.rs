@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use client::EventType::Warning;
 use client::backoff::{Backoff, Bounds};
 use futures::FutureExt;
+use tracing::Instrument;
 
 use super::resize::{Resize, Resized};
 use super::sandbox_starts::SandboxStarts;
@@ -61,6 +62,14 @@ enum Next {
     End,
 }
 
+/// The reason why a worker stops working.
+#[derive(PartialEq, Eq)]
+enum Stop {
+    /// Only a wake-up of the handle can give it more to do.
+    Quiet,
+    Ended,
+}
+
 /// Runs until the pod is gone from the API and the runtime. A worker that panics is replaced: all its
 /// state can be read again.
 ///
@@ -69,12 +78,12 @@ enum Next {
 pub async fn run(scope: Scope) {
     let mut backoff = Backoff::new(RESTART);
     loop {
-        // Boxed: idle workers of hollow pods are what memory is spent on.
+        // Futures are boxed wherever a quiet pod would otherwise keep their size.
         let mut worker = Box::new(Worker::new(scope.clone()));
         let Err(panic) = base::task::catch_panic(Box::pin(worker.serve())).await else { return };
         drop(worker);
-        tracing::error!(%panic, "the pod's worker failed and is replaced");
-        tokio::time::sleep(backoff.next(rand::random())).await;
+        tracing::error!(parent: &scope.span(), %panic, "the pod's worker failed and is replaced");
+        Box::pin(tokio::time::sleep(backoff.next(rand::random()))).await;
     }
 }
 
@@ -88,7 +97,7 @@ impl Worker {
             resize: Resize::default(),
             probers: Probers::new(scope.shared.clone(), scope.handle.clone()),
             status: StatusWriter::default(),
-            progress: PodProgress::new(&scope.handle.pod()),
+            progress: PodProgress::new(&scope.handle.unpack()),
             start_time: None,
             release_failures: 0,
             last_round: 0,
@@ -97,13 +106,25 @@ impl Worker {
     }
 
     async fn serve(&mut self) {
+        loop {
+            let span = self.scope.span();
+            if Box::pin(self.work().instrument(span)).await == Stop::Ended {
+                return;
+            }
+            self.scope.handle.pack();
+            self.scope.handle.woken().await;
+        }
+    }
+
+    async fn work(&mut self) -> Stop {
         let mut rounds = 0;
         loop {
             let (version, begun) = (self.scope.handle.pod().resource_version(), Instant::now());
             let next = self.round().await;
             self.progress.round_ended(&self.scope.shared.metrics, version, begun.elapsed());
             match next {
-                Next::End => return,
+                Next::End => return Stop::Ended,
+                Next::Sleep(None) if self.can_rest() => return Stop::Quiet,
                 Next::Again if rounds < MAX_ROUNDS => rounds += 1,
                 Next::Again => {
                     rounds = 0;
@@ -117,9 +138,17 @@ impl Worker {
         }
     }
 
+    /// True if no task and no resync would end a sleep.
+    fn can_rest(&self) -> bool {
+        self.scope.shared.provider.profile().resync_interval.is_none()
+            && !self.starts.runs_hook()
+            && self.stops.is_idle()
+            && !self.status.is_writing()
+    }
+
     async fn sleep(&mut self, until: Option<i64>) {
         let Scope { shared, handle } = &self.scope;
-        let resync = shared.provider.profile().resync_interval;
+        let resync = shared.provider.profile().resync_interval.unwrap_or(base::time::FOREVER);
         let due = async {
             match until {
                 Some(until) => sleep_until_nanos(&shared.config.clock, until).await,
@@ -373,7 +402,7 @@ impl Worker {
         let shared = &self.scope.shared;
         let others = || {
             let handles = shared.pods.all().into_iter().filter(|other| !other.is_gone());
-            handles.map(|other| other.pod()).collect()
+            handles.map(|other| other.held()).collect()
         };
         rejection::lack_of_room(pod, others, &shared.allocatable)
     }

@@ -69,6 +69,10 @@ impl Starts {
         times.flatten().filter(|time| *time > now).min()
     }
 
+    pub fn runs_hook(&self) -> bool {
+        self.hook.is_running()
+    }
+
     /// Waits until the hook has ended; for ever if there is none. Cancel safe.
     pub async fn hook_finished(&mut self) {
         self.hook.finished().await;

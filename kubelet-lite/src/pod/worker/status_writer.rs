@@ -58,6 +58,7 @@ impl StatusWriter {
     /// Starts to write the status if it has changed. True if the API has it already.
     pub fn publish(&mut self, scope: &Scope, pod: &Pod, want: PodStatus) -> bool {
         if !publish::differs(&pod.status, &want) {
+            self.last_write = None;
             return true;
         }
         if pod.is_static {
@@ -110,6 +111,10 @@ impl StatusWriter {
         }
     }
 
+    pub fn is_writing(&self) -> bool {
+        self.write.is_running()
+    }
+
     /// True if the last write has to be repeated.
     pub fn has_failed(&self) -> bool {
         self.has_failed
@@ -129,7 +134,7 @@ async fn take_answer(handle: &Handle, answer: &str) -> kube::Result<u64> {
     {
         return Ok(version);
     }
-    let pod = Pod::parse(answer).map_err(kube::Error::SerdeError)?;
+    let pod = Pod::with_source(answer.into()).map_err(kube::Error::SerdeError)?;
     let version = pod.resource_version();
     handle.update(Arc::new(pod));
     Ok(version)

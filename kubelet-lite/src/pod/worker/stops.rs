@@ -50,6 +50,10 @@ impl Stops {
         self.deadlines.contains_key(id)
     }
 
+    pub fn is_idle(&self) -> bool {
+        self.tasks.is_empty()
+    }
+
     pub fn is_overdue(&self) -> bool {
         self.pod_deadline.is_some_and(|deadline| deadline <= Instant::now())
     }

@@ -30,8 +30,12 @@ pub struct Host;
 #[async_trait]
 impl Provider for Host {
     fn profile(&self) -> Profile {
-        let resync_interval = Duration::from_secs(60);
-        Profile { resync_interval, reports_steps: true, started: "Container started" }
+        Profile {
+            resync_interval: Some(Duration::from_secs(60)),
+            repeats_probes: true,
+            reports_steps: true,
+            started: "Container started",
+        }
     }
 
     fn for_pod(&self) -> Box<dyn PodProvider> {

@@ -1,7 +1,5 @@
 //! A hollow node as a whole: the pods that it finds at its start, and changes of the rules.
 
-use std::time::Duration;
-
 use async_trait::async_trait;
 use tokio::sync::watch;
 
@@ -21,7 +19,8 @@ pub fn hollow(shared: &Shared) -> &Hollow {
 impl Provider for Simulated {
     fn profile(&self) -> Profile {
         Profile {
-            resync_interval: Duration::from_secs(600), // Workers know when hollow pods change.
+            resync_interval: None,
+            repeats_probes: false,
             reports_steps: false,
             started: "Container simulated: no process runs, and nothing answers at its address",
         }

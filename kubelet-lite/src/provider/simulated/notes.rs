@@ -5,6 +5,7 @@ use client::EventType::{self, Normal, Warning};
 use super::node::hollow;
 use crate::hollow::RUN_SECONDS;
 use crate::hollow::annotations::Fault;
+use crate::pod::status::Phase;
 use crate::pod::types::Pod;
 use crate::pod::worker::Scope;
 
@@ -22,17 +23,29 @@ pub enum Note {
 
 /// The notes that a pod has had.
 #[derive(Default)]
-pub struct Notes(Vec<Note>);
+pub struct Notes {
+    told: Vec<Note>,
+    has_had_round: bool,
+    /// True in the first round of a pod that ran before: an earlier kubelet has told what is due by now.
+    is_adopting: bool,
+}
 
 impl Notes {
+    pub fn begin_round(&mut self, pod: &Pod) {
+        self.is_adopting = !self.has_had_round && pod.status.phase == Some(Phase::Running);
+        self.has_had_round = true;
+    }
+
     /// Sends the event, unless the pod has had it or is past caring.
     pub fn tell(&mut self, scope: &Scope, pod: &Pod, note: Note) {
-        if self.0.contains(&note) || scope.handle.is_ending() || pod.status.is_terminal() {
+        if self.told.contains(&note) || scope.handle.is_ending() || pod.status.is_terminal() {
             return;
         }
-        let (kind, reason, message) = event(scope, pod, &note);
-        scope.shared.event(pod, kind, reason, message);
-        self.0.push(note);
+        if !self.is_adopting {
+            let (kind, reason, message) = event(scope, pod, &note);
+            scope.shared.event(pod, kind, reason, message);
+        }
+        self.told.push(note);
     }
 }
 

@@ -133,6 +133,7 @@ impl SimulatedPod {
 #[async_trait]
 impl PodProvider for SimulatedPod {
     fn prepare(&mut self, scope: &Scope, pod: &Pod) {
+        self.notes.begin_round(pod);
         let hollow = hollow(&scope.shared);
         let rules = hollow.rules().map(Rules::get);
         let rules = rules.as_ref().map_or(&[][..], |rules| &rules[..]);
