@@ -1,8 +1,7 @@
 //! Event correlation: creates an Event, increments the count of a known one, combines similar ones,
 //! or drops it. No clock, no IO. The rules and limits are client-go's.
 
-use std::collections::HashSet;
-use std::sync::Arc;
+use std::hash::{BuildHasher, RandomState};
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::jiff::Timestamp;
@@ -19,30 +18,20 @@ const SIMILAR_SECONDS: i64 = 600;
 /// Burst of Events that one object may write, and the time until it may write one more.
 const BURST: f64 = 25.0;
 const SECONDS_PER_EVENT: f64 = 300.0;
+/// Time without an occurrence after which an Event is forgotten. The server keeps it as long by default.
+const COUNTED_SECONDS: f64 = 3600.0;
+/// Least time between two searches for what can be forgotten.
+const SWEEP_SECONDS: f64 = 300.0;
 
 /// An object with the type and reason of an event.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Subject {
-    object: Arc<Object>,
+pub(super) struct Subject<'a> {
+    regarding: &'a ObjectReference,
     kind_of_event: &'static str,
-    reason: String,
+    reason: &'a str,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Object {
-    kind: String,
-    namespace: String,
-    name: String,
-    uid: String,
-    field_path: String,
-}
-
-/// Key of an Event object in the API. `None` as message is the key of the combined ones.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Key {
-    subject: Subject,
-    message: Option<String>,
-}
+/// Key of an Event object in the API: the hash of its subject and message, of which the combined ones have none.
+pub(super) struct Key(u64);
 
 /// Current state of an Event object in the API.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,13 +44,14 @@ pub(super) struct Series {
 }
 
 struct Counted {
-    event_name: String,
     count: i32,
     first: Timestamp,
+    last: Timestamp,
 }
 
 struct Similar {
-    messages: HashSet<String>,
+    /// Hashes, at most [`SIMILAR`].
+    messages: Vec<u64>,
     last: Timestamp,
 }
 
@@ -70,24 +60,35 @@ struct Bucket {
     filled: Timestamp,
 }
 
-#[derive(Default)]
-pub(super) struct Correlator {
-    counted: Bounded<Key, Counted>,
-    similar: Bounded<Subject, Similar>,
-    buckets: Bounded<Arc<Object>, Bucket>,
+impl Bucket {
+    fn tokens_at(&self, now: Timestamp) -> f64 {
+        (self.tokens + seconds_between(self.filled, now) / SECONDS_PER_EVENT).min(BURST)
+    }
 }
 
-impl Subject {
-    pub fn new(regarding: &ObjectReference, kind_of_event: &'static str, reason: &str) -> Self {
-        let text = |field: &Option<String>| field.clone().unwrap_or_default();
-        let object = Object {
-            kind: text(&regarding.kind),
-            namespace: text(&regarding.namespace),
-            name: text(&regarding.name),
-            uid: text(&regarding.uid),
-            field_path: text(&regarding.field_path),
-        };
-        Self { object: Arc::new(object), kind_of_event, reason: reason.to_owned() }
+/// It keeps no text: a process has one for each of its nodes, which may be thousands.
+#[derive(Default)]
+pub(super) struct Correlator {
+    /// With a secret key, so that nobody can choose names that collide.
+    hasher: RandomState,
+    counted: Bounded<Counted>,
+    similar: Bounded<Similar>,
+    buckets: Bounded<Bucket>,
+    swept: Timestamp,
+}
+
+impl<'a> Subject<'a> {
+    pub fn new(
+        regarding: &'a ObjectReference,
+        kind_of_event: &'static str,
+        reason: &'a str,
+    ) -> Self {
+        Self { regarding, kind_of_event, reason }
+    }
+
+    fn object(&self) -> [&str; 5] {
+        let ObjectReference { kind, namespace, name, uid, field_path, .. } = self.regarding;
+        [kind, namespace, name, uid, field_path].map(|field| field.as_deref().unwrap_or_default())
     }
 }
 
@@ -96,59 +97,81 @@ impl Correlator {
     /// written.
     pub fn observe(
         &mut self,
-        subject: &Subject,
+        subject: &Subject<'_>,
         message: &str,
         now: Timestamp,
     ) -> Option<(Key, Series)> {
-        let (key, message) = self.combine(subject, message, now);
-        let series = self.count(&key, message, now);
-        self.admit(&subject.object, now).then_some((key, series))
+        self.sweep(now);
+        let object = self.hasher.hash_one(subject.object());
+        let similar = self.hasher.hash_one((object, subject.kind_of_event, subject.reason));
+        let (key, message) = self.combine(similar, message, now);
+        let series = self.count(subject, &key, message, now);
+        self.admit(object, now).then_some((key, series))
     }
 
     /// Forgets an Event that the server refused: the next occurrence creates a new one.
     pub fn forget(&mut self, key: &Key) {
-        self.counted.remove(key);
+        self.counted.remove(key.0);
     }
 
     /// Starts a new Event with this occurrence, because the old one is gone (expired or deleted).
-    pub fn restart(&mut self, key: &Key, message: String, now: Timestamp) -> Series {
+    pub fn restart(
+        &mut self,
+        subject: &Subject<'_>,
+        key: &Key,
+        message: String,
+        now: Timestamp,
+    ) -> Series {
         self.forget(key);
-        self.count(key, message, now)
+        self.count(subject, key, message, now)
     }
 
-    fn count(&mut self, key: &Key, message: String, now: Timestamp) -> Series {
-        let counted = self.counted.get_or_insert_with(key, || Counted {
-            event_name: event_name(&key.subject.object.name, now),
-            count: 0,
-            first: now,
-        });
-        counted.count = counted.count.saturating_add(1);
-        let (event_name, count, first) = (counted.event_name.clone(), counted.count, counted.first);
-        Series { event_name, count, first, message }
+    fn sweep(&mut self, now: Timestamp) {
+        if seconds_between(self.swept, now) < SWEEP_SECONDS {
+            return;
+        }
+        self.swept = now;
+        self.counted.retain(|one| seconds_between(one.last, now) <= COUNTED_SECONDS);
+        self.similar.retain(|one| seconds_between(one.last, now) <= SIMILAR_SECONDS as f64);
+        self.buckets.retain(|one| one.tokens_at(now) < BURST);
     }
 
-    fn combine(&mut self, subject: &Subject, message: &str, now: Timestamp) -> (Key, String) {
-        let fresh = || Similar { messages: HashSet::new(), last: now };
+    fn count(
+        &mut self,
+        subject: &Subject<'_>,
+        key: &Key,
+        message: String,
+        now: Timestamp,
+    ) -> Series {
+        let counted =
+            self.counted.get_or_insert_with(key.0, || Counted { count: 0, first: now, last: now });
+        (counted.count, counted.last) = (counted.count.saturating_add(1), now);
+        let object = subject.regarding.name.as_deref().unwrap_or_default();
+        let (count, first) = (counted.count, counted.first);
+        Series { event_name: event_name(object, first), count, first, message }
+    }
+
+    fn combine(&mut self, subject: u64, message: &str, now: Timestamp) -> (Key, String) {
+        let own = self.hasher.hash_one((subject, message));
+        let fresh = || Similar { messages: Vec::new(), last: now };
         let similar = self.similar.get_or_insert_with(subject, fresh);
         if seconds_between(similar.last, now) > SIMILAR_SECONDS as f64 {
             *similar = fresh();
         }
         similar.last = now;
-        if similar.messages.len() >= SIMILAR && !similar.messages.contains(message) {
-            let key = Key { subject: subject.clone(), message: None };
-            return (key, format!("(combined from similar events): {message}"));
+        if !similar.messages.contains(&own) {
+            if similar.messages.len() >= SIMILAR {
+                return (Key(subject), format!("(combined from similar events): {message}"));
+            }
+            similar.messages.push(own);
         }
-        similar.messages.insert(message.to_owned());
-        let key = Key { subject: subject.clone(), message: Some(message.to_owned()) };
-        (key, message.to_owned())
+        (Key(own), message.to_owned())
     }
 
-    fn admit(&mut self, object: &Arc<Object>, now: Timestamp) -> bool {
+    fn admit(&mut self, object: u64, now: Timestamp) -> bool {
         let full = || Bucket { tokens: BURST, filled: now };
         let bucket = self.buckets.get_or_insert_with(object, full);
-        let earned = seconds_between(bucket.filled, now) / SECONDS_PER_EVENT;
-        bucket.tokens = (bucket.tokens + earned).min(BURST);
-        bucket.filled = now;
+        (bucket.tokens, bucket.filled) = (bucket.tokens_at(now), now);
         if bucket.tokens < 1.0 {
             return false;
         }
@@ -169,12 +192,17 @@ fn event_name(object: &str, now: Timestamp) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::LazyLock;
+
     use super::*;
 
-    fn subject(reason: &str) -> Subject {
-        let regarding =
-            ObjectReference { name: Some("web".to_owned()), ..ObjectReference::default() };
-        Subject::new(&regarding, "Normal", reason)
+    static WEB: LazyLock<ObjectReference> = LazyLock::new(|| ObjectReference {
+        name: Some("web".to_owned()),
+        ..ObjectReference::default()
+    });
+
+    fn subject(reason: &str) -> Subject<'_> {
+        Subject::new(&WEB, "Normal", reason)
     }
 
     fn at(seconds: i64) -> Timestamp {
@@ -188,7 +216,7 @@ mod tests {
         let (key, second) = correlator.observe(&subject("A"), "m", at(5)).expect("written");
         assert_eq!((first.count, second.count), (1, 2));
         assert_eq!((second.event_name, second.first), (first.event_name.clone(), at(0)));
-        let anew = correlator.restart(&key, "m".to_owned(), at(6));
+        let anew = correlator.restart(&subject("A"), &key, "m".to_owned(), at(6));
         assert_eq!((anew.count, anew.first), (1, at(6)));
         assert_ne!(anew.event_name, first.event_name);
         let (_, again) = correlator.observe(&subject("A"), "m", at(7)).expect("written");
@@ -221,5 +249,18 @@ mod tests {
         assert!((0..25).all(|_| written(0)));
         assert!(!written(0) && !written(299));
         assert!(written(300) && !written(301));
+    }
+
+    #[test]
+    fn what_can_no_longer_matter_is_forgotten() {
+        let mut correlator = Correlator::default();
+        let mut sizes_after = |reason, second| {
+            correlator.observe(&subject(reason), "m", at(second)).expect("written");
+            (correlator.counted.count(), correlator.similar.count())
+        };
+        assert_eq!(sizes_after("A", 0), (1, 1));
+        assert_eq!(sizes_after("B", 600), (2, 2));
+        assert_eq!(sizes_after("C", 1000), (3, 2));
+        assert_eq!(sizes_after("D", 4300), (2, 1));
     }
 }

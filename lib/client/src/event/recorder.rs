@@ -40,7 +40,8 @@ impl EventType {
 /// Records events about objects as one component. Clones share the queue.
 #[derive(Clone)]
 pub struct EventRecorder {
-    queue: mpsc::Sender<Occurrence>,
+    /// Boxed, because a channel allocates its slots by the dozen.
+    queue: mpsc::Sender<Box<Occurrence>>,
     dropped: Arc<AtomicU64>,
     clock: Clock,
 }
@@ -115,7 +116,7 @@ impl EventRecorder {
             message: message.into(),
             at: self.clock.now(),
         };
-        if self.queue.try_send(occurrence).is_err() {
+        if self.queue.try_send(Box::new(occurrence)).is_err() {
             let dropped = self.dropped.fetch_add(1, Ordering::Relaxed) + 1;
             tracing::debug!(dropped, "event dropped");
         }
@@ -136,9 +137,9 @@ struct Writer {
 }
 
 impl Writer {
-    async fn run(mut self, mut occurrences: mpsc::Receiver<Occurrence>) {
+    async fn run(mut self, mut occurrences: mpsc::Receiver<Box<Occurrence>>) {
         while let Some(occurrence) = occurrences.recv().await {
-            if let Err(error) = self.write(&occurrence).await {
+            if let Err(error) = Box::pin(self.write(&occurrence)).await {
                 let object = occurrence.regarding.name.as_deref().unwrap_or_default();
                 tracing::debug!(object, reason = occurrence.reason, %error, "event not written");
             }
@@ -164,7 +165,7 @@ impl Writer {
         }
         match self.count(occurrence, &series).await {
             Err(kube::Error::Api(status)) if status.is_not_found() => {
-                let anew = self.correlator.restart(&key, series.message, *at);
+                let anew = self.correlator.restart(&subject, &key, series.message, *at);
                 self.create(occurrence, &anew).await
             }
             result => result,
