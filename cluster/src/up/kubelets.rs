@@ -1,22 +1,31 @@
 //! The start of one kubelet of `coracle up`, with the labels and mounts of its node.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 use kubelet_lite::rest::{self, PatchKind};
 use kubelet_lite::volume::node_mounts::{NodeMount, NodeMounts};
 use kubelet_lite::{Kubelet, KubeletConfig, NodeHandle};
 use serde_json::{Value, json};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::node_flags::NodeFlags;
 use crate::supervisor::Stage;
+
+/// Kubelets that register at a time. Thousands at once would all hold their requests and lists in memory.
+pub const MAX_STARTING: usize = 64;
+/// Time after which a kubelet that cannot register lets the next one start.
+const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct Launcher {
     pub admin: kube::Client,
     pub flags: NodeFlags,
     /// Kubelets wait for it, or their pods would use the volumes at a former place.
     pub volumes_claimed: CancellationToken,
+    /// Has [`MAX_STARTING`] permits.
+    pub turns: Arc<Semaphore>,
 }
 
 impl Launcher {
@@ -57,11 +66,23 @@ impl Launcher {
         } else {
             settled.cancel();
         }
-        let with = (kubelet, self.volumes_claimed.clone());
-        stage.part("kubelet", with, |(kubelet, claimed), stop| async move {
-            if stop.run_until_cancelled(claimed.cancelled()).await.is_some() {
-                kubelet.run(stop).await;
-            }
+        let with = (kubelet, self.volumes_claimed.clone(), self.turns.clone());
+        stage.part("kubelet", with, |(kubelet, claimed, turns), stop| async move {
+            let wait = async {
+                claimed.cancelled().await;
+                turns.acquire_owned().await
+            };
+            let Some(turn) = stop.run_until_cancelled(wait).await else { return };
+            let mut registered = kubelet.registered();
+            let hold_turn = async {
+                tokio::select! {
+                    _ = async { registered.wait_for(|is| *is).await.is_ok() } => {}
+                    () = tokio::time::sleep(TURN_TIMEOUT) => {}
+                    () = stop.cancelled() => {}
+                }
+                drop(turn);
+            };
+            tokio::join!(Box::pin(kubelet.run(stop.clone())), hold_turn);
         });
         (handle, settled)
     }

@@ -13,11 +13,12 @@ use kubelet_lite::{KubeletConfig, KubeletServer, RuntimeKind, volume};
 use lifecycle::nodes::Roster;
 use network::node_netns;
 use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
-use super::kubelets::Launcher;
+use super::kubelets::{Launcher, MAX_STARTING};
 use super::neighbours::{self, Neighbourhood, Neighbours};
 use super::published::PublishedPorts;
 use super::tls::Tls;
@@ -36,6 +37,7 @@ pub struct Nodes {
     names: Vec<String>,
     /// One for each name, see [`Launcher::start`].
     settled: Vec<CancellationToken>,
+    /// Of the nodes that mount volumes.
     layouts: Vec<Layout>,
     kubelets: Stage,
     server: Stage,
@@ -75,6 +77,7 @@ impl Nodes {
             admin: cluster.admin(),
             flags: options.per_node.clone(),
             volumes_claimed: volumes_claimed.clone(),
+            turns: Arc::new(Semaphore::new(MAX_STARTING)),
         };
         let mut nodes = Self::new(options, cluster, &plans);
         let first =
@@ -175,7 +178,7 @@ impl Nodes {
             let (handle, settled) =
                 launcher.start(&self.kubelets, number, config, &BTreeMap::new());
             self.settled.push(settled);
-            self.layouts.push(handle.layout.clone());
+            self.layouts.extend(plan.is_real.then(|| handle.layout.clone()));
             handles.push(handle);
         }
         super::overlay::start(&self.kubelets, options, cluster, plans, &data_dir.runtime());

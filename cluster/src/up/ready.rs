@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use client::light::{Node, ServiceAccount};
 use kube::Api;
 use tokio_util::sync::CancellationToken;
@@ -13,7 +13,7 @@ use super::nodes::Nodes;
 
 /// Polling interval. A check reads the cache in this process and takes microseconds.
 const CHECK_INTERVAL: Duration = Duration::from_millis(2);
-/// Longer than any start on a busy machine.
+/// For each node after the one before it, so that the whole start may take as long as it makes progress.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until the default namespace accepts pods and every node is Ready, or until the store is read-only
@@ -26,18 +26,32 @@ pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> a
     let client = cluster.admin();
     let accounts: Api<ServiceAccount> = Api::namespaced(client.clone(), "default");
     let api_nodes: Api<Node> = Api::all(client);
-    let ready = async {
-        loop {
-            if cluster.store.is_read_only() || is_ready(&accounts, &api_nodes, nodes).await {
-                return;
-            }
+    let has_account = || async {
+        nodes.are_settled() && matches!(accounts.get_opt("default").await, Ok(Some(_)))
+    };
+    for name in nodes.names() {
+        let is_ready =
+            || async { api_nodes.get(name).await.is_ok_and(|node| node_is_ready(&node)) };
+        until(cluster, is_ready).await.with_context(|| {
+            format!("node {name} was not ready after {TIMEOUT:?}; see the log for the cause")
+        })?;
+    }
+    until(cluster, has_account).await.with_context(|| {
+        format!("the cluster was not ready after {TIMEOUT:?}; see the log for the cause")
+    })
+}
+
+/// `None` if it has not held within [`TIMEOUT`].
+async fn until<F: Future<Output = bool>>(
+    cluster: &ControlPlane,
+    holds: impl Fn() -> F,
+) -> Option<()> {
+    let wait = async {
+        while !cluster.store.is_read_only() && !holds().await {
             tokio::time::sleep(CHECK_INTERVAL).await;
         }
     };
-    if tokio::time::timeout(TIMEOUT, ready).await.is_err() {
-        bail!("the cluster was not ready after {TIMEOUT:?}; see the log for the cause");
-    }
-    Ok(())
+    tokio::time::timeout(TIMEOUT, wait).await.ok()
 }
 
 /// Waits for a node that starts later. `settled` is from its launch.
@@ -57,20 +71,6 @@ pub async fn wait_for_node(
         bail!("node {name} runs, but was not ready after {TIMEOUT:?}; see the log for the cause");
     }
     Ok(())
-}
-
-async fn is_ready(accounts: &Api<ServiceAccount>, api: &Api<Node>, nodes: &Nodes) -> bool {
-    if !nodes.are_settled() || !matches!(accounts.get_opt("default").await, Ok(Some(_))) {
-        return false;
-    }
-    // The last node to start is checked first, because it is most likely not ready yet.
-    for name in nodes.names().rev() {
-        match api.get_opt(name).await {
-            Ok(Some(node)) if node_is_ready(&node) => {}
-            _ => return false,
-        }
-    }
-    true
 }
 
 fn node_is_ready(node: &Node) -> bool {
