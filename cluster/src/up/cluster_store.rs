@@ -1,6 +1,6 @@
 //! The store of `coracle up`: a member in this process, or an external etcd.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use anyhow::Context;
 use store::{Embedded, Store};
@@ -39,6 +39,14 @@ impl ClusterStore {
         match self {
             Self::Member(store) => store.clone(),
             Self::External(store) => store.clone(),
+        }
+    }
+
+    /// The member in this process; it never upgrades with an external store.
+    pub fn member(&self) -> Weak<Embedded> {
+        match self {
+            Self::Member(store) => Arc::downgrade(store),
+            Self::External(_) => Weak::new(),
         }
     }
 

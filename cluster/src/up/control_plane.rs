@@ -120,7 +120,7 @@ impl ControlPlane {
             if options.host.is_server {
                 let client =
                     connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
-                lead(&components, name, client, &options.host.name, work);
+                lead(&components, name, client, &options.host.name, &store, work);
             } else {
                 components.part(name, work, |work, stop| work(stop));
             }

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::leader::{Candidate, Config};
+use client::leader::{Candidate, Config, IsAlone};
 use futures::future::BoxFuture;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::cluster_store::ClusterStore;
 use crate::supervisor::Stage;
 
 /// Shorter than upstream's 15, 10 and 2 s, and still longer than an election of the store.
@@ -19,7 +20,14 @@ const RETRY_PERIOD: Duration = Duration::from_secs(1);
 pub type Work = Arc<dyn Fn(CancellationToken) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Starts a part that runs `work` whenever `server` holds the Lease `name` in kube-system.
-pub fn lead(stage: &Stage, name: &'static str, client: kube::Client, server: &str, work: Work) {
+pub fn lead(
+    stage: &Stage,
+    name: &'static str,
+    client: kube::Client,
+    server: &str,
+    store: &ClusterStore,
+    work: Work,
+) {
     let config = Config {
         namespace: "kube-system".to_owned(),
         name: name.to_owned(),
@@ -29,12 +37,22 @@ pub fn lead(stage: &Stage, name: &'static str, client: kube::Client, server: &st
         renew_deadline: RENEW_DEADLINE,
         retry_period: RETRY_PERIOD,
     };
-    stage.part(name, (client, config, work), campaign);
+    stage.part(name, (client, config, is_only_server(store), work), campaign);
 }
 
-async fn campaign((client, config, work): (kube::Client, Config, Work), stop: CancellationToken) {
+/// A joining server is a member before it votes, so the Lease is short again by the time that it could lead.
+/// An external store does not tell who shares it.
+fn is_only_server(store: &ClusterStore) -> IsAlone {
+    let member = store.member();
+    Arc::new(move || member.upgrade().is_some_and(|member| member.known_members().len() == 1))
+}
+
+async fn campaign(
+    (client, config, is_alone, work): (kube::Client, Config, IsAlone, Work),
+    stop: CancellationToken,
+) {
     let name = config.name.clone();
-    let mut candidate = Candidate::new(client, config);
+    let mut candidate = Candidate::new(client, config).resting_while(is_alone);
     while stop.run_until_cancelled(candidate.acquire()).await.is_some() {
         tracing::info!("leading as {name}");
         if !work_until(&work, candidate.hold(), &stop).await || stop.is_cancelled() {

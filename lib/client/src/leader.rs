@@ -2,7 +2,11 @@
 //!
 //! A candidate never compares another host's clock with its own: a Lease has expired once it was
 //! seen unchanged for its duration. The leader gives up earlier, at the renew deadline.
+//!
+//! Each renewal is a synced write. A candidate without rivals therefore takes a long Lease and renews it
+//! rarely. It still reads the Lease at each retry period, so it notices a loss as soon as any other leader.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use base::time;
@@ -16,6 +20,12 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 /// Lateness of a timer that only a paused process explains.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// Duration of the Lease of a candidate without rivals, which renews it after half of that.
+const LONE_DURATION: Duration = Duration::from_secs(120);
+
+/// Tells whether no other candidate can exist at present.
+pub type IsAlone = Arc<dyn Fn() -> bool + Send + Sync>;
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -44,12 +54,21 @@ pub struct Candidate {
     observed: (Value, Instant),
     /// Start of the last successful attempt.
     renewed: Instant,
+    is_alone: Option<IsAlone>,
+    /// Start of the last attempt that wrote the Lease.
+    written: Option<Instant>,
 }
 
 impl Candidate {
     pub fn new(client: Client, config: Config) -> Self {
         let now = Instant::now();
-        Self { client, config, observed: (Value::Null, now), renewed: now }
+        let observed = (Value::Null, now);
+        Self { client, config, observed, renewed: now, is_alone: None, written: None }
+    }
+
+    /// Renews rarely while `is_alone` holds. The renew deadline must be below a minute.
+    pub fn resting_while(self, is_alone: IsAlone) -> Self {
+        Self { is_alone: Some(is_alone), ..self }
     }
 
     /// Returns once this candidate leads.
@@ -117,13 +136,20 @@ impl Candidate {
         if lease["spec"] != self.observed.0 {
             self.observed = (lease["spec"].clone(), Instant::now());
         }
+        let (identity, spec) = (self.config.identity.as_str(), &lease["spec"]);
+        let is_alone = self.is_alone.as_ref().is_some_and(|is_alone| is_alone());
+        if is_alone && self.written.is_some_and(|at| lasts(identity, spec, at.elapsed())) {
+            self.renewed = started;
+            return Ok(true);
+        }
+        let duration = if is_alone { LONE_DURATION } else { self.config.lease_duration };
         let now = json!(MicroTime(jiff::Timestamp::now()));
-        let Some(spec) = claim(&self.config, &lease["spec"], self.observed.1.elapsed(), now) else {
+        let Some(spec) = claim(identity, duration, spec, self.observed.1.elapsed(), now) else {
             return Ok(false);
         };
         lease["spec"] = spec;
         self.write(&lease).await?;
-        self.renewed = started;
+        (self.renewed, self.written) = (started, Some(started));
         Ok(true)
     }
 
@@ -154,21 +180,34 @@ impl Candidate {
     }
 }
 
+/// True if `identity` holds the long Lease, and has written it recently enough to leave it as it is.
+fn lasts(identity: &str, spec: &Value, since_written: Duration) -> bool {
+    let held = Held::deserialize(spec).unwrap_or_default();
+    held.holder_identity == identity
+        && time::seconds(held.lease_duration_seconds) == LONE_DURATION
+        && since_written < LONE_DURATION / 2
+}
+
 /// The spec to write; `None` while another candidate holds the Lease.
-fn claim(config: &Config, spec: &Value, unchanged_for: Duration, now: Value) -> Option<Value> {
+fn claim(
+    identity: &str,
+    duration: Duration,
+    spec: &Value,
+    unchanged_for: Duration,
+    now: Value,
+) -> Option<Value> {
     let held = Held::deserialize(spec).unwrap_or_default();
     let holder = held.holder_identity;
     let mut new = spec.clone();
-    if holder != config.identity {
-        let duration = time::seconds(held.lease_duration_seconds);
-        if !holder.is_empty() && unchanged_for < duration {
+    if holder != identity {
+        if !holder.is_empty() && unchanged_for < time::seconds(held.lease_duration_seconds) {
             return None;
         }
-        new["holderIdentity"] = config.identity.as_str().into();
+        new["holderIdentity"] = identity.into();
         new["acquireTime"] = now.clone();
         new["leaseTransitions"] = held.lease_transitions.map_or(0, |n| n.saturating_add(1)).into();
     }
-    new["leaseDurationSeconds"] = (config.lease_duration.as_secs_f64().ceil() as i32).into();
+    new["leaseDurationSeconds"] = (duration.as_secs_f64().ceil() as i32).into();
     new["renewTime"] = now;
     Some(new)
 }
@@ -180,21 +219,28 @@ mod tests {
     #[test]
     fn a_lease_is_taken_when_free_or_expired() {
         let second = Duration::from_secs(1);
-        let config = Config {
-            namespace: String::new(),
-            name: String::new(),
-            identity: "me".into(),
-            lease_duration: 3 * second,
-            renew_deadline: 2 * second,
-            retry_period: second,
-        };
         let rows =
             [("me", 0, Some(4)), ("", 0, Some(5)), ("other", 14, None), ("other", 15, Some(5))];
         for (holder, unchanged, transitions) in rows {
             let mut spec = json!({"leaseDurationSeconds": 15, "leaseTransitions": 4});
             spec["holderIdentity"] = holder.into();
-            let new = claim(&config, &spec, unchanged * second, Value::Null);
+            let new = claim("me", 3 * second, &spec, unchanged * second, Value::Null);
             assert_eq!(new.and_then(|new| new["leaseTransitions"].as_u64()), transitions);
+        }
+    }
+
+    #[test]
+    fn only_a_fresh_long_lease_of_ones_own_needs_no_renewal() {
+        let rows = [
+            ("me", 120, 59, true),
+            ("me", 120, 60, false),
+            ("me", 8, 1, false),
+            ("other", 120, 1, false),
+            ("", 120, 1, false),
+        ];
+        for (holder, duration, age, expected) in rows {
+            let spec = json!({"holderIdentity": holder, "leaseDurationSeconds": duration});
+            assert_eq!(lasts("me", &spec, Duration::from_secs(age)), expected, "{spec} {age}");
         }
     }
 }

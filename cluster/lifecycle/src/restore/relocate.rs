@@ -13,6 +13,11 @@ use crate::kubernetes::text;
 const PROVISIONER: &str = "/metadata/annotations/pv.kubernetes.io~1provisioned-by";
 const PATH: &str = "/spec/hostPath/path";
 const NODE: &str = "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
+/// A lone server holds these for minutes, which a server of another name would have to wait out.
+const LEADER_LEASES: [&str; 2] = [
+    "/registry/leases/kube-system/kube-controller-manager",
+    "/registry/leases/kube-system/kube-scheduler",
+];
 
 pub struct Relocation<'a> {
     pub from: &'a Manifest,
@@ -41,8 +46,11 @@ impl Relocation<'_> {
     async fn edit(&self, store: &dyn Store) -> anyhow::Result<()> {
         if self.from.node != self.node {
             // Without their Node its pods are collected; with it they would stay Terminating.
-            let range = KeyRange::single(format!("/registry/minions/{}", self.from.node));
-            store.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
+            let node = format!("/registry/minions/{}", self.from.node);
+            for key in LEADER_LEASES.map(str::to_owned).into_iter().chain([node]) {
+                let range = KeyRange::single(key);
+                store.delete_range(DeleteRangeRequest { range, prev_kv: false }).await?;
+            }
         }
         let place = Place {
             data_dir: self.data_dir,

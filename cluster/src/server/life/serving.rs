@@ -203,7 +203,7 @@ impl Server<'_> {
                     whenever(leadership, |now| now.leads, work, stop)
                 })
             }
-            None => lead(&self.presence, name, cluster.admin(), self.name(), work),
+            None => lead(&self.presence, name, cluster.admin(), self.name(), &cluster.store, work),
         }
     }
 }
