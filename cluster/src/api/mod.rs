@@ -10,6 +10,7 @@ pub mod delegation;
 pub mod etcd;
 pub mod features;
 pub mod insecure_port;
+pub mod memory_budget;
 
 pub use admin::admin;
 pub use contradiction::contradiction;

@@ -20,6 +20,7 @@ pub enum Part {
     Controllers,
     Scheduler,
     Proxy,
+    Store,
 }
 
 /// Flags of all parts. One that ends in a dash stands for all that begin so.
@@ -67,6 +68,9 @@ const OF_CONTROLLERS: [&str; 8] = [
     "terminated-pod-gc-threshold",
 ];
 
+/// Flags of etcd that a cluster's process has under the same name.
+pub(super) const OF_STORE: [&str; 2] = ["memory-budget", "quota-backend-bytes"];
+
 impl Part {
     /// The part of a flag such as `--kubelet-arg`.
     pub(super) fn of_flag(name: &str) -> Option<Self> {
@@ -84,7 +88,7 @@ impl Part {
         let own: &'static [Unread] = match self {
             Self::Kubelet => &UNREAD_OF_KUBELET,
             Self::Controllers | Self::Scheduler => &UNREAD_OF_COMPONENTS,
-            Self::ApiServer | Self::Proxy => &[],
+            Self::ApiServer | Self::Proxy | Self::Store => &[],
         };
         let of_all: &'static [Unread] = &UNREAD;
         of_all
@@ -101,6 +105,7 @@ impl Flags {
             return row.judge(field, value, &mut self.findings);
         }
         match (part, name) {
+            (Part::Store, _) => self.add_to_store(field, name, value),
             (_, "feature-gates") => self.findings.feature_gates(field, value),
             (Part::ApiServer, "runtime-config") => judge_versions(&mut self.findings, field, value),
             (Part::Kubelet, "config") => self.add(field, "kubelet-config", value),
@@ -167,6 +172,16 @@ impl Flags {
             true => self.add_own(field, name, value),
             false => self.refuse_of::<apiserver::Options>(field, "apiserver", name),
         }
+    }
+
+    fn add_to_store(&mut self, field: &str, name: &str, value: &str) {
+        if OF_STORE.contains(&name) {
+            return self.add_own(field, name, value);
+        }
+        let taken = OF_STORE.join(" and ");
+        let reason =
+            format!("the built-in store takes only {taken}; remove it, or use etcd.external");
+        self.findings.refuse(field, reason);
     }
 
     fn add_to_component(&mut self, field: &str, part: Part, name: &str, value: &str) {

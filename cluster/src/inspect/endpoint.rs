@@ -11,6 +11,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use base::memory::Budget;
 use jiff::Timestamp;
 use kubelet_lite::runtime::host::untrusted::path_of;
 use serde::de::DeserializeOwned;
@@ -51,6 +52,7 @@ pub struct State {
     pub alarms: Vec<AlarmKind>,
     /// The reason why the alarms are not known.
     pub store_fault: Option<String>,
+    pub memory_budget_bytes: Option<usize>,
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]
@@ -84,6 +86,7 @@ impl Address {
 pub struct Facts {
     pub addresses: Vec<Address>,
     pub store: Weak<Embedded>,
+    pub memory_budget: Option<Budget>,
 }
 
 /// Serves until it is dropped. It is no part, so that it answers before the first and after the last.
@@ -174,12 +177,13 @@ impl Server {
     }
 
     async fn state(&self) -> State {
-        let Facts { addresses, store } = self.facts.borrow().clone();
+        let Facts { addresses, store, memory_budget } = self.facts.borrow().clone();
         let mut state = State {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: self.started.as_second(),
             parts: self.parts(),
             addresses,
+            memory_budget_bytes: memory_budget.map(Budget::bytes),
             ..State::default()
         };
         if let Some(store) = store.upgrade() {

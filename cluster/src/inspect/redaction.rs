@@ -39,7 +39,7 @@ const KEPT_MESSAGES: &str = "BackOff ContainersNotInitialized ContainersNotReady
 /// Endings of the flags whose values are kept.
 const KEPT_FLAGS: &str = "-dir -file -path -port -address -cidr -range -name -level -format -ip -san -mode \
     -plugins -bytes -timeout -lifetime -pods -dns --nodes --runtime --cluster --config --vip --server --publish \
-    --hardened --port";
+    --hardened --port --memory-budget";
 
 fn lists(list: &str, name: &str) -> bool {
     list.split(' ').any(|listed| listed == name)

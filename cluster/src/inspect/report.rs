@@ -47,6 +47,7 @@ pub struct Report {
     pub pid: Option<u32>,
     pub version: Option<String>,
     pub uptime_seconds: Option<u64>,
+    pub memory_budget_bytes: Option<usize>,
     pub addresses: Vec<Address>,
     pub parts: Vec<PartState>,
     pub nodes: Vec<NodeRow>,
@@ -205,6 +206,7 @@ impl Survey<'_, '_> {
         }
         self.report.version = Some(state.version);
         self.report.uptime_seconds = Some(ago(state.started).as_secs());
+        self.report.memory_budget_bytes = state.memory_budget_bytes;
         self.report.addresses.extend(state.addresses);
         self.report.parts = state.parts;
     }

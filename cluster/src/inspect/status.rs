@@ -3,6 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use base::memory::Budget;
 use lifecycle::choice::{ClusterChoice, Intent};
 use lifecycle::output::{self, OutputFlag, printable};
 
@@ -39,6 +40,9 @@ pub(super) fn text(report: &Report) -> String {
         lines.extend(labelled(name, own.map(|one| one.address.clone()).collect(), MAX_ROWS));
     }
     lines.extend(labelled("Parts", parts(report), MAX_ROWS));
+    if let Some(budget) = report.memory_budget_bytes.map(Budget::from_bytes) {
+        lines.extend(labelled("Memory", vec![format!("a budget of {budget} for caches")], 1));
+    }
     lines.extend(labelled("Nodes", nodes(&report.nodes), MAX_ROWS));
     if let Some(PodCounts { ready, starting, finished, broken }) = report.pods {
         let counts = format!(

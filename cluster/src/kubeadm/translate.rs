@@ -40,9 +40,10 @@ const PLAIN: [(&str, &str); 8] = [
     ("etcd.external.keyFile", "etcd-keyfile"),
 ];
 
-const COMPONENTS: [(&str, Part); 3] = [
+const COMPONENTS: [(&str, Part); 4] = [
     ("apiServer.extraArgs", Part::ApiServer),
     ("controllerManager.extraArgs", Part::Controllers),
+    ("etcd.local.extraArgs", Part::Store),
     ("scheduler.extraArgs", Part::Scheduler),
 ];
 const KUBELET_FLAGS: &str = "nodeRegistration.kubeletExtraArgs";

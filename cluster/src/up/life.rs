@@ -2,11 +2,9 @@
 //!
 //! Ports and certificates come first, because they may fail; then the store, the API server and its clients.
 
-use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use super::announce::Announcement;
-use super::cluster_store::ClusterStore;
 use super::control_plane::{ControlPlane, Sockets};
 use super::directory::DataDir;
 use super::listeners::{Listeners, Urls};
@@ -83,11 +81,11 @@ impl Running {
             let (host, target, node) = (port.host_port, port.node_port, port.node);
             Address::new("published", format!("port {host} leads to port {target} of node {node}"))
         }));
-        let store = match &self.cluster.store {
-            ClusterStore::Member(store) => Arc::downgrade(store),
-            ClusterStore::External(_) => Weak::new(),
-        };
-        Facts { addresses, store }
+        Facts {
+            addresses,
+            store: self.cluster.store.member(),
+            memory_budget: Some(options.budget.get()),
+        }
     }
 }
 
@@ -96,6 +94,7 @@ impl Life<'_> {
         // Installed first: Ctrl-C during the start must also stop in order.
         let mut signals = Signals::install()?.with_hangup()?;
         let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
+        self.options.budget.warn_of_excess();
         let manifests = self.options.preload.manifests()?;
         let mut running = self.start(&mut signals).await?;
         endpoint.tell(running.facts(self.options));

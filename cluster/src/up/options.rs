@@ -13,6 +13,7 @@ use crate::api::access::AccessOptions;
 use crate::api::admission_plugins::AdmissionPlugins;
 use crate::api::etcd::EtcdOptions;
 use crate::api::insecure_port::InsecurePort;
+use crate::api::memory_budget::MemoryBudget;
 use crate::exit::Usage;
 use crate::flags::duration;
 use crate::host::watch::Addressing;
@@ -119,9 +120,11 @@ pub struct Options {
     /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
     pub memory: bool,
-    /// Bytes that the store may use before the cluster is read-only, -1 for no quota; give all servers
-    /// the same [default: 2147483648]
-    #[arg(long, value_name = "BYTES", allow_negative_numbers = true)]
+    #[command(flatten)]
+    pub budget: MemoryBudget,
+    /// Bytes that the store may use before the cluster is read-only, such as 8GiB, or -1 for no quota;
+    /// give all servers the same [default: 2GiB]
+    #[arg(long, value_name = "BYTES", allow_negative_numbers = true, value_parser = quota)]
     pub quota_backend_bytes: Option<i64>,
     #[command(flatten)]
     pub access: AccessOptions,
@@ -130,6 +133,14 @@ pub struct Options {
     pub encrypt_secrets: bool,
     #[arg(skip)]
     pub host: Host,
+}
+
+fn quota(text: &str) -> Result<i64, &'static str> {
+    let size = || i64::try_from(base::memory::parse_size(text)?).ok();
+    text.parse()
+        .ok()
+        .or_else(size)
+        .ok_or("a whole number of bytes, a size such as 8GiB, or -1 is expected")
 }
 
 /// Settings by which a server differs from `coracle up`, which has the default.
@@ -308,6 +319,7 @@ mod tests {
     fn contradictions_name_their_flags() {
         assert_eq!(refusal(&[]), None);
         assert_eq!(refusal(&["--quota-backend-bytes", "-1"]), None);
+        assert_eq!(refusal(&["--quota-backend-bytes", "8GiB", "--memory-budget", "8Mi"]), None);
         assert_eq!(refusal(&["--cert-lifetime", "9s", "--ca-lifetime", "54s"]), None);
         assert_eq!(refusal(&["--nodes", "3", "--runtime", "hollow"]), None);
         assert_eq!(refusal(&["--nodes", "32", "--runtime", "containers"]), None);
@@ -320,6 +332,8 @@ mod tests {
             (&["--cluster-cidr", "10.1.0.0/25"], "each node gets a /24"),
             (&["--cluster-cidr", "10.0.0.0/8"], "overlaps"),
             (&["--nodes", "0"], "--nodes"),
+            (&["--quota-backend-bytes", "1.5G"], "a size such as 8GiB"),
+            (&["--memory-budget", "64"], "write 8MiB or more"),
             (&["--runtime", "docker"], "docker"),
             (&["--key-algorithm", "RSA-1024"], "RSA-2048"),
             (&["--client-port", "6443", "--secure-port", "6443"], "--secure-port"),

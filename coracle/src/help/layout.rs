@@ -90,7 +90,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ),
     (
         "Store",
-        "etcd-* no-etcd-listener quota-* ephemeral memory replace initial-* snapshot-* auto-compaction-* \
+        "etcd-* no-etcd-listener quota-* ephemeral memory memory-budget replace initial-* snapshot-* auto-compaction-* \
          heartbeat-* election-*",
     ),
     (

@@ -154,6 +154,7 @@ impl Install {
         }
         let inherited = [
             ("--data-dir", "CORACLE_DATA_DIR", role != "kubelet" && !line.has("--cluster")),
+            ("--memory-budget", "CORACLE_MEMORY_BUDGET", matches!(role, "up" | "server")),
             ("--s3-region", "AWS_REGION", role == "backup"),
             (
                 "--token",

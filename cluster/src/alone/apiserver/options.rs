@@ -13,6 +13,7 @@ use crate::api::admission_plugins::AdmissionPlugins;
 use crate::api::etcd::EtcdOptions;
 use crate::api::features::FeatureOptions;
 use crate::api::insecure_port::InsecurePort;
+use crate::api::memory_budget::MemoryBudget;
 use crate::exit::Usage;
 use crate::flags::{duration, duration_or_zero, port_range};
 use crate::host::address::advertised_address;
@@ -94,6 +95,8 @@ pub struct Options {
     /// Time limit of all requests but watches, logs and streams
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration)]
     pub request_timeout: Duration,
+    #[command(flatten)]
+    pub budget: MemoryBudget,
     #[command(flatten)]
     pub access: AccessOptions,
     #[command(flatten)]

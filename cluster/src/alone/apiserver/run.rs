@@ -33,6 +33,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     if let Some(warning) = options.features.judge()?.warning() {
         tracing::warn!("{warning}");
     }
+    options.budget.warn_of_excess();
     envtest::end_with_suite()?;
     crate::host::runtime::serve(serve(options, started))
 }

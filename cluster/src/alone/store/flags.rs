@@ -105,6 +105,12 @@ pub static SECTIONS: &[Section] = &[
                 "0",
                 "Size above which writes are refused (NOSPACE); 0 means 2 GiB, a negative value no limit",
             ),
+            value(
+                "memory-budget",
+                "",
+                "Memory for caches of stored data, such as 32MiB; by default an eighth of the cgroup's \
+                 limit or of the host's memory, from 8MiB to 48MiB",
+            ),
             value("max-txn-ops", "128", "Greatest number of operations in a transaction"),
             value("max-request-bytes", "1572864", "Greatest size of a request"),
             value(

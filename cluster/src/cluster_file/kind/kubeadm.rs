@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::cluster::{Mount, on_host, redirected};
 use crate::cluster_file::flags::{Flags, is_path};
-use crate::cluster_file::parts::Part;
+use crate::cluster_file::parts::{OF_STORE, Part};
 use crate::documents::decode_all;
 
 const COMPONENTS: [(&str, Part); 3] = [
@@ -25,13 +25,12 @@ const PLAIN: [(&str, &str); 4] = [
     ("networking.podSubnet", "cluster-cidr"),
     ("networking.serviceSubnet", "service-cluster-ip-range"),
 ];
-/// Settings of things that are not there, such as images and an etcd of its own.
-const MOOT: [&str; 12] = [
+/// Settings of things that are not there, such as images.
+const MOOT: [&str; 11] = [
     "apiServer.timeoutForControlPlane",
     "clusterName",
     "dns.imageRepository",
     "dns.imageTag",
-    "etcd.local",
     "imageRepository",
     "kubernetesVersion",
     "nodeRegistration.criSocket",
@@ -135,6 +134,7 @@ impl Patches<'_> {
             _ if path == "skipPhases" && as_flag(value) == "addon/kube-proxy" => {
                 self.flags.add(&field, "no-proxy", "true")
             }
+            _ if path == "etcd.local" => self.store(&field, value),
             _ if MOOT.contains(&path) => self.flags.findings.ignore(field),
             (_, _, Value::Object(entries)) => {
                 for key in entries.keys() {
@@ -179,6 +179,25 @@ impl Patches<'_> {
             let on_node = redirected(volumes, &value).unwrap_or(value);
             let value = self.host_value(&field, &name, on_node);
             self.flags.add_argument(&field, part, &name, &value);
+        }
+    }
+
+    /// The built-in store takes its quota and its budget. All else tunes an etcd that is not there.
+    fn store(&mut self, field: &str, local: &Value) {
+        let Some(entries) = local.as_object() else { return self.flags.findings.ignore(field) };
+        for (key, given) in entries {
+            let field = format!("{field}.{key}");
+            if key != "extraArgs" {
+                self.flags.findings.ignore(field);
+                continue;
+            }
+            for (name, value) in self.arguments(&field, given) {
+                let field = format!("{field}.{name}");
+                match OF_STORE.contains(&name.as_str()) {
+                    true => self.flags.add(&field, &name, &value),
+                    false => self.flags.findings.ignore(field),
+                }
+            }
         }
     }
 

@@ -37,7 +37,7 @@ const VOLUMES: Field = Moot("");
 const COMPONENT: Field =
     Object(&[("extraArgs", FLAGS), ("extraEnvs", NO_PODS), ("extraVolumes", VOLUMES)]);
 const ENDPOINT: Field = Object(&[("advertiseAddress", Text(values::address)), ("bindPort", Port)]);
-const OWN_STORE: Field = Refused("the built-in store takes no settings; use etcd.external");
+const OWN_STORE: Field = Refused("the built-in store has no such setting; use etcd.external");
 
 const REGISTRATION: Field = Object(&[
     ("criSocket", TEXT),
@@ -106,7 +106,7 @@ const JOIN: Fields = &[
 
 const LOCAL_ETCD: Field = Object(&[
     ("dataDir", Moot("/var/lib/etcd")),
-    ("extraArgs", OWN_STORE),
+    ("extraArgs", FLAGS),
     ("extraEnvs", OWN_STORE),
     ("imageRepository", IMAGE),
     ("imageTag", IMAGE),

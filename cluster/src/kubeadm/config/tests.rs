@@ -56,7 +56,8 @@ fn files_of_any_version_become_flags() {
 #[test]
 fn the_settings_of_parts_reach_a_server() {
     let settings = "scheduler: {extraArgs: {bind-address: 0.0.0.0}}\nnetworking: {dnsDomain: a.b}\n\
-                    apiServerExtraArgs: {service-node-port-range: 80-32767}\n---\n\
+                    apiServerExtraArgs: {service-node-port-range: 80-32767}\n\
+                    etcd: {local: {extraArgs: {quota-backend-bytes: '8589934592'}}}\n---\n\
                     {apiVersion: kubelet.config.k8s.io/v1beta1, kind: KubeletConfiguration, maxPods: 250}";
     let command = outcome(&V1BETA3.replace("scheduler: {}", settings));
     for flag in [
@@ -64,6 +65,7 @@ fn the_settings_of_parts_reach_a_server() {
         "--cluster-domain=a.b",
         "--service-node-port-range=80-32767",
         "--max-pods=250",
+        "--quota-backend-bytes=8589934592",
     ] {
         assert!(command.starts_with("server ") && command.contains(flag), "{flag}: {command}");
     }
@@ -98,6 +100,7 @@ fn errors_name_the_field() {
         ("apiServerExtraArgs: {advertise-address: 127.0.0.3}", "contradicts localAPIEndpoint"),
         ("apiServerExtraArgs: {sideways: x}", "apiServer.extraArgs: "),
         ("etcd: {external: {caFile: /a}}", "endpoints"),
+        ("etcd: {local: {extraArgs: {wal-dir: /a}}}", "wal-dir: the built-in store takes only"),
         ("featureGates: {A: true}", "featureGates: remove it"),
         ("scheduler:\r\n  a: b: c", "line 12"),
         ("---\n[1]", "document 3"),

@@ -4,6 +4,8 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::LazyLock;
 
+use crate::metrics::{MetricType, Page};
+
 const MIB: usize = 1 << 20;
 
 /// The least budget that a user or a limit gives: the smallest share then holds one large object.
@@ -99,6 +101,35 @@ impl Budget {
     pub const fn share(self, share: Share) -> usize {
         self.0 / 8 * share.eighths()
     }
+
+    /// The warning for a budget that leaves less than half of the limit to everything else.
+    pub fn excess(self, limit_bytes: Option<u64>) -> Option<String> {
+        let limit = limit_bytes.filter(|limit| self.0 as u64 > limit / 2)?;
+        Some(format!(
+            "--memory-budget {self} is more than half of the {}MiB that this process may use; \
+             lower it, or raise the limit",
+            limit >> 20
+        ))
+    }
+
+    /// Adds the budget and its shares to a page of metrics.
+    pub fn write(self, page: &mut Page) {
+        page.gauge("coracle_memory_budget_bytes", "The memory budget of the caches.", self.0);
+        let help = "The part of the memory budget that one cache may take.";
+        let family = page.family("coracle_memory_budget_share_bytes", MetricType::Gauge, help);
+        for share in Share::ALL {
+            family.number(&[("share", share.name())], self.share(share));
+        }
+    }
+}
+
+/// The bytes of a whole number with an optional unit, such as `64MiB`, `2Gi` or `100M`.
+pub fn parse_size(text: &str) -> Option<usize> {
+    let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+    let (number, unit) = text.split_at(digits);
+    let unit = unit.strip_suffix('B').unwrap_or(unit);
+    let (_, factor) = UNITS.into_iter().find(|(name, _)| *name == unit)?;
+    number.parse::<usize>().ok()?.checked_mul(factor)
 }
 
 /// The budget that follows [`limit_bytes`](super::limit_bytes), as it was at the first call.
@@ -113,12 +144,7 @@ impl FromStr for Budget {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
-        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
-        let (number, unit) = text.split_at(digits);
-        let unit = unit.strip_suffix('B').unwrap_or(unit);
-        let factor = UNITS.iter().find(|(name, _)| *name == unit).map(|(_, factor)| *factor);
-        let bytes = number.parse::<usize>().ok().zip(factor).and_then(|(n, f)| n.checked_mul(f));
-        match bytes {
+        match parse_size(text) {
             None => Err(Error::Malformed(text.to_owned())),
             Some(..MIN_BYTES) => Err(Error::TooSmall(text.to_owned())),
             Some(bytes) => Ok(Self(bytes)),
@@ -146,6 +172,14 @@ mod tests {
         for (limit, budget) in cases {
             assert_eq!(Budget::under(limit.map(|mib: u64| mib << 20)).bytes(), budget * MIB);
         }
+    }
+
+    #[test]
+    fn a_budget_above_half_of_the_limit_is_warned_of() {
+        let budget = Budget::from_bytes(128 * MIB);
+        assert_eq!((budget.excess(Some(256 << 20)), budget.excess(None)), (None, None));
+        let warning = budget.excess(Some(200 << 20)).expect("too much");
+        assert!(warning.contains("128MiB is more than half of the 200MiB"), "{warning}");
     }
 
     #[test]

@@ -7,5 +7,5 @@
 mod budget;
 mod limit;
 
-pub use self::budget::{Budget, Error, Share};
+pub use self::budget::{Budget, Error, Share, parse_size};
 pub use self::limit::{limit_bytes, meminfo};

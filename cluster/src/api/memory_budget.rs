@@ -1,0 +1,24 @@
+//! The flag `--memory-budget`.
+
+use base::memory::Budget;
+
+#[derive(Clone, Copy, Debug, clap::Args)]
+pub struct MemoryBudget {
+    /// Memory for caches of stored data, such as 32MiB; it is no limit of the process [default: an
+    /// eighth of the cgroup's limit or of the host's memory, from 8MiB to 48MiB]
+    #[arg(long, value_name = "SIZE", env = "CORACLE_MEMORY_BUDGET")]
+    memory_budget: Option<Budget>,
+}
+
+impl MemoryBudget {
+    pub fn get(self) -> Budget {
+        self.memory_budget.unwrap_or_default()
+    }
+
+    /// Logs a budget that the process cannot afford.
+    pub fn warn_of_excess(self) {
+        if let Some(warning) = self.get().excess(base::memory::limit_bytes()) {
+            tracing::warn!("{warning}");
+        }
+    }
+}
