@@ -7,6 +7,8 @@ pub mod file;
 pub mod memory;
 pub mod metrics;
 pub mod process;
+pub mod spare;
+pub mod stall;
 pub mod system;
 pub mod task;
 pub mod textfile;

@@ -14,7 +14,7 @@ pub struct Usage {
 
 pub fn usage() -> Usage {
     let mut usage = Usage::default();
-    if let Some(fields) = stat() {
+    if let Some(fields) = stat("self") {
         let number =
             |at: usize| fields.get(at).and_then(|text| text.parse::<i64>().ok()).unwrap_or(0);
         usage.cpu_seconds = (number(11) + number(12)) as f64 / TICKS_PER_SECOND;
@@ -28,7 +28,7 @@ pub fn usage() -> Usage {
 
 /// Start time of the process in Unix seconds.
 pub fn start_time() -> Option<f64> {
-    let ticks: f64 = stat()?.get(19)?.parse().ok()?;
+    let ticks: f64 = stat("self")?.get(19)?.parse().ok()?;
     let boot: f64 = std::fs::read_to_string("/proc/stat")
         .ok()?
         .lines()
@@ -38,9 +38,24 @@ pub fn start_time() -> Option<f64> {
     Some(boot + ticks / TICKS_PER_SECOND)
 }
 
-/// Fields of `/proc/self/stat` after the command's name, which may contain blanks.
-fn stat() -> Option<Vec<String>> {
-    let text = std::fs::read_to_string("/proc/self/stat").ok()?;
+/// Processor time of any process.
+pub(crate) fn cpu_seconds(pid: u32) -> f64 {
+    let fields = stat(&pid.to_string()).unwrap_or_default();
+    let ticks = fields.iter().skip(11).take(2).filter_map(|text| text.parse::<f64>().ok());
+    ticks.sum::<f64>() / TICKS_PER_SECOND
+}
+
+/// Bytes that any process has read from disks and written to them.
+pub(crate) fn disk_bytes(pid: u32) -> u64 {
+    let text = std::fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
+    let counts = text.lines().filter_map(|line| line.split_once(": "));
+    let counts = counts.filter(|(name, _)| matches!(*name, "read_bytes" | "write_bytes"));
+    counts.filter_map(|(_, count)| count.parse::<u64>().ok()).sum()
+}
+
+/// Fields of `/proc/<process>/stat` after the command's name, which may contain blanks.
+fn stat(process: &str) -> Option<Vec<String>> {
+    let text = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     let (_, rest) = text.rsplit_once(')')?;
     Some(rest.split_whitespace().map(str::to_owned).collect())
 }
