@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use base::memory::Budget;
 use certs::{LiveClient, LiveTokenKeys};
 use resources::resource::Resource;
 use store_contract::Store;
@@ -24,6 +25,9 @@ pub const DEFAULT_MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// Time limit of all requests but watches, logs and streams, as upstream.
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The quota of etcd, and of the embedded store, unless another one is set.
+const DEFAULT_STORE_QUOTA: u64 = 2 << 30;
 
 /// Names and expiry times of certificates; called for each scrape of the metrics.
 pub type CertificateEnds = Arc<dyn Fn() -> Vec<(String, SystemTime)> + Send + Sync>;
@@ -53,6 +57,10 @@ pub struct Config {
     pub request_timeout: Duration,
     /// Interval at which the store's history is compacted; zero for never.
     pub compaction_interval: Duration,
+    /// Quota of the store in bytes. History is compacted early when it takes a part of this.
+    pub store_quota: u64,
+    /// Bounds the recent changes and the converted objects in the caches.
+    pub memory_budget: Budget,
     /// Time that watchers get to act: before a pod that is deleted at once goes, and before the first list after a
     /// write is answered.
     pub head_start: Duration,
@@ -86,6 +94,8 @@ impl Config {
             min_request_timeout: DEFAULT_MIN_REQUEST_TIMEOUT,
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
             compaction_interval: compaction::INTERVAL,
+            store_quota: DEFAULT_STORE_QUOTA,
+            memory_budget: Budget::default(),
             head_start: Duration::ZERO,
             resource_metrics: false,
             parts: Arc::new(Vec::new),
