@@ -7,6 +7,7 @@
 mod api;
 mod cluster;
 mod dns;
+mod envelope;
 mod flood;
 mod kubernetes;
 mod kv;
@@ -55,6 +56,8 @@ enum Command {
     Api(kubernetes::Options),
     /// Flow control: one user's latency, alone and while another floods the API
     Flood(flood::Options),
+    /// Hollow nodes with many pods: time, memory, and the latency of writes and lists under churn
+    Envelope(envelope::Options),
     /// Rows of the store's benchmark against any running etcd v3 endpoint
     Store(kv::Options),
     /// Comparison of the store with a real etcd, one after the other on the same disk: figures and
@@ -101,6 +104,7 @@ async fn run(binary: &Path, command: Command) -> anyhow::Result<()> {
             objects::run(&binary, &objects::Options::default()).await
         }
         Command::Api(options) => kubernetes::run(&existing(binary)?, &options).await,
+        Command::Envelope(options) => envelope::run(&existing(binary)?, &options).await,
         Command::Flood(options) => flood::run(&existing(binary)?, &options).await,
         Command::Store(options) => kv::run(&options).await,
         Command::Compare(options) => kv::compare(binary, &options).await,

@@ -19,6 +19,11 @@ pub fn resident(pid: u32) -> anyhow::Result<f64> {
     status_field(pid, "VmRSS:")
 }
 
+/// Resident memory without the pages of files, in MiB.
+pub fn own(pid: u32) -> anyhow::Result<f64> {
+    Ok(status_field(pid, "RssAnon:")? + status_field(pid, "RssShmem:")?)
+}
+
 /// Peak resident memory since start or the last reset, in MiB.
 pub fn peak(pid: u32) -> anyhow::Result<f64> {
     status_field(pid, "VmHWM:")
