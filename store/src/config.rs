@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::memory::Budget;
 /// TLS of connections to peers, and of listeners. Looked up for each connection, so that certificate
 /// files can be replaced while the member runs.
 pub use certs::{LiveClient as ClientTls, LiveServer as ServerTls};
@@ -120,6 +121,8 @@ pub struct Config {
     /// Sync each write to disk before it is acknowledged. If off, a crash of the machine (not of
     /// the process alone) loses recent writes.
     pub fsync: bool,
+    /// The process's budget, of which values and log entries in memory each take their share.
+    pub memory_budget: Budget,
     pub write_behind: WriteBehind,
     /// Maintenance: compaction, quota, checks.
     pub maintenance: maintenance::Settings,
@@ -150,6 +153,7 @@ impl Default for Config {
             max_txn_ops: DEFAULT_MAX_TXN_OPS,
             wal_segment_bytes: SEGMENT_BYTES,
             fsync: true,
+            memory_budget: Budget::default(),
             write_behind: WriteBehind::default(),
             maintenance: maintenance::Settings::default(),
             auth_token: TokenSpec::default(),

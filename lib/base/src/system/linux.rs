@@ -1,13 +1,15 @@
 //! The calls of Linux.
 
+use std::ffi::c_void;
 use std::fs::File;
 use std::io;
+use std::ops::Range;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{Advice, MemfdFlags, Mode, OFlags};
+use rustix::fs::{Advice, FallocateFlags, MemfdFlags, Mode, OFlags};
 use rustix::mm::{MlockAllFlags, mlockall};
 
 /// Drops the clean pages of a readable file, so that they are read from the disk again.
@@ -18,6 +20,22 @@ pub fn drop_cached_pages(file: &File) -> io::Result<()> {
 /// Makes reads through this descriptor cache only the pages that they ask for.
 pub fn disable_readahead(file: &File) -> io::Result<()> {
     Ok(rustix::fs::fadvise(file, 0, None, Advice::Random)?)
+}
+
+/// Makes a range of a file read as zeros, and frees the blocks within it. Some file systems cannot.
+pub fn punch_hole(file: &File, range: Range<u64>) -> io::Result<()> {
+    let mode = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+    Ok(rustix::fs::fallocate(file, mode, range.start, range.end - range.start)?)
+}
+
+/// Takes mapped pages out of this process's resident set. The next access maps them again.
+///
+/// # Safety
+///
+/// The range must be a shared mapping of a file: any other would lose its content.
+pub unsafe fn release_mapped_pages(start: *mut c_void, length: usize) -> io::Result<()> {
+    // SAFETY: the content of a shared mapping stays in its file.
+    Ok(unsafe { rustix::mm::madvise(start, length, rustix::mm::Advice::LinuxDontNeed) }?)
 }
 
 /// Keeps all present and future memory of this process out of swap.

@@ -1,7 +1,9 @@
 //! The calls of macOS, with the contracts of those in `linux.rs`.
 
+use std::ffi::c_void;
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -26,6 +28,18 @@ pub fn drop_cached_pages(file: &File) -> io::Result<()> {
 /// Does nothing: pages that are read ahead do not make later writes larger here.
 pub fn disable_readahead(_file: &File) -> io::Result<()> {
     Ok(())
+}
+
+pub fn punch_hole(_file: &File, _range: Range<u64>) -> io::Result<()> {
+    Err(io::Error::new(ErrorKind::Unsupported, "holes are not punched on macOS"))
+}
+
+/// # Safety
+///
+/// The range must be a shared mapping of a file.
+pub unsafe fn release_mapped_pages(start: *mut c_void, length: usize) -> io::Result<()> {
+    // SAFETY: the content of a shared mapping stays in its file.
+    Ok(unsafe { rustix::mm::madvise(start, length, rustix::mm::Advice::DontNeed) }?)
 }
 
 pub fn lock_memory() -> io::Result<()> {
