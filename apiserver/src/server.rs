@@ -106,7 +106,7 @@ impl ApiServer {
             registry,
             authorizer,
             encryption: encrypted.as_ref().map(|layer| layer.encryption.clone()),
-            metrics: Metrics::new(config.certificate_ends),
+            metrics: Metrics::new(config.certificate_ends, config.memory_budget),
             kubelets: KubeletClient::new(config.kubelet_client_tls),
             token_keys,
             min_request_timeout: config.min_request_timeout,

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, SystemTime};
 
+use base::memory::Budget;
 use base::metrics::{Histogram, MetricType, Page, Slis, common_page};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -50,13 +51,14 @@ pub struct Metrics {
     pub requests: Requests,
     client_certificates: Histogram,
     certificate_ends: Option<CertificateEnds>,
+    budget: Budget,
 }
 
 impl Metrics {
-    pub fn new(certificate_ends: Option<CertificateEnds>) -> Self {
+    pub fn new(certificate_ends: Option<CertificateEnds>, budget: Budget) -> Self {
         let (slis, outages, requests) = Default::default();
         let client_certificates = Histogram::with_bounds(&CERTIFICATE_BOUNDS);
-        Self { slis, outages, requests, client_certificates, certificate_ends }
+        Self { slis, outages, requests, client_certificates, certificate_ends, budget }
     }
 
     /// Counts a request by the remaining lifetime of its client certificate.
@@ -70,6 +72,7 @@ impl Metrics {
         self.requests.write(&mut page, registry);
         write_objects(&mut page, registry);
         write_api_services(&mut page, registry);
+        self.budget.write(&mut page);
         let name = "apiserver_client_certificate_expiration_seconds";
         let help = "Remaining lifetime of the certificates that authenticated requests.";
         page.family(name, MetricType::Histogram, help).histogram(&[], &self.client_certificates);

@@ -91,10 +91,12 @@ pub fn member_config(
         client_urls: client_url.into_iter().collect(),
         peer_urls: peer_url.into_iter().collect(),
         max_request_bytes: MAX_REQUEST_BYTES,
-        maintenance: store::maintenance::Settings {
-            quota_bytes: options.quota_backend_bytes.unwrap_or_default(),
-            ..store::maintenance::Settings::default()
-        },
+        maintenance: maintenance(options),
         ..store::Config::default()
     }
+}
+
+pub fn maintenance(options: &Options) -> store::maintenance::Settings {
+    let quota_bytes = options.quota_backend_bytes.unwrap_or_default();
+    store::maintenance::Settings { quota_bytes, ..Default::default() }
 }

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::Options;
-use super::cluster_store::ClusterStore;
+use super::cluster_store::{self, ClusterStore};
 use super::directory::DataDir;
 use super::leading::{Work, lead};
 use super::listeners::EtcdListeners;
@@ -90,6 +90,8 @@ impl ControlPlane {
             proxy_client_tls: Some(tls.proxy_client.clone()),
             resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
             request_timeout: options.request_timeout,
+            memory_budget: options.budget.get(),
+            store_quota: cluster_store::maintenance(options).quota().unwrap_or(u64::MAX),
             parts: supervisor.health(),
             shares_store: options.host.is_server,
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),

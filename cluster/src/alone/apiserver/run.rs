@@ -119,6 +119,7 @@ async fn configure(
         parts: supervisor.health(),
         min_request_timeout: Duration::from_secs(options.min_request_timeout.into()),
         request_timeout: options.request_timeout,
+        memory_budget: options.budget.get(),
         head_start: envtest::head_start(),
         compaction_interval: options.etcd_compaction_interval,
         ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)

@@ -37,15 +37,12 @@ pub enum Share {
     Log,
     /// The apiserver's rings of changes, all resources together.
     Changes,
-    /// The plain text of values that are stored encrypted.
-    Decrypted,
-    /// Further forms of stored objects, such as protobuf and the rows of tables.
+    /// Objects that are served in another form than the stored one.
     Encodings,
 }
 
 impl Share {
-    pub const ALL: [Self; 5] =
-        [Self::Values, Self::Log, Self::Changes, Self::Decrypted, Self::Encodings];
+    pub const ALL: [Self; 4] = [Self::Values, Self::Log, Self::Changes, Self::Encodings];
 
     /// The label in metrics.
     pub const fn name(self) -> &'static str {
@@ -53,16 +50,14 @@ impl Share {
             Self::Values => "values",
             Self::Log => "log",
             Self::Changes => "changes",
-            Self::Decrypted => "decrypted",
             Self::Encodings => "encodings",
         }
     }
 
     const fn eighths(self) -> usize {
         match self {
-            Self::Values => 3,
-            Self::Changes => 2,
-            Self::Log | Self::Decrypted | Self::Encodings => 1,
+            Self::Values | Self::Changes => 3,
+            Self::Log | Self::Encodings => 1,
         }
     }
 }
