@@ -8,6 +8,17 @@ use libmimalloc_sys as mi;
 
 pub struct Mimalloc;
 
+unsafe extern "C" {
+    // The crate declares it only with a feature that has a further dependency.
+    safe fn mi_collect(force: bool);
+}
+
+/// Gives empty pages back to the system at once. By itself mimalloc does so only in the course of further
+/// allocations, which an idle process does not make.
+pub fn release() {
+    mi_collect(true);
+}
+
 /// True if every block of mimalloc has this alignment.
 fn is_word_aligned(layout: Layout) -> bool {
     layout.align() <= size_of::<usize>()

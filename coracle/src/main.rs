@@ -30,6 +30,7 @@ use self::without_node as node;
 static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
 
 fn main() -> ExitCode {
+    base::memory::set_release(allocator::release);
     let arguments: Vec<std::ffi::OsString> = std::env::args_os().collect();
     if let Some(code) = node::run_helper(&arguments) {
         return code;

@@ -7,6 +7,8 @@ use tokio::runtime::Builder;
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Interval at which freed memory goes back to the system.
+const RELEASE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Runs a server on all processors.
 pub fn serve<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
@@ -15,8 +17,16 @@ pub fn serve<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result
 
 /// Runs a server that shares the machine with many of its kind. Each thread costs memory.
 pub fn serve_small<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    serve_on(2, work)
+}
+
+/// Runs a server on so many threads.
+pub fn serve_on<T>(
+    threads: usize,
+    work: impl Future<Output = anyhow::Result<T>>,
+) -> anyhow::Result<T> {
     let mut builder = Builder::new_multi_thread();
-    builder.worker_threads(2);
+    builder.worker_threads(threads);
     run_on(builder, work)
 }
 
@@ -30,7 +40,15 @@ fn run_on<T>(
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
     let runtime = builder.enable_all().build().context("cannot start the async runtime")?;
+    runtime.spawn(release_freed_memory());
     let result = runtime.block_on(work);
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     result
+}
+
+async fn release_freed_memory() {
+    loop {
+        tokio::time::sleep(RELEASE_PERIOD).await;
+        base::memory::release();
+    }
 }

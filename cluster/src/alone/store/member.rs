@@ -6,7 +6,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, bail};
 use store::Embedded;
@@ -23,8 +22,6 @@ use super::urls::Url;
 use super::{data_dir, notify};
 use crate::supervisor::store_failure;
 
-/// Time for remaining tasks to end at exit.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Greatest number of worker threads; more do not increase throughput.
 const MAX_THREADS: usize = 8;
 
@@ -39,14 +36,7 @@ pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
             .context("cannot keep the memory out of swap (--memory-mlock)")?;
     }
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get());
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(threads.min(MAX_THREADS))
-        .enable_all()
-        .build()
-        .context("cannot start the async runtime")?;
-    let ended = runtime.block_on(serve(settings, program));
-    runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-    ended
+    crate::host::runtime::serve_on(threads.min(MAX_THREADS), serve(settings, program))
 }
 
 async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {

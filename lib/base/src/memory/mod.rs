@@ -4,8 +4,10 @@
 //! [`Share`] of it. Indexes, views and requests in flight grow with the cluster and lie outside.
 //! A part gets its [`Budget`] through its configuration, so that a test can give it a tiny one.
 
+mod allocator;
 mod budget;
 mod limit;
 
+pub use self::allocator::{release, set_release};
 pub use self::budget::{Budget, Error, Share, parse_size};
 pub use self::limit::{limit_bytes, meminfo};
