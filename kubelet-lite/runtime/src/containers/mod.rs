@@ -11,6 +11,7 @@
 //! **Ownership.** The runtime (this process) creates and removes everything that outlives a process:
 //! directories, mounts, named namespaces, interfaces, cgroups. The shim owns the processes: it alone
 //! starts, signals and waits for them, writes their logs and, when one exits, its `status.json`.
+//! Shims are forks of one template process, so that they share most of their memory.
 //!
 //! **Ordering.** A record is on disk before the first resource it names is created, and is removed
 //! after the last. So a crash leaves nothing that the record does not lead to; a resource with this
@@ -60,6 +61,7 @@ mod sandbox;
 mod sealed;
 mod seccomp;
 mod shim;
+mod shim_template;
 mod signal;
 mod spec;
 mod state;

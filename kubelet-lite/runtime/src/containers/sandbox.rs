@@ -1,9 +1,7 @@
 //! Pod sandboxes: namespaces, address, cgroup and shim.
 
-use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +15,7 @@ use super::pod::Pod;
 use super::protocol::{Reply, Request, SHIM_VERSION, StartPause};
 use super::rootfs;
 use super::rootless::Rootless;
-use super::sealed::SealedProgram;
+use super::shim_template::ShimTemplate;
 use super::spec::PauseSpec;
 use super::state::{Containers, blocking, failed, host_file, now, random_id};
 use super::sysctl;
@@ -104,7 +102,7 @@ impl Containers {
     async fn set_up(&self, pod: &Arc<Pod>, config: &SandboxConfig) -> Result<(), Error> {
         let record = pod.state().record.clone();
         let rootfs = self.pause_rootfs(&pod.directory).await?;
-        let program = self.sealed_shim().await?;
+        let template = self.open_template().await?;
         if let (Some(ids), Some(network)) = (record.users, &record.network) {
             let pause = rootfs.join(pause::PROGRAM);
             let (file, netns) = (pod.directory.user_namespace(), network.netns.clone());
@@ -129,7 +127,7 @@ impl Containers {
             .await
         };
         let (shim, _, ()) = tokio::try_join!(
-            self.spawn_shim(pod, &program),
+            self.spawn_shim(pod, template),
             self.attach(&record, config),
             prepared
         )?;
@@ -207,38 +205,32 @@ impl Containers {
             .await
     }
 
-    /// Path of the shim's program, by which it cannot be changed.
-    async fn sealed_shim(&self) -> Result<PathBuf, Error> {
-        let sealed = self.shim_program.get_or_try_init(|| {
+    async fn open_template(&self) -> Result<Arc<ShimTemplate>, Error> {
+        let template = self.shim_template.get_or_try_init(|| {
             let program = self.config.shim_exe.clone();
             blocking(CREATE, move || {
-                SealedProgram::open(&program)
+                ShimTemplate::open(&program)
+                    .map(Arc::new)
                     .map_err(|error| failed(CREATE)(format!("open {}: {error}", program.display())))
             })
         });
-        sealed.await?.path().map_err(failed(CREATE))
+        template.await.cloned()
     }
 
     /// Starts the shim. It inherits its first connection, so there is no socket to wait for.
-    async fn spawn_shim(&self, pod: &Arc<Pod>, program: &Path) -> Result<ShimClient, Error> {
+    async fn spawn_shim(
+        &self,
+        pod: &Arc<Pod>,
+        template: Arc<ShimTemplate>,
+    ) -> Result<ShimClient, Error> {
         let (ours, theirs) = UnixStream::pair().map_err(failed(CREATE))?;
-        let log = std::fs::File::create(pod.directory.path().join("shim.log"));
-        let mut command = tokio::process::Command::new(program);
-        command
-            .arg0(&self.config.shim_exe)
-            .arg("shim")
-            .arg(pod.directory.path())
-            .env_clear()
-            .current_dir("/")
-            .stdin(Stdio::from(OwnedFd::from(theirs)))
-            .stdout(Stdio::null())
-            .stderr(log.map_err(failed(CREATE))?)
-            // Ctrl-C on a terminal must not reach it.
-            .process_group(0);
-        // The handle is dropped without a kill; tokio reaps the process when it exits.
-        command.spawn().map_err(|error| {
-            failed(CREATE)(format!("start {}: {error}", self.config.shim_exe.display()))
-        })?;
+        let (directory, program) = (pod.directory.clone(), self.config.shim_exe.clone());
+        blocking(CREATE, move || {
+            template
+                .fork(directory.path(), theirs)
+                .map_err(|error| failed(CREATE)(format!("start {}: {error}", program.display())))
+        })
+        .await?;
         ShimClient::from_std(ours, self.listener(pod)).map_err(failed(CREATE))
     }
 

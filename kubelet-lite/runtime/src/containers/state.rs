@@ -16,7 +16,7 @@ use super::pod::Pod;
 use super::port_proxy::PortProxy;
 use super::recover;
 use super::rootless::Rootless;
-use super::sealed::SealedProgram;
+use super::shim_template::ShimTemplate;
 use crate::image::Store;
 use crate::private;
 use runtime_contract::Error;
@@ -32,7 +32,7 @@ pub struct Containers {
     pub(crate) available: Capabilities,
     pub(crate) events: Arc<Events>,
     pub(crate) pause_rootfs: Arc<OnceCell<PathBuf>>,
-    pub(crate) shim_program: Arc<OnceCell<SealedProgram>>,
+    pub(crate) shim_template: Arc<OnceCell<Arc<ShimTemplate>>>,
     /// Index of the bridge. Created with the first pod, so that a start without pods costs nothing.
     pub(crate) bridge: Arc<OnceCell<u32>>,
     pub(crate) nat: Arc<NatTable>,
@@ -73,7 +73,7 @@ impl Containers {
             available: capability::available(),
             events: Arc::new(Events::default()),
             pause_rootfs: Arc::default(),
-            shim_program: Arc::default(),
+            shim_template: Arc::default(),
             bridge: Arc::default(),
             pods: Arc::default(),
             config,

@@ -112,7 +112,11 @@ impl Server {
                 match token {
                     Token::Signals => self.reap(),
                     Token::Listener => self.accept(),
-                    Token::Client(at) => self.serve(at),
+                    Token::Client(at) => {
+                        self.serve(at);
+                        // A start leaves more freed memory than the shim needs until its end.
+                        base::memory::release();
+                    }
                     Token::Stream(container, at) => self.pump(&container, at),
                     Token::Capture(at) => self.captures.pump(at),
                 }

@@ -8,3 +8,4 @@ mod lifecycle;
 mod process;
 mod starts;
 mod support;
+mod template;
