@@ -55,7 +55,7 @@ pub(crate) fn prepare(
             Some(Start { applied: meta.raft_meta(), state, snapshot })
         }
         (None, Some((path, _))) => {
-            let loaded = load(path, true)?;
+            let loaded = load(path, &published.values)?;
             let applied = loaded.meta.raft_meta();
             Some(Start { applied, state: loaded.state, snapshot })
         }

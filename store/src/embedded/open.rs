@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use base::memory::Share;
 use openraft::Raft;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -171,6 +172,7 @@ fn open_files(
     let options = wal::Options {
         disk: log_disk,
         segment_bytes: config.wal_segment_bytes,
+        memory_bytes: config.memory_budget.share(Share::Log),
         fsync: config.fsync,
         mark: dir.wal_mark(),
         failed: failed.clone(),
@@ -198,7 +200,7 @@ async fn start_raft(
     config: &Config,
     identity: Identity,
     log: LogStore,
-    machine: StateMachine,
+    mut machine: StateMachine,
     links: &Arc<Links>,
 ) -> Result<Raft<TypeConfig, StateMachine>, OpenError> {
     let tuning = tuning::config(&format!("{:x}", identity.cluster_id), &config.cluster);
@@ -208,6 +210,7 @@ async fn start_raft(
         me: identity.member_id,
         timeout: PEER_TIMEOUT_ELECTIONS * config.cluster.election_timeout,
     };
+    machine.replay(&log).await.map_err(raft_failed)?;
     Raft::new(identity.member_id, tuning, network, log, machine).await.map_err(raft_failed)
 }
 

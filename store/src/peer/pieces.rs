@@ -15,10 +15,12 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
 use super::wire::{put_log_id, put_vote, take_log_id, take_vote};
+use crate::disk::{Disk, OsDisk};
 use crate::mvcc::Identity;
 use crate::open_error::WAY_OUT;
 use crate::raft::types::{SnapshotMeta, StoredMembership, Vote};
-use crate::snapshot::{self, Image, Loaded, SnapshotFormat};
+use crate::snapshot::{self, Appender, Image, Loaded, SnapshotFormat};
+use crate::values::Values;
 use crate::work;
 
 /// Size of a piece: large enough to be cheap, small compared with a stream's window.
@@ -104,7 +106,8 @@ pub(super) struct Received {
     pub image: Image,
 }
 
-/// Receives a snapshot, into `dir` if there is one, and verifies it as a whole.
+/// Receives a snapshot, into `dir` if there is one, and verifies it as a whole. Its values go into
+/// `values`.
 pub(super) async fn receive(
     mut pieces: impl Stream<Item = Result<pb::SnapshotPiece, Status>> + Unpin,
     dir: Option<PathBuf>,
@@ -124,7 +127,7 @@ pub(super) async fn receive(
         let Piece::Data(data) = piece else {
             return Err(Status::invalid_argument("a snapshot has one head"));
         };
-        if target.written + data.len() as u64 > head.size {
+        if target.file.written() + data.len() as u64 > head.size {
             return Err(Status::data_loss(format!(
                 "the snapshot goes on after {} bytes",
                 head.size
@@ -132,13 +135,14 @@ pub(super) async fn receive(
         }
         target = target.write(data).await.map_err(broken)?;
     }
-    if target.written != head.size {
+    if target.file.written() != head.size {
         return Err(Status::data_loss(format!(
             "the snapshot ends after {} of {} bytes",
-            target.written, head.size
+            target.file.written(),
+            head.size
         )));
     }
-    let loaded = target.finish().await.map_err(broken)?;
+    let loaded = target.finish(Values::default()).await.map_err(broken)?;
     // The head has the log position, and no checksum.
     if loaded.meta.raft_meta().last_log_id != meta.last_log_id {
         return Err(Status::data_loss("the snapshot is another than its head says"));
@@ -158,61 +162,48 @@ async fn next(
     }
 }
 
-/// The destination of a snapshot. Removed unless it is finished.
+/// The destination of a snapshot, which is removed when it is dropped.
 struct Target {
-    file: Option<(PathBuf, std::fs::File)>,
-    written: u64,
-    temporary: Option<ScratchFile>,
+    path: PathBuf,
+    file: Appender,
+    /// The file of a member without a directory, which removes itself.
+    scratch: Option<ScratchFile>,
 }
 
 impl Target {
     fn create(dir: Option<PathBuf>) -> io::Result<Self> {
         let Some(dir) = dir else {
-            let memory = ScratchFile::create()?;
-            let file = Some((memory.path(), memory.file().try_clone()?));
-            return Ok(Self { file, written: 0, temporary: Some(memory) });
+            let scratch = ScratchFile::create()?;
+            let file = Appender::new(Box::new(scratch.file().try_clone()?));
+            return Ok(Self { path: scratch.path(), file, scratch: Some(scratch) });
         };
         // Files with this suffix are removed at the next start.
         let path = dir.join(format!("received-{:016x}.tmp", rand::random::<u64>()));
-        let file = std::fs::File::create(&path)?;
-        Ok(Self { file: Some((path, file)), written: 0, temporary: None })
+        let file = Appender::new(OsDisk.create_growing(&path)?);
+        Ok(Self { path, file, scratch: None })
     }
 
     async fn write(mut self, data: Bytes) -> io::Result<Self> {
-        work::blocking_io(move || {
-            if let Some((_, file)) = &mut self.file {
-                file.write_all(&data)?;
-            }
-            self.written += data.len() as u64;
-            Ok(self)
-        })
-        .await
+        work::blocking_io(move || self.file.write_all(&data).map(|()| self)).await
     }
 
     /// The snapshot, read back and checked.
-    async fn finish(mut self) -> io::Result<Loaded> {
-        work::blocking_io(move || {
-            let Some((path, _)) = &self.file else { unreachable!("a target is finished once") };
-            let loaded = snapshot::load(path, true).map_err(io::Error::other)?;
-            self.remove();
-            Ok(loaded)
-        })
-        .await
+    async fn finish(self, values: Values) -> io::Result<Loaded> {
+        work::blocking_io(move || self.load(&values)).await
     }
 
-    fn remove(&mut self) {
-        if let Some((path, _)) = self.file.take()
-            && self.temporary.is_none()
-            && let Err(error) = std::fs::remove_file(&path)
-        {
-            tracing::warn!(%error, "cannot remove {}", path.display());
-        }
+    fn load(self, values: &Values) -> io::Result<Loaded> {
+        snapshot::load(&self.path, values).map_err(io::Error::other)
     }
 }
 
 impl Drop for Target {
     fn drop(&mut self) {
-        self.remove();
+        if self.scratch.is_none()
+            && let Err(error) = std::fs::remove_file(&self.path)
+        {
+            tracing::warn!(%error, "cannot remove {}", self.path.display());
+        }
     }
 }
 
@@ -228,7 +219,8 @@ mod tests {
     }
 
     async fn received(pieces: Vec<pb::SnapshotPiece>) -> Result<(), Status> {
-        receive(futures::stream::iter(pieces.into_iter().map(Ok)), None).await.map(drop)
+        let pieces = futures::stream::iter(pieces.into_iter().map(Ok));
+        receive(pieces, None).await.map(drop)
     }
 
     fn meta() -> SnapshotMeta {

@@ -1,25 +1,31 @@
-//! The Raft log: unpurged entries in memory for readers, and the WAL behind them where there is
-//! one.
+//! The Raft log as openraft uses it: the [entries](super::entries), and the WAL behind them where there
+//! is one.
 //!
 //! Ordering: entries are readable when `append` returns and durable when its callback fires. Votes,
 //! truncations and purges pass through the same queue to the WAL as entries do, so the disk sees
 //! one ordered stream. The commit pointer is advisory and rides along with the next append.
 
-use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, Range, RangeBounds, RangeInclusive};
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt, TryStreamExt};
+use openraft::OptionalSend;
 use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
-use openraft::{EntryPayload, OptionalSend};
 
+use super::entries::{Found, Log};
 use super::types::*;
-use crate::wal::{Done, FlushedCallback, Record, Wal};
+use crate::wal::{Done, FlushedCallback, Record, Run, Wal};
+use crate::work;
 
-/// Bytes of commands that are read at once for a lagging member, as in etcd's largest message; at
+/// Bytes of commands that are read at once to be sent or applied, as in etcd's largest message; at
 /// least one entry is always read.
 pub const READ_BYTES: usize = 1 << 20;
+
+/// The beginning of the error when entries that have left memory cannot be read.
+pub const UNREADABLE: &str = "cannot read entries back";
 
 /// The log of one member. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -27,109 +33,6 @@ pub struct LogStore {
     shared: Arc<Mutex<Log>>,
     /// `None` keeps the log in memory only.
     wal: Option<Wal>,
-}
-
-/// Content of the log.
-#[derive(Debug, Default)]
-pub struct Log {
-    /// Consecutive; the first has the index after `purged`.
-    pub entries: VecDeque<Entry>,
-    pub purged: Option<LogId>,
-    pub vote: Option<Vote>,
-    pub committed: Option<LogId>,
-    /// True if `committed` has changed since it was last written to the WAL.
-    pub committed_moved: bool,
-}
-
-impl Log {
-    /// Index of the first entry, or of the next one if the log is empty.
-    fn first_index(&self) -> u64 {
-        let next = || self.purged.as_ref().map_or(0, |purged| purged.index + 1);
-        self.entries.front().map_or_else(next, |first| first.log_id.index)
-    }
-
-    fn position(&self, index: u64) -> usize {
-        usize::try_from(index.saturating_sub(self.first_index())).unwrap_or(usize::MAX)
-    }
-
-    fn last(&self) -> Option<LogId> {
-        self.entries.back().map(|entry| entry.log_id).or(self.purged)
-    }
-
-    /// Entries of `[from, to)` that the log holds.
-    fn read(&self, from: u64, to: u64) -> Vec<Entry> {
-        let end = self.position(to).min(self.entries.len());
-        let start = self.position(from).min(end);
-        self.entries.range(start..end).cloned().collect()
-    }
-
-    /// Entries of `[from, to)` up to a total size of `bytes`, but at least one.
-    fn read_some(&self, from: u64, to: u64, bytes: usize) -> Vec<Entry> {
-        let end = self.position(to).min(self.entries.len());
-        let start = self.position(from).min(end);
-        let mut read = 0;
-        let fits = |entry: &&Entry| {
-            let room = read < bytes;
-            read += size_of(entry);
-            room
-        };
-        self.entries.range(start..end).take_while(fits).cloned().collect()
-    }
-
-    /// Index up to which entries can be purged so that at most `count` entries and `bytes` remain.
-    pub fn surplus(&self, count: u64, bytes: usize) -> Option<u64> {
-        let (mut kept, mut size) = (0, 0);
-        let goes = self.entries.iter().rev().find(|entry| {
-            kept += 1;
-            size += size_of(entry);
-            kept > count || size > bytes
-        });
-        goes.map(|entry| entry.log_id.index)
-    }
-
-    /// Appends one entry, replacing those at or after its index. An empty log may begin at any
-    /// index, since a snapshot may have been installed before it.
-    pub fn append(&mut self, entry: Entry) -> io::Result<()> {
-        let index = entry.log_id.index;
-        let follows = self.entries.is_empty()
-            || (self.first_index()..=self.first_index() + self.entries.len() as u64)
-                .contains(&index);
-        if !follows {
-            return Err(io::Error::other(format!(
-                "entry {} does not follow the log, which ends at {:?}",
-                entry.log_id,
-                self.last()
-            )));
-        }
-        let position = self.position(index);
-        self.entries.truncate(position);
-        self.entries.push_back(entry);
-        Ok(())
-    }
-
-    /// Drops entries after `last`.
-    pub fn truncate_after(&mut self, last: Option<u64>) {
-        let keep = last.map_or(0, |last| self.position(last + 1));
-        self.entries.truncate(keep);
-    }
-
-    /// Drops entries up to and including `upto`.
-    pub fn purge(&mut self, upto: LogId) {
-        if self.purged.as_ref().is_some_and(|purged| purged.index >= upto.index) {
-            return;
-        }
-        let gone = self.position(upto.index + 1).min(self.entries.len());
-        self.entries.drain(..gone);
-        self.purged = Some(upto);
-    }
-}
-
-/// Size of an entry's command in bytes.
-fn size_of(entry: &Entry) -> usize {
-    match &entry.payload {
-        EntryPayload::Normal(Proposal(command)) => command.len(),
-        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
-    }
 }
 
 impl LogStore {
@@ -145,9 +48,8 @@ impl LogStore {
 
     /// Number of entries from `index` on.
     pub fn entries_from(&self, index: u64) -> u64 {
-        let log = self.lock();
-        let end = log.first_index() + log.entries.len() as u64;
-        end.saturating_sub(index.max(log.first_index()))
+        let held = self.lock().indexes();
+        held.end.saturating_sub(index.max(held.start))
     }
 
     /// Index up to which entries can be purged so that at most `count` entries and `bytes` remain.
@@ -155,17 +57,27 @@ impl LogStore {
         self.lock().surplus(count, bytes)
     }
 
-    /// The entries from `index` on.
+    /// The entries from `index` on, as far as they can be read.
     #[cfg(feature = "simulation")]
-    pub fn entries_since(&self, index: u64) -> Vec<Entry> {
-        self.lock().read(index, u64::MAX)
+    pub fn entries_since(&self, mut index: u64) -> Vec<Entry> {
+        let mut entries = Vec::new();
+        loop {
+            let found = self.lock().find(index..u64::MAX, usize::MAX);
+            let some = match found {
+                Found::InMemory(some) => some,
+                Found::InWal(runs) => self.read_wal(&runs).unwrap_or_default(),
+            };
+            let Some(last) = some.last() else { return entries };
+            index = last.log_id.index + 1;
+            entries.extend(some);
+        }
     }
 
     /// False if the log certainly never contained an entry with this id.
     pub fn may_have_held(&self, log_id: &LogId) -> bool {
         let log = self.lock();
-        match log.read(log_id.index, log_id.index + 1).first() {
-            Some(entry) => entry.log_id == *log_id,
+        match log.log_id(log_id.index) {
+            Some(held) => held == *log_id,
             None => log.purged.as_ref().is_some_and(|purged| log_id <= purged),
         }
     }
@@ -173,11 +85,62 @@ impl LogStore {
     /// The last entry's id, and the last membership among the entries.
     pub fn last_membership(&self) -> (Option<LogId>, Option<Membership>) {
         let log = self.lock();
-        let membership = log.entries.iter().rev().find_map(|entry| match &entry.payload {
-            EntryPayload::Membership(membership) => Some(membership.clone()),
-            EntryPayload::Blank | EntryPayload::Normal(_) => None,
-        });
-        (log.last(), membership)
+        (log.last(), log.last_membership().cloned())
+    }
+
+    /// The committed entries from `index` on, for the state machine; none if the log begins later.
+    pub fn committed_from(&self, index: u64) -> BoxStream<'static, io::Result<Entry>> {
+        let log = self.lock();
+        let committed = log.committed.filter(|_| log.indexes().start <= index);
+        self.to_apply(index..committed.map_or(0, |last| last.index.saturating_add(1)))
+    }
+
+    /// The entries of `range`, read as they are taken. Those that were taken may leave memory.
+    fn to_apply(&self, range: Range<u64>) -> BoxStream<'static, io::Result<Entry>> {
+        let chunks =
+            futures::stream::try_unfold((self.clone(), range), |(log, range)| async move {
+                if range.is_empty() {
+                    return io::Result::Ok(None);
+                }
+                let entries = log.read_some(range.clone()).await?;
+                let Some(next) = after(&entries) else { return Ok(None) };
+                log.note_applied(next);
+                let entries = futures::stream::iter(entries.into_iter().map(io::Result::Ok));
+                Ok(Some((entries, (log, next..range.end))))
+            });
+        chunks.try_flatten().boxed()
+    }
+
+    fn note_applied(&self, before: u64) {
+        let mut log = self.lock();
+        log.applied_before = before;
+        log.evict();
+    }
+
+    /// The first entries of `range` that the log holds, up to about [`READ_BYTES`].
+    async fn read_some(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        let first = range.start;
+        let found = self.lock().find(range, READ_BYTES);
+        let runs = match found {
+            Found::InMemory(entries) => return Ok(entries),
+            Found::InWal(runs) => runs,
+        };
+        let log = self.clone();
+        match work::blocking_io(move || log.read_wal(&runs)).await {
+            // The segment was removed meanwhile, under a former leader that was still sending.
+            Err(_) if self.purged_index() >= Some(first) => Ok(Vec::new()),
+            read => read,
+        }
+    }
+
+    fn read_wal(&self, runs: &[Run]) -> io::Result<Vec<Entry>> {
+        let reason = match self.wal.as_ref().filter(|_| !runs.is_empty()).map(|wal| wal.read(runs))
+        {
+            Some(Ok(entries)) => return Ok(entries),
+            Some(Err(error)) => error.to_string(),
+            None => "they are not in the write-ahead log".to_owned(),
+        };
+        Err(io::Error::other(format!("{UNREADABLE}: {reason}")))
     }
 
     /// Appends an entry before Raft starts; durable when this returns.
@@ -198,34 +161,70 @@ impl LogStore {
     }
 }
 
+/// The index after the last of `entries`.
+fn after(entries: &[Entry]) -> Option<u64> {
+    entries.last().map(|last| last.log_id.index + 1)
+}
+
+fn half_open(range: &impl RangeBounds<u64>) -> Range<u64> {
+    let from = match range.start_bound() {
+        Bound::Included(index) => *index,
+        Bound::Excluded(index) => index + 1,
+        Bound::Unbounded => 0,
+    };
+    let to = match range.end_bound() {
+        Bound::Included(index) => index + 1,
+        Bound::Excluded(index) => *index,
+        Bound::Unbounded => u64::MAX,
+    };
+    from..to
+}
+
 impl RaftLogReader<TypeConfig> for LogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> Result<Vec<Entry>, io::Error> {
-        let from = match range.start_bound() {
-            Bound::Included(index) => *index,
-            Bound::Excluded(index) => index + 1,
-            Bound::Unbounded => 0,
-        };
-        let to = match range.end_bound() {
-            Bound::Included(index) => index + 1,
-            Bound::Excluded(index) => *index,
-            Bound::Unbounded => u64::MAX,
-        };
-        Ok(self.lock().read(from, to))
+        let mut range = half_open(&range);
+        let mut entries = Vec::new();
+        loop {
+            let some = self.read_some(range.clone()).await?;
+            let Some(next) = after(&some) else { return Ok(entries) };
+            range.start = next;
+            entries.extend(some);
+        }
+    }
+
+    /// Only the state machine reads this way.
+    async fn entries_stream<RB>(
+        &mut self,
+        range: RB,
+    ) -> impl Stream<Item = Result<Entry, io::Error>> + OptionalSend
+    where
+        RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
+    {
+        self.to_apply(half_open(&range))
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
         Ok(self.lock().vote)
     }
 
+    /// Only replication reads this way.
     async fn limited_get_log_entries(
         &mut self,
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        Ok(self.lock().read_some(start, end, READ_BYTES))
+        self.lock().replicates = true;
+        self.read_some(start..end).await
+    }
+
+    async fn get_key_log_ids(
+        &mut self,
+        range: RangeInclusive<LogId>,
+    ) -> Result<Vec<LogId>, io::Error> {
+        Ok(self.lock().ends_of_terms(range.start().index, *range.end()))
     }
 }
 
@@ -242,7 +241,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.lock().vote = Some(*vote);
+        {
+            let mut log = self.lock();
+            log.vote = Some(*vote);
+            log.replicates = false;
+        }
         if failpoint!(VoteNotWritten) {
             return Ok(());
         }
@@ -277,6 +280,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 }
                 log.append(entry)?;
             }
+            log.evict();
         }
         match &self.wal {
             Some(wal) => wal.submit(records, Done::Flushed(FlushedCallback(callback))).await,

@@ -1,18 +1,21 @@
 //! openraft's state machine: applies committed entries and publishes the results.
 //!
-//! Ordering, for each batch of entries: apply all → publish the state → notify watchers → answer
-//! the proposers. So a client that has its answer reads its own write, and every synced watch has
-//! the event queued already.
+//! Ordering, for each batch of entries: store the values → apply all → publish the state → notify
+//! watchers → answer the proposers. So a client that has its answer reads its own write, and every
+//! synced watch has the event queued already.
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use futures::{Stream, StreamExt};
+use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::type_config::alias::SnapshotOf;
 use openraft::{EntryPayload, OptionalSend};
 
+use super::entries::command_bytes;
+use super::log::LogStore;
+use super::snapshot_policy::Backlog;
 use super::types::*;
 use crate::auth;
 use crate::command::{Command, Envelope};
@@ -25,18 +28,12 @@ use crate::reply::Reply;
 use crate::snapshot::{self, Image, SnapshotDir};
 use crate::work;
 
-/// A snapshot is due when this many entries, or as many as the last one held if those are more,
-/// were applied since. So snapshots cost no more than the log, even without compaction. The entries
-/// stay in memory until then.
-const SNAPSHOT_ENTRIES: u64 = 20_000;
-
-/// A snapshot is due when entries of this many bytes, or as many as the last one had if those are
-/// more, were applied since: so snapshots never write more than the WAL does.
-const SNAPSHOT_BYTES: u64 = 32 << 20;
-
 /// Entries applied before their effect is published. Bounds the latency of the first one in a long
 /// queue.
 const PUBLISH_BATCH: usize = 128;
+
+/// A batch also closes when its commands have this many bytes.
+const PUBLISH_BYTES: usize = 1 << 20;
 
 /// openraft's view of the store's state.
 #[derive(Debug)]
@@ -49,9 +46,7 @@ pub struct StateMachine {
     snapshots: Option<SnapshotDir>,
     /// The last snapshot, durable if there is a directory.
     snapshot: Arc<Mutex<Option<Kept>>>,
-    since_snapshot: Volume,
-    /// Size of the state at the last snapshot.
-    at_snapshot: Volume,
+    backlog: Backlog,
 }
 
 /// Initial state of a state machine.
@@ -66,21 +61,49 @@ pub struct Start {
 /// A snapshot that Raft may ask for again.
 type Kept = (SnapshotMeta, Image);
 
-/// Entries applied and their bytes.
-#[derive(Debug, Default)]
-struct Volume {
-    entries: u64,
-    bytes: u64,
+/// A committed entry that is ready to be applied.
+struct Decoded {
+    log_id: LogId,
+    content: Content,
+    responder: Option<ApplyResponder<TypeConfig>>,
+    command_bytes: usize,
+    #[cfg(feature = "simulation")]
+    checksum: u32,
 }
 
-impl Volume {
-    /// The size of a snapshot of `state`.
-    fn of(state: &State) -> Self {
-        Self { entries: state.entry_count() as u64, bytes: state.size() }
+enum Content {
+    Blank,
+    Membership(Membership),
+    Command(Envelope),
+}
+
+impl Decoded {
+    fn of((entry, responder): EntryResponder<TypeConfig>) -> io::Result<Self> {
+        let (log_id, command_bytes) = (entry.log_id, command_bytes(&entry));
+        #[cfg(feature = "simulation")]
+        let checksum = crate::simulation::checksum(&entry.payload);
+        let content = match entry.payload {
+            EntryPayload::Blank => Content::Blank,
+            EntryPayload::Membership(membership) => Content::Membership(membership),
+            EntryPayload::Normal(Proposal(encoded)) => Envelope::decode(encoded)
+                .map(Content::Command)
+                .map_err(|error| io::Error::other(format!("entry {log_id}: {error}")))?,
+        };
+        Ok(Self {
+            log_id,
+            content,
+            responder,
+            command_bytes,
+            #[cfg(feature = "simulation")]
+            checksum,
+        })
     }
 
-    fn least(&self, other: &Self) -> Self {
-        Self { entries: self.entries.min(other.entries), bytes: self.bytes.min(other.bytes) }
+    fn command_mut(&mut self) -> Option<&mut Command> {
+        match &mut self.content {
+            Content::Command(envelope) => Some(&mut envelope.command),
+            Content::Blank | Content::Membership(_) => None,
+        }
     }
 }
 
@@ -95,7 +118,6 @@ struct Pending {
     answers: Vec<(ApplyResponder<TypeConfig>, Answer)>,
     /// Answers to proposals that this member has forwarded.
     forwarded: Vec<(u64, Result<Reply, crate::Error>)>,
-    entries: usize,
 }
 
 impl StateMachine {
@@ -130,7 +152,7 @@ impl StateMachine {
         state: State,
         snapshots: Option<SnapshotDir>,
     ) -> Self {
-        let at_snapshot = Volume::of(&state);
+        let backlog = Backlog::after(state.size());
         Self {
             machine: Machine::new(identity, state),
             published,
@@ -138,8 +160,7 @@ impl StateMachine {
             membership: StoredMembership::default(),
             snapshots,
             snapshot: Arc::default(),
-            since_snapshot: Volume::default(),
-            at_snapshot,
+            backlog,
         }
     }
 
@@ -173,41 +194,49 @@ impl StateMachine {
         !self.machine.state().is_swept()
     }
 
-    /// Requests a snapshot when enough was applied since the last one.
-    fn note_volume(&mut self) {
-        let state = self.machine.state();
-        let now = Volume::of(state);
-        let held = self.at_snapshot.least(&now);
-        let set = self.published.space.snapshot_count();
-        let entries = set.unwrap_or(SNAPSHOT_ENTRIES.max(held.entries));
-        let due = self.since_snapshot.entries >= entries
-            || self.since_snapshot.bytes >= SNAPSHOT_BYTES.max(held.bytes);
-        if due {
-            self.since_snapshot = Volume::default();
-            self.at_snapshot = now;
+    /// Applies what `log` knows to be committed, before Raft starts. openraft would do so too, but it
+    /// reads 64 entries at a time, whatever their size.
+    pub async fn replay(&mut self, log: &LogStore) -> io::Result<()> {
+        let first = self.last_applied.map_or(0, |last| last.index + 1);
+        self.apply(log.committed_from(first).map_ok(|entry| (entry, None))).await
+    }
+
+    /// Requests a snapshot if one is due.
+    fn request_snapshot(&mut self) {
+        let size = self.machine.state().size();
+        // A snapshot in memory shares everything with the state.
+        let cost = if self.snapshots.is_some() { size } else { 0 };
+        if self.backlog.is_due(cost, self.published.space.snapshot_count()) {
+            self.backlog = Backlog::after(size);
             self.published.snapshot_due.notify_one();
         }
     }
 
-    fn apply_entry(
-        &mut self,
-        entry: Entry,
-        responder: Option<ApplyResponder<TypeConfig>>,
-        pending: &mut Pending,
-    ) -> io::Result<()> {
+    /// Applies and publishes entries. Their values are stored with one write.
+    fn apply_batch(&mut self, mut batch: Vec<Decoded>) {
+        if failpoint!(ApplyOutOfOrder)
+            && let [first, second, ..] = &mut batch[..]
+        {
+            std::mem::swap(first, second);
+            std::mem::swap(&mut first.log_id, &mut second.log_id);
+        }
+        self.published.values.keep_puts(batch.iter_mut().filter_map(Decoded::command_mut));
+        let mut pending = Pending::default();
+        for entry in batch {
+            self.apply_entry(entry, &mut pending);
+        }
+        self.publish(&mut pending);
+    }
+
+    fn apply_entry(&mut self, entry: Decoded, pending: &mut Pending) {
         let log_id = entry.log_id;
-        #[cfg(feature = "simulation")]
-        let checksum = crate::simulation::checksum(&entry.payload);
-        let answer = match entry.payload {
-            EntryPayload::Blank => Answer::None,
-            EntryPayload::Membership(membership) => {
+        let answer = match entry.content {
+            Content::Blank => Answer::None,
+            Content::Membership(membership) => {
                 self.membership = StoredMembership::new(Some(log_id), membership);
                 Answer::None
             }
-            EntryPayload::Normal(Proposal(encoded)) => {
-                self.since_snapshot.bytes += encoded.len() as u64;
-                let envelope = Envelope::decode(encoded)
-                    .map_err(|error| io::Error::other(format!("entry {log_id}: {error}")))?;
+            Content::Command(envelope) => {
                 let request_id = envelope.request_id;
                 let reply = self.apply_envelope(&log_id, envelope, pending);
                 if request_id != 0 && self.published.waiters.has(request_id) {
@@ -216,15 +245,13 @@ impl StateMachine {
                 Answer::Command(reply)
             }
         };
-        if let Some(responder) = responder {
+        if let Some(responder) = entry.responder {
             pending.answers.push((responder, answer));
         }
-        pending.entries += 1;
-        self.since_snapshot.entries += 1;
+        self.backlog.add(entry.command_bytes);
         self.last_applied = Some(log_id);
         #[cfg(feature = "simulation")]
-        self.tell_applied(Some(checksum));
-        Ok(())
+        self.tell_applied(Some(entry.checksum));
     }
 
     /// Reports this member's state to the simulation's observer.
@@ -313,7 +340,6 @@ impl StateMachine {
             self.published.waiters.answer(request_id, reply);
         }
         self.published.applied_in(term_of(last_applied));
-        pending.entries = 0;
     }
 }
 
@@ -329,28 +355,25 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let mut pending = Pending::default();
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         while let Some(item) = entries.next().await {
-            let (mut entry, responder) = item?;
-            if failpoint!(ApplyOutOfOrder)
-                && let Some(Ok((mut next, next_responder))) = entries.next().await
-            {
-                std::mem::swap(&mut entry.payload, &mut next.payload);
-                self.apply_entry(entry, next_responder, &mut pending)?;
-                self.apply_entry(next, responder, &mut pending)?;
-                continue;
-            }
-            self.apply_entry(entry, responder, &mut pending)?;
-            if pending.entries >= PUBLISH_BATCH {
-                self.publish(&mut pending);
+            let entry = Decoded::of(item?)?;
+            bytes += entry.command_bytes;
+            batch.push(entry);
+            if batch.len() >= PUBLISH_BATCH || bytes >= PUBLISH_BYTES {
+                self.apply_batch(std::mem::take(&mut batch));
+                bytes = 0;
             }
         }
-        self.publish(&mut pending);
-        self.note_volume();
+        if !batch.is_empty() {
+            self.apply_batch(batch);
+        }
+        self.request_snapshot();
         Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
+        self.backlog = Backlog::after(self.machine.state().size());
         Builder {
             identity: self.published.identity,
             meta: self.meta(),
@@ -370,7 +393,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let state = match image {
             Image::Memory(state) => *state,
             Image::File(path) => {
-                let loading = move || snapshot::load(&path, true).map_err(io::Error::other);
+                let values = self.published.values.clone();
+                let loading = move || snapshot::load(&path, &values).map_err(io::Error::other);
                 work::blocking_io(loading).await?.state
             }
         };

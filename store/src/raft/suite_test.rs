@@ -43,6 +43,8 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for OnD
         let options = wal::Options {
             disk: OsDisk::shared(),
             segment_bytes: 4096,
+            // Entries are read back from the segments.
+            memory_bytes: 0,
             fsync: true,
             mark: dir.path().join("wal.synced"),
             failed: watch::Sender::new(None),

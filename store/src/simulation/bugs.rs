@@ -45,10 +45,12 @@ pub enum Bug {
     CompactionTooEager,
     /// Applying a put depends on the member's own random numbers.
     ApplyByChance,
+    /// An entry leaves memory before the write-ahead log has it.
+    EvictedBeforeWritten,
 }
 
 impl Bug {
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::AcknowledgeBeforeSync,
         Self::LeaderRestored,
         Self::CacheBelieved,
@@ -69,6 +71,7 @@ impl Bug {
         Self::SnapshotWithoutLeases,
         Self::CompactionTooEager,
         Self::ApplyByChance,
+        Self::EvictedBeforeWritten,
     ];
 }
 

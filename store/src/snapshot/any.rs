@@ -10,6 +10,7 @@ use super::format::Meta;
 use super::progress::OnProgress;
 use crate::mvcc::Side;
 use crate::raft::types::{MemberNode, Membership, StoredMembership};
+use crate::values::Values;
 
 /// Snapshot file formats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -76,14 +77,15 @@ pub fn status(path: impl AsRef<Path>) -> Result<SnapshotStatus, SnapshotError> {
 pub(super) fn load_any(
     path: &Path,
     check_hash: bool,
+    values: &Values,
     on_progress: OnProgress<'_>,
 ) -> Result<Loaded, SnapshotError> {
     let Some(file) = DatabaseFile::open(path)? else {
-        return decode::load_telling(path, check_hash, on_progress);
+        return decode::load_telling(path, check_hash, values, on_progress);
     };
     let check = if check_hash { HashCheck::Demanded } else { HashCheck::Skipped };
     file.check_hash(check, on_progress)?;
-    let imported = file.import(on_progress)?;
+    let imported = file.import(values, on_progress)?;
     let (mut voters, mut nodes) = (BTreeSet::new(), BTreeMap::new());
     for member in imported.members {
         if !member.is_learner {

@@ -10,6 +10,7 @@ use super::error::SnapshotError;
 use super::output::write_file;
 use super::progress::OnProgress;
 use crate::disk::OsDisk;
+use crate::values::Values;
 
 /// Errors of a conversion.
 #[derive(Debug, thiserror::Error)]
@@ -30,7 +31,8 @@ pub fn convert(
     on_progress: OnProgress<'_>,
 ) -> Result<(), ConvertError> {
     let to = to.as_ref();
-    let Loaded { mut meta, state } = load_any(from.as_ref(), check_hash, on_progress)?;
+    let Loaded { mut meta, state } =
+        load_any(from.as_ref(), check_hash, &Values::default(), on_progress)?;
     if meta.version.is_empty() {
         meta.version = crate::ETCD_VERSION.to_owned();
     }

@@ -11,6 +11,7 @@ use super::snapshot_test::{open, put, save_as, take_snapshot};
 use super::*;
 use crate::open_error::WAY_OUT;
 use crate::scratch::in_memory;
+use crate::values::Values;
 use crate::*;
 
 /// A member's directory with a snapshot, and that snapshot's file.
@@ -39,7 +40,7 @@ fn only_file(dir: &Path) -> PathBuf {
 /// Opens the snapshots in a directory as a start does.
 fn begin(dir: &Path) -> Result<(), OpenError> {
     if let Some((path, _)) = SnapshotDir::new(dir.to_owned()).newest()? {
-        load(&path, true)?;
+        load(&path, &Values::default())?;
     }
     Ok(())
 }
@@ -169,12 +170,12 @@ async fn damage_to_a_file_of_etcds_is_refused_at_restore() {
         let mut bytes = whole.clone();
         bytes[at] ^= 1 << (at % 8);
         std::fs::write(&file, bytes).expect("the file is written");
-        let outcome = load_any(&file, true, &|_| {});
+        let outcome = load_any(&file, true, &Values::default(), &|_| {});
         let told = outcome.map(drop).expect_err("it is damaged").to_string();
         assert!(told.contains(file.to_str().expect("text")), "byte {at}: {told}");
     }
     for length in (0..whole.len()).step_by(997) {
         std::fs::write(&file, &whole[..length]).expect("the file is written");
-        assert!(load_any(&file, true, &|_| {}).is_err(), "cut to {length}");
+        assert!(load_any(&file, true, &Values::default(), &|_| {}).is_err(), "cut to {length}");
     }
 }

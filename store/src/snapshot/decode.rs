@@ -4,14 +4,15 @@ use std::fs::File;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
-use sha2::{Digest, Sha256};
+use aws_lc_rs::digest::{Context, SHA256};
 
 use super::error::SnapshotError;
 use super::format::*;
 use super::progress::{OnProgress, Phase, Progress};
 use crate::mvcc::{Rebuild, State};
+use crate::values::Values;
 
-/// A snapshot in memory.
+/// The content of a snapshot.
 #[derive(Debug)]
 pub(crate) struct Loaded {
     pub(crate) meta: Meta,
@@ -28,22 +29,24 @@ pub(crate) struct Checked {
     pub(super) size: u64,
 }
 
-/// Reads `path`, written by this store. Frames are always checked; `check_hash` asks for the file's
-/// own hash as well.
-pub(crate) fn load(path: &Path, check_hash: bool) -> Result<Loaded, SnapshotError> {
-    load_telling(path, check_hash, &|_| {})
+/// Reads and verifies `path`, written by this store. The values go into `values` as they are read.
+pub(crate) fn load(path: &Path, values: &Values) -> Result<Loaded, SnapshotError> {
+    load_telling(path, true, values, &|_| {})
 }
 
-/// Like [`load`], and reports progress.
+/// Like [`load`], and reports progress. Frames are always checked; `check_hash` asks for the file's
+/// own hash as well.
 pub(super) fn load_telling(
     path: &Path,
     check_hash: bool,
+    values: &Values,
     on_progress: OnProgress<'_>,
 ) -> Result<Loaded, SnapshotError> {
     let mut rebuild = Rebuild::default();
     let checked = read(path, check_hash, on_progress, |meta, item| match item {
         None => {
-            rebuild = Rebuild::new(meta.revision, meta.compacted, meta.side.clone());
+            rebuild =
+                Rebuild::new(meta.revision, meta.compacted, meta.side.clone()).keeping_in(values);
         }
         Some(Item::Lease { id, ttl, remaining_ttl }) => {
             rebuild.lease_with_remaining(id, ttl, remaining_ttl);
@@ -120,7 +123,7 @@ struct Input<'p> {
     /// Offset of the part that is being read.
     part: u64,
     length: u64,
-    hash: Sha256,
+    hash: Context,
 }
 
 impl<'p> Input<'p> {
@@ -129,7 +132,7 @@ impl<'p> Input<'p> {
         let file = File::open(path).map_err(error)?;
         let length = file.metadata().map_err(error)?.len();
         let file = BufReader::with_capacity(2 * FRAME_BYTES, file);
-        Ok(Self { path, file, offset: 0, part: 0, length, hash: Sha256::new() })
+        Ok(Self { path, file, offset: 0, part: 0, length, hash: Context::new(&SHA256) })
     }
 
     fn corrupt(&self, reason: &str) -> SnapshotError {
@@ -154,7 +157,7 @@ impl<'p> Input<'p> {
 
     fn read_hashed(&mut self, buffer: &mut [u8]) -> Result<(), SnapshotError> {
         self.read(buffer)?;
-        self.hash.update(&*buffer);
+        self.hash.update(buffer);
         Ok(())
     }
 
@@ -200,8 +203,8 @@ impl<'p> Input<'p> {
     fn matches_hash(&mut self) -> Result<bool, SnapshotError> {
         let mut expected = [0; HASH];
         self.read(&mut expected)?;
-        let found = std::mem::take(&mut self.hash).finalize();
-        Ok(found[..] == expected && self.offset == self.length)
+        let found = self.hash.clone().finish();
+        Ok(found.as_ref() == expected.as_slice() && self.offset == self.length)
     }
 
     /// The next frame, `None` after the last.

@@ -7,6 +7,13 @@ use bytes::BufMut;
 
 use super::format::*;
 use crate::mvcc::State;
+use crate::types::{Event, KeyValue};
+
+/// Length and checksum before the items of a frame.
+const FRAME_HEADER: usize = 8;
+
+/// The frame that ends the items: a length of zero.
+const LAST_FRAME: [u8; 4] = [0; 4];
 
 /// Output of the encoder.
 pub(super) trait Sink {
@@ -19,14 +26,75 @@ impl<F: FnMut(&[u8]) -> io::Result<()>> Sink for F {
     }
 }
 
+/// An item, borrowed from a state.
+enum Part<'s> {
+    Meta(&'s Meta),
+    Lease { id: i64, ttl: i64, remaining: i64 },
+    Base(KeyValue),
+    Changes(i64, &'s [Event]),
+    End(u64),
+}
+
+impl Part<'_> {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Meta(meta) => put_meta(out, meta),
+            Self::Lease { id, ttl, remaining } => put_lease(out, *id, *ttl, *remaining),
+            Self::Base(kv) => put_base(out, kv),
+            Self::Changes(revision, events) => put_changes(out, *revision, events),
+            Self::End(items) => put_end(out, *items),
+        }
+    }
+
+    /// Reads no value, since that may be on disk only.
+    fn size(&self) -> usize {
+        match self {
+            Self::Base(kv) => base_size(kv),
+            Self::Changes(_, events) => changes_size(events),
+            Self::Meta(_) | Self::Lease { .. } | Self::End(_) => {
+                let mut out = Vec::new();
+                self.put(&mut out);
+                out.len()
+            }
+        }
+    }
+}
+
+/// Passes the items of a snapshot to `take`, in order.
+fn parts(
+    meta: &Meta,
+    state: &State,
+    mut take: impl FnMut(Part<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    take(Part::Meta(meta))?;
+    let leases = state.leases().filter(|_| !failpoint!(SnapshotWithoutLeases));
+    let leases = leases.map(|(id, lease)| Part::Lease {
+        id,
+        ttl: lease.ttl,
+        remaining: lease.remaining_ttl,
+    });
+    let changes = state.changes_from(state.compacted.max(0));
+    let changes = changes.map(|(revision, changes)| Part::Changes(revision, &changes.events));
+    let mut items = 1;
+    for part in leases.chain(state.base().map(Part::Base)).chain(changes) {
+        take(part)?;
+        items += 1;
+    }
+    take(Part::End(items))
+}
+
 /// The size of the file that [`encode`] writes for `state`.
 pub(super) fn size(meta: &Meta, state: &State) -> u64 {
-    let mut size = 0;
-    let mut count = |bytes: &[u8]| {
-        size += bytes.len() as u64;
+    let mut size = (HEADER + LAST_FRAME.len()) as u64;
+    // Bytes in the frame that is being filled.
+    let mut filled = 0;
+    let count = |part: Part<'_>| {
+        let bytes = part.size();
+        size += (bytes + if filled == 0 { FRAME_HEADER } else { 0 }) as u64;
+        filled = if filled + bytes >= FRAME_BYTES { 0 } else { filled + bytes };
         Ok(())
     };
-    frames(meta, state, &mut count).expect("counting does not fail");
+    parts(meta, state, count).expect("counting does not fail");
     size.next_multiple_of(BLOCK as u64) + HASH as u64
 }
 
@@ -53,34 +121,21 @@ fn frames(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
     header.put_u32_le(FORMAT);
     header.put_u32_le(0);
     sink.take(&header)?;
-    let mut frame = Frame { sink, bytes: Vec::with_capacity(2 * FRAME_BYTES), items: 0 };
-    frame.add(|out| put_meta(out, meta))?;
-    for (id, lease) in state.leases().filter(|_| !failpoint!(SnapshotWithoutLeases)) {
-        frame.add(|out| put_lease(out, id, lease.ttl, lease.remaining_ttl))?;
-    }
-    for kv in state.base() {
-        frame.add(|out| put_base(out, &kv))?;
-    }
-    for (revision, changes) in state.changes_from(state.compacted.max(0)) {
-        frame.add(|out| put_changes(out, revision, &changes.events))?;
-    }
-    let items = frame.items;
-    frame.add(|out| put_end(out, items))?;
+    let mut frame = Frame { sink, bytes: Vec::with_capacity(2 * FRAME_BYTES) };
+    parts(meta, state, |part| frame.add(&part))?;
     frame.flush()?;
-    sink.take(&0u32.to_le_bytes())
+    sink.take(&LAST_FRAME)
 }
 
 /// The frame being filled.
 struct Frame<'s> {
     sink: &'s mut dyn Sink,
     bytes: Vec<u8>,
-    items: u64,
 }
 
 impl Frame<'_> {
-    fn add(&mut self, item: impl FnOnce(&mut Vec<u8>)) -> io::Result<()> {
-        item(&mut self.bytes);
-        self.items += 1;
+    fn add(&mut self, part: &Part<'_>) -> io::Result<()> {
+        part.put(&mut self.bytes);
         if self.bytes.len() >= FRAME_BYTES { self.flush() } else { Ok(()) }
     }
 

@@ -15,6 +15,7 @@ use crate::mvcc::{Identity, Machine, State};
 use crate::raft::types::{MemberNode, Membership, StoredMembership};
 use crate::testing::{self, delete, grant, permit, user};
 use crate::types::*;
+use crate::values::Values;
 
 pub(super) fn meta(state: &State) -> Meta {
     let node = MemberNode {
@@ -46,7 +47,7 @@ fn through_etcd(state: &State) -> (Meta, State) {
     write(&file, state, SnapshotFormat::Etcd);
     let told = status(&file).expect("the file is whole");
     assert_eq!(told.total_keys, state.key_count() as i64);
-    let loaded = load_any(&file, true, &|_| {}).expect("the file is read");
+    let loaded = load_any(&file, true, &Values::default(), &|_| {}).expect("the file is read");
     (loaded.meta, loaded.state)
 }
 
@@ -155,7 +156,8 @@ fn what_a_lease_has_left_survives_in_both_formats() {
     for format in [SnapshotFormat::Coracle, SnapshotFormat::Etcd] {
         let file = dir.path().join("file");
         write(&file, &state, format);
-        let read = load_any(&file, true, &|_| {}).expect("the file is read").state;
+        let read =
+            load_any(&file, true, &Values::default(), &|_| {}).expect("the file is read").state;
         assert_eq!(everything(&read), everything(&state), "{format:?}");
     }
 }
@@ -179,7 +181,8 @@ fn converting_there_and_back_changes_nothing() {
     to("own2", "etcd2", SnapshotFormat::Etcd);
     let read = |name: &str| std::fs::read(path(name)).expect("the file is there");
     assert_eq!(read("etcd"), read("etcd2"));
-    let loaded = load_any(&path("own2"), true, &|_| {}).expect("the file is read");
+    let loaded =
+        load_any(&path("own2"), true, &Values::default(), &|_| {}).expect("the file is read");
     assert_eq!(everything(&loaded.state), everything(&state));
 }
 
@@ -223,20 +226,23 @@ fn damage_anywhere_in_etcds_file_is_refused_by_its_hash_and_never_panics_without
         let mut bytes = whole.clone();
         bytes[at] ^= 0x41;
         std::fs::write(&file, &bytes).expect("the file is written");
-        assert!(load_any(&file, true, &|_| {}).is_err(), "byte {at}");
+        assert!(load_any(&file, true, &Values::default(), &|_| {}).is_err(), "byte {at}");
         // Any result is fine, as long as it does not panic.
-        let _ = load_any(&file, false, &|_| {});
+        let _ = load_any(&file, false, &Values::default(), &|_| {});
     }
     std::fs::write(&file, &whole[..whole.len() - 32]).expect("the file is written");
-    let error = load_any(&file, true, &|_| {}).expect_err("its hash is missing");
+    let error =
+        load_any(&file, true, &Values::default(), &|_| {}).expect_err("its hash is missing");
     let text = error.to_string();
     assert!(text.starts_with("snapshot missing hash but --skip-hash-check=false"), "{text}");
-    assert!(load_any(&file, false, &|_| {}).is_ok());
+    assert!(load_any(&file, false, &Values::default(), &|_| {}).is_ok());
     let mut wrong = whole;
     let last = wrong.len() - 1;
     wrong[last] ^= 1;
     std::fs::write(&file, &wrong).expect("the file is written");
-    let error = load_any(&file, true, &|_| {}).expect_err("its hash is wrong").to_string();
+    let error = load_any(&file, true, &Values::default(), &|_| {})
+        .expect_err("its hash is wrong")
+        .to_string();
     assert!(error.starts_with("expected sha256 ["), "{error}");
 }
 

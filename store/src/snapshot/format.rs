@@ -138,6 +138,17 @@ pub(crate) fn put_changes(out: &mut Vec<u8>, revision: i64, events: &[Event]) {
     }
 }
 
+/// Bytes that [`put_base`] writes.
+pub(super) fn base_size(kv: &KeyValue) -> usize {
+    // The tag takes the place of an event's type.
+    EVENT_BYTES + kv.key.len() + kv.value.len()
+}
+
+/// Bytes that [`put_changes`] writes.
+pub(super) fn changes_size(events: &[Event]) -> usize {
+    1 + 8 + 4 + events.iter().map(|event| base_size(&event.kv)).sum::<usize>()
+}
+
 pub(crate) fn put_end(out: &mut Vec<u8>, items: u64) {
     out.put_u8(tag::END);
     out.put_u64_le(items);

@@ -13,6 +13,7 @@ use crate::command::Command;
 use crate::mvcc::{Identity, Machine, State};
 use crate::raft::types::{SnapshotMeta, StoredMembership, log_id};
 use crate::types::*;
+use crate::values::Values;
 
 fn holding(bytes: &[u8]) -> ScratchFile {
     let scratch = ScratchFile::create().expect("there is memory for a name");
@@ -21,7 +22,7 @@ fn holding(bytes: &[u8]) -> ScratchFile {
 }
 
 fn load(bytes: &[u8], check_hash: bool) -> Result<Loaded, SnapshotError> {
-    decode::load(&holding(bytes).path(), check_hash)
+    decode::load_telling(&holding(bytes).path(), check_hash, &Values::default(), &|_| {})
 }
 
 fn written(loaded: &Loaded) -> Vec<u8> {
@@ -31,6 +32,7 @@ fn written(loaded: &Loaded) -> Vec<u8> {
         Ok(())
     };
     encode::encode(&loaded.meta, &loaded.state, &mut sink).expect("memory takes it");
+    assert_eq!(bytes.len() as u64, encode::size(&loaded.meta, &loaded.state));
     bytes
 }
 
@@ -76,7 +78,7 @@ fn check_round_trip(loaded: &Loaded) {
 /// Reads `data` as etcd's database file, in all the ways that there are.
 pub(crate) fn bolt(data: &[u8]) {
     let source = data.to_vec();
-    let imported = etcd::import(&source);
+    let imported = etcd::import(&source, &Values::default());
     let scanned = etcd::scan(&source);
     let _ = etcd::hash_kv(&source, 0);
     if let Ok(imported) = imported {

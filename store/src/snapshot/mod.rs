@@ -54,6 +54,7 @@ pub(crate) use decode::{Loaded, check, load};
 pub(crate) use files::SnapshotDir;
 pub(crate) use format::Meta;
 pub(crate) use image::Image;
+pub(crate) use output::Appender;
 pub(crate) use stream::start as stream;
 
 #[cfg(test)]

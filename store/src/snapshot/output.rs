@@ -10,6 +10,10 @@ use crate::disk::{Disk, DiskFile};
 /// Size of writes to the file.
 const WRITE_BYTES: usize = 1 << 20;
 
+/// A file is synced after every so many bytes. Dirty pages count against a limit on memory, and a sync
+/// of the log may have to wait for all of them.
+const UNSYNCED_BYTES: u64 = 8 << 20;
+
 /// Writes to a temporary file and renames it to `path`: the file is complete, and durable when this
 /// returns. After an error nothing is left.
 pub(super) fn write_file(
@@ -39,7 +43,7 @@ fn write(
     on_progress: OnProgress<'_>,
 ) -> io::Result<()> {
     // A snapshot holds everything, secrets among it: see `Disk::create_growing`.
-    let end = End { file: disk.create_growing(path)?, offset: 0 };
+    let end = Appender::new(disk.create_growing(path)?);
     let mut file = io::BufWriter::with_capacity(WRITE_BYTES, end);
     let total = encoding.size();
     let mut done = 0;
@@ -53,16 +57,31 @@ fn write(
     if failpoint!(SnapshotNotSynced) { Ok(()) } else { end.file.sync() }
 }
 
-/// Writer that appends to the end of a file.
-struct End {
+/// Writer of a new file, front to back, that leaves a bounded part of it unsynced.
+pub(crate) struct Appender {
     file: Box<dyn DiskFile>,
     offset: u64,
+    synced: u64,
 }
 
-impl Write for End {
+impl Appender {
+    pub(crate) fn new(file: Box<dyn DiskFile>) -> Self {
+        Self { file, offset: 0, synced: 0 }
+    }
+
+    pub(crate) fn written(&self) -> u64 {
+        self.offset
+    }
+}
+
+impl Write for Appender {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write_at(bytes, self.offset)?;
         self.offset += bytes.len() as u64;
+        if self.offset - self.synced >= UNSYNCED_BYTES {
+            self.file.sync()?;
+            self.synced = self.offset;
+        }
         Ok(bytes.len())
     }
 

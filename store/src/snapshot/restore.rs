@@ -19,6 +19,7 @@ use crate::membership::{cluster_id, member_id};
 use crate::mvcc::{Identity, Side, State};
 use crate::open_error::OpenError;
 use crate::raft::types::{MemberNode, Membership, StoredMembership, log_id};
+use crate::values::Values;
 
 /// Options of a restore, as etcdutl's flags of the same names.
 #[derive(Clone, Debug)]
@@ -123,7 +124,8 @@ pub fn restore(
             return Err(RestoreError::WalExists { dir: dir.clone() });
         }
     }
-    let mut loaded = load_any(path.as_ref(), !options.skip_hash_check, on_progress)?;
+    let mut loaded =
+        load_any(path.as_ref(), !options.skip_hash_check, &Values::default(), on_progress)?;
     bump(&mut loaded.state, options.bump_revision)?;
     forget_alarms(&mut loaded.state);
     // The new cluster's log begins as one that was just created: with this membership.

@@ -12,7 +12,7 @@ use super::recovery::{WalError, read_back, recover};
 use super::{Options, Record, Wal};
 use crate::disk::OsDisk;
 use crate::open_error::WAY_OUT;
-use crate::raft::log::Log;
+use crate::raft::entries::Log;
 use crate::raft::types::*;
 use crate::scratch::in_memory;
 
@@ -44,6 +44,7 @@ async fn begin(root: &Path, segment_bytes: usize) -> Wal {
     let options = Options {
         disk: OsDisk::shared(),
         segment_bytes,
+        memory_bytes: usize::MAX,
         fsync: true,
         mark: root.join("wal.synced"),
         failed: watch::Sender::new(None),
@@ -113,7 +114,7 @@ impl Sample {
     }
 
     fn read(&self) -> Result<Facts, WalError> {
-        let read = read_back(&self.root.path().join("wal"), &self.mark())?;
+        let read = read_back(&self.root.path().join("wal"), &self.mark(), usize::MAX)?;
         Ok(facts(read.log))
     }
 

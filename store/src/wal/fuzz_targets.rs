@@ -12,6 +12,9 @@ use crate::raft::types::*;
 
 const SALT: u64 = 5;
 
+/// Small, so that entries are evicted.
+const MEMORY_BYTES: usize = 300;
+
 /// Bytes before each body in what [`records`] takes: kind, and length.
 const RECORD_HEAD: usize = 3;
 
@@ -20,7 +23,7 @@ pub(crate) fn segment(data: &[u8]) {
     let sequence = segment::Header::decode(data).map_or(1, |header| header.sequence);
     for is_last in [true, false] {
         let Ok(segment) = Segment::of(PathBuf::new(), sequence, data.to_vec()) else { continue };
-        let mut replay = Replay::default();
+        let mut replay = Replay::new(MEMORY_BYTES);
         if segment.replay(Some(SALT), is_last, &mut replay).is_ok() {
             // Either result is fine, as long as it returns.
             let _ = replay.finish(&PathBuf::new());

@@ -17,13 +17,18 @@
 //! two logs cannot be mixed. A small [`mark`] beside the log records how far it is synced. With
 //! these, recovery can tell a torn write from damage: see [`recovery`].
 //!
+//! Entries that have left memory are read back: the [`index`] tells the [`reader`] where they are.
+//!
 //! Rejected: raft-engine (72 crates), a log on sled (a tenth of the speed), growing files (a
 //! journal commit with each sync).
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzz_targets;
+mod index;
 mod mark;
+mod position;
 mod probe;
+mod reader;
 mod record;
 mod recovery;
 mod replay;
@@ -31,6 +36,7 @@ mod segment;
 mod stall;
 mod writer;
 
+pub use index::{Index, Run};
 pub use probe::WalProbe;
 pub use record::Record;
 pub use recovery::{WalError, recover};

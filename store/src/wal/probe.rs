@@ -24,6 +24,7 @@ impl WalProbe {
         let options = Options {
             disk: OsDisk::shared(),
             segment_bytes: SEGMENT_BYTES,
+            memory_bytes: 0,
             fsync: true,
             mark: dir.with_extension("synced"),
             failed: watch::Sender::new(None),

@@ -64,7 +64,12 @@ pub(super) struct Header {
 impl Header {
     /// Reads the header at `place.offset` of `segment`, `None` if there is none.
     pub(super) fn read(segment: &[u8], place: Place) -> Option<Self> {
-        let header = segment.get(place.offset..place.offset + HEADER)?;
+        Self::parse(segment.get(place.offset..)?, place)
+    }
+
+    /// Like [`Header::read`], for bytes that begin with the record.
+    pub(super) fn parse(record: &[u8], place: Place) -> Option<Self> {
+        let header = record.get(..HEADER)?;
         let mut input = header;
         let length = input.get_u32_le() as usize;
         let kind = input.get_u8();
@@ -83,8 +88,12 @@ impl Header {
 
     /// The body, `None` if its checksum is wrong.
     pub(super) fn body<'s>(&self, segment: &'s [u8], place: Place) -> Option<&'s [u8]> {
-        let start = place.offset + HEADER;
-        let body = segment.get(start..start.checked_add(self.length)?)?;
+        self.body_in(segment.get(place.offset..)?, place)
+    }
+
+    /// Like [`Header::body`], for bytes that begin with the record.
+    pub(super) fn body_in<'r>(&self, record: &'r [u8], place: Place) -> Option<&'r [u8]> {
+        let body = record.get(HEADER..)?.get(..self.length)?;
         (self.body_checksum == place.checksum(body) || failpoint!(TornRecordBelieved))
             .then_some(body)
     }

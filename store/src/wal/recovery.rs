@@ -12,18 +12,22 @@
 //!
 //! The last records may never have been synced: a killed process leaves them in the page cache. So
 //! the last segment is synced before it is read.
+//!
+//! Segments are read one at a time, and only the newest entries stay in memory.
 
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use super::index::Span;
 use super::mark::{self, Found, Mark, SyncedPosition};
+use super::position::Position;
 use super::record::{self, ALIGNMENT, Place, Record};
 use super::replay::Replay;
 use super::segment::{self, BadHeader};
-use super::writer::{Options, Position, SegmentInfo, Wal};
+use super::writer::{Options, SegmentInfo, Wal};
 use crate::disk::DiskFile;
 use crate::open_error::WAY_OUT;
-use crate::raft::log::Log;
+use crate::raft::entries::Log;
 
 /// Errors of reading a WAL.
 #[derive(Debug, thiserror::Error)]
@@ -67,7 +71,7 @@ pub fn recover(dir: &Path, options: Options) -> Result<Recovered, WalError> {
         options.disk.settle(&path).map_err(io_error("sync", &path))?;
         options.disk.sync_dir(dir).map_err(io_error("sync", dir))?;
     }
-    let read = read_back(dir, &options.mark)?;
+    let read = read_back(dir, &options.mark, options.memory_bytes)?;
     if let Some(path) = &read.unfinished {
         options.disk.remove(path).map_err(io_error("remove", path))?;
     }
@@ -118,7 +122,11 @@ pub(super) struct ReadBack {
 }
 
 /// Reads the WAL in `dir` without changing anything.
-pub(super) fn read_back(dir: &Path, mark: &Path) -> Result<ReadBack, WalError> {
+pub(super) fn read_back(
+    dir: &Path,
+    mark: &Path,
+    memory_bytes: usize,
+) -> Result<ReadBack, WalError> {
     let mark = mark::read(mark).map_err(io_error("read", mark))?;
     let synced = mark.map(|found| found.synced);
     let mut sequences = list(dir)?;
@@ -130,7 +138,7 @@ pub(super) fn read_back(dir: &Path, mark: &Path) -> Result<ReadBack, WalError> {
         unfinished = find_unfinished(dir, last)?;
         sequences.truncate(sequences.len() - usize::from(unfinished.is_some()));
     }
-    let mut replay = Replay::default();
+    let mut replay = Replay::new(memory_bytes);
     let mut segments: Vec<SegmentInfo> = Vec::new();
     let mut last = None;
     for (at, sequence) in sequences.iter().enumerate() {
@@ -170,7 +178,7 @@ fn check_sequences(
     }
 }
 
-fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> WalError {
+pub(super) fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> WalError {
     let path = path.to_owned();
     move |source| WalError::Io { action, path, source }
 }
@@ -221,6 +229,10 @@ fn reopen(segment: &Segment, end: &End, options: &Options) -> Result<Box<dyn Dis
             .and_then(|()| file.sync())
             .map_err(io_error("clear the end of", &segment.path))?;
     }
+    // Reading has cached the pages in large units: see `Position::write`.
+    std::fs::File::open(&segment.path)
+        .and_then(|read| base::system::drop_cached_pages(&read))
+        .map_err(io_error("open", &segment.path))?;
     Ok(file)
 }
 
@@ -303,7 +315,9 @@ impl Segment {
             if let Record::Entry(entry) = &record {
                 last_index = last_index.max(Some(entry.log_id.index));
             }
-            replay.apply(record).map_err(|reason| self.corrupt(place.offset, reason))?;
+            let (sequence, salt) = (self.header.sequence, self.header.salt);
+            let at = Span { sequence, salt, start: place.offset, end: offset };
+            replay.apply(record, at).map_err(|reason| self.corrupt(place.offset, reason))?;
         }
     }
 

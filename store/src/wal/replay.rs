@@ -1,41 +1,31 @@
 //! Replay of log records into Raft's log.
 
-use std::collections::VecDeque;
 use std::path::Path;
 
+use super::index::Span;
 use super::record::Record;
 use super::recovery::WalError;
 use super::segment;
-use crate::raft::log::Log;
+use crate::raft::entries::Log;
 use crate::raft::types::*;
 
 /// State after the records read so far.
-#[derive(Default)]
-pub(super) struct Replay {
-    entries: VecDeque<Entry>,
-    purged: Option<LogId>,
-    vote: Option<Vote>,
-    committed: Option<LogId>,
-}
+pub(super) struct Replay(Log);
 
 impl Replay {
-    pub(super) fn apply(&mut self, record: Record) -> Result<(), String> {
+    /// Keeps the newest entries in memory, up to `memory_bytes`.
+    pub(super) fn new(memory_bytes: usize) -> Self {
+        Self(Log::within(memory_bytes))
+    }
+
+    pub(super) fn apply(&mut self, record: Record, at: Span) -> Result<(), String> {
+        self.0.index.observe(&record, at);
         match record {
             Record::Entry(entry) => self.append(entry)?,
-            Record::Vote(vote) => self.vote = Some(vote),
-            Record::TruncateAfter(last) => {
-                let gone = |entry: &Entry| last.is_none_or(|last| entry.log_id.index > last);
-                while self.entries.back().is_some_and(gone) {
-                    self.entries.pop_back();
-                }
-            }
-            Record::Purge(upto) => {
-                while self.entries.front().is_some_and(|entry| entry.log_id.index <= upto.index) {
-                    self.entries.pop_front();
-                }
-                self.purged = self.purged.take().max(Some(upto));
-            }
-            Record::Committed(log_id) => self.committed = Some(log_id),
+            Record::Vote(vote) => self.0.vote = Some(vote),
+            Record::TruncateAfter(last) => self.0.truncate_after(last),
+            Record::Purge(upto) => self.0.purge(upto),
+            Record::Committed(log_id) => self.0.committed = Some(log_id),
             // Belong to the segments and are checked when those are read.
             Record::Follows(_) | Record::Seal => {}
         }
@@ -45,41 +35,26 @@ impl Replay {
     /// Entries follow each other. The first may stand anywhere: what was before it may be purged
     /// by a record still to come.
     fn append(&mut self, entry: Entry) -> Result<(), String> {
-        let index = entry.log_id.index;
-        while self.entries.back().is_some_and(|last| last.log_id.index >= index) {
-            self.entries.pop_back();
-        }
-        match self.entries.back() {
-            Some(last) if last.log_id.index.checked_add(1) != Some(index) => {
-                Err(format!("entry {index} follows entry {}", last.log_id.index))
-            }
-            _ => {
-                self.entries.push_back(entry);
-                Ok(())
-            }
-        }
+        self.0.truncate_after(entry.log_id.index.checked_sub(1));
+        self.0.append(entry).map_err(|error| error.to_string())?;
+        self.0.evict_beyond_share();
+        Ok(())
     }
 
-    pub(super) fn finish(mut self, first_segment: &Path) -> Result<Log, WalError> {
-        let next = self.purged.as_ref().map_or(0, |purged| purged.index.saturating_add(1));
-        while self.entries.front().is_some_and(|entry| entry.log_id.index < next) {
-            self.entries.pop_front();
+    pub(super) fn finish(self, first_segment: &Path) -> Result<Log, WalError> {
+        let Self(mut log) = self;
+        if let Some(purged) = log.purged {
+            log.purge(purged);
         }
-        if let Some(first) = self.entries.front()
-            && first.log_id.index != next
-        {
+        let next = log.purged.map_or(0, |purged| purged.index.saturating_add(1));
+        let first = log.indexes().start;
+        if first > next {
             return Err(WalError::Corrupt {
                 path: first_segment.to_owned(),
                 offset: segment::HEADER,
-                reason: format!("entries {next} to {} are missing", first.log_id.index - 1),
+                reason: format!("entries {next} to {} are missing", first - 1),
             });
         }
-        Ok(Log {
-            entries: self.entries,
-            purged: self.purged,
-            vote: self.vote,
-            committed: self.committed,
-            committed_moved: false,
-        })
+        Ok(log)
     }
 }

@@ -39,6 +39,7 @@ fn options(dir: &Path) -> Options {
     Options {
         disk: OsDisk::shared(),
         segment_bytes: 4096,
+        memory_bytes: usize::MAX,
         fsync: true,
         mark: dir.with_extension("synced"),
         failed: watch::Sender::new(None),

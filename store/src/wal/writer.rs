@@ -1,7 +1,7 @@
 //! The WAL writer thread: group commit of queued records.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
@@ -9,12 +9,15 @@ use std::thread::JoinHandle;
 use base::metrics::Histogram;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::index::{Index, Run, Span};
 use super::mark::{Mark, SyncedPosition};
+use super::position::Position;
 use super::record::{self, Record};
-use super::segment;
+use super::recovery::WalError;
 use super::stall::DiskWatch;
-use crate::disk::{Disk, DiskFile};
-use crate::raft::log::Log;
+use super::{reader, segment};
+use crate::disk::Disk;
+use crate::raft::entries::Log;
 use crate::raft::types::*;
 #[cfg(any(test, feature = "simulation"))]
 use crate::work;
@@ -25,10 +28,8 @@ const QUEUE: usize = 1024;
 /// A group closes when it holds this many bytes: more would only add latency.
 const GROUP_BYTES: usize = 4 << 20;
 
-/// Zeros written ahead when a small group reaches unwritten space. The first write to reserved
-/// space changes the file system's metadata, and the sync must wait for its journal; so this is
-/// done for many groups at once. Larger groups need no zeros ahead.
-const AHEAD_BYTES: usize = 128 << 10;
+/// The encoding buffer is kept for the next group up to this size.
+const KEPT_BUFFER_BYTES: usize = 2 << 20;
 
 /// Default size of a segment. Small enough that purging gives space back soon on a small machine.
 pub const SEGMENT_BYTES: usize = 16 << 20;
@@ -38,6 +39,8 @@ pub const SEGMENT_BYTES: usize = 16 << 20;
 pub struct Options {
     pub disk: Arc<dyn Disk>,
     pub segment_bytes: usize,
+    /// Bytes of entries that the recovered log keeps in memory.
+    pub memory_bytes: usize,
     /// Sync each group. If off, a crash of the machine (not of the process) loses data.
     pub fsync: bool,
     /// The file that records how far the log is synced. Not written without syncs.
@@ -113,20 +116,10 @@ pub(super) struct SegmentInfo {
     pub(super) last_index: Option<u64>,
 }
 
-/// Write position of the next record.
-#[derive(Debug)]
-pub(super) struct Position {
-    pub(super) file: Box<dyn DiskFile>,
-    pub(super) salt: u64,
-    pub(super) offset: usize,
-    pub(super) length: usize,
-    /// End of the written part of the file, records or zeros.
-    pub(super) written: usize,
-}
-
 /// A handle to the writer. Clones share it; [`Wal::stop`] ends it.
 #[derive(Clone, Debug)]
 pub struct Wal {
+    dir: Arc<Path>,
     jobs: mpsc::Sender<Message>,
     bytes: Arc<AtomicU64>,
     sync_times: Arc<Histogram>,
@@ -148,7 +141,8 @@ impl Wal {
         let sync_times = Arc::new(Histogram::default());
         let disk_watch = DiskWatch::default();
         let writer = Writer {
-            dir,
+            dir: dir.clone(),
+            index: log.index.clone(),
             options,
             segments,
             position,
@@ -164,7 +158,7 @@ impl Wal {
         writer.count_bytes();
         let thread = writer.spawn(queue)?;
         let thread = Arc::new(std::sync::Mutex::new(thread));
-        Ok(Self { jobs, bytes, sync_times, disk_watch, thread })
+        Ok(Self { dir: dir.into(), jobs, bytes, sync_times, disk_watch, thread })
     }
 
     /// Queues records. `done` is notified when they are durable, in the order of submission.
@@ -207,6 +201,11 @@ impl Wal {
         self.jobs.send(Message::Write(job)).await.map_err(|_| stopped())?;
         written.await.map_err(|_| stopped())??;
         segments.await.map_err(|_| stopped())
+    }
+
+    /// Reads the entries of `runs` from the segments. Blocks.
+    pub fn read(&self, runs: &[Run]) -> Result<Vec<Entry>, WalError> {
+        reader::read(&self.dir, runs)
     }
 
     /// Bytes of all segments on disk.
@@ -273,6 +272,7 @@ impl Checkpoint {
 #[derive(Debug)]
 struct Writer {
     dir: PathBuf,
+    index: Index,
     options: Options,
     segments: Vec<SegmentInfo>,
     position: Option<Position>,
@@ -415,47 +415,48 @@ impl Writer {
             checkpoint.clear();
         }
         let records = || checkpoint.iter().chain(group.iter().flat_map(|job| &job.records));
-        self.make_room(records().map(record::size).sum())?;
+        let size = records().map(record::size).sum();
+        self.make_room(size)?;
         let position = self.position.as_ref().expect("making room opens a segment");
         let (salt, offset) = (position.salt, position.offset);
         self.buffer.clear();
+        self.buffer.reserve_exact(size);
         let info = self.segments.last_mut().expect("an open segment is listed");
+        let mut spans = Vec::new();
         for record in records() {
+            let start = offset + self.buffer.len();
             record::encode(record, salt, offset, offset, &mut self.buffer);
+            let end = offset + self.buffer.len();
+            spans.push(Span { sequence: info.sequence, salt, start, end });
             if let Record::Entry(entry) = record {
                 info.last_index = info.last_index.max(Some(entry.log_id.index));
             }
             self.checkpoint.observe(record);
         }
-        self.write_buffer()
+        self.write_buffer()?;
+        for (record, at) in records().zip(spans) {
+            self.index.observe(record, at);
+        }
+        Ok(())
     }
 
     /// Writes and syncs the buffer at the current position and moves on.
     fn write_buffer(&mut self) -> io::Result<()> {
         let position = self.position.as_mut().expect("a segment is open");
-        let size = self.buffer.len();
-        let end = position.offset + size;
-        if end > position.written {
-            if size < AHEAD_BYTES {
-                self.buffer.resize(size + AHEAD_BYTES.min(position.length - end), 0);
-            }
-            position.written = position.offset + self.buffer.len();
-        }
-        position.file.write_at(&self.buffer, position.offset as u64)?;
+        position.write(&self.buffer)?;
         if self.options.fsync {
             let began = std::time::Instant::now();
             position.file.sync()?;
             self.sync_times.record(began.elapsed());
         }
-        position.offset = end;
         if let (Some(mark), Some(segment)) = (&mut self.mark, self.segments.last()) {
             mark.set(SyncedPosition {
                 sequence: segment.sequence,
                 salt: position.salt,
-                offset: end,
+                offset: position.offset,
             })?;
         }
-        if self.buffer.capacity() > 2 * GROUP_BYTES {
+        if self.buffer.capacity() > KEPT_BUFFER_BYTES {
             self.buffer = Vec::new();
         }
         Ok(())

@@ -12,6 +12,7 @@ use crate::bolt::{self, BoltError, FileSource, Source};
 use crate::snapshot::error::SnapshotError;
 use crate::snapshot::format::{BLOCK, HASH};
 use crate::snapshot::progress::{OnProgress, Phase, Progress};
+use crate::values::Values;
 
 /// Bytes that are hashed at a time.
 const HASH_PIECE: usize = 1 << 20;
@@ -95,10 +96,11 @@ impl DatabaseFile {
 
     pub(in crate::snapshot) fn import(
         &self,
+        values: &Values,
         on_progress: OnProgress<'_>,
     ) -> Result<Imported, SnapshotError> {
         let source = Watched { source: &self.source, on_progress, done: Default::default() };
-        super::import(&source).map_err(|error| self.error(error))
+        super::import(&source, values).map_err(|error| self.error(error))
     }
 
     pub(in crate::snapshot) fn scan(&self) -> Result<Scan, SnapshotError> {

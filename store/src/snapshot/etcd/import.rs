@@ -11,6 +11,7 @@ use crate::alarm::{Alarm, AlarmKind};
 use crate::bolt::{BoltError, Bucket, Cursor, Reader, Source, Value};
 use crate::mvcc::{Rebuild, Side, State};
 use crate::types::*;
+use crate::values::Values;
 
 /// Errors of an import.
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +35,10 @@ pub(in crate::snapshot) struct Imported {
 
 /// Reads everything. History is kept as far as etcd keeps it: revisions, versions, tombstones since
 /// the compaction, and the compaction itself, an unfinished one taken as done.
-pub(in crate::snapshot) fn import(source: &dyn Source) -> Result<Imported, ImportError> {
+pub(in crate::snapshot) fn import(
+    source: &dyn Source,
+    values: &Values,
+) -> Result<Imported, ImportError> {
     let reader = Reader::open(source)?;
     let mut buckets = Buckets::list(&reader)?;
     let meta = buckets.read(b"meta", MetaBucket::default(), MetaBucket::take)?;
@@ -44,7 +48,7 @@ pub(in crate::snapshot) fn import(source: &dyn Source) -> Result<Imported, Impor
     side.auth.roles = buckets.read(b"authRoles", Default::default(), auth::take_role)?;
     side.auth.users = buckets.read(b"authUsers", Default::default(), auth::take_user)?;
     let members = buckets.read(b"members", Vec::new(), take_member)?;
-    let mut rebuild = Rebuild::new(0, meta.compacted, side);
+    let mut rebuild = Rebuild::new(0, meta.compacted, side).keeping_in(values);
     rebuild = buckets.read(b"lease", rebuild, take_lease)?;
     let keys = KeyBucket {
         rebuild,

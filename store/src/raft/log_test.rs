@@ -1,0 +1,111 @@
+//! Tests of a log whose entries leave memory.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use futures::TryStreamExt;
+use openraft::EntryPayload;
+use openraft::storage::{RaftLogReader, RaftLogStorage};
+use tokio::sync::watch;
+
+use super::log::{LogStore, READ_BYTES};
+use super::types::*;
+use crate::disk::OsDisk;
+use crate::wal::{self, Wal};
+
+const SHARE: usize = 50_000;
+
+/// Opens the log in `dir`. Also returns the number of entries that recovery has left in memory.
+fn open(dir: &Path) -> (LogStore, Wal, usize) {
+    let options = wal::Options {
+        disk: OsDisk::shared(),
+        segment_bytes: 256 << 10,
+        memory_bytes: SHARE,
+        fsync: true,
+        mark: dir.join("wal.synced"),
+        failed: watch::Sender::new(None),
+    };
+    std::fs::create_dir_all(dir.join("wal")).expect("the directory is created");
+    let recovered = wal::recover(&dir.join("wal"), options).expect("the log is readable");
+    let in_memory = recovered.log.entries.len();
+    (LogStore::recovered(recovered.log, recovered.wal.clone()), recovered.wal, in_memory)
+}
+
+/// An entry of 10 kB whose content tells its term and index.
+fn entry(term: u64, index: u64) -> Entry {
+    let command = [term as u8, index as u8].repeat(5000);
+    Entry { log_id: log_id(term, index), payload: EntryPayload::Normal(Proposal(command.into())) }
+}
+
+async fn append(log: &LogStore, entries: &[Entry]) {
+    for entry in entries {
+        log.append_durably(entry.clone()).await.expect("the entry is written");
+    }
+}
+
+/// Reads everything as the state machine does, which lets the entries leave memory.
+async fn apply(log: &mut LogStore) -> std::io::Result<Vec<Entry>> {
+    log.entries_stream(..).await.try_collect().await
+}
+
+#[tokio::test]
+async fn evicted_entries_are_read_back_through_truncations_purges_and_restarts() {
+    let dir = crate::scratch::in_memory();
+    let (mut log, wal, _) = open(dir.path());
+    let mut model: Vec<Entry> = (0..150).map(|index| entry(1 + index / 50, index)).collect();
+    let membership = Membership::from(BTreeMap::from([(7, MemberNode::default())]));
+    model[30].payload = EntryPayload::Membership(membership.clone());
+    append(&log, &model).await;
+    assert!(apply(&mut log).await.expect("it is read") == model);
+
+    // Within a run, and continued once in the same term and then in another.
+    log.truncate_after(Some(log_id(3, 120))).await.expect("it is truncated");
+    assert_eq!(log.last_membership(), (Some(log_id(3, 120)), Some(membership.clone())));
+    model.truncate(121);
+    model.push(Entry { log_id: log_id(3, 121), payload: EntryPayload::Blank });
+    model.extend((122..140).map(|index| entry(4, index)));
+    append(&log, &model[121..]).await;
+    assert!(apply(&mut log).await.expect("it is read") == model);
+    log.purge(log_id(1, 27)).await.expect("it is purged");
+    model.drain(..28);
+    assert!(apply(&mut log).await.expect("it is read") == model);
+    wal.stop().await;
+
+    let (mut log, wal, in_memory) = open(dir.path());
+    assert_eq!(in_memory, 4, "as many as fit into the share");
+    assert!(log.try_get_log_entries(..).await.expect("it is read") == model);
+    assert!(log.try_get_log_entries(33..=35).await.expect("it is read") == model[5..8]);
+    let sent = log.limited_get_log_entries(28, 140).await.expect("it is read");
+    assert!(model.starts_with(&sent));
+    assert!((100..=READ_BYTES / 10_000 + 8).contains(&sent.len()), "{}", sent.len());
+    let ends = log.get_key_log_ids(log_id(1, 28)..=log_id(4, 139)).await.expect("they are known");
+    assert_eq!(ends, [log_id(1, 49), log_id(2, 99), log_id(3, 121), log_id(4, 139)]);
+    assert_eq!(log.last_membership(), (Some(log_id(4, 139)), Some(membership)));
+    assert!(log.may_have_held(&log_id(2, 60)) && !log.may_have_held(&log_id(3, 125)));
+    assert_eq!(log.surplus(50, usize::MAX), Some(89));
+    assert_eq!(log.surplus(500, usize::MAX), None);
+    let by_bytes = log.surplus(500, 500_000).expect("the log is larger");
+    assert!((88..=96).contains(&by_bytes), "{by_bytes}");
+    wal.stop().await;
+}
+
+#[tokio::test]
+async fn only_a_leader_keeps_applied_entries_and_damage_to_the_others_is_named() {
+    let dir = crate::scratch::in_memory();
+    let (mut log, wal, _) = open(dir.path());
+    let model: Vec<Entry> = (0..20).map(|index| entry(1, index)).collect();
+    append(&log, &model).await;
+    log.limited_get_log_entries(0, 1).await.expect("it is read for another member");
+    apply(&mut log).await.expect("it is read");
+    let segment = dir.path().join("wal/0000000000000001.wal");
+    std::fs::write(&segment, vec![1; 256 << 10]).expect("the segment is overwritten");
+    assert!(log.try_get_log_entries(16..).await.expect("they are in memory") == model[16..]);
+    let error = log.try_get_log_entries(15..).await.expect_err("it is not in memory").to_string();
+    assert!(error.contains("0000000000000001.wal at offset"), "{error}");
+
+    log.save_vote(&Vote::new(2, 9)).await.expect("the vote is written");
+    let last: Vec<Entry> = log.entries_stream(19..).await.try_collect().await.expect("in memory");
+    assert!(last == model[19..]);
+    assert!(log.try_get_log_entries(19..).await.is_err(), "a follower keeps no applied entry");
+    wal.stop().await;
+}

@@ -1,0 +1,55 @@
+//! Reads of entries from the segments of an open log.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use super::index::Run;
+use super::record::{self, Header, Place, Record};
+use super::recovery::{WalError, io_error};
+use super::segment;
+use crate::raft::types::Entry;
+
+/// Reads the entries of `runs` and verifies their checksums. Blocks.
+pub(super) fn read(dir: &Path, runs: &[Run]) -> Result<Vec<Entry>, WalError> {
+    let mut entries = Vec::new();
+    let mut bytes = Vec::new();
+    for runs in runs.chunk_by(|one, next| one.span.sequence == next.span.sequence) {
+        let path = segment::path(dir, runs[0].span.sequence);
+        let file = File::open(&path).map_err(io_error("open", &path))?;
+        // Pages ahead of the writer must not be cached in large units: see `Position::write`.
+        base::system::disable_readahead(&file).map_err(io_error("read", &path))?;
+        for run in runs {
+            bytes.resize(run.span.bytes(), 0);
+            let start = run.span.start as u64;
+            file.read_exact_at(&mut bytes, start).map_err(io_error("read", &path))?;
+            decode(run, &bytes, &mut entries).map_err(|offset| WalError::Corrupt {
+                path: path.clone(),
+                offset,
+                reason: "a record has changed since it was written".to_owned(),
+            })?;
+        }
+    }
+    Ok(entries)
+}
+
+/// Appends the entries of `run`, whose span is `bytes`. Fails with the offset of a damaged record.
+fn decode(run: &Run, bytes: &[u8], entries: &mut Vec<Entry>) -> Result<(), usize> {
+    let mut offset = run.span.start;
+    loop {
+        let place = Place { salt: run.span.salt, offset };
+        let rest = bytes.get(offset - run.span.start..).ok_or(offset)?;
+        let header = Header::parse(rest, place).ok_or(offset)?;
+        let body = header.body_in(rest, place).ok_or(offset)?;
+        if let Record::Entry(entry) = record::decode(header.kind, body).ok_or(offset)?
+            && entry.log_id.index >= run.first
+        {
+            let is_last = entry.log_id.index >= run.last;
+            entries.push(entry);
+            if is_last {
+                return Ok(());
+            }
+        }
+        offset += header.size();
+    }
+}
