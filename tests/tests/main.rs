@@ -53,6 +53,7 @@ mod security;
 mod servers;
 mod services;
 mod several_nodes;
+mod small_machines;
 mod streams;
 mod survival;
 mod test_clock;

@@ -97,7 +97,10 @@ fn a_cluster_of_up_grows_to_three_servers_and_outlives_the_first() {
     let server = format!("server --vip={VIP} --tls-san=api.test --node-taints=server:NoSchedule");
     let join = |to| format!("{server} --server={} --token-file=h2/server-token", url(to));
     let first = hosts.node(2, &server);
+    let lease = "-nkube-system get lease kube-scheduler -o jsonpath=<{.spec.leaseDurationSeconds}>";
+    hosts.shows(&url(2), lease, "<120>");
     let (_second, third) = (hosts.node(3, &join(2)), hosts.node(4, &join(3)));
+    hosts.shows(&url(2), lease, "<8>");
     let _agent = hosts.node(5, &format!("agent --server={} --token-file=h3/agent-token", url(2)));
     assert!(
         hosts

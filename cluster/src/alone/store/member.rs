@@ -35,6 +35,9 @@ pub fn run(settings: &Settings, program: ProgramName) -> anyhow::Result<Ended> {
         base::system::lock_memory()
             .context("cannot keep the memory out of swap (--memory-mlock)")?;
     }
+    if let Some(warning) = settings.store.memory_budget.excess(base::memory::limit_bytes()) {
+        tracing::warn!("{warning}");
+    }
     let threads = std::thread::available_parallelism().map_or(1, |count| count.get());
     crate::host::runtime::serve_on(threads.min(MAX_THREADS), serve(settings, program))
 }

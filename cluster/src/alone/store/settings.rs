@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use base::memory::Budget;
 use store::maintenance::{AutoCompaction, LeaseCheckpoints};
 use store::server::{ConnectionLimits, Keepalive, Origins};
 use store::{InitialMember, InitialState};
@@ -263,8 +264,14 @@ fn store_config(
         client_cert_auth: reader.switch("client-cert-auth")?,
         watch_progress_notify_interval: reader.duration("watch-progress-notify-interval")?,
         fsync: !reader.switch("unsafe-no-fsync")?,
+        memory_budget: memory_budget(reader)?,
         ..store::Config::default()
     })
+}
+
+fn memory_budget(reader: &Reader<'_>) -> Result<Budget, SettingsError> {
+    let given = reader.text("memory-budget").map(str::parse::<Budget>).transpose();
+    Ok(given.map_err(|error| reader.invalid("memory-budget", error))?.unwrap_or_default())
 }
 
 fn cluster(reader: &Reader<'_>) -> Result<store::Cluster, SettingsError> {

@@ -48,6 +48,7 @@ fn settings_are_what_was_given() {
         "--election-timeout=2000",
         "--auto-compaction-retention=2",
         "--quota-backend-bytes=-1",
+        "--memory-budget=9MiB",
         "--feature-gates=CompactHashCheck=true,InitialCorruptCheck=true",
         "--experimental-compact-hash-check-time=5s",
         "--grpc-keepalive-interval=0",
@@ -63,6 +64,7 @@ fn settings_are_what_was_given() {
         AutoCompaction::Periodic(Duration::from_secs(2 * 3600))
     );
     assert_eq!(settings.store.maintenance.quota_bytes, -1);
+    assert_eq!(settings.store.memory_budget.bytes(), 9 << 20);
     assert_eq!(settings.store.maintenance.compact_hash_check, Some(Duration::from_secs(5)));
     assert!(settings.store.maintenance.initial_corrupt_check);
     assert_eq!(settings.connection_limits.keepalive, None);

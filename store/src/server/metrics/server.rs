@@ -61,6 +61,7 @@ pub(super) fn write(page: &mut Page, store: &Embedded, meters: &Meters) {
     family.number(&[("server_id", &id)], 1);
     known_peers(page, store);
     storage(page, &measures);
+    store.config.memory_budget.write(page);
     counters(page, store);
     if let Some(times) = &measures.syncs {
         let family = page.family(
