@@ -3,9 +3,8 @@
 import json
 import ssl
 from collections.abc import Iterator
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 
-from lab import Failure
+from lab.api import Client
 
 from .checks import Object
 
@@ -14,14 +13,6 @@ GROUPS = {"deployments": "apps", "daemonsets": "apps", "jobs": "batch", "endpoin
 CLUSTER_WIDE = ("namespaces", "nodes", "persistentvolumes")
 # Seconds for an answer.
 TIMEOUT = 10
-# The errors of a request during a fault.
-ERRORS = (Failure, OSError, HTTPException)
-
-
-class Refusal(Failure):
-    def __init__(self, code: int, text: str) -> None:
-        super().__init__(f"{code}: {text}")
-        self.code = code
 
 
 def path_of(resource: str) -> str:
@@ -29,26 +20,12 @@ def path_of(resource: str) -> str:
     return f"{group}/{resource}" if resource in CLUSTER_WIDE else f"{group}/namespaces/{NAMESPACE}/{resource}"
 
 
-class Api:
-    """Keeps one connection, so it serves one thread."""
-
+class Api(Client):
     def __init__(self, address: str, tls: ssl.SSLContext, timeout: float = TIMEOUT) -> None:
-        self.connection: HTTPConnection = HTTPSConnection(address, 6443, context=tls, timeout=timeout)
-
-    def _send(self, method: str, path: str, body: Object | None) -> HTTPResponse:
-        media = "application/merge-patch+json" if method == "PATCH" else "application/json"
-        self.connection.request(method, path, json.dumps(body) if body else None, {"Content-Type": media})
-        response = self.connection.getresponse()
-        if response.status >= 300:
-            raise Refusal(response.status, f"{method} {path}: {response.read().decode(errors='replace')}")
-        return response
+        super().__init__(address, tls, timeout)
 
     def call(self, method: str, resource: str, rest: str = "", body: Object | None = None) -> Object:
-        try:
-            answer: Object = json.load(self._send(method, path_of(resource) + rest, body))
-        except ERRORS:
-            self.connection.close()
-            raise
+        answer: Object = json.loads(self.send(method, path_of(resource) + rest, body))
         return answer
 
     def items(self, resource: str, selector: str = "") -> list[Object]:
@@ -56,7 +33,7 @@ class Api:
 
     def watch(self, resource: str, query: str) -> Iterator[Object]:
         try:
-            for line in self._send("GET", f"{path_of(resource)}?watch=1&{query}", None):
+            for line in self.open("GET", f"{path_of(resource)}?watch=1&{query}"):
                 if line.endswith(b"\n"):  # A fault can cut the last one off.
                     yield json.loads(line)
         finally:

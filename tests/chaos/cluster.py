@@ -4,8 +4,9 @@ import json
 from pathlib import Path
 
 from lab import NETWORK, Host, Lab, run, tls_of, until
+from lab.api import ERRORS
 
-from .api import ERRORS, Api
+from .api import Api
 from .node import Node
 from .schedule import AGENTS, LEADER, SERVERS
 from .workload import AGENT_LABEL

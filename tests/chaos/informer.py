@@ -7,7 +7,9 @@ import threading
 from collections import Counter
 from collections.abc import Mapping
 
-from .api import ERRORS, TIMEOUT, Api, Refusal
+from lab.api import ERRORS, Refusal
+
+from .api import TIMEOUT, Api
 from .checks import Object, View, key_of, misfits, view_of
 
 SUBJECTS = [

@@ -5,7 +5,7 @@ import threading
 import traceback
 from collections.abc import Callable
 
-from .api import ERRORS
+from lab.api import ERRORS
 
 
 class Loops:

@@ -7,9 +7,8 @@ from pathlib import Path
 
 from lab import Host, Lab, run, until
 from lab.commands import Process
+from lab.disk import Disk, mounts_below
 from lab.namespace import kill_all
-
-from .disk import Disk, mounts_below
 
 CGROUPS = Path("/sys/fs/cgroup")
 

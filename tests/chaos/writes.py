@@ -3,7 +3,9 @@
 import json
 import random
 
-from .api import ERRORS, NAMESPACE, Api, Refusal
+from lab.api import ERRORS, Refusal
+
+from .api import NAMESPACE, Api
 from .checks import Object, Write
 from .node import Node
 

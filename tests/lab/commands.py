@@ -48,10 +48,10 @@ class Process(subprocess.Popen[bytes]):
     def output(self) -> str:
         return self.log.read_text(errors="replace")
 
-    def says(self, pattern: str) -> None:
+    def says(self, pattern: str, pause: float = 0.2) -> None:
         """Waits for the next match in the log."""
         wanted, what = re.compile(pattern.encode()), f"{pattern!r} in {self.log}"
-        found = until(what, lambda: wanted.search(self.log.read_bytes(), self._seen), running=[self])
+        found = until(what, lambda: wanted.search(self.log.read_bytes(), self._seen), running=[self], pause=pause)
         assert found, "`until` returns only what holds"
         self._seen = found.end()
 

@@ -73,10 +73,10 @@ def private_mounts() -> Iterator[None]:
             run("mount", "--make-rprivate", "/")
             yield
         finally:
-            kill_all(_neighbours)
+            kill_all(neighbours)
 
 
-def _neighbours() -> list[str]:
+def neighbours() -> list[str]:
     """The other processes in this thread's mount namespace, which orphans do not leave."""
     found, mounts = [], (OWN / "mnt").readlink()
     for process in Path("/proc").glob("[0-9]*"):

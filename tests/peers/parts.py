@@ -1,16 +1,14 @@
 """The parts of a cluster. `bin/NAME` is a link to the stock program or to Coracle, and both get the same
 command line, after kubeadm's; the kubelets differ in their runtime."""
 
-import hashlib
-import io
 import json
-import platform
-import shutil
-import tarfile
+from collections.abc import Container
 from pathlib import Path
 
-from rig import ADDRESS
+from rig import ADDRESS, Node
 from lab import run
+from lab.api import Client
+from lab.images import installed, save, tar
 
 IMAGE = "localhost/swap:1"
 PODS, SERVICES = "10.244.0.0/16", "10.96.0.0/12"
@@ -20,7 +18,7 @@ STORE_CLIENT = ["--endpoints=https://127.0.0.1:2379", "--cacert=pki/etcd/ca.crt"
                 "--cert=pki/etcd/healthcheck-client.crt", "--key=pki/etcd/healthcheck-client.key"]
 
 
-def delegating(name):
+def delegating(name: str) -> str:
     return (f"--bind-address=127.0.0.1 --leader-elect=true --kubeconfig={name}.conf "
             f"--authentication-kubeconfig={name}.conf --authorization-kubeconfig={name}.conf")
 
@@ -56,6 +54,9 @@ FLAGS = {
 KUBELET = f"""--kubeconfig=kubelet.conf --hostname-override=node --node-ip={ADDRESS} --client-ca-file=pki/ca.crt
     --root-dir=/var/lib/kubelet --cluster-dns={ADDRESS} --cluster-domain=cluster.local --resolv-conf=/var/lib/resolv.conf"""
 
+# Without this, it would create a directory in /usr.
+STOCK_CONTROLLER_MANAGER = "--flex-volume-plugin-dir=/var/lib/volume-plugins"
+
 # These keep it away from the machine's cgroups and kernel settings.
 STOCK_KUBELET = f"""--container-runtime-endpoint=unix://{CONTAINERD} --fail-swap-on=false --cgroups-per-qos=false
     --enforce-node-allocatable= --feature-gates=KubeletInUserNamespace=true --volume-plugin-dir=/var/lib/volume-plugins
@@ -73,7 +74,7 @@ conf_dir = "/var/lib/net.d"
 """
 
 
-def write_pki():
+def write_pki() -> None:
     """kubeadm makes the PKI, and cfssl the API server's certificate for the store."""
     version = run("bin/kubeadm", "version", "-o", "short").strip()  # Without it, kubeadm asks the internet.
     run("bin/kubeadm", "init", "phase", "certs", "all", "--cert-dir=/var/lib/pki", f"--kubernetes-version={version}",
@@ -85,7 +86,7 @@ def write_pki():
     Path("cfssl.crt").write_text(pair["cert"])
 
 
-def write_files(binary):
+def write_files(binary: Path) -> None:
     write_pki()
     run(binary, "certs", "init", "-cert-dir=pki", "-kubeconfig-dir=.", "-node-name=node", f"-apiserver-advertise-address={ADDRESS}")
     for name in ["kube-proxy", "coredns"]:
@@ -94,30 +95,26 @@ def write_files(binary):
         Path(f"{name}.conf").write_text(run(binary, "certs", "kubeconfig", "user", "-cert-dir=pki", *user))
     Path("Corefile").write_text(".:53 {\n  kubernetes cluster.local {\n    kubeconfig coredns.conf\n  }\n}\n")
     Path("resolv.conf").touch()
-    Path("image.tar").write_bytes(image())
+    write_image()
 
 
-def archive(files):
-    with tarfile.open(fileobj=(out := io.BytesIO()), mode="w") as tar:
-        for name, content in files.items():
-            content = content if isinstance(content, bytes) else json.dumps(content).encode()
-            entry = tarfile.TarInfo(name)
-            entry.size, entry.mode = len(content), 0o755
-            tar.addfile(entry, io.BytesIO(content))
-    return out.getvalue()
+def write_image() -> None:
+    """A static busybox, which is containerd's sandbox too."""
+    layer = tar({"busybox": installed("busybox", "busybox-static"), "index.html": b"ahoy"})
+    save(Path("image.tar"), {IMAGE: ([layer], {"Cmd": ["/busybox", "sleep", "3600"]})})
 
 
-def image():
-    """A static busybox, as `docker save` writes it. It is containerd's sandbox too."""
-    layer = archive({"busybox": Path(shutil.which("busybox")).read_bytes(), "index.html": b"ahoy"})
-    config = {"os": "linux", "architecture": "arm64" if platform.machine() == "aarch64" else "amd64",
-              "config": {"Cmd": ["/busybox", "sleep", "3600"]},
-              "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer).hexdigest()}"]}}
-    manifest = [{"Config": "config.json", "RepoTags": [IMAGE], "Layers": ["layer.tar"]}]
-    return archive({"manifest.json": manifest, "config.json": config, "layer.tar": layer})
+def grant_roles(client: Client) -> None:
+    """The roles that kubeadm gives to CoreDNS, and to the API server at the kubelet."""
+    rbac = "/apis/rbac.authorization.k8s.io/v1"
+    names = {"apiGroups": ["", "discovery.k8s.io"], "resources": ["endpointslices", "namespaces", "pods", "services"]}
+    client.create(f"{rbac}/clusterroles", "names", rules=[{**names, "verbs": ["list", "watch"]}])
+    for user, role in [("system:coredns", "names"), ("kube-apiserver-kubelet-client", "system:kubelet-api-admin")]:
+        client.create(f"{rbac}/clusterrolebindings", f"swap:{user}",
+                      roleRef={"kind": "ClusterRole", "name": role}, subjects=[{"kind": "User", "name": user}])
 
 
-def prepare_runtime(host, binary, stock):
+def prepare_runtime(host: Node, binary: Path, stock: Container[str]) -> str:
     """Imports the image, and returns the kubelet's flags."""
     if "kubelet" not in stock:
         Path("kubelet").mkdir(mode=0o700, exist_ok=True)

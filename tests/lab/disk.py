@@ -7,7 +7,7 @@ import os
 import struct
 from pathlib import Path
 
-from lab import run, until
+from .commands import run, until
 
 SIZE = 1 << 30
 BLOCK = 4096

@@ -1,0 +1,159 @@
+"""The two whole clusters of one node: `coracle up`, and the stock parts with kubeadm's command lines."""
+
+import contextlib
+import signal
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+import parts
+from rig import ADDRESS, Api, Node
+
+from lab import Lab, run
+from lab.api import ERRORS, Client
+from lab.commands import Process
+
+from .results import Outcome, Side
+from .setup import Setup, Unavailable
+from .usage import CGROUPS
+
+DEFAULT = "/api/v1/namespaces/default"
+DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
+STOCK_PARTS = [*parts.FLAGS, "kubelet"]
+
+
+class Cluster(ABC):
+    """The files and images of a cluster, ready for its first start."""
+
+    api: Client
+    # The address of its DNS server, and the directory of its store.
+    dns: str
+    store: Path
+
+    def __init__(self, lab: Lab, disk: Path) -> None:
+        self.host = Node(lab, disk)
+        self.started: list[Process] = []
+
+    @abstractmethod
+    def start(self, prefix: Sequence[str] = ()) -> None:
+        """Starts all programs behind the words of `prefix`, and returns when pods can be created."""
+
+    def kill(self) -> None:
+        while self.started:
+            self.started.pop().stop(signal.SIGKILL)
+        self.api.connection.close()
+
+    def await_node(self) -> None:
+        def ready() -> bool:
+            return any(not node["spec"].get("taints") for node in self.api.get("/api/v1/nodes")["items"])
+
+        self.host.until("a ready node", ready)
+
+    def _launch(self, prefix: Sequence[str], program: Path, flags: str) -> Process:
+        self.started.append(self.host.launch("env", *prefix, program, *flags.split(), name=program.name))
+        return self.started[-1]
+
+
+class Coracle(Cluster):
+    dns, store = "10.96.0.10", Path("/var/lib/coracle/store")
+
+    def __init__(self, lab: Lab, disk: Path, binary: Path, flags: str = "--runtime=containers") -> None:
+        super().__init__(lab, disk)
+        self._binary, self._flags, self._data = binary, flags, self.store.parent
+        self._data.mkdir(mode=0o700)
+        parts.write_image()
+        run(binary, "image", "import", f"--data-dir={self._data}", "image.tar")
+        lab.callback(self.host.remove_pods, binary, self._data)
+
+    def start(self, prefix: Sequence[str] = ()) -> None:
+        flags = f"up --data-dir={self._data} --bind-address={ADDRESS} {self._flags}"
+        self._launch(prefix, self._binary, flags).says("ready in", pause=0.005)
+        self.api = Api(self._data / "admin.kubeconfig")
+
+
+class Stock(Cluster):
+    """The parts are processes of the host, where kubeadm would make static pods of most."""
+
+    dns, store = ADDRESS, Path("/var/lib/etcd")
+
+    def __init__(self, lab: Lab, disk: Path, setup: Setup) -> None:
+        programs = setup.need_peers(*STOCK_PARTS, "kubeadm", "containerd", "ctr", "runc", "iptables")
+        if not parts.CNI_PLUGINS:
+            raise Unavailable("there are no CNI plug-ins in /opt/cni/bin or /usr/lib/cni")
+        super().__init__(lab, disk)
+        Path("bin").mkdir()
+        for program in programs:
+            Path("bin", program.name).symlink_to(program)
+        Path("bin/cfssl").symlink_to(setup.coracle)
+        parts.write_files(setup.coracle)
+        lab.callback(_remove_empty, {*_container_groups()})
+        self._flags = {**parts.FLAGS, "kubelet": parts.prepare_runtime(self.host, setup.coracle, STOCK_PARTS)}
+        self._flags["kube-controller-manager"] += f" {parts.STOCK_CONTROLLER_MANAGER}"
+        self.api, self._granted = Api("super-admin.conf"), False
+
+    def start(self, prefix: Sequence[str] = ()) -> None:
+        first = ["etcd", "kube-apiserver"]
+        for name in first:
+            self._launch(prefix, Path("bin", name), self._flags[name])
+        self.host.until("/readyz", lambda: self.api.send("GET", "/readyz"))
+        if not self._granted:
+            parts.grant_roles(self.api)
+            self._granted = True
+        # They would wait longer for the API by their own back-off.
+        for name in STOCK_PARTS:
+            if name not in first:
+                self._launch(prefix, Path("bin", name), self._flags[name])
+        self.host.until("the default account", lambda: self.api.get(f"{DEFAULT}/serviceaccounts/default"))
+
+
+def _container_groups() -> list[Path]:
+    return [*CGROUPS.glob("k8s.io"), *CGROUPS.glob("*/k8s.io")]
+
+
+def _remove_empty(former: set[Path]) -> None:
+    """containerd leaves the parent of its containers' cgroups."""
+    for group in {*_container_groups()} - former:
+        with contextlib.suppress(OSError):  # Another containerd has begun to use it.
+            group.rmdir()
+
+
+# Makes a cluster in a lab, with its files below a directory.
+Make = Callable[[Lab, Path], Cluster]
+
+
+def beside(ours: Callable[[], Side], peer: str, theirs: Callable[[], Side]) -> Outcome:
+    """Runs one side after the other. A peer that cannot run leaves Coracle's figures alone, with the reason."""
+    figures = ours()
+    try:
+        return Outcome.of(figures, theirs(), peer)
+    except (Unavailable, *ERRORS) as reason:
+        outcome = Outcome.of(figures)
+        (outcome.missing if isinstance(reason, Unavailable) else outcome.failures).append(f"{peer}: {reason}")
+        return outcome
+
+
+def beside_stock(setup: Setup, measure: Callable[[Make], Side]) -> Outcome:
+    setup.need("busybox")
+    return beside(
+        lambda: measure(lambda lab, disk: Coracle(lab, disk, setup.coracle)),
+        "stock",
+        lambda: measure(lambda lab, disk: Stock(lab, disk, setup)),
+    )
+
+
+def web_pod() -> dict[str, object]:
+    """The template of a pod that serves a page on port 8080."""
+    container = {"name": "c", "image": parts.IMAGE, "command": ["/busybox", "httpd", "-f", "-p", "8080"]}
+    return {
+        "metadata": {"labels": {"app": "web"}},
+        "spec": {"containers": [container], "terminationGracePeriodSeconds": 1},
+    }
+
+
+def deploy(api: Client, template: dict[str, object], replicas: int) -> None:
+    spec = {"replicas": replicas, "selector": {"matchLabels": {"app": "web"}}, "template": template}
+    api.create(DEPLOYMENTS, "web", spec=spec)
+
+
+def ready_replicas(api: Client) -> int:
+    return int(api.get(f"{DEPLOYMENTS}/web")["status"].get("readyReplicas", 0))

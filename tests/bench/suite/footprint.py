@@ -1,0 +1,185 @@
+"""Rows on the cost of a whole cluster: its start, its rest, a pod, large updates, and memory after churn."""
+
+import base64
+import random
+import socket
+import statistics
+import time
+from pathlib import Path
+
+from lab import Lab, run, until
+from lab.api import Client
+from lab.disk import Disk
+
+from . import usage
+from .clusters import DEFAULT, DEPLOYMENTS, Cluster, Coracle, Make, beside_stock, deploy, ready_replicas, web_pod
+from .results import Outcome, Side
+from .setup import Setup, Unavailable, ensure, private_copy
+
+STARTS = 3
+# Seconds. Work that a start or a burst has left behind ends within the first, and the kernel writes dirty pages.
+SETTLE, IDLE_WINDOW = 15, 60
+SECRETS, PODS, UPDATES, HOLLOW_PODS = 10_000, 10, 113, 5_000
+# History goes with the second compaction after a write, and they are five minutes apart.
+LONG_AFTER = 11 * 60
+# Seconds for an answer in the lab. A packet that comes before the rules of its Service gets none.
+PROBE_TIMEOUT = 0.05
+
+
+def noise(size: int, seed: int = 0) -> str:
+    """Text in base64 that compresses no further than its encoding."""
+    return base64.b64encode(random.Random(seed).randbytes(size * 3 // 4)).decode()
+
+
+def _address_of(name: str, server: str) -> str:
+    question = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
+    with socket.socket(type=socket.SOCK_DGRAM) as udp:
+        udp.settimeout(PROBE_TIMEOUT)
+        udp.sendto(b"\0\0\1\0\0\1\0\0\0\0\0\0" + question + b"\0\0\1\0\1", (server, 53))
+        answer = udp.recv(512)
+    if answer[6:8] != b"\0\1":
+        raise LookupError(f"{name} has no address")
+    return socket.inet_ntoa(answer[-4:])
+
+
+def _page(cluster: Cluster) -> str:
+    address = _address_of("web.default.svc.cluster.local", cluster.dns)
+    return Client(address, None, PROBE_TIMEOUT, port=80).send("GET", "/index.html")
+
+
+def first_answer(setup: Setup) -> Outcome:
+    def once(make: Make) -> list[float]:
+        with Lab() as lab:
+            cluster = make(lab, lab.work)
+            began = time.monotonic()
+            cluster.start()
+            usable = time.monotonic() - began
+            ports = [{"port": 80, "targetPort": 8080}]
+            cluster.api.create(f"{DEFAULT}/services", "web", spec={"selector": {"app": "web"}, "ports": ports})
+            deploy(cluster.api, web_pod(), 1)
+            cluster.host.until("a page by the Service's name", lambda: _page(cluster))
+            return [usable, time.monotonic() - began, usage.processor_seconds(usage.lab_processes())]
+
+    def measure(make: Make) -> Side:
+        names = ["start to an API that takes pods", "start to a pod that answers by name", "processor time until then"]
+        runs = [once(make) for _ in range(setup.count(STARTS))]
+        return {(name, "s"): statistics.median(times) for name, *times in zip(names, *runs, strict=True)}
+
+    return beside_stock(setup, measure)
+
+
+def _at_rest(setup: Setup, disk: Path, state: str) -> Side:
+    setup.wait(SETTLE)
+    run("sync", "--file-system", disk)
+    pids = usage.lab_processes()
+
+    def counters() -> list[float]:
+        return [usage.processor_seconds(pids), usage.bytes_written(pids), usage.device_bytes_written(disk)]
+
+    before = counters()
+    setup.wait(IDLE_WINDOW)
+    run("sync", "--file-system", disk)
+    processor, written, device = ((b - a) / setup.seconds(IDLE_WINDOW) for a, b in zip(before, counters(), strict=True))
+    return {
+        (f"{state}: memory", "MiB"): usage.memory(pids),
+        (f"{state}: own memory", "MiB"): usage.own_memory(pids),
+        (f"{state}: processor", "% of a core"): processor * 100,
+        (f"{state}: writes of the processes", "kB/s"): written / 1000,
+        (f"{state}: writes to the device", "kB/s"): device / 1000,
+    }
+
+
+def idle(setup: Setup) -> Outcome:
+    def measure(make: Make) -> Side:
+        with Lab() as lab:
+            # A file system of its own, whose device sees no other writes.
+            disk = Disk(lab.work / "disk")
+            disk.mount()
+            cluster = make(lab, disk.path)
+            cluster.start()
+            cluster.await_node()
+            empty = _at_rest(setup, disk.path, "empty")
+            for number in range(secrets := setup.count(SECRETS)):
+                cluster.api.create(f"{DEFAULT}/secrets", f"s{number}", data={"key": noise(1024, number)})
+            return empty | _at_rest(setup, disk.path, f"{secrets:,} Secrets")
+
+    setup.need("mkfs.ext4")
+    if not Path("/dev/loop-control").exists():
+        raise Unavailable("the kernel has no loop devices")
+    return beside_stock(setup, measure)
+
+
+def pod_overhead(setup: Setup) -> Outcome:
+    def measure(make: Make) -> Side:
+        with Lab() as lab:
+            cluster, pods = make(lab, lab.work), setup.count(PODS, 2)
+            cluster.start()
+            cluster.await_node()
+            setup.wait(SETTLE)
+            node = usage.lab_processes()
+            deploy(cluster.api, web_pod(), pods)
+            until("the pods", lambda: ready_replicas(cluster.api) == pods)
+            setup.wait(SETTLE)
+            added = [pid for pid in usage.lab_processes() - node if not usage.runs(pid, "httpd")]
+            return {
+                ("processes of a pod beside its container", ""): len(added) / pods,
+                ("their memory", "MiB"): usage.memory(added) / pods,
+                ("their own memory", "MiB"): usage.own_memory(added) / pods,
+            }
+
+    return beside_stock(setup, measure)
+
+
+def large_updates(setup: Setup) -> Outcome:
+    def measure(make: Make) -> Side:
+        with Lab() as lab:
+            cluster, updates, size = make(lab, lab.work), setup.count(UPDATES), 1_000_000
+            cluster.start()
+            cluster.await_node()
+            cluster.api.create(f"{DEFAULT}/configmaps", "large")
+            setup.wait(SETTLE)
+            pids = usage.lab_processes()
+            memory, files, written = usage.memory(pids), usage.disk_bytes(cluster.store), usage.bytes_written(pids)
+            most = files
+            for number in range(updates):
+                body = {"metadata": {"name": "large"}, "data": {"text": noise(size, number)}}
+                cluster.api.send("PUT", f"{DEFAULT}/configmaps/large", body)
+                most = max(most, usage.disk_bytes(cluster.store))
+            for _ in range(SETTLE * 10):
+                setup.wait(0.1)
+                most = max(most, usage.disk_bytes(cluster.store))
+            return {
+                ("memory before", "MiB"): memory,
+                (f"memory after {updates} updates of 1 MB", "MiB"): usage.memory(pids),
+                ("own memory after them", "MiB"): usage.own_memory(pids),
+                ("peak of RSS", "MiB"): usage.peak_memory(pids),
+                ("files of the store before", "MB"): files / 1e6,
+                ("files of the store after", "MB"): usage.disk_bytes(cluster.store) / 1e6,
+                ("files of the store at most", "MB"): most / 1e6,
+                ("writes of the processes", "MB"): (usage.bytes_written(pids) - written) / 1e6,
+            }
+
+    return beside_stock(setup, measure)
+
+
+def after_churn(setup: Setup) -> Outcome:
+    setup.need("busybox")
+    with Lab() as lab:
+        binary, pods = private_copy(setup.coracle, lab.work / "bin"), setup.count(HOLLOW_PODS)
+        cluster = Coracle(lab, lab.work, binary, f"--runtime=hollow --nodes={setup.count(100)}")
+        cluster.start()
+        setup.wait(SETTLE)
+        pids, api = usage.lab_processes(), cluster.api
+        figures: Side = {("own memory before", "MiB"): usage.own_memory(pids)}
+        deploy(api, web_pod(), pods)
+        until("the pods", lambda: ready_replicas(api) == pods)
+        figures[f"with {pods:,} simulated pods", "MiB"] = usage.own_memory(pids)
+        api.send("DELETE", f"{DEPLOYMENTS}/web")
+        until("the end of the pods", lambda: not api.get(f"{DEFAULT}/pods?limit=1")["items"])
+        figures["when they are gone", "MiB"] = usage.own_memory(pids)
+        setup.resting()
+        for earlier, later in [(0, 60), (60, LONG_AFTER)]:
+            setup.wait(later - earlier)
+            figures[f"{setup.seconds(later):,.0f} s later", "MiB"] = usage.own_memory(pids)
+        ensure(cluster.started[0].poll() is None, "the cluster has ended")
+        return Outcome.of(figures)

@@ -1,0 +1,238 @@
+"""The small end: three servers under a cap each, with real pods, churn, and a server killed every few minutes.
+
+The third server is never killed, because a restart would hide a slow leak.
+"""
+
+import contextlib
+import itertools
+import random
+import signal
+import statistics
+import sys
+import time
+from collections import defaultdict
+from dataclasses import dataclass
+
+from lab import Failure, Host, Lab, tls_of, until
+from lab.api import ERRORS, Client
+from lab.commands import Process
+
+from . import usage
+from .clusters import DEFAULT, deploy, ready_replicas
+from .footprint import noise
+from .results import Outcome, Side
+from .setup import Setup, private_copy
+
+CAP_MIB, PODS = 256, 30
+MAPS, MAP_BYTES = 200, 4096
+# Seconds between two writes, replacements of a pod, samples and kills, and for which a killed server stays away.
+WRITE_INTERVAL, POD_INTERVAL, SAMPLE_INTERVAL, KILL_INTERVAL, DOWN_TIME = 0.1, 10, 10, 180, 10
+# A short run has at least this many samples and kills.
+MIN_SAMPLES, MIN_KILLS = 40, 4
+REQUEST_TIMEOUT = 5
+GROWTH_ALLOWED = 0.1
+CHART_POINTS = 120
+
+
+@dataclass(frozen=True)
+class Gauge:
+    name: str
+    unit: str
+    # Growth up to this amount is noise, even where it is more than GROWTH_ALLOWED.
+    slack: float
+
+    def levels(self, samples: list[float]) -> tuple[float, float]:
+        """The level of the third quarter of a run, and that of the last."""
+        half, last = len(samples) // 2, len(samples) * 3 // 4
+        if self is DISK:  # It rises until each snapshot, which may be rarer than a quarter, so peaks are compared.
+            return max(samples[:last]), max(samples[last:])
+        return statistics.median(samples[half:last]), statistics.median(samples[last:])
+
+    def is_flat(self, samples: list[float]) -> bool:
+        earlier, later = self.levels(samples)
+        return later - earlier <= max(self.slack, earlier * GROWTH_ALLOWED)
+
+
+MEMORY, DESCRIPTORS, DISK = Gauge("own memory", "MiB", 2), Gauge("descriptors", "", 5), Gauge("disk", "MB", 2)
+
+
+class Server(Host):
+    process: Process
+
+    def __init__(self, lab: Lab, setup: Setup, number: int, first: "Server | None") -> None:
+        super().__init__(lab, f"s{number}", 1 + number)
+        self.binary, self.data = private_copy(setup.coracle, lab.work / f"bin{number}"), lab.work / self.name
+        self.cap = usage.Cap(lab, CAP_MIB)
+        self._flags = ["--runtime=containers", f"--node-name={self.name}", f"--data-dir={self.data}"]
+        if first:
+            self._flags += [f"--server=https://{first.address}:6443", f"--token-file={first.data}/server-token"]
+        self.samples: dict[Gauge, list[float]] = defaultdict(list)
+        lab.callback(self.remove_pods, self.binary, self.data)
+        self.start()
+        self.process.says("ready in")
+
+    def start(self) -> None:
+        self.process = self.launch("env", *self.cap.prefix, self.binary, "server", *self._flags)
+
+    def sample(self) -> None:
+        """The memory is that of all under the cap: the server, and the shims of its pods."""
+        self.samples[MEMORY].append(usage.own_memory(self.cap.processes()))
+        self.samples[DESCRIPTORS].append(usage.descriptors(str(self.process.pid)))
+        self.samples[DISK].append(usage.disk_bytes(self.data) / 1e6)
+
+
+class Ledger:
+    """Rewrites ConfigMaps in turn, and first reads each to find the last write that was acknowledged."""
+
+    def __init__(self, api: Client, maps: int) -> None:
+        self._acknowledged, self._numbers = [0] * maps, itertools.count(1)
+        self.writes = self.errors = 0
+        self.lost: list[str] = []
+        for key in range(maps):
+            api.create(f"{DEFAULT}/configmaps", f"m{key}", data={"number": "0"})
+
+    def _check(self, api: Client, key: int) -> dict[str, str]:
+        found = api.get(f"{DEFAULT}/configmaps/m{key}")
+        if int(found["data"]["number"]) < self._acknowledged[key]:
+            self.lost.append(
+                f"m{key} has write {found['data']['number']} after {self._acknowledged[key]} was acknowledged"
+            )
+        return {name: found["metadata"][name] for name in ("name", "resourceVersion")}
+
+    def write(self, api: Client) -> None:
+        number = next(self._numbers)
+        key = number % len(self._acknowledged)
+        try:
+            # With the version, a write that has timed out cannot take effect after a later one.
+            body = {
+                "metadata": self._check(api, key),
+                "data": {"number": str(number), "text": noise(MAP_BYTES, number)},
+            }
+            api.send("PUT", f"{DEFAULT}/configmaps/m{key}", body)
+        except ERRORS:
+            self.errors += 1
+        else:
+            self._acknowledged[key] = number
+            self.writes += 1
+
+    def check_all(self, api: Client) -> None:
+        for key in range(len(self._acknowledged)):
+            self._check(api, key)
+
+
+class Timer:
+    def __init__(self, interval: float) -> None:
+        self._interval, self._next = interval, time.monotonic() + interval
+
+    def is_due(self) -> bool:
+        if due := time.monotonic() >= self._next:
+            self._next += self._interval
+        return due
+
+
+class Soak:
+    def __init__(self, lab: Lab, setup: Setup) -> None:
+        Host(lab, "local", 1, local=True)
+        first = Server(lab, setup, 1, None)
+        self.servers = [first, Server(lab, setup, 2, first), Server(lab, setup, 3, first)]
+        kubeconfig = lab.work / "kubeconfig"
+        kubeconfig.write_text(first.run(first.binary, "server", "kubeconfig", f"--data-dir={first.data}"))
+        self._apis = {server: Client(server.address, tls_of(kubeconfig), REQUEST_TIMEOUT) for server in self.servers}
+        self._api, self._pods, self._dice = self._apis[self.servers[-1]], setup.count(PODS, 3), random.Random(0)
+        spec = {"containers": [{"name": "c", "image": "coracle/hello:1"}], "terminationGracePeriodSeconds": 1}
+        deploy(self._api, {"metadata": {"labels": {"app": "web"}}, "spec": spec}, self._pods)
+        self.await_pods()
+        self.ledger = Ledger(self._api, MAPS)
+        self.minutes: list[float] = []
+        self.kills = self.replaced = 0
+
+    def await_pods(self) -> None:
+        running = [server.process for server in self.servers]
+        until(f"{self._pods} ready pods", lambda: ready_replicas(self._api) == self._pods, running=running)
+
+    def _replace_pod(self) -> None:
+        with contextlib.suppress(*ERRORS):  # The next one is soon.
+            pod = self._dice.choice(self._api.get(f"{DEFAULT}/pods")["items"])
+            self._api.send("DELETE", f"{DEFAULT}/pods/{pod['metadata']['name']}")
+            self.replaced += 1
+
+    def _churn(self, seconds: float, servers: list[Server]) -> None:
+        end = time.monotonic() + seconds
+        while time.monotonic() < end:
+            time.sleep(WRITE_INTERVAL)
+            self.ledger.write(self._apis[self._dice.choice(servers)])
+            if self._pod_timer.is_due():
+                self._replace_pod()
+            for server in servers:
+                if server.process.poll() is not None:
+                    raise Failure(f"{server.name} has ended by itself:\n{server.process.output()[-1000:]}")
+            if self._sample_timer.is_due() and servers == self.servers:
+                self.minutes.append((time.monotonic() - self._began) / 60)
+                for server in servers:
+                    server.sample()
+
+    def run(self, seconds: float) -> None:
+        self._began = time.monotonic()
+        self._pod_timer, self._sample_timer = Timer(POD_INTERVAL), Timer(min(SAMPLE_INTERVAL, seconds / MIN_SAMPLES))
+        rounds = max(MIN_KILLS, round(seconds / KILL_INTERVAL))
+        down = min(DOWN_TIME, seconds / rounds / 4)
+        half = (seconds / rounds - down) / 2
+        for victim in itertools.islice(itertools.cycle(self.servers[:-1]), rounds):
+            self._churn(half, self.servers)
+            victim.process.stop(signal.SIGKILL)
+            self.kills += 1
+            self._churn(down, [server for server in self.servers if server is not victim])
+            victim.start()
+            self._churn(half, self.servers)
+            latest = (
+                f"{one.name} {' '.join(f'{row[-1]:.0f}' for row in one.samples.values())}" for one in self.servers
+            )
+            print(
+                f"minute {self.minutes[-1]:.0f}: MiB, descriptors, MB: {'; '.join(latest)}", file=sys.stderr, flush=True
+            )
+        self.await_pods()
+        for api in self._apis.values():
+            until("a server's answer", lambda: api.send("GET", "/readyz"))  # noqa: B023
+            self.ledger.check_all(api)
+
+    def outcome(self) -> Outcome:
+        out_of_memory = sum(server.cap.kills() for server in self.servers)
+        figures: Side = {
+            ("length", "min"): round((time.monotonic() - self._began) / 60),
+            ("servers killed", ""): self.kills,
+            ("pods replaced", ""): self.replaced,
+            ("writes acknowledged", ""): self.ledger.writes,
+            ("writes without an acknowledgement", ""): self.ledger.errors,
+            ("acknowledged writes lost", ""): len(self.ledger.lost),
+            ("processes killed for memory", ""): out_of_memory,
+        }
+        failures = self.ledger.lost[:10] + [f"{out_of_memory} processes were killed for memory"] * bool(out_of_memory)
+        if self.ledger.errors > self.ledger.writes:
+            failures.append("most writes were not acknowledged")
+        series = {}
+        for gauge, server in itertools.product((MEMORY, DESCRIPTORS, DISK), self.servers):
+            if len(samples := server.samples[gauge]) < 4:
+                continue
+            earlier, later = gauge.levels(samples)
+            figures[f"{gauge.name} of {server.name}, third and last quarter", gauge.unit] = (
+                f"{earlier:.0f}; {later:.0f}"
+            )
+            if not gauge.is_flat(samples):
+                failures.append(f"{gauge.name} of {server.name} is not flat: from {earlier:.1f} to {later:.1f}")
+            points = [[round(minute, 2), round(value, 1)] for minute, value in zip(self.minutes, samples, strict=True)]
+            series[f"{gauge.name}/{server.name}"] = points[:: -(-len(points) // CHART_POINTS)]
+        outcome = Outcome.of(figures)
+        outcome.failures, outcome.series = failures, series
+        return outcome
+
+
+def small_servers(setup: Setup) -> Outcome:
+    with Lab() as lab:
+        soak, failures = Soak(lab, setup), []
+        try:
+            soak.run(setup.minutes * 60)
+        except ERRORS as error:
+            failures.append(str(error))
+        outcome = soak.outcome()
+        outcome.failures += failures
+        return outcome
