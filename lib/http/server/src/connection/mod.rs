@@ -18,6 +18,7 @@
 mod corked;
 mod preface;
 mod task;
+mod wakes;
 
 pub(super) use corked::Corked;
 pub(super) use preface::PrefaceStream;

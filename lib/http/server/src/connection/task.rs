@@ -14,6 +14,7 @@ use tokio::io::AsyncWrite;
 use tower::BoxError;
 
 use super::Corked;
+use super::wakes::Wakes;
 use crate::limits::Execution;
 
 type Request = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -66,13 +67,14 @@ pub(crate) struct ConnectionTask<C, S> {
     arrived: Requests,
     running: FuturesUnordered<Request>,
     socket: Corked<S>,
+    wakes: Arc<Wakes>,
 }
 
 impl<C, S> ConnectionTask<C, S> {
     /// `connection` writes to `socket` and adds its requests to `requests`.
     pub(crate) fn new(connection: C, requests: Requests, socket: Corked<S>) -> Self {
         let (connection, running) = (Box::pin(connection), FuturesUnordered::new());
-        Self { connection, arrived: requests, running, socket }
+        Self { connection, arrived: requests, running, socket, wakes: Arc::default() }
     }
 }
 
@@ -86,6 +88,19 @@ where
     /// Takes no more requests, and ends after those that run.
     pub(crate) fn finish(&mut self) {
         self.connection.as_mut().graceful_shutdown();
+    }
+
+    /// Runs requests and writes their responses.
+    fn poll_once(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
+        let outcome = self.poll_rounds(context);
+        if outcome.is_ready() {
+            return outcome; // The connection has shut its socket down.
+        }
+        match self.socket.poll_uncork(context) {
+            Poll::Ready(Err(error)) => Poll::Ready(Err(Box::<io::Error>::new(error))),
+            // If the socket is full it wakes this task when it is writable.
+            Poll::Ready(Ok(())) | Poll::Pending => Poll::Pending,
+        }
     }
 
     /// Reads and runs requests until all are pending.
@@ -116,15 +131,6 @@ where
     type Output = Outcome;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Outcome> {
-        let this = &mut *self;
-        let outcome = this.poll_rounds(context);
-        if outcome.is_ready() {
-            return outcome; // The connection has shut its socket down.
-        }
-        match this.socket.poll_uncork(context) {
-            Poll::Ready(Err(error)) => Poll::Ready(Err(Box::<io::Error>::new(error))),
-            // If the socket is full it wakes this task when it is writable.
-            Poll::Ready(Ok(())) | Poll::Pending => Poll::Pending,
-        }
+        Arc::clone(&self.wakes).poll(context, |context| self.poll_once(context))
     }
 }
