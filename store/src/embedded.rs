@@ -4,6 +4,7 @@
 //! [`leadership`] tracks the leader, [`fast_failover`] replaces a leader whose process has ended,
 //! [`leases`] forwards lease requests to the leader, and [`tasks`] holds the background tasks.
 
+mod batches;
 mod contact;
 mod fast_failover;
 mod leadership;

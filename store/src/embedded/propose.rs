@@ -18,10 +18,10 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::vote::RaftLeaderId;
-use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::{Embedded, Leadership};
@@ -139,13 +139,12 @@ impl Embedded {
                 }
             }
             let outcome = async {
-                let outcome = if leads {
-                    self.write_in(term, encoded.clone()).await
-                } else {
-                    Ok(self.forwarder.send(leader, term, encoded.clone()))
-                };
-                match outcome {
-                    Ok(outcome) => outcome.await.unwrap_or(Outcome::Unknown),
+                if !leads {
+                    let outcome = self.forwarder.send(leader, term, encoded.clone());
+                    return outcome.await.unwrap_or(Outcome::Unknown);
+                }
+                match self.write_in(term, encoded.clone()).await {
+                    Ok(outcome) => outcome.await,
                     Err(_) => Outcome::Unknown,
                 }
             };
@@ -169,26 +168,23 @@ impl Embedded {
         }
     }
 
-    /// Proposes on this member, if it still leads in `term` when Raft handles the request. A
-    /// dropped channel means [`Outcome::Unknown`].
+    /// Proposes on this member, if it still leads in `term` when Raft handles the request. Returns
+    /// once the request is queued, with the wait for its outcome.
     pub(crate) async fn write_in(
         &self,
         term: u64,
         encoded: Bytes,
-    ) -> Result<oneshot::Receiver<Outcome>, Error> {
+    ) -> Result<BoxFuture<'static, Outcome>, Error> {
         let leader = LeaderId::new(term, 0).to_committed();
         let (responder, written) = ProgressResponder::complete_only();
         let write = self.raft.write(Proposal(encoded)).with_leader(leader).responder(responder);
         write.await.map_err(|_| Error::Stopped)?;
-        let (sender, outcome) = oneshot::channel();
-        tokio::spawn(async move {
-            let outcome = match written.await {
+        Ok(Box::pin(async move {
+            match written.await {
                 Ok(Err(ClientWriteError::ForwardToLeader(_))) => Outcome::Refused,
                 Ok(Ok(_) | Err(_)) | Err(_) => Outcome::Unknown,
-            };
-            let _ = sender.send(outcome);
-        });
-        Ok(outcome)
+            }
+        }))
     }
 
     /// Waits until this member has applied an entry of a later term.

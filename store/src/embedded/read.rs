@@ -3,51 +3,45 @@
 //! ReadIndex: the leader confirms its leadership with a quorum and returns its commit index; a
 //! member that has applied up to there has every write acknowledged before. Rounds are shared:
 //! readers that arrive during one round wait for the next, so a thousand readers cost as much as
-//! one.
+//! one. A follower tells its own term when it asks, and so is one of the quorum: of three voters,
+//! the leader need not ask another.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use openraft::ReadPolicy;
-use openraft::errors::RaftError;
+use openraft::storage::RaftLogReader;
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use super::batches::Batches;
+use super::leases::Renewer;
 use super::{Embedded, Leadership};
 use crate::Error;
 use crate::membership::Refusal;
 use crate::peer::wire::expect_answer;
+use crate::peer::{Confirmer, Mandate};
 
 /// Time after which an unanswered ReadIndex request is repeated, as in etcd.
 const RETRY: Duration = Duration::from_millis(500);
 /// Pause after a round that failed immediately.
 const FAILED_PAUSE: Duration = Duration::from_millis(20);
 
-/// ReadIndex rounds. The task runs only while there are readers to answer.
-#[derive(Debug, Default)]
-pub(super) struct Rounds(Mutex<Waiting>);
-
-#[derive(Debug, Default)]
-struct Waiting {
-    under_way: bool,
-    /// Readers that wait for the next round. Bounded by the requests in flight.
-    next: Vec<Reader>,
+/// Requests that share rounds between the members.
+#[derive(Default)]
+pub(super) struct Rounds {
+    readers: Batches<Reader>,
+    pub(super) renewers: Batches<Renewer>,
+    /// Never contended: only the task that answers the readers takes it.
+    confirmer: tokio::sync::Mutex<Confirmer>,
 }
 
-#[derive(Debug)]
 struct Reader {
     /// True for a request of another member, which only the leader may answer.
     for_another: bool,
     answer: oneshot::Sender<Result<u64, Error>>,
-}
-
-impl Rounds {
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.0.lock().expect("no code panics while it holds the rounds")
-    }
 }
 
 impl Embedded {
@@ -83,8 +77,20 @@ impl Embedded {
         }
     }
 
+    /// The index that the readers of member `caller` must have applied. Its vote was of `term` after
+    /// they arrived; 0 is unknown. Fails if this member does not lead.
+    pub(crate) async fn read_index_for(&self, caller: u64, term: u64) -> Result<u64, Error> {
+        if let Some(mandate) = self.mandate().await?
+            && term == mandate.term()
+            && mandate.is_quorum(&[caller])
+        {
+            return Ok(mandate.committed);
+        }
+        self.read_index_for_another().await
+    }
+
     /// The index that a linearizable reader must have applied. Fails if this member does not lead.
-    pub(crate) async fn read_index_for_another(&self) -> Result<u64, Error> {
+    async fn read_index_for_another(&self) -> Result<u64, Error> {
         if !self.is_leader() {
             return Err(Refusal::NotLeader.into());
         }
@@ -118,12 +124,7 @@ impl Embedded {
 
     async fn read_index(&self, for_another: bool) -> Result<u64, Error> {
         let (answer, index) = oneshot::channel();
-        let begins = {
-            let mut waiting = self.rounds.lock();
-            waiting.next.push(Reader { for_another, answer });
-            !std::mem::replace(&mut waiting.under_way, true)
-        };
-        if begins {
+        if self.rounds.readers.push(Reader { for_another, answer }) {
             let store = self.this.upgrade().ok_or(Error::Stopped)?;
             tokio::spawn(store.answer_rounds());
         }
@@ -131,15 +132,7 @@ impl Embedded {
     }
 
     async fn answer_rounds(self: Arc<Self>) {
-        loop {
-            let readers = {
-                let mut waiting = self.rounds.lock();
-                if waiting.next.is_empty() {
-                    waiting.under_way = false;
-                    return;
-                }
-                std::mem::take(&mut waiting.next)
-            };
+        while let Some(readers) = self.rounds.readers.take() {
             self.answer_round(readers).await;
         }
     }
@@ -177,17 +170,29 @@ impl Embedded {
             return Err(Error::NoLeader);
         };
         if leads {
-            return match self.raft.get_read_log_id(ReadPolicy::ReadIndex).await {
-                Ok((read, _)) => Ok(read.log_id().index),
-                Err(RaftError::APIError(_)) => Err(Error::NoLeader),
-                Err(RaftError::Fatal(_)) if self.stop.is_cancelled() => Err(Error::Stopped),
-                Err(RaftError::Fatal(fatal)) => Err(self.fail(fatal.to_string())),
-            };
+            let mandate = self.mandate().await?.ok_or(Error::NoLeader)?;
+            let mut confirmer = self.rounds.confirmer.lock().await;
+            let confirmed = confirmer.confirm(&self.links, &mandate, &self.config.cluster).await;
+            return confirmed.then_some(mandate.committed).ok_or(Error::NoLeader);
         }
-        let question = Question::ReadIndex(pb::ReadIndex {});
+        let mut log = self.log.clone();
+        let vote = log.read_vote().await.map_err(|error| self.fail(error.to_string()))?;
+        let term = vote.map_or(0, |vote| vote.leader_id.term);
+        let question = Question::ReadIndex(pb::ReadIndex { term });
         let answer = self.links.ask(leader, question, RETRY).await;
         let answer = answer.and_then(|answer| expect_answer!(answer, ReadIndex));
         answer.map(|answer| answer.index).map_err(|_| Error::NoLeader)
+    }
+
+    /// This member's claim to lead, from Raft's core. Its metrics would not do: another member may
+    /// acknowledge a write before they show its commit.
+    async fn mandate(&self) -> Result<Option<Mandate>, Error> {
+        let me = self.published.identity.member_id;
+        match self.raft.with_raft_state(move |state| Mandate::of(state, me)).await {
+            Ok(mandate) => Ok(mandate),
+            Err(_) if self.stop.is_cancelled() => Err(Error::Stopped),
+            Err(fatal) => Err(self.fail(fatal.to_string())),
+        }
     }
 
     /// The other members' hashes of their keys at `revision`; `None` for a member that does not

@@ -96,17 +96,19 @@ impl Embedded {
     /// Starts the task that reports a failure of Raft's core, also without writes.
     pub(super) fn start_failure_watch(self: &Arc<Self>) {
         let store = Arc::downgrade(self);
-        let wait = self.raft.wait(None);
+        let metrics = self.raft.metrics();
+        // These end with the core, and unlike all metrics do not wake this task for each request.
+        let mut changes = self.raft.server_metrics();
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
-            let failed = wait.metrics(|metrics| metrics.running_state.is_err(), "failure");
-            let outcome = tokio::select! {
-                () = stop.cancelled() => return,
-                outcome = failed => outcome,
-            };
-            if let (Ok(metrics), Some(store)) = (outcome, store.upgrade())
-                && let Err(fatal) = metrics.running_state
-            {
+            loop {
+                tokio::select! {
+                    () = stop.cancelled() => return,
+                    changed = changes.changed() => if changed.is_err() { break },
+                }
+            }
+            let running = metrics.borrow_watched().running_state.clone();
+            if let (Err(fatal), Some(store)) = (running, store.upgrade()) {
                 drop(store.fail(fatal.to_string()));
             }
         });
@@ -230,7 +232,7 @@ impl Embedded {
         let me = self.published.identity.member_id;
         for id in membership.nodes().map(|(id, _)| *id).filter(|id| *id != me) {
             // Only a refusal matters here, not the answer.
-            let question = Question::ReadIndex(pb::ReadIndex {});
+            let question = Question::ReadIndex(pb::ReadIndex::default());
             let _ = self.links.ask(id, question, PUBLISH_PAUSE).await;
         }
     }

@@ -159,7 +159,7 @@ impl Lessor {
     }
 
     /// One attempt of [`Lessor::renew`]; `None` for an expired lease that is not revoked yet.
-    fn try_renew(&self, id: i64, ttl: i64) -> Option<Renewal> {
+    pub(super) fn try_renew(&self, id: i64, ttl: i64) -> Option<Renewal> {
         let mut inner = self.lock();
         if !inner.leads {
             return Some(Renewal::NotLeading);

@@ -24,6 +24,25 @@ impl Embedded {
         }
     }
 
+    /// Like [`Embedded::renew_as_leader`] for several leases, but waits for none of them: the answer
+    /// is -1 for a lease that has expired or has a checkpoint.
+    pub(crate) async fn renew_batch_as_leader(&self, ids: &[i64]) -> Result<Vec<i64>, Error> {
+        self.confirm_leadership().await?;
+        Ok(ids.iter().map(|id| self.renew_at_once(*id).unwrap_or(-1)).collect())
+    }
+
+    fn renew_at_once(&self, id: i64) -> Option<i64> {
+        let Some((ttl, remaining_ttl)) = self.lease_times(id) else { return Some(0) };
+        if remaining_ttl > 0 {
+            return None;
+        }
+        match self.published.lessor.try_renew(id, ttl)? {
+            Renewal::Renewed => Some(ttl),
+            Renewal::Gone => Some(0),
+            Renewal::NotLeading => None,
+        }
+    }
+
     /// A lease's TTL, and the remaining TTL of its last checkpoint.
     fn lease_times(&self, id: i64) -> Option<(i64, i64)> {
         let state = self.published.state.load();

@@ -68,6 +68,7 @@ fn question(message: &[u8]) {
         Some(
             Question::ReadIndex(_)
             | Question::LeaseRenew(_)
+            | Question::LeaseBatch(_)
             | Question::LeaseRemaining(_)
             | Question::HashKv(_)
             | Question::ChangeMembers(_)

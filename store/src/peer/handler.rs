@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use futures::StreamExt;
+use futures::future::ready;
 use futures::stream::BoxStream;
 use prost::Message as _;
 use store_proto::peer as pb;
@@ -15,7 +16,7 @@ use tonic::Status;
 use super::forward::Outcome;
 use super::identity::{CallerIdentity, LocalIdentity, put_voters, says_removed};
 use super::network::Responses;
-use super::{pieces, wire};
+use super::{appends, pieces, wire};
 use crate::Error;
 use crate::raft::types::TypeConfig;
 use crate::{Embedded, Store};
@@ -26,7 +27,7 @@ pub struct PeerHandler {
     store: Weak<Embedded>,
 }
 
-fn stopped(_: impl std::fmt::Display) -> Status {
+pub(super) fn stopped(_: impl std::fmt::Display) -> Status {
     Status::from(Error::Stopped)
 }
 
@@ -79,19 +80,14 @@ impl PeerHandler {
         let store = self.authorize(&caller)?;
         let (received, sent) =
             (store.links.traffic.with(caller.from), store.links.traffic.with(caller.from));
-        let requests = requests.inspect(move |request| {
-            if let Ok(request) = request {
-                received.received(request);
-            }
-        });
-        // Ends at the first malformed request, and when the member stops.
-        let requests = requests.map(|request| request.and_then(wire::take_append).ok());
-        let requests = requests.take_while(|request| futures::future::ready(request.is_some()));
-        let requests = requests.filter_map(futures::future::ready);
-        let requests = requests.take_until(store.stopping().cancelled_owned());
+        // Ends when the stream breaks, and when the member stops.
+        let requests = requests.take_while(|request| ready(request.is_ok()));
+        let requests = requests.filter_map(|request| ready(request.ok()));
+        let requests = requests.inspect(move |request| received.received(request));
+        let requests = requests.take_until(store.stopping().cancelled_owned()).boxed();
         let stream_guard = store.contact().register_stream(caller.from);
-        let responses = store.raft.stream_append(requests).map(move |outcome| {
-            let outcome = outcome.map_err(stopped)?;
+        let responses = appends::outcomes(self.store.clone(), requests).map(move |outcome| {
+            let outcome = outcome?;
             if outcome.is_ok() {
                 stream_guard.record_append();
             }
@@ -156,13 +152,17 @@ impl PeerHandler {
                 Answer::HandOver(wire::put_handover_answer(&response.map_err(stopped)?))
             }
             Question::Forward(forward) => Answer::Forward(propose(&store, forward).await?),
-            Question::ReadIndex(pb::ReadIndex {}) => {
-                let index = store.read_index_for_another().await?;
+            Question::ReadIndex(pb::ReadIndex { term }) => {
+                let index = store.read_index_for(caller.from, term).await?;
                 Answer::ReadIndex(pb::ReadIndexAnswer { index })
             }
             Question::LeaseRenew(pb::LeaseRenew { id }) => {
                 let ttl = store.renew_as_leader(id).await?;
                 Answer::Lease(pb::LeaseAnswer { ttl })
+            }
+            Question::LeaseBatch(pb::LeaseBatch { ids }) => {
+                let ttls = store.renew_batch_as_leader(&ids).await?;
+                Answer::LeaseBatch(pb::LeaseBatchAnswer { ttls })
             }
             Question::LeaseRemaining(pb::LeaseRemaining { id }) => {
                 let ttl = store.lease_remaining_here(id).await?;
@@ -221,7 +221,7 @@ async fn propose(store: &Embedded, forward: pb::Forward) -> Result<pb::ForwardAn
     }
     let mut refused = Vec::new();
     for (at, outcome) in outcomes.into_iter().enumerate() {
-        if let Ok(Outcome::Refused) = outcome.await {
+        if outcome.await == Outcome::Refused {
             refused.push(at as u32);
         }
     }

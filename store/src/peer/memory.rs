@@ -1,13 +1,14 @@
-//! An in-memory peer network for tests. Members can be partitioned.
+//! An in-memory peer network for tests. Members can be partitioned, and messages are counted.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use futures::StreamExt;
 use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
 use store_proto::peer as pb;
+use store_proto::peer::question::Question;
 use tokio::sync::watch;
 use tonic::Status;
 
@@ -27,11 +28,70 @@ struct Members {
     cut: BTreeSet<String>,
     /// Counts partitions, so that open calls break.
     cuts: watch::Sender<u64>,
+    counts: Counts,
+    /// True if members get only what the first release knows of each message.
+    first_release: bool,
+}
+
+/// Messages between all members.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Counts {
+    /// Entries and heartbeats.
+    pub appends: usize,
+    pub confirmations: usize,
+    pub notices: usize,
+    /// Responses to any of those.
+    pub responses: usize,
+    pub questions: usize,
+}
+
+impl Members {
+    fn pass_request(&mut self, mut request: pb::AppendRequest) -> pb::AppendRequest {
+        if self.first_release {
+            (request.is_confirmation, request.is_notice) = (false, false);
+        }
+        match (request.is_confirmation, request.is_notice) {
+            (true, _) => self.counts.confirmations += 1,
+            (false, true) => self.counts.notices += 1,
+            (false, false) => self.counts.appends += 1,
+        }
+        request
+    }
+
+    fn pass_response(&mut self, mut response: pb::AppendResponse) -> pb::AppendResponse {
+        self.counts.responses += 1;
+        response.takes_notices &= !self.first_release;
+        response
+    }
+
+    fn pass_question(&mut self, question: pb::Question) -> pb::Question {
+        self.counts.questions += 1;
+        let question = match question.question {
+            Some(Question::LeaseBatch(_)) if self.first_release => None,
+            Some(Question::ReadIndex(_)) if self.first_release => {
+                Some(Question::ReadIndex(pb::ReadIndex::default()))
+            }
+            question => question,
+        };
+        pb::Question { question }
+    }
 }
 
 impl Memory {
     fn lock(&self) -> MutexGuard<'_, Members> {
         self.0.lock().expect("no code panics while it holds the members")
+    }
+
+    /// A network on which members understand each other as those of the first release would.
+    pub fn of_first_release() -> Self {
+        let memory = Self::default();
+        memory.lock().first_release = true;
+        memory
+    }
+
+    /// The messages since the last call.
+    pub fn take_counts(&self) -> Counts {
+        std::mem::take(&mut self.lock().counts)
     }
 
     /// Registers `store` at `url`.
@@ -133,8 +193,12 @@ impl Peer for MemoryPeer {
         caller: CallerIdentity,
         requests: BoxStream<'static, pb::AppendRequest>,
     ) -> Result<Responses, Status> {
-        let requests = requests.take_until(self.broken()).map(Ok).boxed();
+        let (there, back) = (self.memory.clone(), self.memory.clone());
+        let requests = requests.take_until(self.broken());
+        let requests = requests.map(move |request| there.lock().pass_request(request));
+        let requests = requests.map(Ok).boxed();
         let responses = self.connect().await?.append(caller, requests)?;
+        let responses = responses.map_ok(move |response| back.lock().pass_response(response));
         let end = futures::stream::once(async { Err(Status::unavailable("the line broke")) });
         Ok(responses.take_until(self.broken()).chain(end).boxed())
     }
@@ -158,6 +222,7 @@ impl Peer for MemoryPeer {
         question: pb::Question,
     ) -> Result<pb::Answer, Status> {
         let answering = self.connect().await?;
+        let question = self.memory.lock().pass_question(question);
         tokio::select! {
             answer = answering.ask(caller, question) => answer,
             () = self.broken() => Err(Status::unavailable("the line broke")),

@@ -12,12 +12,14 @@
 //! questions. Rejected: one RPC method per question, which repeats each of them in the client, the
 //! service, and every transport that a test brings.
 
+mod appends;
 #[cfg(test)]
 mod callers_test;
 #[cfg(test)]
 mod chaos_test;
 #[cfg(test)]
 mod cluster_test;
+mod confirm;
 #[cfg(test)]
 mod conformance_test;
 mod connector;
@@ -37,6 +39,8 @@ mod members_test;
 pub(crate) mod memory;
 mod network;
 mod pieces;
+#[cfg(test)]
+mod rounds_test;
 mod service;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -44,6 +48,7 @@ mod traffic;
 mod versions;
 pub(crate) mod wire;
 
+pub(crate) use confirm::{Confirmer, Mandate};
 pub(crate) use connector::Connector;
 pub(crate) use forward::{Forwarder, Outcome};
 pub(crate) use grpc::Sockets;

@@ -91,8 +91,12 @@ impl Peer for Counted {
         let (traffic, left) = (Arc::clone(&self.traffic), Arc::clone(&heartbeats));
         let requests = requests.inspect(move |request| {
             traffic.sent(request);
-            let at = request.entries.is_empty().then(Instant::now);
-            left.lock().expect(POISON).push_back(at);
+            if request.is_notice {
+                return;
+            }
+            // The response to a confirmation may lie unread for long.
+            let is_heartbeat = request.entries.is_empty() && !request.is_confirmation;
+            left.lock().expect(POISON).push_back(is_heartbeat.then(Instant::now));
         });
         let responses = self.peer.append(caller, requests.boxed()).await.inspect_err(|_| {
             self.traffic.failures.fetch_add(1, Ordering::Relaxed);

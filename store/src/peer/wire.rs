@@ -85,6 +85,8 @@ pub(crate) fn put_append(request: AppendEntriesRequest<TypeConfig>) -> pb::Appen
         previous: request.prev_log_id.as_ref().map(put_log_id),
         entries: request.entries.into_iter().map(put_entry).collect(),
         commit: request.leader_commit.as_ref().map(put_log_id),
+        is_confirmation: false,
+        is_notice: false,
     }
 }
 
@@ -106,7 +108,7 @@ pub(crate) fn put_appended(result: StreamAppendResult<TypeConfig>) -> pb::Append
         Err(StreamAppendError::Conflict(at)) => Outcome::Conflict(put_log_id(&at)),
         Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(put_vote(&vote)),
     };
-    pb::AppendResponse { outcome: Some(outcome) }
+    pb::AppendResponse { outcome: Some(outcome), takes_notices: true }
 }
 
 pub(crate) fn take_appended(
@@ -255,6 +257,6 @@ mod tests {
             let back = take_appended(put_appended(outcome.clone())).expect("the message is whole");
             assert_eq!(back, outcome);
         }
-        assert!(take_appended(pb::AppendResponse { outcome: None }).is_err());
+        assert!(take_appended(pb::AppendResponse::default()).is_err());
     }
 }

@@ -3,6 +3,9 @@
 //! Appends go through a session: one gRPC stream per purpose (replication, heartbeats) and member,
 //! kept between calls, because openraft opens a new logical stream for every single heartbeat. A
 //! session with unread answers is dropped, since the next call could not tell them from its own.
+//!
+//! openraft follows each commit with an append without entries. That is sent as a notice, which gets
+//! no answer: the next answer covers it, and a heartbeat repeats one that is lost.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -35,6 +38,8 @@ use crate::snapshot::Image;
 /// Appends in flight to one member. Each has at most [`super::log::READ_BYTES`], so this bounds the
 /// leader's memory for a slow member.
 const WINDOW: usize = 64;
+/// Commit notices that may wait to be sent, beside the appends.
+const NOTICES: usize = 64;
 
 /// Shortest and longest pause before retrying an unreachable member.
 const BACKOFF_FIRST: Duration = Duration::from_millis(50);
@@ -117,7 +122,7 @@ impl Client {
 
     async fn open(&self) -> Result<Session, Failure> {
         let link = self.links.to(self.target, &self.urls);
-        let (requests, receiver) = mpsc::channel(WINDOW);
+        let (requests, receiver) = mpsc::channel(WINDOW + NOTICES);
         let opening = link.peer.append(link.caller, ReceiverStream::new(receiver).boxed());
         match tokio::time::timeout(self.timeout, opening).await {
             Ok(Ok(responses)) => Ok(Session { requests, responses: Mutex::new(responses) }),
@@ -140,6 +145,9 @@ struct Exchange<'s, S> {
     ended: bool,
     /// Send times of the requests in flight.
     sent: VecDeque<Instant>,
+    /// True once an answer in this call has said so. So a heartbeat or a probe, which is the only
+    /// request of its call, is never a notice.
+    takes_notices: bool,
 }
 
 impl<S> Exchange<'_, S>
@@ -148,7 +156,7 @@ where
 {
     /// The next answer, `None` when all requests are answered.
     async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, Failure>> {
-        loop {
+        while !(self.ended && self.sent.is_empty()) {
             let deadline = self.sent.front().map(|sent| *sent + self.client.timeout);
             let waiting = async {
                 match deadline {
@@ -160,34 +168,40 @@ where
             let responses = responses.expect("nobody locks it, so nobody panics meanwhile");
             tokio::select! {
                 biased;
-                response = responses.next(), if !self.sent.is_empty() => {
+                response = responses.next(), if !self.sent.is_empty() || self.takes_notices => {
                     self.sent.pop_front();
                     return Some(self.answer(response));
                 }
                 request = self.input.next(), if !self.ended && self.sent.len() < WINDOW => {
-                    let Some(request) = request else {
-                        self.ended = true;
-                        continue;
-                    };
-                    self.sent.push_back(Instant::now());
-                    // The channel has room for all requests in flight, so this fails only if the
-                    // stream broke, and then the answers tell why.
-                    let _ = self.session.requests.try_send(wire::put_append(request));
+                    match request {
+                        Some(request) => self.send(wire::put_append(request)),
+                        None => self.ended = true,
+                    }
                 }
-                () = waiting, if !self.sent.is_empty() => {
-                    return Some(Err(self.client.timeout(RPCTypes::AppendEntries)));
-                }
-                else => return None,
+                () = waiting => return Some(Err(self.client.timeout(RPCTypes::AppendEntries))),
             }
         }
+        None
+    }
+
+    fn send(&mut self, mut request: pb::AppendRequest) {
+        let has_room = self.session.requests.capacity() > WINDOW;
+        request.is_notice = self.takes_notices && request.entries.is_empty() && has_room;
+        if !request.is_notice {
+            self.sent.push_back(Instant::now());
+        }
+        // The channel has room for all requests in flight, so this fails only if the stream broke,
+        // and then the answers tell why.
+        let _ = self.session.requests.try_send(request);
     }
 
     fn answer(
-        &self,
+        &mut self,
         response: Option<Result<pb::AppendResponse, Status>>,
     ) -> Result<StreamAppendResult<TypeConfig>, Failure> {
         let ended = || Status::unavailable("the member ended the stream of appends");
         let response = response.unwrap_or_else(|| Err(ended()));
+        self.takes_notices = response.as_ref().is_ok_and(|response| response.takes_notices);
         let response = response.and_then(wire::take_appended);
         let outcome = response.map_err(|status| self.client.failure(&status))?;
         self.client.links.note_answer(self.client.target);
@@ -229,8 +243,14 @@ impl RaftNetworkV2<TypeConfig> for Client {
                 Some(session) => session,
                 None => self.open().await?,
             };
-            let exchange =
-                Exchange { client: self, session, input, ended: false, sent: VecDeque::new() };
+            let exchange = Exchange {
+                client: self,
+                session,
+                input,
+                ended: false,
+                sent: VecDeque::new(),
+                takes_notices: false,
+            };
             let answers = futures::stream::unfold(Some(exchange), |exchange| async move {
                 let mut exchange = exchange?;
                 match exchange.next().await {

@@ -50,6 +50,12 @@ pub struct AppendRequest {
     pub entries: ::prost::alloc::vec::Vec<Entry>,
     #[prost(message, optional, tag = "4")]
     pub commit: ::core::option::Option<LogId>,
+    /// Asks only whether the member has voted in no later term. Earlier releases take it for a heartbeat.
+    #[prost(bool, tag = "5")]
+    pub is_confirmation: bool,
+    /// Only tells `commit`, and gets no response. For members whose responses have `takes_notices`.
+    #[prost(bool, tag = "6")]
+    pub is_notice: bool,
 }
 /// The log agrees up to here; without `at` it agrees at its very beginning.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -59,6 +65,8 @@ pub struct Matched {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AppendResponse {
+    #[prost(bool, tag = "4")]
+    pub takes_notices: bool,
     #[prost(oneof = "append_response::Outcome", tags = "1, 2, 3")]
     pub outcome: ::core::option::Option<append_response::Outcome>,
 }
@@ -157,7 +165,11 @@ pub struct ForwardAnswer {
     pub refused: ::prost::alloc::vec::Vec<u32>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ReadIndex {}
+pub struct ReadIndex {
+    /// The term of the caller's vote since its readers arrived; 0 if it does not tell.
+    #[prost(uint64, tag = "1")]
+    pub term: u64,
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadIndexAnswer {
     /// A member that has applied this index has applied everything acknowledged before the request.
@@ -179,6 +191,17 @@ pub struct LeaseAnswer {
     /// Seconds; for an unknown lease 0 after a renewal and -1 otherwise.
     #[prost(int64, tag = "1")]
     pub ttl: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseBatch {
+    #[prost(int64, repeated, tag = "1")]
+    pub ids: ::prost::alloc::vec::Vec<i64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LeaseBatchAnswer {
+    /// Seconds, for each id; 0 for an unknown lease, and -1 for one that needs a `LeaseRenew` of its own.
+    #[prost(int64, repeated, tag = "1")]
+    pub ttls: ::prost::alloc::vec::Vec<i64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HashKv {
@@ -281,7 +304,10 @@ pub struct Removed {
 pub struct Done {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Question {
-    #[prost(oneof = "question::Question", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(
+        oneof = "question::Question",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12"
+    )]
     pub question: ::core::option::Option<question::Question>,
 }
 /// Nested message and enum types in `Question`.
@@ -310,11 +336,13 @@ pub mod question {
         Members(super::Members),
         #[prost(message, tag = "11")]
         Removed(super::Removed),
+        #[prost(message, tag = "12")]
+        LeaseBatch(super::LeaseBatch),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Answer {
-    #[prost(oneof = "answer::Answer", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "answer::Answer", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
     pub answer: ::core::option::Option<answer::Answer>,
 }
 /// Nested message and enum types in `Answer`.
@@ -339,6 +367,8 @@ pub mod answer {
         Members(super::MembersAnswer),
         #[prost(message, tag = "9")]
         Done(super::Done),
+        #[prost(message, tag = "10")]
+        LeaseBatch(super::LeaseBatchAnswer),
     }
 }
 /// Generated client implementations.
@@ -435,8 +465,8 @@ pub mod peer_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Replication and heartbeats. Each request gets one response, in order; requests do not wait for
-        /// responses. The stream ends after a response other than `matched`.
+        /// Replication and heartbeats. Each request but a notice gets one response, in order; requests do not
+        /// wait for responses. The stream ends after a response other than `matched`.
         pub async fn append(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::AppendRequest>,
@@ -520,8 +550,8 @@ pub mod peer_server {
             >
             + std::marker::Send
             + 'static;
-        /// Replication and heartbeats. Each request gets one response, in order; requests do not wait for
-        /// responses. The stream ends after a response other than `matched`.
+        /// Replication and heartbeats. Each request but a notice gets one response, in order; requests do not
+        /// wait for responses. The stream ends after a response other than `matched`.
         async fn append(
             &self,
             request: tonic::Request<tonic::Streaming<super::AppendRequest>>,
