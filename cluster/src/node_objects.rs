@@ -11,8 +11,8 @@ pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()
     unless_gone(rest::delete(admin, &format!("/api/v1/nodes/{name}"), &at_once).await)?;
     let bound = ListParams::default().fields(&format!("spec.nodeName={name}"));
     for pod in Api::<Pod>::all(admin.clone()).list(&bound).await?.items {
-        let [namespace, name] =
-            [pod.metadata.namespace, pod.metadata.name].map(Option::unwrap_or_default);
+        let [namespace, name] = [&pod.metadata.namespace, &pod.metadata.name]
+            .map(|it| it.as_deref().unwrap_or_default());
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
         unless_gone(rest::delete(admin, &path, &at_once).await)?;
     }

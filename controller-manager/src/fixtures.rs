@@ -24,7 +24,7 @@ pub fn meta(name: &str) -> ObjectMeta {
 
 /// A Pod in `default`, labelled `app: web`.
 pub fn pod(name: &str) -> Pod {
-    Pod { metadata: meta(name), ..Pod::default() }
+    Pod { metadata: meta(name).into(), ..Pod::default() }
 }
 
 pub fn on_node(mut pod: Pod, node: &str) -> Pod {
@@ -48,7 +48,7 @@ pub fn terminating(mut pod: Pod) -> Pod {
 }
 
 pub fn ready_at(mut pod: Pod, second: i64) -> Pod {
-    pod.status.conditions = vec![PodCondition {
+    *pod.status.conditions = vec![PodCondition {
         type_: "Ready".to_owned(),
         status: "True".to_owned(),
         last_transition_time: Some(stamp(at(second))),

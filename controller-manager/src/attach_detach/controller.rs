@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::cache::Term;
 use client::light::csi::{Attachment, Driver};
 use client::light::{Claim, Node, Pod, Volume};
 use client::{Delta, ObjectKey};
@@ -14,7 +15,7 @@ use super::objects::{Attached, NodeVolumes};
 use super::plan::{Facts, Health, Phase, Step, plan};
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Memory, Reconciler, Requeue, Session, earliest};
+use crate::kit::{Controller, Memory, Reconciler, Requeue, Session, earliest, versions};
 use crate::objects::{Light, PodExt};
 
 /// Annotation of the nodes whose kubelets leave attaching to this controller.
@@ -24,45 +25,69 @@ const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 /// Runs until cancelled.
 pub async fn run(context: Context) {
     let controller = Controller::new(&context, AttachDetach::default())
-        .watches::<Pod>(|delta, api| {
-            let pod = delta.object();
-            for volume in &pod.spec.volumes {
-                if let Some(claim) =
-                    api.cache::<Claim>().find(pod.namespace(), &volume.claim_name(pod.name()))
-                {
-                    api.queue("", &claim.spec.volume_name);
-                }
-            }
-        })
+        .watches::<Pod>(|delta, api| queue_of_pod(api, delta.object()))
         .watches::<Claim>(|delta, api| api.queue("", &delta.object().spec.volume_name))
         .watches::<Attachment>(|delta, api| api.queue("", delta.object().volume()))
-        .watches(queue_all::<Driver>(|old, new| {
-            old.spec.attach_required != new.spec.attach_required
-        }))
-        .watches(queue_all::<Node>(|old, new| health(old) != health(new)))
-        .watches(queue_all::<NodeVolumes>(|old, new| is_managed(old) != is_managed(new)))
-        .watches(queue_listed);
+        .watches::<Driver>(|delta, api| {
+            if changes(delta, |driver| driver.spec.attach_required) {
+                api.queue_all(AttachDetach::concerns);
+            }
+        })
+        .watches::<Node>(|delta, api| {
+            if changes(delta, health) {
+                queue_of_node(api, delta.object().name());
+            }
+        })
+        .watches::<NodeVolumes>(|delta, api| {
+            if changes(delta, is_managed) {
+                queue_of_node(api, delta.object().name());
+            }
+            if changes(delta, |node| node.status.clone()) {
+                versions(delta).for_each(|node| queue_listed(api, node));
+            }
+        });
     controller.run().await;
 }
 
-fn queue_all<K>(differs: fn(&K, &K) -> bool) -> impl Fn(&Delta<K>, &Session) {
-    move |delta, api| {
-        if !matches!(delta, Delta::Updated { old, new } if !differs(old, new)) {
-            api.queue_all(AttachDetach::concerns);
+/// False for an update that leaves this aspect as it was.
+fn changes<K, T: PartialEq>(delta: &Delta<K>, aspect: impl Fn(&K) -> T) -> bool {
+    !matches!(delta, Delta::Updated { old, new } if aspect(&**old) == aspect(&**new))
+}
+
+fn queue_of_pod(api: &Session, pod: &Pod) {
+    for volume in &pod.spec.volumes {
+        let name = volume.claim_name(pod.name());
+        if let Some(claim) = api.cache::<Claim>().find(pod.namespace(), &name) {
+            api.queue("", &claim.spec.volume_name);
         }
     }
 }
 
-/// Queues the volumes that a node's lists had before they changed.
-fn queue_listed(delta: &Delta<NodeVolumes>, api: &Session) {
-    if let Delta::Updated { old, new } = delta
-        && old.status != new.status
-    {
-        api.queue_all(|volume| {
-            let name = unique_name(volume);
-            old.status.volumes_in_use.contains(&name) || is_listed(old, &name)
-        });
+/// Queues the volumes that are wanted on a node, attached to it or listed by it.
+fn queue_of_node(api: &Session, node: &str) {
+    api.pods_on(node).iter().for_each(|pod| queue_of_pod(api, pod));
+    let by_node = |attachment: &Attachment| vec![Term::of(attachment.node())];
+    for attachment in api.cache::<Attachment>().with(by_node, Term::of(node)) {
+        api.queue("", attachment.volume());
     }
+    if let Some(node) = api.cache::<NodeVolumes>().find("", node) {
+        queue_listed(api, &node);
+    }
+}
+
+fn queue_listed(api: &Session, node: &NodeVolumes) {
+    let attached = node.status.volumes_attached.iter().map(|one| &one.name);
+    for name in attached.chain(&node.status.volumes_in_use) {
+        api.queue_with::<Volume>(by_unique_name, Term::of(name));
+    }
+}
+
+fn by_unique_name(volume: &Volume) -> Vec<Term> {
+    vec![Term::of(unique_name(volume))]
+}
+
+fn by_listed(node: &NodeVolumes) -> Vec<Term> {
+    node.status.volumes_attached.iter().map(|one| Term::of(&one.name)).collect()
 }
 
 #[derive(Default)]
@@ -112,13 +137,14 @@ struct Usage<'a> {
 
 impl<'a> Usage<'a> {
     fn read(api: &'a Session, volume: &'a Volume) -> Self {
-        let mut aliases = api.cache::<Volume>().list();
+        let mut aliases = api.cache::<Volume>().with(by_unique_name, Term::of(unique_name(volume)));
         aliases.retain(|other| other.spec.csi == volume.spec.csi);
-        let mut attachments = api.cache::<Attachment>().list();
-        attachments.retain(|one| {
-            aliases.iter().any(|alias| alias.name() == one.volume())
-                && one.name() == attachment_name(volume, one.node())
-        });
+        let by_volume = |attachment: &Attachment| vec![Term::of(attachment.volume())];
+        let mut attachments = Vec::<Arc<Attachment>>::new();
+        for alias in &aliases {
+            attachments.extend(api.cache::<Attachment>().with(by_volume, Term::of(alias.name())));
+        }
+        attachments.retain(|one| one.name() == attachment_name(volume, one.node()));
         let attachments = attachments.into_iter().map(|one| (one.node().to_owned(), one)).collect();
         let driver = api.cache::<Driver>().find("", source(volume).0);
         let mut pods = BTreeMap::<_, Vec<_>>::new();
@@ -134,11 +160,8 @@ impl<'a> Usage<'a> {
     }
 
     fn nodes(&self) -> BTreeSet<String> {
-        let nodes = self.api.cache::<NodeVolumes>().list();
-        let listing = nodes
-            .iter()
-            .filter(|node| is_listed(node, &self.name))
-            .map(|node| node.name().to_owned());
+        let nodes = self.api.cache::<NodeVolumes>().with(by_listed, Term::of(&self.name));
+        let listing = nodes.iter().map(|node| node.name().to_owned());
         listing.chain(self.pods.keys().chain(self.attachments.keys()).cloned()).collect()
     }
 
@@ -228,11 +251,8 @@ fn users(api: &Session, volume: &Volume) -> Vec<Arc<Pod>> {
     let claim = claim
         .filter(|claim| claim.spec.volume_name == volume.name() && volume.is_reserved_for(claim));
     let Some(claim) = claim else { return Vec::new() };
-    let mut pods = api.cache::<Pod>().list_namespace(claim.namespace());
-    pods.retain(|pod| {
-        !pod.is_finished()
-            && pod.spec.volumes.iter().any(|one| one.claim_name(pod.name()) == claim.name())
-    });
+    let mut pods = api.pods_with_claim(claim.namespace(), claim.name());
+    pods.retain(|pod| !pod.is_finished());
     pods
 }
 

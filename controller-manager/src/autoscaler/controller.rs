@@ -256,8 +256,7 @@ impl Round<'_> {
         let selector = LabelSelector::parse(text).ok().filter(|selector| !selector.is_everything());
         self.selectors.set(self.hpa, selector.clone());
         let selector = selector.ok_or(Failure::InvalidSelector)?;
-        let mut pods = self.api.cache::<Pod>().list_namespace(self.hpa.namespace());
-        pods.retain(|pod| selector.matches(|key| pod.label(key)));
+        let pods = self.api.cache::<Pod>().selected(self.hpa.namespace(), &selector);
         let overlaps =
             |selector: LabelSelector| pods.iter().any(|pod| selector.matches(|key| pod.label(key)));
         let mut rivals = self.api.cache::<Autoscaler>().list_namespace(self.hpa.namespace());

@@ -169,7 +169,7 @@ mod tests {
     fn propose(entry: Value, samples: &[f64]) -> i64 {
         let pods = ["0", "1", "2"].map(|name| {
             let mut pod = ready_at(with_phase(pod(name), "Running"), 0);
-            pod.spec.containers = vec![Default::default()];
+            *pod.spec.containers = vec![Default::default()];
             pod.spec.containers[0].resources.requests = [("memory", "1")].into_iter().collect();
             Arc::new(pod)
         });

@@ -38,10 +38,9 @@ pub async fn run(context: Context, signing: Option<Signing>) {
             settle(&settled, delta, api);
             // A request for a serving certificate stays pending until its Node exists.
             let user = format!("system:node:{}", delta.object().name());
-            api.queue_all(|csr: &SigningRequest| {
-                csr.spec.username == user
-                    && csr.spec.signer_name == KUBELET_SERVING
-                    && csr.is_open()
+            let open = api.cache::<SigningRequest>().matching(SigningRequest::is_open);
+            api.queue_among(open, |csr| {
+                csr.spec.username == user && csr.spec.signer_name == KUBELET_SERVING
             });
         })
         .run()

@@ -13,7 +13,7 @@ use super::placement::Placement;
 use super::plan::State;
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Memory, Reconciler, Requeue, Session};
+use crate::kit::{Controller, Memory, Reconciler, Requeue, Session, pace};
 use crate::objects::{Light, Phase, PodExt};
 use crate::replicaset::next_availability;
 use crate::revision::{History, REVISION_LABEL, Revision};
@@ -88,6 +88,7 @@ impl Reconciler for DaemonSets {
             api.delete(&*revision).await?;
         }
         created.and(deleted)?;
+        pace(nodes.len()).await;
         Ok(next_availability(&pods, set.spec.min_ready_seconds, now))
     }
 

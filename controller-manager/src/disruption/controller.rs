@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client::cache::Term;
 use client::light::Pod;
 use objects::selector::LabelSelector;
 
@@ -11,7 +12,7 @@ use super::scale;
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::owner::controller_of;
-use crate::kit::{Controller, Reconciler, Requeue, Session, versions};
+use crate::kit::{Controller, Reconciler, Requeue, Session, pace, versions};
 use crate::objects::{Light, ReplicaSet};
 
 /// Interval of attempts while a scale cannot be read.
@@ -20,10 +21,10 @@ const RETRY: Duration = Duration::from_secs(30);
 pub async fn run(context: Context) {
     Controller::new(&context, Budgets)
         .watches::<Pod>(|delta, api| {
-            api.queue_in(delta.object().namespace(), |budget| {
-                let selector = selector(budget);
-                versions(delta).any(|pod| selector.matches(|key| pod.label(key)))
-            });
+            for pod in versions(delta) {
+                let selects = |budget: &Budget| selector(budget).matches(|key| pod.label(key));
+                api.queue_selecting(by_selector, pod, selects);
+            }
         })
         .reads::<ReplicaSet>()
         .run()
@@ -35,6 +36,10 @@ fn selector(budget: &Budget) -> LabelSelector {
         .unwrap_or_else(|_| LabelSelector::nothing())
 }
 
+fn by_selector(budget: &Budget) -> Vec<Term> {
+    Term::selector(budget.namespace(), &Term::required(budget.namespace(), &selector(budget)))
+}
+
 struct Budgets;
 
 impl Reconciler for Budgets {
@@ -43,9 +48,7 @@ impl Reconciler for Budgets {
     const SOURCE: &'static str = "controllermanager";
 
     async fn reconcile(&self, api: &Session, budget: &Budget) -> Result<Requeue> {
-        let (mut pods, selector) =
-            (api.cache::<Pod>().list_namespace(budget.namespace()), selector(budget));
-        pods.retain(|pod| selector.matches(|key| pod.label(key)));
+        let pods = api.cache::<Pod>().selected(budget.namespace(), &selector(budget));
         if pods.is_empty() {
             api.normal(budget, "NoPods", "No matching pods found");
         }
@@ -64,6 +67,7 @@ impl Reconciler for Budgets {
             let message = format!("Evicted under the budget {}, but not deleted", budget.name());
             api.warning(&**pod, "NotDeleted", &message);
         }
+        pace(pods.len()).await;
         Ok(plan.recheck)
     }
 }

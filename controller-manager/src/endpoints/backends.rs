@@ -164,7 +164,7 @@ pub mod tests {
             container_port: *number,
             ..ContainerPort::default()
         });
-        pod.spec.containers = vec![Container { ports: ports.collect(), ..Container::default() }];
+        *pod.spec.containers = vec![Container { ports: ports.collect(), ..Container::default() }];
         pod
     }
 
@@ -190,7 +190,7 @@ pub mod tests {
     #[test]
     fn a_sidecar_serves_and_an_init_container_does_not() {
         let mut pod = backend("a", "10.0.0.1", &[("http", 8080)]);
-        pod.spec.init_containers = std::mem::take(&mut pod.spec.containers);
+        pod.spec.init_containers = std::mem::take(&mut *pod.spec.containers);
         let service = service(vec![port("p", 80, named("http"))]);
         assert_eq!(ports(&service, &pod), []);
         pod.spec.init_containers[0].restart_policy = Some("Always".into());

@@ -5,13 +5,13 @@ use client::light::Node;
 use futures::future::{join, join_all};
 use serde_json::json;
 
-use super::handlers::{pod_changed, pods_of};
+use super::handlers::{pod_changed, pods_of, queue_services};
 use super::hints::{self, ZONE};
 use super::objects::EndpointSlice;
 use super::slices::{MANAGED_BY, SERVICE_NAME, plan};
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::kit::{Controller, Reconciler, Requeue, Session, pace};
 use crate::objects::{Light, Service};
 
 /// Runs until cancelled.
@@ -26,12 +26,14 @@ pub async fn run(context: Context) {
 
 /// Queues the Services whose zones or hints the change can affect.
 fn node_changed(delta: &Delta<Node>, api: &Session) {
-    let has_moved = match delta {
-        Delta::Updated { old, new } if old.label(ZONE) != new.label(ZONE) => true,
+    match delta {
+        Delta::Updated { old, new } if old.label(ZONE) != new.label(ZONE) => {
+            api.pods_on(new.name()).iter().for_each(|pod| queue_services(api, pod));
+        }
         Delta::Updated { old, new } if old.is_ready() == new.is_ready() => return,
-        Delta::Added(_) | Delta::Updated { .. } | Delta::Deleted(_) => false,
-    };
-    api.queue_all(|service| has_moved || hints::is_automatic(service));
+        Delta::Added(_) | Delta::Updated { .. } | Delta::Deleted(_) => {}
+    }
+    api.queue_matching::<Service>(hints::is_automatic);
 }
 
 /// The name of the slice's Service, if this controller manages the slice.
@@ -56,8 +58,8 @@ impl Reconciler for Slices {
         let nodes = api.cache::<Node>();
         let zone_of = |node: &str| nodes.find("", node)?.label(ZONE).map(str::to_owned);
         let weighed = if hints::is_automatic(service) { nodes.list() } else { Vec::new() };
-        let plan =
-            plan(service, &pods_of(api, service), &existing, &hints::zones(&weighed), zone_of);
+        let pods = pods_of(api, service);
+        let plan = plan(service, &pods, &existing, &hints::zones(&weighed), zone_of);
         let create =
             |slice: &EndpointSlice| api.create::<EndpointSlice>(service.namespace(), json!(slice));
         let creations = join_all(plan.create.iter().map(create));
@@ -65,6 +67,7 @@ impl Reconciler for Slices {
         let (created, updated) = join(creations, updates).await;
         // Last, so that no endpoint is missing on its way from one slice to another.
         let deleted = join_all(plan.delete.iter().map(|slice| api.delete(&**slice))).await;
+        pace(pods.len() + weighed.len()).await;
         let mut results =
             created.into_iter().map(|slice| slice.map(drop)).chain(updated).chain(deleted);
         results.try_for_each(|result| result).map(|()| None)

@@ -8,7 +8,7 @@ use super::objects::Endpoints;
 use super::subsets::{MANAGED_BY, plan};
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::kit::{Controller, Reconciler, Requeue, Session, pace};
 use crate::objects::{Light, Service};
 
 const ACCOUNT: &str = "endpoint-controller";
@@ -33,12 +33,14 @@ impl Reconciler for Subsets {
 
     async fn reconcile(&self, api: &Session, service: &Service) -> Result<Requeue> {
         let existing = api.cache::<Endpoints>().get(&ObjectKey::of(service));
-        let planned = plan(service, &pods_of(api, service), existing.as_deref());
+        let pods = pods_of(api, service);
+        let planned = plan(service, &pods, existing.as_deref());
         match existing {
             None => api.ensure::<Endpoints>(service.namespace(), json!(planned)).await?,
             Some(existing) if *existing != planned => api.replace(&planned).await?,
             Some(_) => {}
         }
+        pace(pods.len()).await;
         Ok(None)
     }
 }

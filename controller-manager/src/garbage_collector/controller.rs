@@ -27,9 +27,9 @@ const SOURCE: &str = "garbage-collector-controller";
 /// Objects checked at a time, as upstream's `--concurrent-gc-syncs`.
 const WORKERS: usize = 20;
 
-/// Timeout of the first lists; after it the workers start without some of them. Each deletion is
-/// verified live, so an incomplete graph causes delay, not errors.
-const FIRST_LISTS: Duration = Duration::from_secs(30);
+/// Time without progress of the first lists after which the workers start without some of them: the
+/// server of one kind may be down.
+const LIST_STALL: Duration = Duration::from_secs(30);
 
 /// Least interval between two discoveries.
 const RETRY: Duration = Duration::from_millis(200);
@@ -41,6 +41,8 @@ pub struct Shared {
     pub queue: WorkQueue<Work>,
     /// Signals a change of a CustomResourceDefinition or an APIService.
     pub kinds_changed: Notify,
+    /// Signals that a list has got further than all earlier ones of its kind.
+    pub list_advanced: Notify,
     deleted_definitions: Mutex<VecDeque<String>>,
 }
 
@@ -68,6 +70,7 @@ pub async fn run(context: Context) {
         kinds: Mutex::new(Arc::new(kinds)),
         queue: WorkQueue::on(&context.clock),
         kinds_changed: Notify::new(),
+        list_advanced: Notify::new(),
         deleted_definitions: Mutex::default(),
     });
     let mut monitors = Monitors {
@@ -83,8 +86,12 @@ pub async fn run(context: Context) {
             let _ = synced.wait_for(|synced| *synced).await;
         }
     };
-    if tokio::time::timeout(FIRST_LISTS, lists).await.is_err() {
-        tracing::warn!("some kinds could not be listed yet; collecting without them");
+    let stalled = async {
+        while tokio::time::timeout(LIST_STALL, shared.list_advanced.notified()).await.is_ok() {}
+    };
+    tokio::select! {
+        () = lists => {}
+        () = stalled => tracing::warn!("some kinds could not be listed yet; collecting without them"),
     }
     let recorder = EventRecorder::start(client.clone(), SOURCE, "", context.cancel.clone())
         .with_clock(&context.clock);

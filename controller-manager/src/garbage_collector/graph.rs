@@ -1,9 +1,10 @@
 //! Graph of owners and dependents, built from watch events. No IO.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fmt;
 use std::sync::Arc;
 
+use base::spare::Spare;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 
 use super::{FOREGROUND, ORPHAN};
@@ -51,15 +52,14 @@ pub struct State {
 #[derive(Clone, Debug)]
 struct Owner {
     uid: Uid,
-    identity: Identity,
     blocks: bool,
 }
 
 #[derive(Clone, Debug)]
 struct Node {
     identity: Identity,
-    owners: Vec<Owner>,
-    dependents: HashSet<Uid>,
+    owners: Box<[Owner]>,
+    dependents: BTreeSet<Uid>,
     state: State,
     /// False for an owner that is only known from references to it.
     observed: bool,
@@ -85,24 +85,33 @@ pub struct Dependent {
 
 #[derive(Default)]
 pub struct Graph {
-    nodes: HashMap<Uid, Node>,
+    /// Boxed, because up to half of a map's slots are empty.
+    nodes: HashMap<Uid, Box<Node>>,
 }
 
 impl Graph {
+    /// The graph's own copy of a uid, if it has one.
+    pub fn key(&self, uid: &str) -> Uid {
+        self.nodes.get_key_value(uid).map_or_else(|| uid.into(), |(known, _)| known.clone())
+    }
+
     /// Records the state of an object. Returns the work that follows from it.
     pub fn observe(&mut self, api_version: &Arc<str>, kind: &Arc<str>, item: &Item) -> Vec<Work> {
         let meta = &item.metadata;
         let (Some(uid), Some(name)) = (&meta.uid, &meta.name) else { return Vec::new() };
-        let uid: Uid = uid.as_str().into();
+        let uid = self.key(uid);
         let identity = Identity {
             api_version: api_version.clone(),
             kind: kind.clone(),
             namespace: meta.namespace.as_deref().unwrap_or_default().into(),
             name: name.as_str().into(),
         };
-        let references = meta.owner_references.iter().flatten();
-        let owners: Vec<Owner> =
-            references.map(|reference| owner(reference, &identity.namespace)).collect();
+        let references = meta.owner_references.as_deref().unwrap_or_default();
+        let owner = |reference: &OwnerReference| Owner {
+            uid: self.key(&reference.uid),
+            blocks: reference.block_owner_deletion == Some(true),
+        };
+        let owners: Box<[Owner]> = references.iter().map(owner).collect();
         let deleting = meta.deletion_timestamp.is_some();
         let state = State {
             deleting,
@@ -111,7 +120,11 @@ impl Graph {
         };
         let mut work = Vec::new();
         let (old_owners, old_state) = self.store(&uid, identity, owners.clone(), state, &mut work);
-        self.link(&uid, &old_owners, &owners, &mut work);
+        self.unlink_former(&uid, &old_owners, &owners, &mut work);
+        for (owner, reference) in owners.iter().zip(references) {
+            let named = referred(reference, meta.namespace.as_deref().unwrap_or_default());
+            self.link(&uid, &owner.uid, &named, &mut work);
+        }
         if state.orphaning && !old_state.orphaning {
             work.push(Work::OrphanDependents(uid));
         } else if state.foreground && !old_state.foreground {
@@ -126,15 +139,15 @@ impl Graph {
         &mut self,
         uid: &Uid,
         identity: Identity,
-        owners: Vec<Owner>,
+        owners: Box<[Owner]>,
         state: State,
         work: &mut Vec<Work>,
-    ) -> (Vec<Owner>, State) {
+    ) -> (Box<[Owner]>, State) {
         let Some(node) = self.nodes.get_mut(uid) else {
-            let dependents = HashSet::new();
+            let dependents = BTreeSet::new();
             let node = Node { identity, owners, dependents, state, observed: true };
-            self.nodes.insert(uid.clone(), node);
-            return (Vec::new(), State::default());
+            self.nodes.insert(uid.clone(), Box::new(node));
+            return (Box::default(), State::default());
         };
         if !node.observed {
             // References to this uid under another name or kind are invalid.
@@ -149,8 +162,8 @@ impl Graph {
         (std::mem::replace(&mut node.owners, owners), old)
     }
 
-    /// Updates the owners' lists of dependents.
-    fn link(&mut self, uid: &Uid, old: &[Owner], new: &[Owner], work: &mut Vec<Work>) {
+    /// Handles the references that are gone or block no longer.
+    fn unlink_former(&mut self, uid: &Uid, old: &[Owner], new: &[Owner], work: &mut Vec<Work>) {
         for owner in old {
             let still = new.iter().find(|other| other.uid == owner.uid);
             // The owner may have waited for this object only.
@@ -161,22 +174,26 @@ impl Graph {
                 self.unlink(uid, &owner.uid);
             }
         }
-        for owner in new {
-            let node = self.nodes.entry(owner.uid.clone()).or_insert_with(|| Node {
-                identity: owner.identity.clone(),
-                owners: Vec::new(),
-                dependents: HashSet::new(),
+    }
+
+    /// Adds a dependent to the owner that its reference has `named`.
+    fn link(&mut self, uid: &Uid, owner: &Uid, named: &Identity, work: &mut Vec<Work>) {
+        let node = self.nodes.entry(owner.clone()).or_insert_with(|| {
+            Box::new(Node {
+                identity: named.clone(),
+                owners: Box::default(),
+                dependents: BTreeSet::new(),
                 state: State::default(),
                 observed: false,
-            });
-            let is_new = node.dependents.insert(uid.clone());
-            // The owner was never observed or is gone: a worker must check if it exists.
-            if is_new && !node.observed {
-                work.push(Work::AttemptToDelete(owner.uid.clone()));
-            }
-            if is_new && (!same_object(&node.identity, &owner.identity) || node.state.foreground) {
-                work.push(Work::AttemptToDelete(uid.clone()));
-            }
+            })
+        });
+        let is_new = node.dependents.insert(uid.clone());
+        // The owner was never observed or is gone: a worker must check if it exists.
+        if is_new && !node.observed {
+            work.push(Work::AttemptToDelete(owner.clone()));
+        }
+        if is_new && (!same_object(&node.identity, named) || node.state.foreground) {
+            work.push(Work::AttemptToDelete(uid.clone()));
         }
     }
 
@@ -185,6 +202,7 @@ impl Graph {
         node.dependents.remove(dependent);
         if !node.observed && node.dependents.is_empty() {
             self.nodes.remove(owner);
+            self.nodes.release_spare();
         }
     }
 
@@ -205,7 +223,7 @@ impl Graph {
         let mut work: Vec<Work> =
             node.dependents.iter().cloned().map(Work::AttemptToDelete).collect();
         let uid: Uid = uid.into();
-        for owner in std::mem::take(&mut node.owners) {
+        for owner in std::mem::take(&mut node.owners).into_vec() {
             self.unlink(&uid, &owner.uid);
             work.extend(self.waiting(&owner.uid));
         }
@@ -214,6 +232,7 @@ impl Graph {
             node.state = State::default();
             self.nodes.insert(uid, node);
         }
+        self.nodes.release_spare();
         work
     }
 
@@ -259,17 +278,13 @@ impl Graph {
     }
 }
 
-fn owner(reference: &OwnerReference, namespace: &str) -> Owner {
-    Owner {
-        uid: reference.uid.as_str().into(),
-        identity: Identity {
-            api_version: reference.api_version.as_str().into(),
-            kind: reference.kind.as_str().into(),
-            // An owner is in its dependents' namespace or cluster-scoped.
-            namespace: namespace.into(),
-            name: reference.name.as_str().into(),
-        },
-        blocks: reference.block_owner_deletion == Some(true),
+fn referred(reference: &OwnerReference, namespace: &str) -> Identity {
+    Identity {
+        api_version: reference.api_version.as_str().into(),
+        kind: reference.kind.as_str().into(),
+        // An owner is in its dependents' namespace or cluster-scoped.
+        namespace: namespace.into(),
+        name: reference.name.as_str().into(),
     }
 }
 

@@ -3,9 +3,8 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use futures::StreamExt;
+use client::cache::Event;
 use kube::Client;
-use kube::runtime::watcher::Event;
 use tokio::sync::watch;
 
 use super::controller::Shared;
@@ -17,48 +16,49 @@ pub async fn follow(
     client: Client,
     kind: Arc<Kind>,
     shared: Arc<Shared>,
-
     synced: watch::Sender<bool>,
 ) {
     let api_version: Arc<str> = kind.resource.api_version.as_str().into();
     let name: Arc<str> = kind.resource.kind.as_str().into();
-    let mut events = kind.watch(&client);
-    let mut listed: HashSet<Uid> = HashSet::new();
+    let (mut listed, mut longest_list) = (HashSet::<Uid>::new(), 0);
     let defines_kinds = matches!(&*name, "CustomResourceDefinition" | "APIService");
-    while let Some(event) = events.next().await {
-        if let Event::Delete(item) = &event
-            && kind.resource.group == "apiextensions.k8s.io"
-        {
+    let is_definition = kind.resource.group == "apiextensions.k8s.io";
+    let watch = kind.watch(&client, move |event| {
+        if is_definition && let Event::Deleted(item) = &event {
             let mut deleted = shared.deleted_definitions();
             deleted.push_front(item.metadata.name.clone().unwrap_or_default());
             deleted.truncate(MAX_RETIRED);
         }
-        if defines_kinds && matches!(event, Event::Apply(_) | Event::Delete(_)) {
+        if defines_kinds && matches!(event, Event::Changed(_) | Event::Deleted(_)) {
             shared.kinds_changed.notify_one();
         }
         let work = match event {
-            Event::Init => {
-                listed.clear();
-                Vec::new()
-            }
-            Event::InitApply(item) => {
-                listed.extend(item.metadata.uid.as_deref().map(Uid::from));
-                shared.graph().observe(&api_version, &name, &item)
-            }
-            Event::InitDone => {
+            Event::ListStarted => return listed.clear(),
+            Event::Listed(item) => {
                 let mut graph = shared.graph();
-                let missing = graph.missing(&api_version, &name, &listed);
-                listed = HashSet::new();
+                let work = graph.observe(&api_version, &name, &item);
+                listed.insert(graph.key(uid_of(&item)));
+                if listed.len() > longest_list {
+                    longest_list = listed.len();
+                    shared.list_advanced.notify_one();
+                }
+                work
+            }
+            Event::ListEnded => {
+                let mut graph = shared.graph();
+                let missing = graph.missing(&api_version, &name, &std::mem::take(&mut listed));
                 synced.send_replace(true);
                 missing.iter().flat_map(|uid| graph.forget(uid)).collect()
             }
-            Event::Apply(item) => shared.graph().observe(&api_version, &name, &item),
-            Event::Delete(item) => shared.graph().forget(uid_of(&item)),
+            Event::Changed(item) => shared.graph().observe(&api_version, &name, &item),
+            Event::Deleted(item) => shared.graph().forget(uid_of(&item)),
+            Event::Reached(_) => return,
         };
         for work in work {
             shared.queue.add(work);
         }
-    }
+    });
+    watch.await;
 }
 
 fn uid_of(item: &Item) -> &str {

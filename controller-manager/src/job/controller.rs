@@ -12,7 +12,7 @@ use super::tally::Streak;
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::owner::controller_of;
-use crate::kit::{Controller, Memory, Reconciler, Requeue, Session};
+use crate::kit::{Controller, Memory, Reconciler, Requeue, Session, pace};
 use crate::objects::Light;
 
 const ACCOUNT: &str = "job-controller";
@@ -65,6 +65,7 @@ impl Reconciler for Jobs {
             api.requeue(job, deadline);
         }
         api.create_pods(job, &Vec::from_iter(&plan.create)).await?;
+        pace(pods.len()).await;
         Ok(None)
     }
 

@@ -3,7 +3,7 @@
 use std::any::{Any, TypeId};
 use std::collections::HashMap;
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 
 use client::Cache;
 use client::cache::Config as Selection;
@@ -13,7 +13,6 @@ use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
 use super::lock;
-use super::orphans::Orphans;
 use crate::objects::Light;
 
 /// A kind that a cache can hold.
@@ -55,25 +54,16 @@ impl Caches {
     }
 
     pub fn of<K: Cached>(&self) -> Cache<K> {
-        self.entry(|| {
+        let start = || {
             let (api, selection) = K::source(self.0.client.clone());
             Cache::start(api, selection, self.0.cancel.clone())
-        })
-    }
-
-    pub(super) fn orphans<K: Cached>(&self) -> Orphans<K> {
-        // Filled outside the lock, which the cache's handlers take.
-        let (cache, cell) = (self.of::<K>(), self.entry(Arc::<OnceLock<Orphans<K>>>::default));
-        cell.get_or_init(|| Orphans::start(&cache)).clone()
-    }
-
-    fn entry<T: Clone + Send + 'static>(&self, start: impl FnOnce() -> T) -> T {
+        };
         let mut started = lock(&self.0.started);
         if self.0.cancel.is_cancelled() {
             // Not stored, because the guard may have cleared the map already.
             return start();
         }
-        let entry = started.entry(TypeId::of::<T>()).or_insert_with(|| Box::new(start()));
-        entry.downcast_ref::<T>().expect("an entry is stored under its type").clone()
+        let entry = started.entry(TypeId::of::<K>()).or_insert_with(|| Box::new(start()));
+        entry.downcast_ref::<Cache<K>>().expect("a cache is stored under its kind").clone()
     }
 }

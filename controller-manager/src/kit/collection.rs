@@ -1,9 +1,9 @@
 //! Requests to the objects of one resource. They neither read a cache nor wait for one.
 
+use client::list;
 use kube::Client;
 use kube::api::{DeleteParams, GetParams, ListParams, Patch, PatchParams, PostParams, Request};
 use kube::core::{ListMeta, request};
-use objects::view::nullable;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -11,9 +11,6 @@ use serde_json::Value;
 use super::dynamic::Item;
 use crate::error::{Error, Result, found};
 use crate::objects::Light;
-
-/// Objects per page of a list, and so in memory at a time.
-const PAGE: u32 = 500;
 
 type Built = Result<http::Request<Vec<u8>>, request::Error>;
 
@@ -25,14 +22,11 @@ pub struct Collection {
     kind: String,
 }
 
-/// One page of a list of any kind.
+/// A list without its items.
 #[derive(Deserialize)]
-#[serde(bound = "T: Deserialize<'de>")]
-struct Page<T> {
+struct Envelope {
     #[serde(default)]
     metadata: ListMeta,
-    #[serde(default, deserialize_with = "nullable")]
-    items: Vec<T>,
 }
 
 impl Collection {
@@ -57,47 +51,42 @@ impl Collection {
     }
 
     /// Calls `visit` for each object of a consistent list.
-    pub async fn for_each<T: DeserializeOwned>(
-        &self,
-        params: ListParams,
-        visit: impl FnMut(T),
-    ) -> Result<()> {
-        self.pages(Request::list, params, visit).await
+    pub async fn for_each<T: DeserializeOwned>(&self, visit: impl FnMut(T) + Send) -> Result<()> {
+        self.pages(Request::list, visit).await
     }
 
-    pub async fn list<T: DeserializeOwned>(&self) -> Result<Vec<T>> {
+    /// As `for_each`, with only their metadata.
+    pub async fn for_each_item(&self, visit: impl FnMut(Item) + Send) -> Result<()> {
+        self.pages(Request::list_metadata, visit).await
+    }
+
+    pub async fn list<T: DeserializeOwned + Send>(&self) -> Result<Vec<T>> {
         let mut all = Vec::new();
-        self.for_each(ListParams::default(), |object| all.push(object)).await.map(|()| all)
+        self.for_each(|object| all.push(object)).await?;
+        Ok(all)
     }
 
     pub async fn list_metadata(&self) -> Result<Vec<Item>> {
         let mut all = Vec::new();
-        self.pages(Request::list_metadata, ListParams::default(), |item| all.push(item)).await?;
+        self.for_each_item(|item| all.push(item)).await?;
         Ok(all)
     }
 
     /// The resourceVersion that a list would have now.
     pub async fn version(&self) -> Result<Option<String>> {
         let request = self.requests.list_metadata(&ListParams::default().limit(1));
-        Ok(self.send::<Page<Item>>("list", "objects", request).await?.metadata.resource_version)
+        Ok(self.send::<Envelope>("list", "objects", request).await?.metadata.resource_version)
     }
 
     async fn pages<T: DeserializeOwned>(
         &self,
-        request: fn(&Request, &ListParams) -> Built,
-        params: ListParams,
-        mut visit: impl FnMut(T),
+        form: list::Form,
+        mut visit: impl FnMut(T) + Send,
     ) -> Result<()> {
-        let mut params = params.limit(PAGE);
-        loop {
-            let page: Page<T> =
-                self.send("list", "objects", request(&self.requests, &params)).await?;
-            page.items.into_iter().for_each(&mut visit);
-            params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
-            if params.continue_token.is_none() {
-                return Ok(());
-            }
-        }
+        let mut parse = |json: &[u8]| serde_json::from_slice::<T>(json).map(&mut visit);
+        let params = ListParams::default();
+        let listed = list::for_each(&self.client, &self.requests, form, params, &mut parse).await;
+        listed.map(drop).map_err(|error| self.failed("list", "objects", error))
     }
 
     /// Returns the object as the server stored it.
@@ -143,7 +132,14 @@ impl Collection {
 
     pub async fn delete_all(&self, params: &DeleteParams) -> Result<()> {
         let request = self.requests.delete_collection(params, &ListParams::default());
-        self.text("delete", "objects", request).await.map(drop)
+        // The answer has all deleted objects, so it is not kept.
+        let deleted = async {
+            let request = request.map_err(kube::Error::BuildRequest)?;
+            let answer = self.client.request_stream(request).await?;
+            let mut nowhere = futures::io::sink();
+            futures::io::copy_buf(answer, &mut nowhere).await.map_err(kube::Error::ReadEvents)
+        };
+        deleted.await.map(drop).map_err(|error| self.failed("delete", "objects", error))
     }
 
     async fn send<T: DeserializeOwned>(&self, verb: &str, name: &str, request: Built) -> Result<T> {

@@ -10,7 +10,7 @@ use kube::Resource;
 use objects::Identity;
 use tokio::sync::{Notify, watch};
 
-use super::owner::{controller_of, matches};
+use super::owner::{by_selector, controller_of, matches};
 use super::session::MAX_DELAY;
 use super::{Cached, Owner, Requeue, Session, work};
 use crate::context::Context;
@@ -114,20 +114,17 @@ impl<R: Reconciler> Controller<R> {
     }
 
     /// As `owns`, and also when an orphan matches its selector.
-    pub fn adopts<K: Cached>(mut self) -> Self
+    pub fn adopts<K: Cached>(self) -> Self
     where
         R::Object: Owner,
     {
-        self.watches.push(Box::new(|api| {
-            api.context.caches.orphans::<K>();
-            async {}.boxed()
-        }));
         self.owns::<K>().watches::<K>(|delta, api| {
             let meta = delta.object().meta();
             let is_unchanged = matches!(delta, Delta::Updated { old, .. }
                 if old.meta().labels == meta.labels && controller_of(old.meta()).is_none());
             if !is_unchanged && controller_of(meta).is_none() {
-                api.queue_in(delta.object().namespace(), |owner: &R::Object| {
+                let (index, orphan) = (by_selector::<R::Object>, &**delta.object());
+                api.queue_selecting(index, orphan, |owner: &R::Object| {
                     owner.selector().is_ok_and(|selector| matches(&selector, meta.labels.as_ref()))
                 });
             }

@@ -1,17 +1,14 @@
 //! Objects of any kind: the kinds that the server has, and their objects as metadata.
 
 use std::borrow::Cow;
-use std::future::ready;
 use std::sync::Arc;
 
+use client::cache::{self, Event};
 use client::light::light_metadata;
-use futures::StreamExt;
-use futures::stream::BoxStream;
+use futures::future::BoxFuture;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::core::{ApiResource, DynamicResourceScope};
 use kube::discovery::{Discovery, Scope, verbs};
-use kube::runtime::WatchStreamExt;
-use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Client, Resource};
 use serde::{Deserialize, Deserializer};
 
@@ -106,18 +103,13 @@ impl Kind {
     }
 
     /// An endless watch of all objects, which lists them again where it must.
-    pub fn watch(&self, client: &Client) -> BoxStream<'static, Event<Item>> {
-        let (api, resource) =
-            (Api::all_with(client.clone(), &self.resource), self.group_resource());
-        let events = watcher(api, watcher::Config::default()).default_backoff();
-        let events = events.filter_map(move |event| {
-            ready(
-                event
-                    .inspect_err(|error| tracing::debug!(resource, %error, "watch interrupted"))
-                    .ok(),
-            )
-        });
-        events.boxed()
+    pub fn watch(
+        &self,
+        client: &Client,
+        handle: impl FnMut(Event<Item>) + Send + 'static,
+    ) -> BoxFuture<'static, ()> {
+        let api = Api::<Item>::all_with(client.clone(), &self.resource);
+        cache::follow(api, cache::Config::default(), handle)
     }
 }
 

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use base::spare::Spare;
 use client::ObjectKey;
 
 use crate::objects::Light;
@@ -24,7 +25,9 @@ impl<T: Clone + Default> Memory<T> {
     }
 
     pub fn forget(&self, key: &ObjectKey) {
-        lock(&self.0).remove(key);
+        let mut values = lock(&self.0);
+        values.remove(key);
+        values.release_spare();
     }
 }
 

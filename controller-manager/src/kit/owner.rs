@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use client::cache::Term;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta, OwnerReference};
 use kube::core::{Selector, SelectorExt};
 use serde_json::json;
@@ -24,6 +25,23 @@ pub trait Owner: Cached {
         self.label_selector()
             .try_into()
             .map_err(|source| Error::Selector { object: object(), source })
+    }
+}
+
+/// The labels that all objects of an owner have.
+fn required_labels(owner: &impl Owner) -> Vec<Term> {
+    Term::pairs(owner.namespace(), owner.label_selector().match_labels.iter().flatten())
+}
+
+pub(super) fn by_selector<O: Owner>(owner: &O) -> Vec<Term> {
+    Term::selector(owner.namespace(), &required_labels(owner))
+}
+
+/// Index of the objects without a controller, by namespace and labels.
+fn orphans<K: Cached>(object: &K) -> Vec<Term> {
+    match controller_of(object.meta()) {
+        Some(_) => Vec::new(),
+        None => [Term::labels(object.meta()), vec![Term::of(object.namespace())]].concat(),
     }
 }
 
@@ -100,7 +118,8 @@ impl Session {
         owner: &O,
         adoptable: impl Fn(&K) -> bool,
     ) -> Result<Vec<Arc<K>>> {
-        let mut candidates = self.context.caches.orphans::<K>().of_namespace(owner.namespace());
+        let wanted = [required_labels(owner), vec![Term::of(owner.namespace())]].concat();
+        let mut candidates = self.cache::<K>().with_all(orphans::<K>, &wanted);
         candidates.retain(|orphan| adoptable(orphan));
         candidates.extend(self.controlled(owner));
         // An object that was adopted between the two reads is in both.

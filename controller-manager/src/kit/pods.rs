@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use client::cache::Term;
 use client::light::Pod;
 use futures::future::join_all;
 use jiff::Timestamp;
@@ -13,7 +14,7 @@ use super::dynamic::Item;
 use super::{Cached, Session, owner};
 use crate::clock::stamp;
 use crate::error::Result;
-use crate::objects::Light;
+use crate::objects::{Light, PodExt};
 
 /// Pods created or deleted in one reconcile, as upstream, so that one owner does not delay the others.
 pub const BURST: usize = 500;
@@ -45,6 +46,27 @@ pub fn disruption_target(reason: &str, message: &str, now: Timestamp) -> Value {
         "message": message,
         "lastTransitionTime": stamp(now),
     }]}})
+}
+
+fn by_node(pod: &Pod) -> Vec<Term> {
+    Vec::from_iter(pod.node().map(Term::of))
+}
+
+fn by_claim(pod: &Pod) -> Vec<Term> {
+    let claims = pod.spec.volumes.iter().map(|volume| volume.claim_name(pod.name()));
+    claims.map(|claim| Term::of((Light::namespace(pod), claim))).collect()
+}
+
+impl Session {
+    /// The cached Pods that are bound to a node, in no particular order.
+    pub fn pods_on(&self, node: &str) -> Vec<Arc<Pod>> {
+        self.cache::<Pod>().with(by_node, Term::of(node))
+    }
+
+    /// The cached Pods with a volume of this PersistentVolumeClaim, in no particular order.
+    pub fn pods_with_claim(&self, namespace: &str, claim: &str) -> Vec<Arc<Pod>> {
+        self.cache::<Pod>().with(by_claim, Term::of((namespace, claim)))
+    }
 }
 
 /// Both functions wait for the cache only after the last request.

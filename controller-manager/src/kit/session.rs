@@ -5,6 +5,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use client::cache::{Indexer, Term};
 use client::{Cache, EventRecorder, EventType, ObjectKey, WorkQueue};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -73,7 +74,28 @@ impl Session {
         self.queue_among(self.cache().list_namespace(namespace), affected);
     }
 
-    fn queue_among<K: Cached>(&self, objects: Vec<Arc<K>>, affected: impl Fn(&K) -> bool) {
+    /// As `queue_all`, without a scan: the predicate captures nothing, and gets an index.
+    pub fn queue_matching<K: Cached>(&self, holds: impl Fn(&K) -> bool + Send + Sync + 'static) {
+        self.queue_among(self.cache::<K>().matching(holds), |_| true);
+    }
+
+    /// Queues the objects that have a term in an index.
+    pub fn queue_with<K: Cached>(&self, index: impl Indexer<K>, term: Term) {
+        self.queue_among(self.cache::<K>().with(index, term), |_| true);
+    }
+
+    /// Queues the objects that select `object`, by an index of [`Term::selector`].
+    pub fn queue_selecting<K: Cached>(
+        &self,
+        index: impl Indexer<K>,
+        object: &impl Light,
+        selects: impl Fn(&K) -> bool,
+    ) {
+        let labels = Term::labels(object.meta());
+        self.queue_among(self.cache::<K>().selecting(index, object.namespace(), &labels), selects);
+    }
+
+    pub fn queue_among<K: Cached>(&self, objects: Vec<Arc<K>>, affected: impl Fn(&K) -> bool) {
         for object in objects.iter().filter(|object| affected(object)) {
             self.queue.add(ObjectKey::of(&**object));
         }

@@ -18,11 +18,25 @@ const CONFLICT_PAUSE: Duration = Duration::from_millis(10);
 /// Delay after a write found its object deleted.
 const DELETED_PAUSE: Duration = Duration::from_secs(1);
 
+/// Number of objects from which a reconcile rests, and the rest for each: some times its own cost.
+const MANY_OBJECTS: usize = 1000;
+const REST_PER_OBJECT: Duration = Duration::from_micros(10);
+const MAX_REST: Duration = Duration::from_secs(1);
+
 /// Time after which a key is due again even if nothing changes.
 pub type Requeue = Option<Duration>;
 
 pub fn earliest(one: Requeue, other: Requeue) -> Requeue {
     one.into_iter().chain(other).min()
+}
+
+/// Rests at the end of a reconcile that has read many objects, so that the next one takes many changes at
+/// once. Otherwise an owner of n Pods would read all n for each of their n changes.
+pub async fn pace(objects: usize) {
+    if objects >= MANY_OBJECTS {
+        let objects = u32::try_from(objects).unwrap_or(u32::MAX);
+        tokio::time::sleep((REST_PER_OBJECT * objects).min(MAX_REST)).await;
+    }
 }
 
 /// Reconciles the keys of `queue` until cancelled. A failure or a panic is logged and retried with

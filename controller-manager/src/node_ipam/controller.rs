@@ -12,7 +12,7 @@ use tokio::sync::watch;
 use super::PodRanges;
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Requeue, Session, Sweeper};
+use crate::kit::{Controller, Requeue, Session, Sweeper, pace};
 
 /// Tells a node the range of the whole cluster, within which it does not masquerade.
 pub const CLUSTER_CIDR_ANNOTATION: &str = "coracle.io/cluster-cidr";
@@ -46,7 +46,7 @@ impl Sweeper for Assigner {
     const ACCOUNT: &'static str = "node-controller";
 
     async fn sweep(&self, api: &Session) -> Result<Requeue> {
-        if !api.cache::<Node>().list().iter().any(|node| needs_range(node)) {
+        if api.cache::<Node>().matching(needs_range).is_empty() {
             return Ok(None);
         }
         // Read live: the cache may lack a range that a node has claimed, or a write that timed out.
@@ -63,6 +63,7 @@ impl Sweeper for Assigner {
             api.merge(node, json!({"metadata": {"annotations": annotations}, "spec": spec}))
                 .await?;
         }
+        pace(nodes.len()).await;
         Ok(None)
     }
 }
@@ -72,17 +73,25 @@ fn plan(cluster: PodRanges, nodes: &[Node]) -> Vec<(&Node, Option<Vec<IpNet>>)> 
     let mut taken = BTreeSet::<IpNet>::new();
     for node in nodes {
         let ranges = node.spec.pod_cidr.iter().chain(&node.spec.pod_cidrs);
-        taken.extend(ranges.flat_map(|text| text.parse::<IpNet>()));
+        taken.extend(ranges.flat_map(|text| text.parse::<IpNet>()).map(|net| net.trunc()));
         let list = node.metadata.annotations.as_ref().and_then(|all| all.get(BLOCKS_ANNOTATION));
         let blocks = list
             .map_or("", String::as_str)
             .split(',')
             .take(MAX_BLOCKS)
             .flat_map(str::parse::<IpNet>);
-        taken.extend(blocks.filter(|block| block.prefix_len() >= cluster.node_prefix_len));
+        taken.extend(
+            blocks
+                .filter(|block| block.prefix_len() >= cluster.node_prefix_len)
+                .map(|net| net.trunc()),
+        );
     }
-    let is_free =
-        |range: &IpNet| !taken.iter().any(|other| other.contains(range) || range.contains(other));
+    // The set is ordered by address and then by length, so ranges within another follow it.
+    let is_free = |range: &IpNet| {
+        let mut wider = std::iter::successors(range.supernet(), IpNet::supernet);
+        taken.range(*range..).next().is_none_or(|next| !range.contains(next))
+            && !wider.any(|wider| taken.contains(&wider))
+    };
     let mut free = cluster.of_nodes().filter(|ranges| ranges.iter().all(is_free));
     nodes.iter().filter(|node| needs_range(node)).map(|node| (node, free.next())).collect()
 }

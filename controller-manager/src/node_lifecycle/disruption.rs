@@ -4,9 +4,10 @@
 //! fail at once, most likely the control plane itself is cut off. The more nodes are down, the
 //! fewer are evicted.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
+use client::Cache;
+use client::cache::Term;
 use client::light::Node;
 
 use crate::config::Timings;
@@ -26,16 +27,6 @@ impl Zone {
     }
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Count {
-    up: usize,
-    down: usize,
-}
-
-/// Number of ready and not ready nodes, by zone.
-#[derive(Debug, Default)]
-pub struct Disruption(HashMap<Zone, Count>);
-
 /// Rate at which the nodes of a zone may get NoExecute taints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EvictionRate {
@@ -47,41 +38,30 @@ pub enum EvictionRate {
     Suspended,
 }
 
-impl Disruption {
-    pub fn of<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Self {
-        let mut zones: HashMap<Zone, Count> = HashMap::new();
-        for node in nodes {
-            let count = zones.entry(Zone::of(node)).or_default();
-            if node.is_ready() {
-                count.up += 1;
-            } else {
-                count.down += 1;
-            }
-        }
-        Self(zones)
-    }
+/// Index of nodes by readiness, in the cluster and in their zone.
+fn by_readiness(node: &Node) -> Vec<Term> {
+    vec![Term::of(node.is_ready()), Term::of((Zone::of(node), node.is_ready()))]
+}
 
-    pub fn eviction_rate(&self, zone: &Zone, timings: &Timings) -> EvictionRate {
-        if self.0.values().all(|count| count.up == 0) {
-            return EvictionRate::Suspended;
-        }
-        let count = self.0.get(zone).copied().unwrap_or_default();
-        let total = count.up + count.down;
-        // Node counts are far below 2^53.
-        #[allow(clippy::cast_precision_loss)]
-        let share = count.down as f64 / total.max(1) as f64;
-        // If the whole zone is down, its Pods are evicted at the normal rate and replaced in other
-        // zones.
-        let partial = count.up > 0
-            && count.down > TOLERATED_FAILURES
-            && share >= timings.unhealthy_zone_threshold;
-        if !partial {
-            EvictionRate::OnePer(timings.eviction_interval)
-        } else if total > timings.large_cluster_size {
-            EvictionRate::OnePer(timings.secondary_eviction_interval)
-        } else {
-            EvictionRate::Paused
-        }
+pub fn eviction_rate(nodes: &Cache<Node>, zone: &Zone, timings: &Timings) -> EvictionRate {
+    let count = |term| nodes.count(by_readiness, term);
+    let (up, down) = (count(Term::of((zone, true))), count(Term::of((zone, false))));
+    if up == 0 && count(Term::of(true)) == 0 {
+        return EvictionRate::Suspended;
+    }
+    let total = up + down;
+    // Node counts are far below 2^53.
+    #[allow(clippy::cast_precision_loss)]
+    let share = down as f64 / total.max(1) as f64;
+    // If the whole zone is down, its Pods are evicted at the normal rate and replaced in other
+    // zones.
+    let partial = up > 0 && down > TOLERATED_FAILURES && share >= timings.unhealthy_zone_threshold;
+    if !partial {
+        EvictionRate::OnePer(timings.eviction_interval)
+    } else if total > timings.large_cluster_size {
+        EvictionRate::OnePer(timings.secondary_eviction_interval)
+    } else {
+        EvictionRate::Paused
     }
 }
 
@@ -121,7 +101,7 @@ mod tests {
             let mut all = nodes("here", here.0, here.1);
             let zone = Zone::of(&all[0]);
             all.extend(nodes("there", there.0, there.1));
-            assert_eq!(Disruption::of(&all).eviction_rate(&zone, &timings), expected, "{what}");
+            assert_eq!(eviction_rate(&Cache::of(all), &zone, &timings), expected, "{what}");
         }
     }
 }

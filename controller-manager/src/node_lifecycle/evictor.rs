@@ -23,7 +23,7 @@ pub async fn run(context: Context) {
             Delta::Deleted(_) => false,
         };
         if has_changed {
-            api.queue_all(|pod: &Pod| pod.node() == Some(delta.object().name()));
+            api.queue_among(api.pods_on(delta.object().name()), |_| true);
         }
     });
     controller.run().await;

@@ -4,23 +4,27 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use base::spare::Spare;
 use client::Delta;
 use client::light::{Node, Pod};
 use serde_json::json;
 
 use super::conditions::unknown;
-use super::disruption::{Disruption, EvictionRate, Zone};
+use super::disruption::{EvictionRate, Zone, eviction_rate};
 use super::heartbeat::{Heartbeat, Timestamps};
 use super::taints::{self, NoExecuteChange, has_no_execute, no_execute_key};
-use crate::clock::stamp;
+use crate::clock::{stamp, until};
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session, lock};
-use crate::objects::{Lease, Light, NODE_LEASES, PodExt};
+use crate::objects::{Lease, Light, NODE_LEASES};
 
 /// Interval at which the monitor notes that its process runs, and the gap that counts as a pause.
 const AWAKE_INTERVAL: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_secs(15);
+
+/// An older node was registered before this controller started, and gets no Event again.
+const NEW_NODE_SECONDS: i64 = 60;
 
 /// The state is shared with the handlers of Nodes and Leases.
 #[derive(Clone, Default)]
@@ -33,11 +37,21 @@ struct State {
     not_ready: HashSet<Arc<str>>,
     /// When a node of each zone last got a NoExecute taint.
     last_tainted: HashMap<Zone, Duration>,
+    /// The eviction rates for which the nodes were last queued.
+    rates: HashMap<Zone, EvictionRate>,
     /// When this process was last seen to run.
     awake: Option<Instant>,
 }
 
 impl State {
+    /// True if the rate is new. A suspension holds for all zones, so it outdates the rates of the others.
+    fn note_rate(&mut self, zone: Zone, rate: EvictionRate) -> bool {
+        if rate == EvictionRate::Suspended {
+            self.rates.retain(|known, _| *known == zone);
+        }
+        self.rates.insert(zone, rate) != Some(rate)
+    }
+
     /// No heartbeat could arrive while this process was paused, so every node gets its grace period anew.
     fn note_awake(&mut self, instant: Instant, now: Duration) {
         if self.awake.replace(instant).is_some_and(|last| instant.duration_since(last) > PAUSE) {
@@ -111,7 +125,10 @@ impl Monitor {
         };
         match delta {
             Delta::Added(_) => {
-                event("RegisteredNode", format!("Registered Node {name} in Controller"))
+                let created = node.metadata.creation_timestamp.as_ref();
+                if created.is_none_or(|at| until(at.0, NEW_NODE_SECONDS, api.now()).is_some()) {
+                    event("RegisteredNode", format!("Registered Node {name} in Controller"));
+                }
             }
             Delta::Updated { old, new } if old.is_ready() && !new.is_ready() => {
                 self.state().not_ready.insert(name.into());
@@ -121,6 +138,7 @@ impl Monitor {
                 event("RemovingNode", format!("Removing Node {name} from Controller"));
                 let mut state = self.state();
                 state.heartbeats.remove(name);
+                state.heartbeats.release_spare();
                 state.not_ready.remove(name);
             }
         }
@@ -130,8 +148,11 @@ impl Monitor {
             api.queue("", name);
         }
         if !matches!(delta, Delta::Updated { old, new } if old.is_ready() == new.is_ready()) {
-            // The eviction rate may have changed.
-            api.queue_all(|node: &Node| !node.is_ready() || has_no_execute(node));
+            let zone = Zone::of(node);
+            let rate = eviction_rate(&api.cache(), &zone, &api.context.timings);
+            if self.state().note_rate(zone, rate) {
+                api.queue_matching(is_troubled);
+            }
         }
     }
 
@@ -163,10 +184,11 @@ impl Monitor {
 
     /// Decides if the node may get a NoExecute taint now; requeues it if it may later.
     fn no_execute_change(&self, api: &Session, node: &Node) -> NoExecuteChange {
-        let nodes = api.cache::<Node>().list();
-        let disruption = Disruption::of(nodes.iter().map(|node| &**node));
+        if !is_troubled(node) {
+            return NoExecuteChange::Update;
+        }
         let zone = Zone::of(node);
-        let interval = match disruption.eviction_rate(&zone, &api.context.timings) {
+        let interval = match eviction_rate(&api.cache(), &zone, &api.context.timings) {
             EvictionRate::Suspended => return NoExecuteChange::Remove,
             EvictionRate::Paused => return NoExecuteChange::Update,
             EvictionRate::OnePer(interval) => interval,
@@ -187,6 +209,11 @@ impl Monitor {
         api.requeue(node, left);
         NoExecuteChange::Update
     }
+}
+
+/// True if the eviction rate matters to the node.
+fn is_troubled(node: &Node) -> bool {
+    !node.is_ready() || has_no_execute(node)
 }
 
 /// Returns true if a condition changed.
@@ -212,8 +239,8 @@ async fn mark_unknown(api: &Session, node: &Node) -> Result<bool> {
 
 /// Marks the Pods on a node as not ready, because its kubelet cannot: endpoints then drop them.
 async fn mark_pods_not_ready(api: &Session, node: &str) -> Result<()> {
-    for pod in api.cache::<Pod>().list() {
-        if pod.node() == Some(node) && pod.is_ready() {
+    for pod in api.pods_on(node) {
+        if pod.is_ready() {
             api.warning(&*pod, "NodeNotReady", "Node is not ready");
             let ready =
                 json!({"type": "Ready", "status": "False", "lastTransitionTime": stamp(api.now())});
@@ -227,6 +254,20 @@ async fn mark_pods_not_ready(api: &Session, node: &str) -> Result<()> {
 mod tests {
     use super::*;
     use crate::config::Timings;
+
+    #[test]
+    fn the_end_of_a_suspension_is_a_new_rate_in_every_zone() {
+        let zone = |name: &str| {
+            let mut node = Node::default();
+            node.metadata.labels =
+                Some([("topology.kubernetes.io/zone".into(), name.into())].into());
+            Zone::of(&node)
+        };
+        let (mut state, usual) = (State::default(), EvictionRate::OnePer(PAUSE));
+        assert!(state.note_rate(zone("a"), usual) && !state.note_rate(zone("a"), usual));
+        assert!(state.note_rate(zone("b"), EvictionRate::Suspended));
+        assert!(state.note_rate(zone("a"), usual));
+    }
 
     #[test]
     fn only_a_pause_of_this_process_gives_nodes_more_time() {

@@ -1,9 +1,10 @@
-//! Pod garbage collector: checks all Pods after changes that may leave one to delete.
+//! Pod garbage collector: checks the candidates after changes that may leave one to delete.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use base::spare::Spare;
 use client::Delta;
 use client::light::{Node, Pod};
 use kube::api::DeleteParams;
@@ -19,47 +20,44 @@ const PAUSE: Duration = Duration::from_secs(20);
 
 /// Runs until cancelled.
 pub async fn run(context: Context) {
-    let controller =
-        Controller::new(&context, Collector::default()).watches::<Node>(|delta, api| {
-            if let Delta::Deleted(_) = delta {
-                api.queue_sweep(Duration::ZERO);
-            }
-        });
-    controller.watches(pod_changed).run_sweeps().await;
+    let collector = Collector::default();
+    let (of_nodes, of_pods) = (collector.clone(), collector.clone());
+    Controller::new(&context, collector)
+        .watches::<Node>(move |delta, api| match delta {
+            Delta::Added(node) => _ = lock(&of_nodes.absent).remove(node.name()),
+            Delta::Updated { .. } => {}
+            Delta::Deleted(node) => of_nodes.note_absent(node.name(), api),
+        })
+        .watches::<Pod>(move |delta, api| of_pods.pod_changed(delta, api))
+        .run_sweeps()
+        .await;
 }
 
-fn pod_changed(delta: &Delta<Pod>, api: &Session) {
-    let (pod, has_finished) = match delta {
-        Delta::Added(pod) => (pod, pod.is_finished()),
-        Delta::Updated { old, new } => (new, !old.is_finished() && new.is_finished()),
-        Delta::Deleted(_) => return,
-    };
-    match pod.node() {
-        None if pod.is_terminating() => api.queue_sweep(Duration::ZERO),
-        Some(node) if api.cache::<Node>().find("", node).is_none() => {
-            api.queue_sweep(Duration::ZERO)
-        }
-        _ if has_finished => api.queue_sweep(PAUSE),
-        _ => {}
-    }
+/// True for a Pod that may have to go even if no node is absent.
+fn is_candidate(pod: &Pod) -> bool {
+    pod.is_finished() || pod.is_terminating() && pod.node().is_none()
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Collector {
-    /// Nodes that Pods are bound to and that do not exist, with the time when this was noticed.
-    absent: Mutex<HashMap<String, Duration>>,
+    /// Nodes that Pods may be bound to and that do not exist, with the time when this was noticed.
+    absent: Arc<Mutex<HashMap<String, Duration>>>,
 }
 
 impl Sweeper for Collector {
     const ACCOUNT: &'static str = "pod-garbage-collector";
 
     async fn sweep(&self, api: &Session) -> Result<Requeue> {
-        let (pods, mut gone) = (api.cache::<Pod>().list(), HashSet::new());
+        let mut gone = HashSet::new();
         // A node may come back: its kubelet re-registers, or our cache was behind.
-        for node in self.past_quarantine(api, &pods) {
-            if api.live::<Node>("", node).await?.is_none() {
+        for node in self.past_quarantine(api) {
+            if api.live::<Node>("", &node).await?.is_none() {
                 gone.insert(node);
             }
+        }
+        let mut pods = api.cache::<Pod>().matching(is_candidate);
+        for node in &gone {
+            pods.extend(api.pods_on(node).into_iter().filter(|pod| !is_candidate(pod)));
         }
         let threshold = api.context.timings.terminated_pod_threshold;
         for (pod, reason) in plan(&pods, |node| gone.contains(node), threshold) {
@@ -70,22 +68,41 @@ impl Sweeper for Collector {
 }
 
 impl Collector {
-    /// Nodes that Pods are bound to and that were absent for the whole quarantine.
-    fn past_quarantine<'a>(&self, api: &Session, pods: &'a [Arc<Pod>]) -> HashSet<&'a str> {
-        let (nodes, now) = (api.cache::<Node>(), api.context.monotonic());
-        let mut missing: HashSet<&str> = pods.iter().filter_map(|pod| pod.node()).collect();
-        missing.retain(|node| nodes.find("", node).is_none());
-        let mut absent = lock(&self.absent);
-        absent.retain(|node, _| missing.contains(node.as_str()));
-        missing.retain(|node| {
-            let waited = now.saturating_sub(*absent.entry((*node).to_owned()).or_insert(now));
-            let left = api.context.timings.orphaned_pod_quarantine.saturating_sub(waited);
-            if !left.is_zero() {
-                api.queue_sweep(left);
+    fn pod_changed(&self, delta: &Delta<Pod>, api: &Session) {
+        let (pod, has_finished) = match delta {
+            Delta::Added(pod) => (pod, pod.is_finished()),
+            Delta::Updated { old, new } => (new, !old.is_finished() && new.is_finished()),
+            Delta::Deleted(_) => return,
+        };
+        match pod.node() {
+            None if pod.is_terminating() => api.queue_sweep(Duration::ZERO),
+            Some(node) if api.cache::<Node>().find("", node).is_none() => {
+                self.note_absent(node, api)
             }
-            left.is_zero()
-        });
-        missing
+            _ if has_finished => api.queue_sweep(PAUSE),
+            _ => {}
+        }
+    }
+
+    fn note_absent(&self, node: &str, api: &Session) {
+        lock(&self.absent).entry(node.to_owned()).or_insert(api.context.monotonic());
+        api.queue_sweep(Duration::ZERO);
+    }
+
+    /// Nodes that Pods are bound to and that were absent for the whole quarantine.
+    fn past_quarantine(&self, api: &Session) -> Vec<String> {
+        let (nodes, now) = (api.cache::<Node>(), api.context.monotonic());
+        let (mut absent, mut past) = (lock(&self.absent), Vec::new());
+        absent.retain(|node, _| nodes.find("", node).is_none() && !api.pods_on(node).is_empty());
+        absent.release_spare();
+        for (node, since) in absent.iter() {
+            let waited = now.saturating_sub(*since);
+            match api.context.timings.orphaned_pod_quarantine.saturating_sub(waited) {
+                Duration::ZERO => past.push(node.clone()),
+                left => api.queue_sweep(left),
+            }
+        }
+        past
     }
 }
 

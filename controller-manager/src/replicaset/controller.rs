@@ -11,7 +11,7 @@ use super::status::{next_availability, record_failure, status};
 use crate::context::Context;
 use crate::error::Result;
 use crate::kit::owner::controller_of;
-use crate::kit::{Controller, Reconciler, Requeue, Session, from_template};
+use crate::kit::{Controller, Reconciler, Requeue, Session, from_template, pace};
 
 /// Runs the controller of the kind `K` until cancelled.
 pub async fn run<K: Replicated>(context: Context) {
@@ -40,6 +40,9 @@ impl<K: Replicated> Reconciler for Replicas<K> {
         api.set_status(owner, owner.current_status(), &new).await?;
         if let Some(left) = next_availability(&active, owner.min_ready_seconds(), api.now()) {
             api.requeue(owner, left);
+        }
+        if usize::try_from(owner.desired()) == Ok(active.len()) {
+            pace(active.len()).await;
         }
         outcome.map(|()| None)
     }

@@ -95,7 +95,7 @@ mod tests {
     }
 
     fn restarted(mut pod: Pod, times: i32) -> Pod {
-        pod.status.container_statuses =
+        *pod.status.container_statuses =
             vec![client::light::ContainerStatus { restart_count: times, ..Default::default() }];
         pod
     }

@@ -18,10 +18,10 @@ use crate::objects::Light;
 pub async fn run(context: Context) {
     Controller::new(&context, Eviction)
         .watches::<Pod>(queue_claims)
-        .watches::<TaintRule>(|_, api| api.queue_all(Eviction::concerns))
+        .watches::<TaintRule>(|_, api| api.queue_matching(Eviction::concerns))
         .watches::<Slice>(|delta, api| {
             if delta.object().spec.devices.iter().any(|device| !device.taints.is_empty()) {
-                api.queue_all(Eviction::concerns);
+                api.queue_matching(Eviction::concerns);
             }
         })
         .run()

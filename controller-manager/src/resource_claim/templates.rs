@@ -1,6 +1,7 @@
 //! Claims from templates, and reservations for Pods that have bypassed the scheduler.
 
 use client::Delta;
+use client::cache::Term;
 use client::light::resource_claim::{Claim, Consumer};
 use client::light::{DeviceClaim, Pod};
 use serde_json::{Value, json};
@@ -21,12 +22,16 @@ pub async fn run(context: Context) {
 }
 
 fn queue_users<K: Cached>(delta: &Delta<K>, api: &Session) {
-    api.queue_in(delta.object().namespace(), |pod: &Pod| {
-        let claims = pod.spec.resource_claims.iter().chain(&pod.status.resource_claim_statuses);
-        let mut names = claims
-            .flat_map(|claim| [&claim.resource_claim_name, &claim.resource_claim_template_name]);
-        names.any(|name| name.as_deref() == Some(delta.object().name()))
-    });
+    let object = delta.object();
+    api.queue_with::<Pod>(by_source, Term::of((object.namespace(), object.name())));
+}
+
+/// Index of Pods by the claims and templates that they name.
+fn by_source(pod: &Pod) -> Vec<Term> {
+    let claims = pod.spec.resource_claims.iter().chain(&pod.status.resource_claim_statuses);
+    let names =
+        claims.flat_map(|claim| [&claim.resource_claim_name, &claim.resource_claim_template_name]);
+    names.flatten().map(|name| Term::of((pod.namespace(), name))).collect()
 }
 
 struct Templates;

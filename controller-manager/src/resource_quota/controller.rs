@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use client::light::Pod;
 use client::{Cache, Delta, ObjectKey};
-use kube::api::ListParams;
 use objects::quantity::Quantity;
 use objects::quota::{Amounts, counted_resource, depends_on_spec, in_scope, usage};
 use serde_json::{Value, json};
@@ -102,9 +101,9 @@ async fn count(api: &Session, quota: &Quota, kind: &Kind) -> Result<Amounts> {
     };
     let objects = kind.objects(&api.client, namespace);
     if depends_on_spec(&resource) {
-        objects.for_each(ListParams::default(), add).await?;
+        objects.for_each(add).await?;
     } else {
-        objects.list_metadata().await?.iter().for_each(|_| add(Value::Null));
+        objects.for_each_item(|_| add(Value::Null)).await?;
     }
     Ok(total)
 }

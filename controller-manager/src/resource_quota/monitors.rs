@@ -3,9 +3,8 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use futures::StreamExt;
+use client::cache::Event;
 use kube::discovery::verbs;
-use kube::runtime::watcher::Event;
 use objects::quota::counted_resource;
 use tokio::task::JoinSet;
 use tracing::Instrument;
@@ -74,14 +73,13 @@ fn start(api: &Session, kind: &Arc<Kind>) -> Monitor {
 }
 
 async fn watch(api: Session, kind: Arc<Kind>) {
-    let (resource, mut events) = (kind.group_resource(), kind.watch(&api.client));
-    while let Some(event) = events.next().await {
-        match event {
-            Event::Init | Event::InitApply(_) => {}
-            Event::InitDone => api.queue_all(counts(&resource)),
-            Event::Apply(item) | Event::Delete(item) => {
-                api.queue_in(&item.metadata.namespace.unwrap_or_default(), counts(&resource));
-            }
+    let (resource, client) = (kind.group_resource(), api.client.clone());
+    let watch = kind.watch(&client, move |event| match event {
+        Event::ListStarted | Event::Listed(_) | Event::Reached(_) => {}
+        Event::ListEnded => api.queue_all(counts(&resource)),
+        Event::Changed(item) | Event::Deleted(item) => {
+            api.queue_in(&item.metadata.namespace.unwrap_or_default(), counts(&resource));
         }
-    }
+    });
+    watch.await;
 }

@@ -17,12 +17,14 @@ const CLASS_FINALIZER: &str = "kubernetes.io/vac-protection";
 pub async fn run(context: Context) {
     let claims = Controller::new(&context, Claims).watches::<Pod>(|delta, api| {
         if let Delta::Deleted(pod) = delta {
-            api.queue_in(pod.namespace(), Claims::concerns);
+            for volume in &pod.spec.volumes {
+                api.queue(pod.namespace(), &volume.claim_name(pod.name()));
+            }
         }
     });
     let classes = Controller::new(&context, Classes)
-        .watches::<Claim>(|_, api| api.queue_all(Classes::concerns))
-        .watches::<Volume>(|_, api| api.queue_all(Classes::concerns));
+        .watches::<Claim>(|_, api| api.queue_matching(Classes::concerns))
+        .watches::<Volume>(|_, api| api.queue_matching(Classes::concerns));
     tokio::join!(claims.run(), Controller::new(&context, Volumes).run(), classes.run());
 }
 
@@ -38,9 +40,14 @@ impl Reconciler for Claims {
     }
 
     async fn reconcile(&self, api: &Session, claim: &Claim) -> Result<Requeue> {
-        // Read live: a Pod that was just bound may not be in the cache.
-        let pods = api.objects::<Pod>(claim.namespace()).list().await?;
-        if !pods.iter().any(|pod| mounts(pod, claim.name())) {
+        let (namespace, name) = (claim.namespace(), claim.name());
+        let mut is_used = api.pods_with_claim(namespace, name).iter().any(|pod| mounts(pod, name));
+        if !is_used {
+            // Read live: a Pod that was just bound may not be in the cache.
+            let pods = api.objects::<Pod>(namespace);
+            pods.for_each(|pod: Pod| is_used |= mounts(&pod, name)).await?;
+        }
+        if !is_used {
             api.remove_finalizer(claim, CLAIM_FINALIZER).await?;
         }
         Ok(None)

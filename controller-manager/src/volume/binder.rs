@@ -1,5 +1,6 @@
 //! The controller that binds claims to volumes.
 
+use client::cache::Term;
 use client::light::{Claim, StorageClass, Volume};
 use serde_json::json;
 
@@ -23,7 +24,10 @@ pub async fn run(context: Context) {
 
 /// Queues the claims that name no volume, or this one.
 fn queue_seekers(api: &Session, volume: &str) {
-    api.queue_all(|claim: &Claim| ["", volume].contains(&claim.spec.volume_name.as_str()));
+    let by_volume = |claim: &Claim| vec![Term::of(&claim.spec.volume_name)];
+    for name in ["", volume] {
+        api.queue_with::<Claim>(by_volume, Term::of(name));
+    }
 }
 
 struct Binder;

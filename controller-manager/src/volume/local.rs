@@ -128,13 +128,13 @@ pub async fn run(context: Context, config: LocalVolumes) {
         .reads::<Volume>()
         .watches::<Node>(|delta, api| {
             if orders::has_news(delta) {
-                api.queue_all(Creator::concerns);
+                api.queue_matching(Creator::concerns);
             }
         });
     let remover =
         Controller::new(&context, Remover(config.clone())).watches::<Node>(|delta, api| {
             if orders::has_news(delta) {
-                api.queue_all(Remover::concerns);
+                api.queue_matching(Remover::concerns);
             }
         });
     let unowned = super::unowned::run(&context, config.directory);

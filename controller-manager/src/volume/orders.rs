@@ -31,8 +31,8 @@ pub fn has_news(delta: &Delta<Node>) -> bool {
 /// Removes answers that are no longer needed. Runs until cancelled.
 pub async fn run(context: &Context) {
     Controller::new(context, Tidier)
-        .watches::<Volume>(|_, api| api.queue_all(Tidier::concerns))
-        .watches::<Claim>(|_, api| api.queue_all(Tidier::concerns))
+        .watches::<Volume>(|_, api| api.queue_matching(Tidier::concerns))
+        .watches::<Claim>(|_, api| api.queue_matching(Tidier::concerns))
         .run()
         .await;
 }

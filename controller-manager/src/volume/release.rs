@@ -1,6 +1,7 @@
 //! The phases of volumes that are not bound: Available, Released and Failed.
 
 use client::Delta;
+use client::cache::Term;
 use client::light::{Claim, Volume};
 use serde_json::json;
 
@@ -17,9 +18,13 @@ pub async fn run(context: &Context) {
             Delta::Updated { old, new } if old.spec.volume_name != new.spec.volume_name => new,
             Delta::Added(_) | Delta::Updated { .. } => return,
         };
-        api.queue_all(|volume: &Volume| volume.is_reserved_for(claim));
+        api.queue_with::<Volume>(by_claim, Term::of((claim.namespace(), claim.name())));
     });
     controller.run().await;
+}
+
+fn by_claim(volume: &Volume) -> Vec<Term> {
+    volume.spec.claim_ref.iter().map(|claim| Term::of((&claim.namespace, &claim.name))).collect()
 }
 
 struct Phases;

@@ -14,6 +14,7 @@ pub mod https;
 mod key;
 pub mod leader;
 pub mod light;
+pub mod list;
 pub mod local_volume;
 pub mod metrics;
 pub mod placement;

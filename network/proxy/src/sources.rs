@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use base::spare::Spare;
 use client::cache::Config;
 use client::{Cache, Delta, ObjectKey};
 use tokio::sync::Notify;
@@ -114,6 +115,7 @@ impl Index {
         };
         if slices.is_empty() {
             self.slices.remove(&service);
+            self.slices.release_spare();
         }
         self.changed.insert(service);
     }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use client::cache::Term;
+
 /// Labels in one string: key, NUL, value, NUL, and so on. A pod has few labels and every placed pod
 /// keeps them; a map would take ten times the memory. The API allows NUL in neither keys nor
 /// values.
@@ -18,13 +20,17 @@ impl Labels {
     }
 
     pub fn get(&self, key: &str) -> Option<&str> {
+        self.pairs().find(|(known, _)| *known == key).map(|(_, value)| value)
+    }
+
+    /// The terms by which an object of this namespace is indexed.
+    pub fn terms(&self, namespace: &str) -> Vec<Term> {
+        self.pairs().map(|(key, value)| Term::label(namespace, key, value)).collect()
+    }
+
+    fn pairs(&self) -> impl Iterator<Item = (&str, &str)> {
         let mut parts = self.0.split_terminator('\0');
-        loop {
-            let (known, value) = (parts.next()?, parts.next()?);
-            if known == key {
-                return Some(value);
-            }
-        }
+        std::iter::from_fn(move || Some((parts.next()?, parts.next()?)))
     }
 }
 

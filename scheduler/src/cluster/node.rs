@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use base::spare::Spare;
 use client::light::Node;
 use client::placement::label;
 use objects::quantity::Quantity;
@@ -78,6 +79,7 @@ impl NodeInfo {
     pub fn remove_pod(&mut self, uid: &str) -> Option<Arc<PodInfo>> {
         let index = self.pods.iter().position(|pod| *pod.uid == *uid)?;
         let pod = self.pods.swap_remove(index);
+        self.pods.release_spare();
         self.requested.subtract(&pod.requests);
         self.scoring_requested.subtract(&pod.scoring_requests);
         for port in &pod.ports {

@@ -1,5 +1,6 @@
 //! One term of pod affinity or anti-affinity.
 
+use client::cache::Term;
 use client::light::PodAffinityTerm;
 use client::placement::label_selector;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
@@ -40,6 +41,14 @@ impl PeerTerm {
             namespace_selector: selector(term.namespace_selector.as_ref(), labels, &[])?,
             selector: selector(term.label_selector.as_ref(), labels, &[matching, differing])?,
         })
+    }
+
+    /// Sets of labels, of which each selected pod has one. See [`Cluster::for_each_labelled`].
+    pub fn label_sets(&self) -> Vec<Vec<Term>> {
+        if self.namespace_selector != LabelSelector::nothing() {
+            return vec![Vec::new()];
+        }
+        self.namespaces.iter().map(|namespace| Term::required(namespace, &self.selector)).collect()
     }
 
     /// True if the term selects the pod. An unknown namespace counts as one without labels.

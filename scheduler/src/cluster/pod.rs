@@ -46,7 +46,7 @@ pub struct PodInfo {
 impl PodInfo {
     pub fn of(pod: &Pod) -> Self {
         let spec = &pod.spec;
-        let containers = spec.init_containers.iter().chain(&spec.containers);
+        let containers = spec.init_containers.iter().chain(spec.containers.iter());
         let labels = Labels::of(pod.metadata.labels.as_ref());
         let mut owners = pod.metadata.owner_references.iter().flatten();
         Self {
@@ -57,7 +57,7 @@ impl PodInfo {
             requests: requests::requested(spec),
             scoring_requests: requests::requested_for_scoring(spec),
             ports: HostPort::of(spec),
-            tolerations: spec.tolerations.clone(),
+            tolerations: spec.tolerations.to_vec(),
             affinity: NodeAffinity::of(spec),
             rules: PeerRules::of(pod, &labels),
             labels,

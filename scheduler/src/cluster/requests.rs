@@ -32,7 +32,7 @@ pub fn requested_for_scoring(spec: &PodSpec) -> Resources {
 
 fn total(spec: &PodSpec, of: impl Fn(&Container) -> Resources) -> Resources {
     let mut running = Resources::default();
-    for container in &spec.containers {
+    for container in spec.containers.iter() {
         running.add(&of(container));
     }
     let mut sidecars = Resources::default();

@@ -1,5 +1,6 @@
 //! One topology spread constraint.
 
+use client::cache::Term;
 use client::light::TopologySpreadConstraint;
 use objects::selector::{LabelSelector, Operator};
 
@@ -56,6 +57,11 @@ impl SpreadRule {
     pub fn counts(&self, pod: &PodInfo, other: &PodInfo) -> bool {
         pod.key.namespace == other.key.namespace
             && self.selector.matches(|key| other.labels.get(key))
+    }
+
+    /// Labels that all pods have which the constraint of `pod` counts.
+    pub fn required_labels(&self, pod: &PodInfo) -> Vec<Term> {
+        Term::required(&pod.key.namespace, &self.selector)
     }
 
     /// Number of pods on the node that the constraint of `pod` counts. As upstream, pods that are

@@ -1,9 +1,11 @@
 //! The cluster's state: all nodes and all placed pods.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
+use base::spare::Spare;
 use client::Cache;
+use client::cache::{Postings, Term};
 use client::light::Node;
 
 use super::budget::Budget;
@@ -39,6 +41,7 @@ pub struct Cluster {
     /// Existing nodes, in the order in which they are evaluated.
     schedulable: Vec<NodeId>,
     placed: HashMap<Arc<str>, Placed>,
+    by_label: Postings<PodInfo>,
     /// Nodes with pods that have affinity or anti-affinity terms. Often empty, which saves the
     /// search.
     with_affinity: BTreeSet<NodeId>,
@@ -80,6 +83,27 @@ impl Cluster {
         self.with_affinity.iter().map(|id| self.node(*id))
     }
 
+    /// Visits each placed pod once that has all labels of one of these sets. An empty set stands for
+    /// all pods, and only it costs a scan.
+    pub fn for_each_labelled(
+        &self,
+        sets: &[Vec<Term>],
+        mut visit: impl FnMut(&PodInfo, &NodeInfo),
+    ) {
+        if sets.iter().any(Vec::is_empty) {
+            for node in self.nodes.iter().flatten() {
+                node.pods().iter().for_each(|pod| visit(pod, node));
+            }
+            return;
+        }
+        let mut seen = HashSet::new();
+        for pod in sets.iter().flat_map(|labels| self.by_label.with_all(labels)) {
+            if seen.insert(Arc::as_ptr(pod)) {
+                visit(pod, self.node(self.placed[&pod.uid].node));
+            }
+        }
+    }
+
     /// A sum over the placed pods, which is cheap if a pod like this one has asked lately.
     pub fn tally<T: Tally>(&self, pod: &PodInfo) -> Arc<T> {
         self.tallies.get(pod, self)
@@ -103,6 +127,7 @@ impl Cluster {
     pub fn remove_namespace(&mut self, name: &str) {
         self.tallies = Tallies::default();
         self.namespaces.remove(name);
+        self.namespaces.release_spare();
     }
 
     /// Stores the node's current state; returns its id.
@@ -162,6 +187,8 @@ impl Cluster {
         let info = self.node_mut(placed.node);
         let pod = info.remove_pod(uid).expect("a placed pod is on its node");
         let (exists, with_affinity) = (info.node.is_some(), !info.with_affinity().is_empty());
+        self.placed.release_spare();
+        self.by_label.remove(&pod.labels.terms(&pod.key.namespace), &pod);
         if !with_affinity {
             self.with_affinity.remove(&placed.node);
         }
@@ -180,6 +207,7 @@ impl Cluster {
             self.tallies.record(&pod, node, 1);
         }
         self.placed.insert(pod.uid.clone(), Placed { node, assumed });
+        self.by_label.insert(&pod.labels.terms(&pod.key.namespace), &pod);
         self.node_mut(node).add_pod(pod);
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::spare::Spare;
 use tokio::time::Instant;
 
 use super::entry::{Entry, Place, Popped};
@@ -64,6 +65,7 @@ impl SchedulingQueue {
     pub fn remove(&mut self, uid: &str) {
         self.unlist(uid);
         self.entries.remove(uid);
+        self.entries.release_spare();
     }
 
     /// The next pod to schedule. It stays in the queue as in flight until `unschedulable`, `failed`

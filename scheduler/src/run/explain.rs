@@ -25,7 +25,7 @@ pub async fn explain(
     let sources = Sources::start(&client, &Clock::default(), &token);
     let profiles = sources.profiles(Profile::default_plugins(), settings);
     if !profiles.serves(&pod) {
-        let name = pod.spec.scheduler_name.unwrap_or_default();
+        let name = pod.spec.scheduler_name.as_deref().unwrap_or_default();
         return Err(format!(
             "there is no profile for its scheduler {name:?}; give that scheduler's --config"
         ));

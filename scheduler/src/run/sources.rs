@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use base::clock::Clock;
-use client::light::{Affinity, Namespace, Node, Pod};
+use client::light::{Namespace, Node, Pod};
 use client::{Cache, cache};
 use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
@@ -105,28 +105,10 @@ where
     Cache::start(Api::all(client.clone()), cache::Config::default(), token.clone())
 }
 
-/// Drops the fields of assigned pods that are not used, because most pods are assigned: what
-/// remains is their resources, labels, and rules about other pods.
+/// The pod of a built-in part takes no place and no host port, and so counts as one that has ended.
+/// Other pods stay whole, so that they share their memory with those of the controllers.
 fn prune(pod: &mut Pod) {
-    // The pod of a built-in part takes no place and no host port, and so counts as one that has ended.
     if client::built_in::is_pod(&pod.metadata) {
         pod.status.phase = Some("Succeeded".into());
     }
-    pod.metadata.annotations = None;
-    if pod.spec.node_name.is_some() {
-        pod.metadata.owner_references = None;
-        pod.spec.affinity = pod.spec.affinity.take().and_then(without_node_affinity);
-        pod.spec.tolerations = Vec::new();
-        pod.spec.topology_spread_constraints = Vec::new();
-        pod.status.conditions = Vec::new();
-        pod.status.container_statuses = Vec::new();
-        pod.status.init_container_statuses = Vec::new();
-        pod.status.pod_ips = Vec::new();
-        pod.spec.containers.iter_mut().for_each(|container| container.image = None);
-    }
-}
-
-fn without_node_affinity(mut affinity: Box<Affinity>) -> Option<Box<Affinity>> {
-    affinity.node_affinity = None;
-    (affinity.pod_affinity.is_some() || affinity.pod_anti_affinity.is_some()).then_some(affinity)
 }

@@ -1,26 +1,21 @@
-//! Task that feeds a cache: list, watch from there, resume, and list again after a 410.
+//! The feed of a kind's objects: list, watch from there, resume, and list again after a 410.
 //!
-//! The task is compiled once. Only parsing and storing, behind [`Sink`], are compiled for each kind.
+//! The loop is compiled once. Only parsing, behind [`Sink`], is compiled for each kind.
 
-use std::any::Any;
-use std::sync::Arc;
 use std::time::Duration;
 
 use base::task::{Panic, catch_panic};
+use futures::future::BoxFuture;
 use futures::{AsyncBufReadExt, StreamExt};
 use http::header::{ACCEPT_ENCODING, HeaderValue};
-use kube::api::{ListParams, ObjectList, WatchEvent, WatchParams};
-use kube::core::{ListMeta, Request, Status};
-use kube::{Client, Resource};
+use kube::api::{ListParams, WatchEvent, WatchParams};
+use kube::core::{Request, Status};
+use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
-use super::handle::Cache;
 use crate::backoff::{Backoff, Bounds};
-
-/// Objects per LIST request: bounds the memory of a list as client-go's pager does.
-const PAGE: u32 = 500;
+use crate::list;
 
 /// Longest silence of a watch. The server ends one after 290 s (kube's default), so a watch that is
 /// silent for longer is dead.
@@ -68,63 +63,89 @@ impl From<kube::Error> for FeedError {
     fn from(error: kube::Error) -> Self {
         match error {
             kube::Error::Api(status) => Self::Status(status),
+            kube::Error::SerdeError(error) => Self::Parse(error),
             error => Self::Request(error),
         }
     }
 }
 
-type Listed = Vec<Arc<dyn Any + Send + Sync>>;
-
-/// A cache of any kind.
-trait Sink: Send + Sync {
-    /// Adds the objects of one page of a list to `listed`.
-    fn read_page(&self, json: &str, listed: &mut Listed) -> Result<ListMeta, FeedError>;
-    fn replace(&self, listed: Listed, version: &str);
-    /// Applies one line of a watch, and returns the resourceVersion that the cache then has.
-    fn apply(&self, line: &str) -> Result<String, FeedError>;
+/// A step of a feed. A list that fails starts again without having ended.
+pub enum Event<K> {
+    ListStarted,
+    Listed(K),
+    /// Objects that this list did not have are gone.
+    ListEnded,
+    Changed(K),
+    Deleted(K),
+    /// All changes up to this resourceVersion have been told.
+    Reached(u64),
 }
 
-struct Pruning<K>(Cache<K>, fn(&mut K));
+/// Tells `handle` of all objects and their changes, and keeps none. Never ends: after a panic of
+/// `handle` it lists again.
+pub fn follow<K: Resource + DeserializeOwned + 'static>(
+    api: Api<K>,
+    config: Config,
+    handle: impl FnMut(Event<K>) + Send + 'static,
+) -> BoxFuture<'static, ()> {
+    let (requests, sink) = (Request::new(api.resource_url()), Parser::<K>(Box::new(handle)));
+    let (client, is_metadata_only) = (api.into_client(), K::metadata_api());
+    Box::pin(Feed { client, requests, is_metadata_only, config, sink: Box::new(sink) }.run())
+}
 
-impl<K: Resource + Clone + DeserializeOwned + Send + Sync + 'static> Sink for Pruning<K> {
-    fn read_page(&self, json: &str, listed: &mut Listed) -> Result<ListMeta, FeedError> {
-        let page: ObjectList<K> = serde_json::from_str(json)?;
-        for mut object in page.items {
-            self.1(&mut object);
-            listed.push(Arc::new(object));
-        }
-        Ok(page.metadata)
+/// The receiver of a feed of any kind.
+trait Sink: Send {
+    fn start_list(&mut self);
+    fn add_listed(&mut self, json: &[u8]) -> serde_json::Result<()>;
+    fn end_list(&mut self, version: &str);
+    /// Applies one line of a watch, and returns its resourceVersion.
+    fn apply(&mut self, line: &str) -> Result<String, FeedError>;
+}
+
+struct Parser<K>(Box<dyn FnMut(Event<K>) + Send>);
+
+impl<K> Parser<K> {
+    fn reach(&mut self, version: &str) {
+        self.0(Event::Reached(version.parse().unwrap_or(0)));
+    }
+}
+
+impl<K: Resource + DeserializeOwned> Sink for Parser<K> {
+    fn start_list(&mut self) {
+        self.0(Event::ListStarted);
     }
 
-    fn replace(&self, listed: Listed, version: &str) {
-        let objects = listed.into_iter().map(|one| one.downcast().expect("this sink has read it"));
-        self.0.replace(objects.collect());
-        self.0.advance(version);
+    fn add_listed(&mut self, json: &[u8]) -> serde_json::Result<()> {
+        self.0(Event::Listed(serde_json::from_slice(json)?));
+        Ok(())
     }
 
-    fn apply(&self, line: &str) -> Result<String, FeedError> {
-        let Self(cache, prune) = self;
-        let store = |mut object: K, change: fn(&Cache<K>, K)| {
+    fn end_list(&mut self, version: &str) {
+        self.0(Event::ListEnded);
+        self.reach(version);
+    }
+
+    fn apply(&mut self, line: &str) -> Result<String, FeedError> {
+        let mut tell = |object: K, event: fn(K) -> Event<K>| {
             let version =
                 object.meta().resource_version.clone().ok_or(FeedError::NoResourceVersion)?;
-            prune(&mut object);
-            change(cache, object);
+            self.0(event(object));
             Ok::<_, FeedError>(version)
         };
-        let version = match serde_json::from_str(line)? {
+        let version = match serde_json::from_str::<WatchEvent<K>>(line)? {
             WatchEvent::Added(object) | WatchEvent::Modified(object) => {
-                store(object, Cache::upsert)?
+                tell(object, Event::Changed)?
             }
-            WatchEvent::Deleted(object) => store(object, Cache::remove)?,
+            WatchEvent::Deleted(object) => tell(object, Event::Deleted)?,
             WatchEvent::Bookmark(bookmark) => bookmark.metadata.resource_version,
             WatchEvent::Error(status) => return Err(FeedError::Status(status)),
         };
-        cache.advance(&version);
+        self.reach(&version);
         Ok(version)
     }
 }
 
-pub(super) struct Feed {
+struct Feed {
     client: Client,
     requests: Request,
     is_metadata_only: bool,
@@ -133,26 +154,7 @@ pub(super) struct Feed {
 }
 
 impl Feed {
-    pub fn new<K>(api: kube::Api<K>, config: Config, prune: fn(&mut K), cache: Cache<K>) -> Self
-    where
-        K: Resource + Clone + DeserializeOwned + Send + Sync + 'static,
-    {
-        let (requests, sink) = (Request::new(api.resource_url()), Box::new(Pruning(cache, prune)));
-        Self {
-            client: api.into_client(),
-            requests,
-            is_metadata_only: K::metadata_api(),
-            config,
-            sink,
-        }
-    }
-
-    /// Starts the task. Only `cancel` ends it: after a panic it lists again.
-    pub fn spawn(self, cancel: CancellationToken) {
-        tokio::spawn(cancel.run_until_cancelled_owned(self.run()));
-    }
-
-    async fn run(self) {
+    async fn run(mut self) {
         let (mut backoff, mut position) = (Backoff::new(BACKOFF), None);
         loop {
             let started = Instant::now();
@@ -182,7 +184,7 @@ impl Feed {
 
     /// Lists if there is no position to watch from, then watches until the watch ends. `position` is
     /// the resourceVersion up to which the cache is complete.
-    async fn step(&self, position: &mut Option<String>) -> Result<(), FeedError> {
+    async fn step(&mut self, position: &mut Option<String>) -> Result<(), FeedError> {
         let version = match position {
             Some(version) => version,
             None => position.insert(self.list().await?),
@@ -207,28 +209,18 @@ impl Feed {
         Ok(())
     }
 
-    /// Fills the cache, and returns the list's resourceVersion.
-    async fn list(&self) -> Result<String, FeedError> {
-        let Config { label_selector, field_selector } = self.config.clone();
-        let mut params = ListParams {
-            label_selector,
-            field_selector,
-            limit: Some(PAGE),
-            ..ListParams::default()
-        };
-        let list = if self.is_metadata_only { Request::list_metadata } else { Request::list };
-        let mut listed = Listed::new();
-        loop {
-            let json = self.client.request_text(list(&self.requests, &params)?).await?;
-            let page = self.sink.read_page(&json, &mut listed)?;
-            params.continue_token = page.continue_.filter(|token| !token.is_empty());
-            if params.continue_token.is_none() {
-                drop(json);
-                let version = page.resource_version.filter(|version| !version.is_empty());
-                let version = version.ok_or(FeedError::NoResourceVersion)?;
-                self.sink.replace(listed, &version);
-                return Ok(version);
-            }
-        }
+    /// Returns the list's resourceVersion.
+    async fn list(&mut self) -> Result<String, FeedError> {
+        let Self { client, requests, is_metadata_only, config, sink } = self;
+        let Config { label_selector, field_selector } = config.clone();
+        let params = ListParams { label_selector, field_selector, ..ListParams::default() };
+        let form: list::Form =
+            if *is_metadata_only { Request::list_metadata } else { Request::list };
+        sink.start_list();
+        let mut visit = |json: &[u8]| sink.add_listed(json);
+        let version = list::for_each(client, requests, form, params, &mut visit).await?;
+        let version = version.ok_or(FeedError::NoResourceVersion)?;
+        sink.end_list(&version);
+        Ok(version)
     }
 }

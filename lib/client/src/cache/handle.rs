@@ -1,5 +1,6 @@
 //! Cache handle: reads, and registration of change handlers.
 
+use std::any::TypeId;
 use std::fmt::Debug;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -11,8 +12,10 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
 
-use super::feed::{Config, Feed};
+use super::feed::{Config, Event, follow};
 use super::index::{Delta, Index};
+use super::lookup::Indexer;
+use super::terms::Postings;
 use crate::ObjectKey;
 
 type Callback<K> = Box<dyn Fn(&Delta<K>) + Send + Sync>;
@@ -85,8 +88,35 @@ impl<K: Resource> Cache<K> {
         K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
     {
         let cache = Self::default();
-        Feed::new(api, config, prune, cache.clone()).spawn(cancel);
+        let (fed, mut listed) = (cache.clone(), Vec::new());
+        let feed = follow(api, config, move |event| fed.apply(event, prune, &mut listed));
+        tokio::spawn(cancel.run_until_cancelled_owned(feed));
         cache
+    }
+
+    /// `listed` is the list under way. It shares the objects that have not changed with the cache.
+    fn apply(&self, event: Event<K>, prune: fn(&mut K), listed: &mut Vec<Arc<K>>) {
+        let pruned = |mut object: K| {
+            prune(&mut object);
+            Arc::new(object)
+        };
+        match event {
+            Event::ListStarted => listed.clear(),
+            Event::Listed(object) => {
+                let same = self.read(|index| index.same(&object).cloned());
+                listed.push(same.unwrap_or_else(|| pruned(object)));
+            }
+            Event::ListEnded => self.replace(std::mem::take(listed)),
+            Event::Changed(object) => {
+                let object = pruned(object);
+                self.change(|index| index.upsert(object));
+            }
+            Event::Deleted(object) => {
+                let object = pruned(object);
+                self.change(|index| index.remove(object));
+            }
+            Event::Reached(version) => _ = self.0.position.send_replace(version),
+        }
     }
 
     /// A cache with fixed content and no feeding task, for tests.
@@ -115,11 +145,6 @@ impl<K: Resource> Cache<K> {
         self.read(|index| index.namespace(namespace).cloned().collect())
     }
 
-    /// The objects with an ownerReference to `uid`, in no particular order.
-    pub fn owned_by(&self, uid: &str) -> Vec<Arc<K>> {
-        self.read(|index| index.owned_by(uid).cloned().collect())
-    }
-
     pub fn len(&self) -> usize {
         self.read(Index::len)
     }
@@ -141,10 +166,6 @@ impl<K: Resource> Cache<K> {
         self.0.position.subscribe()
     }
 
-    pub(super) fn advance(&self, version: &str) {
-        self.0.position.send_replace(version.parse().unwrap_or(0));
-    }
-
     pub fn is_synced(&self) -> bool {
         *self.0.synced.borrow()
     }
@@ -162,16 +183,8 @@ impl<K: Resource> Cache<K> {
         handlers.push(handler);
     }
 
-    pub(super) fn upsert(&self, object: K) {
-        self.change(|index| index.upsert(Arc::new(object)));
-    }
-
-    pub(super) fn remove(&self, object: K) {
-        self.change(|index| index.remove(Arc::new(object)));
-    }
-
     /// Stores the result of a complete list; from then on the cache is synced.
-    pub(super) fn replace(&self, all: Vec<Arc<K>>) {
+    fn replace(&self, all: Vec<Arc<K>>) {
         self.change(|index| index.replace(all));
         self.0.synced.send_replace(true);
     }
@@ -185,6 +198,20 @@ impl<K: Resource> Cache<K> {
         for delta in deltas {
             handlers.iter().for_each(|handler| handler.call(&delta));
         }
+    }
+
+    /// Builds the secondary index if this is its first use.
+    pub(super) fn read_postings<F: Indexer<K>, T>(
+        &self,
+        terms: F,
+        read: impl FnOnce(&Postings<K>) -> T,
+    ) -> T {
+        const { assert!(size_of::<F>() == 0, "an index is known by the type of its function") };
+        let id = TypeId::of::<F>();
+        if self.read(|index| index.postings(id).is_none()) {
+            self.0.index.write().unwrap_or_else(PoisonError::into_inner).build(terms);
+        }
+        self.read(|index| read(index.postings(id).expect("an index stays once it is built")))
     }
 
     fn read<T>(&self, read: impl FnOnce(&Index<K>) -> T) -> T {

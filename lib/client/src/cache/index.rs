@@ -1,11 +1,14 @@
-//! Index of one kind's objects by namespace, name and owner. Synchronous, no IO.
+//! Index of one kind's objects by namespace and name, with its secondary indexes. Synchronous, no IO.
 
+use std::any::TypeId;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
+use base::spare::Spare;
 use kube::Resource;
 
-use crate::ObjectKey;
+use super::lookup::Indexer;
+use super::terms::{Postings, Term};
 
 /// One change of a cache. Consumers reconcile from the cache's state; a delta only tells which
 /// object changed.
@@ -26,16 +29,30 @@ impl<K> Delta<K> {
     }
 }
 
+type Terms<K> = Box<dyn Fn(&K) -> Vec<Term> + Send + Sync>;
+
+struct Secondary<K> {
+    /// Type of the function `terms`.
+    id: TypeId,
+    terms: Terms<K>,
+    postings: Postings<K>,
+}
+
 pub(super) struct Index<K> {
-    namespaces: HashMap<Arc<str>, BTreeMap<Arc<str>, Arc<K>>>,
-    by_owner: HashMap<Box<str>, HashSet<ObjectKey>>,
+    namespaces: HashMap<Box<str>, BTreeMap<Box<str>, Arc<K>>>,
+    secondaries: Vec<Secondary<K>>,
     len: usize,
 }
 
 impl<K> Default for Index<K> {
     fn default() -> Self {
-        Self { namespaces: HashMap::new(), by_owner: HashMap::new(), len: 0 }
+        Self { namespaces: HashMap::new(), secondaries: Vec::new(), len: 0 }
     }
+}
+
+fn key<K: Resource>(object: &K) -> (&str, &str) {
+    let meta = object.meta();
+    (meta.namespace.as_deref().unwrap_or_default(), meta.name.as_deref().unwrap_or_default())
 }
 
 impl<K: Resource> Index<K> {
@@ -55,29 +72,37 @@ impl<K: Resource> Index<K> {
         self.namespaces.get(namespace).into_iter().flat_map(BTreeMap::values)
     }
 
-    pub fn owned_by(&self, uid: &str) -> impl Iterator<Item = &Arc<K>> {
-        let keys = self.by_owner.get(uid).into_iter().flatten();
-        keys.filter_map(|key| self.get(&key.namespace, &key.name))
+    pub fn postings(&self, id: TypeId) -> Option<&Postings<K>> {
+        self.secondaries.iter().find(|known| known.id == id).map(|known| &known.postings)
+    }
+
+    /// Builds a secondary index, unless it exists.
+    pub fn build<F: Indexer<K>>(&mut self, terms: F) {
+        let id = TypeId::of::<F>();
+        if self.postings(id).is_none() {
+            let mut postings = Postings::default();
+            self.iter().for_each(|object| postings.insert(&terms(&**object), object));
+            self.secondaries.push(Secondary { id, terms: Box::new(terms), postings });
+        }
+    }
+
+    /// The stored object, if it is this very version.
+    pub fn same(&self, object: &K) -> Option<&Arc<K>> {
+        let ((namespace, name), meta) = (key(object), object.meta());
+        self.get(namespace, name).filter(|known| {
+            meta.resource_version.is_some()
+                && known.meta().resource_version == meta.resource_version
+                && known.meta().uid == meta.uid
+        })
     }
 
     /// Stores the object. If its uid differs from the stored one, the watch missed a deletion: both
     /// changes are returned.
     pub fn upsert(&mut self, new: Arc<K>) -> Vec<Delta<K>> {
-        let meta = new.meta();
-        let (namespace, name) = (
-            meta.namespace.as_deref().unwrap_or_default(),
-            meta.name.as_deref().unwrap_or_default(),
-        );
-        let old = self.get(namespace, name).cloned();
-        if let Some(old) = &old
-            && meta.resource_version.is_some()
-            && old.meta().resource_version == meta.resource_version
-            && old.meta().uid == meta.uid
-        {
+        if self.same(&new).is_some() {
             return Vec::new();
         }
-        self.insert(new.clone());
-        match old {
+        match self.insert(&new) {
             None => vec![Delta::Added(new)],
             Some(old) if old.meta().uid == new.meta().uid => vec![Delta::Updated { old, new }],
             Some(old) => vec![Delta::Deleted(old), Delta::Added(new)],
@@ -87,54 +112,49 @@ impl<K: Resource> Index<K> {
     /// Removes the object and returns the deletion with the last state from the server. `None` if
     /// the object was not in the index.
     pub fn remove(&mut self, last: Arc<K>) -> Option<Delta<K>> {
-        let key = ObjectKey::of(&*last);
-        self.take(&key)?;
+        let (namespace, name) = key(&*last);
+        let names = self.namespaces.get_mut(namespace)?;
+        let stored = names.remove(name)?;
+        if names.is_empty() {
+            self.namespaces.remove(namespace);
+            self.namespaces.release_spare();
+        }
+        self.unlist(&stored);
         Some(Delta::Deleted(last))
     }
 
     /// Replaces the content with `all`, the result of a complete list.
     pub fn replace(&mut self, all: Vec<Arc<K>>) -> Vec<Delta<K>> {
-        let listed: HashSet<ObjectKey> =
-            all.iter().map(|object| ObjectKey::of(&**object)).collect();
-        let gone: Vec<ObjectKey> = self
-            .iter()
-            .map(|object| ObjectKey::of(&**object))
-            .filter(|key| !listed.contains(key))
-            .collect();
+        let mut gone: Vec<Arc<K>> = Vec::new();
+        if self.len > 0 {
+            let listed: HashSet<(&str, &str)> = all.iter().map(|one| key::<K>(one)).collect();
+            gone.extend(self.iter().filter(|one| !listed.contains(&key::<K>(one))).cloned());
+        }
         let mut deltas: Vec<Delta<K>> =
-            gone.iter().filter_map(|key| self.take(key)).map(Delta::Deleted).collect();
+            gone.into_iter().filter_map(|object| self.remove(object)).collect();
         deltas.extend(all.into_iter().flat_map(|object| self.upsert(object)));
         deltas
     }
 
-    fn insert(&mut self, object: Arc<K>) {
-        let mut key = ObjectKey::of(&*object);
-        self.take(&key);
-        if let Some((shared, _)) = self.namespaces.get_key_value(&key.namespace) {
-            key.namespace = shared.clone();
+    /// Returns the object that had the name.
+    fn insert(&mut self, object: &Arc<K>) -> Option<Arc<K>> {
+        let (namespace, name) = key::<K>(object);
+        let names = self.namespaces.entry(namespace.into()).or_default();
+        let old = names.insert(name.into(), object.clone());
+        if let Some(old) = &old {
+            self.unlist(old);
         }
-        for owner in object.meta().owner_references.iter().flatten() {
-            self.by_owner.entry(owner.uid.as_str().into()).or_default().insert(key.clone());
+        for Secondary { terms, postings, .. } in &mut self.secondaries {
+            postings.insert(&terms(&**object), object);
         }
-        self.namespaces.entry(key.namespace).or_default().insert(key.name, object);
         self.len += 1;
+        old
     }
 
-    fn take(&mut self, key: &ObjectKey) -> Option<Arc<K>> {
-        let names = self.namespaces.get_mut(&key.namespace)?;
-        let object = names.remove(&key.name)?;
-        if names.is_empty() {
-            self.namespaces.remove(&key.namespace);
-        }
-        for owner in object.meta().owner_references.iter().flatten() {
-            if let Some(keys) = self.by_owner.get_mut(owner.uid.as_str()) {
-                keys.remove(key);
-                if keys.is_empty() {
-                    self.by_owner.remove(owner.uid.as_str());
-                }
-            }
+    fn unlist(&mut self, object: &Arc<K>) {
+        for Secondary { terms, postings, .. } in &mut self.secondaries {
+            postings.remove(&terms(&**object), object);
         }
         self.len -= 1;
-        Some(object)
     }
 }

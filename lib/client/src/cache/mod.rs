@@ -3,7 +3,7 @@
 //! ```text
 //! apiserver ── LIST pages, WATCH lines ──► feed (one task) ──► index ──► handlers, in order
 //!                                                                │
-//!                                             get, list, owned_by (any thread)
+//!                                             get, list, lookups (any thread)
 //! ```
 //!
 //! `index` is the synchronous state, `feed` the task that sends the requests, `handle` the public
@@ -14,7 +14,12 @@
 mod feed;
 mod handle;
 mod index;
+mod lookup;
+mod terms;
 
-pub use feed::Config;
+pub use feed::{Config, Event, follow};
 pub use handle::Cache;
 pub use index::Delta;
+pub use lookup::Indexer;
+pub(crate) use terms::HASHER;
+pub use terms::{Postings, Term};

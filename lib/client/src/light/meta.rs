@@ -7,6 +7,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
 };
 use serde::{Deserialize, Deserializer};
 
+use super::Shared;
+
 /// kubectl's copy of the whole object, the only annotation that is as large as the object itself.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
@@ -40,6 +42,10 @@ pub fn light<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D
         annotations.is_empty()
     });
     Ok(metadata)
+}
+
+pub(super) fn shared<'de, D: Deserializer<'de>>(field: D) -> Result<Shared<ObjectMeta>, D::Error> {
+    light(field).map(Shared::from)
 }
 
 /// Reads ObjectMeta without managedFields, which can be larger than the rest of an object.

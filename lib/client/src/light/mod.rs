@@ -1,9 +1,7 @@
 //! Light objects: only the fields that components read.
 //!
-//! For a plain Deployment's running pod (1.8 KB of JSON) the typed k8s-openapi Pod takes 13.5 KB in
-//! memory, this one 3.9 KB; [`Cache::start_pruned`](crate::Cache::start_pruned) also removes the
-//! fields that a consumer does not use. All other fields are dropped while parsing, so a light
-//! object must never be written back with PUT: components patch. Serialize exists for tests.
+//! All other fields are dropped while parsing, so a light object must never be written back with PUT:
+//! components patch. The parts of a Pod are [`Shared`] between replicas, revisions and caches.
 
 mod amount;
 mod configuration;
@@ -17,6 +15,7 @@ mod pod;
 pub mod resource_claim;
 pub mod resource_slice;
 mod resources;
+mod shared;
 mod storage;
 
 pub use amount::Amount;
@@ -35,4 +34,5 @@ pub use pod::{
     PodReadinessGate, PodSpec, PodStatus, Terminated,
 };
 pub use resources::{Requirements, ResourceList};
+pub use shared::{Part, Shared};
 pub use storage::{Claim, ClaimRef, ClaimSource, ClaimVolume, SELECTED_NODE, StorageClass, Volume};

@@ -9,25 +9,26 @@ use super::device_claim::DeviceClaim;
 use super::meta;
 use super::placement::{Affinity, PodSchedulingGate, Toleration, TopologySpreadConstraint};
 use super::resources::{Requirements, ResourceList};
+use super::shared::Shared;
 use super::storage::{self, ClaimVolume};
 
 #[view("core.v1.Pod")]
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct Pod {
-    #[serde(deserialize_with = "meta::light")]
-    pub metadata: ObjectMeta,
-    pub spec: PodSpec,
-    pub status: PodStatus,
+    #[serde(deserialize_with = "meta::shared")]
+    pub metadata: Shared<ObjectMeta>,
+    pub spec: Shared<PodSpec>,
+    pub status: Shared<PodStatus>,
 }
 
 #[view("core.v1.PodSpec", omit_empty)]
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct PodSpec {
     pub node_name: Option<Box<str>>,
     pub scheduler_name: Option<Box<str>>,
-    pub containers: Vec<Container>,
+    pub containers: Shared<Vec<Container>>,
     pub init_containers: Vec<Container>,
-    pub tolerations: Vec<Toleration>,
+    pub tolerations: Shared<Vec<Toleration>>,
     pub affinity: Option<Box<Affinity>>,
     /// Required value of each label. A ResourceList, because both are maps of strings in JSON.
     #[serde(skip_serializing_if = "ResourceList::is_empty")]
@@ -77,15 +78,15 @@ pub struct ContainerPort {
 }
 
 #[view("core.v1.PodStatus", omit_empty)]
-#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
 pub struct PodStatus {
     pub phase: Option<Box<str>>,
     pub reason: Option<Box<str>>,
-    pub conditions: Vec<PodCondition>,
+    pub conditions: Shared<Vec<PodCondition>>,
     pub pod_ip: Option<Box<str>>,
     pub pod_ips: Vec<PodIp>,
     pub host_ip: Option<Box<str>>,
-    pub container_statuses: Vec<ContainerStatus>,
+    pub container_statuses: Shared<Vec<ContainerStatus>>,
     pub init_container_statuses: Vec<ContainerStatus>,
     pub resource_claim_statuses: Vec<DeviceClaim>,
     pub start_time: Option<Time>,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::time::Duration;
 
+use base::spare::Spare;
 use tokio::time::Instant;
 
 use crate::backoff::{Bounds, exponential};
@@ -32,6 +33,7 @@ impl<K: Hash + Eq + Clone> Failures<K> {
 
     pub fn forget(&mut self, key: &K) {
         self.counts.remove(key);
+        self.counts.release_spare();
     }
 }
 
@@ -68,6 +70,7 @@ impl<K: Hash + Eq + Clone> Waiting<K> {
             let ((at, _), key) = self.order.pop_first()?;
             if self.due.get(&key) == Some(&at) {
                 self.due.remove(&key);
+                self.due.release_spare();
                 return Some((key, at));
             }
         }

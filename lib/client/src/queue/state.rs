@@ -5,6 +5,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use base::clock::Deadline;
+use base::spare::Spare;
 use tokio::time::Instant;
 
 use super::delay::{Failures, Waiting};
@@ -93,6 +94,8 @@ impl<K: Hash + Eq + Clone> State<K> {
                 if let (Some(due), Some(meter)) = (self.dirty.remove(&key), &self.meter) {
                     meter.taken(now.saturating_duration_since(due));
                 }
+                self.ready.release_spare();
+                self.dirty.release_spare();
                 self.processing.insert(key.clone());
                 Next::Ready(key)
             }

@@ -211,3 +211,35 @@ fn a_panic_of_a_handler_costs_one_change() {
     });
     assert_eq!(Vec::from_iter(seen.try_iter()), ["+a", "+b"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn indexes_follow_changes_and_lists() {
+    let labelled = |name: &str, version: &str, app: &str| {
+        let mut pod = pod("ns", name, version);
+        pod["metadata"]["labels"] = serde_json::json!({"app": app, "tier": "all"});
+        pod
+    };
+    let world = start(vec![
+        page("5", "", &[labelled("a", "1", "web"), labelled("b", "2", "web")]),
+        status(410, "Expired"),
+        page("20", "", &[labelled("a", "1", "web"), labelled("c", "15", "db")]),
+        open_watch(&[
+            event("MODIFIED", labelled("c", "21", "web")),
+            event("ADDED", labelled("d", "22", "db")),
+            event("DELETED", labelled("d", "23", "db")),
+        ]),
+    ]);
+    let selected = |namespace: &str, text: &str| -> Vec<String> {
+        let selector = objects::selector::LabelSelector::parse(text).expect("a selector");
+        world.cache.selected(namespace, &selector).iter().map(|pod| pod.name_any()).collect()
+    };
+    assert_eq!(selected("ns", "app=web"), [""; 0], "the index is built before the first list");
+    world.expect_changes(&["+a", "+b", "-b", "+c", "~c", "+d", "-d"]).await;
+    for text in ["app=web", "app=web,tier=all", "app in (web,db)", "app"] {
+        assert_eq!(selected("ns", text), ["a", "c"], "{text}");
+        assert_eq!(selected("other", text), [""; 0], "{text}");
+    }
+    for text in ["app=db", "app=db,tier=all", "tier=all,app!=web"] {
+        assert_eq!(selected("ns", text), [""; 0], "{text}");
+    }
+}

@@ -76,3 +76,19 @@ fn a_node_keeps_what_components_read() {
     assert_eq!(node.status.allocatable.get("pods"), Some("110"));
     assert_eq!(node.status.daemon_endpoints.expect("endpoints").kubelet_endpoint.port, 10250);
 }
+
+#[test]
+fn replicas_revisions_and_caches_share_the_equal_parts_of_pods() {
+    let pod = |name: &str, phase: &str| -> Pod {
+        let spec = json!({"nodeName": name, "containers": [{"name": "c", "image": "i"}]});
+        let pod = json!({"metadata": {"name": name}, "spec": spec, "status": {"phase": phase}});
+        serde_json::from_value(pod).expect("a pod")
+    };
+    let (one, again) = (pod("a", "Pending"), pod("a", "Pending"));
+    let (revision, replica) = (pod("a", "Running"), pod("b", "Pending"));
+    assert!(std::ptr::eq(&*one.metadata, &*again.metadata));
+    assert!(std::ptr::eq(&*one.spec, &*revision.spec));
+    assert!(std::ptr::eq(&*one.spec.containers, &*replica.spec.containers));
+    assert_eq!(one.spec.containers.capacity(), 1);
+    assert!(one.spec != replica.spec && one.status != revision.status);
+}

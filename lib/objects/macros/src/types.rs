@@ -41,7 +41,7 @@ pub fn fit<'a>(rust: &'a Type, kind: &'a Kind) -> Fit<'a> {
         _ => Fit::No,
     };
     match (name.as_str(), last, kind) {
-        ("Option" | "Box" | "Arc", Some(inner), _) => fit(inner, kind),
+        ("Option" | "Box" | "Arc" | "Shared", Some(inner), _) => fit(inner, kind),
         ("Vec" | "BTreeSet" | "[]", Some(inner), Kind::List(items)) => fit(inner, items),
         ("BTreeMap" | "HashMap", Some(inner), Kind::Map(values)) => fit(inner, values),
         ("BTreeMap" | "HashMap", _, Kind::Object(_)) => Fit::Yes,

@@ -7,7 +7,7 @@ use client::Cache;
 use client::cache::Config as Selectors;
 use client::light::{Namespace, Pod};
 use tokio::sync::Notify;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::dns::Dns;
@@ -26,6 +26,9 @@ use crate::{Embedding, Error, Notices, program};
 const CHECK_PERIOD: Duration = Duration::from_secs(10);
 /// Time without the list of pods after which the policies get an event.
 const LIST_TIMEOUT: Duration = Duration::from_secs(30);
+/// A pass reads all pods. One that takes longer than the first is followed by an equal rest, up to the second.
+const SLOW_PASS: Duration = Duration::from_millis(20);
+const MAX_REST: Duration = Duration::from_secs(1);
 /// The ClusterRole that shows all pods and namespaces.
 const ROLE: &str = "coracle:network-policy";
 
@@ -93,7 +96,9 @@ impl Enforcer {
                 }
                 Some(Ok(_)) => {
                     let (dns, cluster) = (Dns::read(&slices), self.cluster.clone());
+                    let started = Instant::now();
                     let chains = self.chains(&pods, &namespaces, &dns);
+                    let took = started.elapsed();
                     let (content, former) = (table::content(&chains, &dns), written.take());
                     // Without root, the host's addresses are in another namespace than the bridge's.
                     let mut node = link::addresses_except(&[]);
@@ -105,6 +110,9 @@ impl Enforcer {
                     let result = program::on_node(write).await;
                     self.report(result.as_ref().err().map(Error::to_string));
                     written = result.ok();
+                    if took > SLOW_PASS {
+                        stop.run_until_cancelled(sleep(took.min(MAX_REST))).await;
+                    }
                 }
             }
             stop.run_until_cancelled(timeout(CHECK_PERIOD, self.wake.notified())).await;

@@ -1,6 +1,5 @@
 //! The rules for a set of policies, pods and namespaces.
 
-use std::mem::take;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -32,14 +31,17 @@ pub struct World<'a> {
 
 /// Keeps what policies read of a pod, with the named ports of all containers in one.
 pub fn prune(pod: &mut Pod) {
-    let PodSpec { node_name, host_network, containers, init_containers, .. } = take(&mut pod.spec);
-    let PodStatus { phase, pod_ip, pod_ips, .. } = take(&mut pod.status);
-    let ports = containers.into_iter().chain(init_containers).flat_map(|one| one.ports);
-    let ports = Vec::from_iter(ports.filter(|port| port.name.is_some()));
-    let containers = vec![Container { ports, ..Container::default() }];
-    pod.spec = PodSpec { node_name, host_network, containers, ..PodSpec::default() };
-    pod.status = PodStatus { phase, pod_ip, pod_ips, ..PodStatus::default() };
-    pod.metadata.annotations = None;
+    let PodSpec { node_name, host_network, containers, init_containers, .. } = (*pod.spec).clone();
+    let PodStatus { phase, pod_ip, pod_ips, .. } = (*pod.status).clone();
+    let ports = containers.iter().chain(&init_containers).flat_map(|one| &one.ports);
+    let ports = Vec::from_iter(ports.filter(|port| port.name.is_some()).cloned());
+    let containers = vec![Container { ports, ..Container::default() }].into();
+    pod.spec = PodSpec { node_name, host_network, containers, ..PodSpec::default() }.into();
+    pod.status = PodStatus { phase, pod_ip, pod_ips, ..PodStatus::default() }.into();
+    // A change would end the sharing with other caches.
+    if pod.metadata.annotations.is_some() {
+        pod.metadata.annotations = None;
+    }
 }
 
 /// A `podSelector` and a `namespaceSelector`.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::InterPodAffinity;
-use crate::cluster::{Cluster, NodeInfo, PodInfo, Tally};
+use crate::cluster::{Cluster, NodeInfo, PeerTerm, PodInfo, Tally};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
@@ -32,9 +32,8 @@ impl Tally for DomainCounts {
     fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
         let mut counts =
             Self { own: pod.matches_required_affinity(pod, cluster), ..Self::default() };
-        for_each_relevant(cluster, is_demanding(pod), |other, node| {
-            counts.add(pod, cluster, other, node, 1)
-        });
+        let terms = pod.required_affinity().iter().chain(pod.required_anti_affinity());
+        for_each_relevant(cluster, terms, |other, node| counts.add(pod, cluster, other, node, 1));
         counts
     }
 
@@ -67,20 +66,20 @@ fn is_demanding(pod: &PodInfo) -> bool {
     !pod.required_affinity().is_empty() || !pod.required_anti_affinity().is_empty()
 }
 
-/// Visits the placed pods that can matter: for a pod without terms, only those that have some.
-pub(super) fn for_each_relevant(
+/// Visits the placed pods that can matter: those that `terms` may select, and those with terms of their own.
+pub(super) fn for_each_relevant<'a>(
     cluster: &Cluster,
-    has_terms: bool,
+    terms: impl Iterator<Item = &'a PeerTerm>,
     mut visit: impl FnMut(&PodInfo, &NodeInfo),
 ) {
-    if has_terms {
-        for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-            node.pods().iter().for_each(|other| visit(other, node));
+    let sets: Vec<_> = terms.flat_map(PeerTerm::label_sets).collect();
+    cluster.for_each_labelled(&sets, |other, node| {
+        if !other.has_terms() {
+            visit(other, node);
         }
-    } else {
-        for node in cluster.with_affinity() {
-            node.with_affinity().iter().for_each(|other| visit(other, node));
-        }
+    });
+    for node in cluster.with_affinity() {
+        node.with_affinity().iter().for_each(|other| visit(other, node));
     }
 }
 

@@ -18,8 +18,9 @@ struct Preference(TopologyCounts);
 
 impl Tally for Preference {
     fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
-        let (mut sums, has_terms) = (Self::default(), !pod.preferred_peers().is_empty());
-        for_each_relevant(cluster, has_terms, |other, node| sums.add(pod, cluster, other, node, 1));
+        let mut sums = Self::default();
+        let terms = pod.preferred_peers().iter().map(|(_, term)| term);
+        for_each_relevant(cluster, terms, |other, node| sums.add(pod, cluster, other, node, 1));
         sums
     }
 

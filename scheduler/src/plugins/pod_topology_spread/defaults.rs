@@ -1,5 +1,6 @@
 //! Default constraints: a pod without any is spread among the pods of its Services and its controller.
 
+use client::cache::Term;
 use client::light::TopologySpreadConstraint;
 use client::placement::label_selector;
 use objects::selector::{LabelSelector, Operator, Requirement};
@@ -7,7 +8,7 @@ use objects::selector::{LabelSelector, Operator, Requirement};
 use super::score::{HOSTNAME, MissingLabels, prepare};
 use crate::cluster::{Cluster, Labels, NodeId, Owners, PodInfo, SpreadRule};
 use crate::framework::{CycleState, Plugin, PreScore, Relevance};
-use crate::views::{ByLabels, BySelector};
+use crate::views::{ByLabels, BySelector, Service};
 
 /// The PreScore of PodTopologySpread.
 pub struct SpreadDefaults {
@@ -77,6 +78,11 @@ impl PreScore for SpreadDefaults {
     }
 }
 
+fn by_selector(service: &Service) -> Vec<Term> {
+    let namespace = service.metadata.namespace.as_deref().unwrap_or_default();
+    Term::selector(namespace, &Term::pairs(namespace, &service.spec.selector))
+}
+
 /// Selects the pods that share all Services and the controller with this one.
 fn siblings(pod: &PodInfo, owners: &Owners) -> Option<LabelSelector> {
     let namespace = &pod.key.namespace;
@@ -89,7 +95,10 @@ fn siblings(pod: &PodInfo, owners: &Owners) -> Option<LabelSelector> {
     let selected = |spec: &BySelector| {
         Some(label_selector(spec.selector.as_ref()).ok()?.requirements().to_vec())
     };
-    let mut services = owners.services.list_namespace(namespace);
+    let labels = pod.labels.terms(namespace);
+    let mut services = owners.services.selecting(by_selector, namespace, &labels);
+    // Replicas share their counts only if their selectors are equal, also in order.
+    services.sort_unstable_by(|one, other| one.metadata.name.cmp(&other.metadata.name));
     services.retain(|one| {
         one.spec.selector.iter().all(|(key, value)| pod.labels.get(key) == Some(value))
     });

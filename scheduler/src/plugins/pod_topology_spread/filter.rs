@@ -46,8 +46,10 @@ impl Tally for StrictCounts {
         };
         let mut all = Self(strict(pod).map(empty).collect());
         for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-            all.count(pod, node, |rule| rule.count_on(pod, node));
+            all.count(pod, node, |_| 0);
         }
+        let sets: Vec<_> = strict(pod).map(|rule| rule.required_labels(pod)).collect();
+        cluster.for_each_labelled(&sets, |other, node| all.add(pod, cluster, other, node, 1));
         all
     }
 

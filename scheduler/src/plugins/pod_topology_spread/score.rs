@@ -47,9 +47,8 @@ fn soft_rules(pod: &PodInfo) -> impl Iterator<Item = &SpreadRule> {
 impl Tally for SoftCounts {
     fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
         let mut counts = Self::default();
-        for node in cluster.nodes().iter().map(|id| cluster.node(*id)) {
-            node.pods().iter().for_each(|other| counts.add(pod, cluster, other, node, 1));
-        }
+        let sets: Vec<_> = soft_rules(pod).map(|rule| rule.required_labels(pod)).collect();
+        cluster.for_each_labelled(&sets, |other, node| counts.add(pod, cluster, other, node, 1));
         counts
     }
 

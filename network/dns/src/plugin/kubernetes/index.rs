@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::hash::Hash;
 use std::sync::{Arc, Mutex};
 
+use base::spare::Spare;
 use client::{Cache, Delta};
 
 use super::object::Named;
@@ -37,6 +38,7 @@ fn apply<K: Eq + Hash, O: Named>(
             list.retain(|one| (one.name(), one.namespace()) != (old.name(), old.namespace()));
             if list.is_empty() {
                 objects.remove(&key);
+                objects.release_spare();
             }
         }
     }

@@ -1,0 +1,82 @@
+//! Lookups in secondary indexes. The function that gives an object's terms stands for its index, which is
+//! built at the first lookup and from then on changes together with the cache.
+
+use std::sync::Arc;
+
+use kube::Resource;
+use objects::selector::LabelSelector;
+
+use super::{Cache, Term};
+
+/// A function that gives the terms of an object and captures nothing.
+pub trait Indexer<K>: Fn(&K) -> Vec<Term> + Send + Sync + 'static {}
+
+impl<K, F: Fn(&K) -> Vec<Term> + Send + Sync + 'static> Indexer<K> for F {}
+
+fn owners<K: Resource>(object: &K) -> Vec<Term> {
+    object.meta().owner_references.iter().flatten().map(|owner| Term::of(&owner.uid)).collect()
+}
+
+fn labels<K: Resource>(object: &K) -> Vec<Term> {
+    Term::labels(object.meta())
+}
+
+impl<K: Resource + 'static> Cache<K> {
+    /// The objects that have the term, in no particular order.
+    pub fn with(&self, index: impl Indexer<K>, term: Term) -> Vec<Arc<K>> {
+        self.read_postings(index, |postings| postings.with(term).cloned().collect())
+    }
+
+    /// The objects that have all of these terms, in no particular order. None without terms.
+    pub fn with_all(&self, index: impl Indexer<K>, terms: &[Term]) -> Vec<Arc<K>> {
+        self.read_postings(index, |all| all.with_all(terms).into_iter().cloned().collect())
+    }
+
+    /// The objects for which the predicate holds, in no particular order. It gets an index too.
+    pub fn matching(&self, holds: impl Fn(&K) -> bool + Send + Sync + 'static) -> Vec<Arc<K>> {
+        let index = move |object: &K| Vec::from_iter(holds(object).then(|| Term::of(())));
+        self.with(index, Term::of(()))
+    }
+
+    pub fn count(&self, index: impl Indexer<K>, term: Term) -> usize {
+        self.read_postings(index, |postings| postings.with(term).count())
+    }
+
+    /// The objects with an ownerReference to `uid`, in no particular order.
+    pub fn owned_by(&self, uid: &str) -> Vec<Arc<K>> {
+        let mut owned = self.with(owners::<K>, Term::of(uid));
+        owned.retain(|one| one.meta().owner_references.iter().flatten().any(|its| its.uid == uid));
+        owned
+    }
+
+    /// The objects of a namespace that the selector matches, sorted by name.
+    pub fn selected(&self, namespace: &str, selector: &LabelSelector) -> Vec<Arc<K>> {
+        let mut found = self.labelled(namespace, &Term::required(namespace, selector));
+        found.retain(|one| {
+            selector.matches(|key| one.meta().labels.as_ref()?.get(key).map(String::as_str))
+        });
+        found
+    }
+
+    /// The objects of a namespace that have these labels, sorted by name.
+    pub fn labelled(&self, namespace: &str, required: &[Term]) -> Vec<Arc<K>> {
+        if required.is_empty() {
+            return self.list_namespace(namespace);
+        }
+        let mut found = self.with_all(labels::<K>, required);
+        found.sort_unstable_by(|one, other| one.meta().name.cmp(&other.meta().name));
+        found
+    }
+
+    /// The objects that may select one with these labels, by an index of [`Term::selector`]. The caller
+    /// has to match their selectors.
+    pub fn selecting(
+        &self,
+        index: impl Indexer<K>,
+        namespace: &str,
+        labels: &[Term],
+    ) -> Vec<Arc<K>> {
+        let terms = labels.iter().copied().chain([Term::of(namespace)]);
+        self.read_postings(index, |all| terms.flat_map(|term| all.with(term)).cloned().collect())
+    }
+}
