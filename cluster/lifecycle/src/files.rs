@@ -29,7 +29,13 @@ pub fn private_directory(path: &Path) -> anyhow::Result<()> {
 /// A private directory for the time of one command.
 pub fn scratch() -> anyhow::Result<TempDir> {
     let mode = Permissions::from_mode(0o700);
-    let made = tempfile::Builder::new().prefix("coracle-backup-").permissions(mode).tempdir();
+    let mut builder = tempfile::Builder::new();
+    builder.prefix("coracle-backup-").permissions(mode);
+    // It takes a whole snapshot, and /tmp often lies in memory.
+    let made = match std::env::var_os("TMPDIR") {
+        Some(_) => builder.tempdir(),
+        None => builder.tempdir_in("/var/tmp").or_else(|_| builder.tempdir()),
+    };
     made.context("cannot create a temporary directory; choose another place with $TMPDIR")
 }
 

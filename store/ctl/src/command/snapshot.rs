@@ -174,6 +174,10 @@ async fn save(target: &Target, arguments: &Save, host: &Host<'_>) -> anyhow::Res
     Ok(())
 }
 
+/// The file is synced after every so many bytes, so that its dirty pages neither fill a small
+/// machine's memory nor hold up the log of a member on the same disk.
+const UNSYNCED_BYTES: u64 = 8 << 20;
+
 /// Partially written snapshot file. Removed when dropped, unless renamed.
 struct PartialFile {
     path: PathBuf,
@@ -194,8 +198,13 @@ impl PartialFile {
     }
 
     fn write(&mut self, bytes: &[u8]) -> anyhow::Result<()> {
+        let before = self.digest.total;
         self.digest.update(bytes);
-        self.file.write_all(bytes).with_context(|| format!("cannot write {}", self.path.display()))
+        let mut written = self.file.write_all(bytes);
+        if before / UNSYNCED_BYTES < self.digest.total / UNSYNCED_BYTES {
+            written = written.and_then(|()| self.file.sync_data());
+        }
+        written.with_context(|| format!("cannot write {}", self.path.display()))
     }
 
     /// Verifies the checksum and syncs the file.
