@@ -18,7 +18,9 @@ pub(super) fn read(dir: &Path, runs: &[Run]) -> Result<Vec<Entry>, WalError> {
         let path = segment::path(dir, runs[0].span.sequence);
         let file = File::open(&path).map_err(io_error("open", &path))?;
         // Pages ahead of the writer must not be cached in large units: see `Position::write`.
-        base::system::disable_readahead(&file).map_err(io_error("read", &path))?;
+        if let Err(error) = base::system::disable_readahead(&file) {
+            tracing::debug!(%error, "{} is read ahead", path.display());
+        }
         for run in runs {
             bytes.resize(run.span.bytes(), 0);
             let start = run.span.start as u64;

@@ -230,9 +230,10 @@ fn reopen(segment: &Segment, end: &End, options: &Options) -> Result<Box<dyn Dis
             .map_err(io_error("clear the end of", &segment.path))?;
     }
     // Reading has cached the pages in large units: see `Position::write`.
-    std::fs::File::open(&segment.path)
-        .and_then(|read| base::system::drop_cached_pages(&read))
-        .map_err(io_error("open", &segment.path))?;
+    let read = std::fs::File::open(&segment.path);
+    if let Err(error) = read.and_then(|read| base::system::drop_cached_pages(&read)) {
+        tracing::debug!(%error, "the pages of {} stay cached", segment.path.display());
+    }
     Ok(file)
 }
 
