@@ -8,14 +8,15 @@
 //!   by entries or by a snapshot.
 //! - *gapless-revisions*: an entry moves the revision by one, or leaves it.
 //! - *no-step-back*: what a running member has applied never becomes less.
+//! - *entries-readable*: no member fails because it cannot read an entry that has left its memory.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use store::Embedded;
-use store::simulation::{Applied, Facts};
+use store::simulation::{Applied, Facts, UNREADABLE};
 
-use super::member::Member;
+use super::member::{Member, Status};
 use super::votes::Votes;
 
 /// A violated invariant.
@@ -130,6 +131,12 @@ impl Invariants {
     /// Returns the first violation.
     pub fn check(&mut self, members: &[Member]) -> Result<(), ViolatedInvariant> {
         for member in members {
+            if let Status::Ended(reason) | Status::Refused(reason) = member.status()
+                && reason.contains(UNREADABLE)
+            {
+                let how = format!("{}: {reason}", member.name);
+                return Err(ViolatedInvariant { invariant: "entries-readable", how });
+            }
             let Some(store) = member.store() else { continue };
             let facts = store.facts();
             let before = self.facts.get(&member.name);

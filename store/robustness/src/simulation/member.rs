@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use base::memory::Budget;
 use store::simulation::{Facts, PeerHandler, open};
 use store::{Config, Embedded, InitialMember, InitialState, TokioClock};
 use tokio::runtime::Runtime;
@@ -38,6 +39,8 @@ pub struct Pace {
 pub struct Settings {
     pub snapshot_count: u64,
     pub catchup_entries: u64,
+    /// Tiny, so that entries are read back from the write-ahead log.
+    pub memory_budget: Budget,
 }
 
 /// A machine, with the state that survives its processes.
@@ -146,6 +149,7 @@ impl Member {
             client_urls: vec![format!("http://{}:2379", self.name)],
             peer_urls: vec![self.url.clone()],
             wal_segment_bytes: SEGMENT_BYTES,
+            memory_budget: self.settings.memory_budget,
             clock: TokioClock::shared(),
             disk: Arc::new(self.disk.clone()),
             ..Config::default()

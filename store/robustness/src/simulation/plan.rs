@@ -1,5 +1,7 @@
 //! The plan of a run, drawn from the seed: duration, cluster size, load, and rates of faults.
 
+use base::memory::Budget;
+
 use super::member::Settings;
 use super::network::{Conditions, MILLI, Nanos};
 use super::random::Random;
@@ -100,6 +102,9 @@ impl Plan {
             settings: Settings {
                 snapshot_count: random.magnitude(15..400),
                 catchup_entries: random.magnitude(1..100),
+                memory_budget: Budget::from_bytes(
+                    Random::of(seed, "memory").magnitude(64..400_000) as usize,
+                ),
             },
             drift: if random.happens(0.4) { random.within(10..250) } else { 0 },
             disk_takes: random.magnitude(MILLI / 10..6 * MILLI),

@@ -67,6 +67,18 @@ const MAX_LEASES: usize = 3;
 const MIN_TTL: u64 = 1;
 const MAX_TTL: u64 = 5;
 
+/// Length of a padded value: more than a member keeps on its heap.
+const PADDED_BYTES: usize = 400;
+
+/// Pads every third value of a client, so that members keep it in their file of values. The padding
+/// repeats the value, so no part of one passes for that of another.
+pub fn padded(value: String, number: u64) -> String {
+    if !number.is_multiple_of(3) {
+        return value;
+    }
+    format!("{value}.").repeat(PADDED_BYTES.div_ceil(value.len() + 1))
+}
+
 impl RequestGenerator {
     pub fn new(client: u64, profile: Profile, random: Random) -> Self {
         Self {
@@ -166,7 +178,7 @@ impl RequestGenerator {
     /// A unique value.
     fn value(&mut self) -> String {
         self.values += 1;
-        format!("c{}v{}", self.client, self.values)
+        padded(format!("c{}v{}", self.client, self.values), self.values)
     }
 
     fn get(&mut self) -> Range {
@@ -214,7 +226,7 @@ impl RequestGenerator {
             3 => Target::Lease(0),
             _ => {
                 let (client, value) = (self.random.within(1..4), self.random.within(1..20));
-                Target::Value(format!("c{client}v{value}"))
+                Target::Value(padded(format!("c{client}v{value}"), value))
             }
         };
         Compare { key, result, target }

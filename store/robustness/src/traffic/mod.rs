@@ -3,5 +3,5 @@
 mod draw;
 mod perform;
 
-pub use draw::{Profile, RequestGenerator};
+pub use draw::{Profile, RequestGenerator, padded};
 pub use perform::{end_of, event, perform};

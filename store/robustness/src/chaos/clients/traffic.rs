@@ -13,6 +13,7 @@ use crate::history::{
     Body, Compare, CompareResult, Delete, KeyValue, Op, Outcome, Put, Range, Refusal, Request,
     Target, Txn,
 };
+use crate::traffic::padded;
 
 /// Keys of plain clients, of clients with leases, and objects.
 const KEYS: u32 = 12;
@@ -229,7 +230,7 @@ impl Traffic {
 
     fn put(&mut self, key: String, lease: i64) -> Put {
         self.values += 1;
-        let value = format!("{}-{}", self.name, self.values);
+        let value = padded(format!("{}-{}", self.name, self.values), self.values);
         Put { key, value, lease, prev_kv: self.rng.random_bool(0.3) }
     }
 

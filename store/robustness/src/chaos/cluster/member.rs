@@ -151,6 +151,8 @@ impl Member {
             .args(["--election-timeout", &ELECTION_TIMEOUT.as_millis().to_string()])
             // Low, so that snapshots and purges happen within a short run.
             .args(["--snapshot-count", "500"])
+            // The least, so that entries and values leave memory.
+            .args(["--memory-budget", "8MiB"])
             .args(["--client-cert-auth", "--peer-client-cert-auth"]);
         for (flag, path) in [
             ("--cert-file", pki.certificate(self.slot)),

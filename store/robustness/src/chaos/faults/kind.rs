@@ -6,8 +6,8 @@ use std::str::FromStr;
 use serde::Serialize;
 
 use super::{
-    Environment, certificates, full_disk, kill, partition, pause, power_loss, read_only, replace,
-    rolling_restart, slow_disk, slow_network, sync_error,
+    Environment, certificates, damaged_values, full_disk, kill, partition, pause, power_loss,
+    read_only, replace, rolling_restart, slow_disk, slow_network, sync_error,
 };
 use crate::chaos::cluster::ClusterError;
 
@@ -26,6 +26,7 @@ pub enum Kind {
     SlowDisk,
     PowerLoss,
     PowerLossAll,
+    DamagedValues,
     Replace,
     Certificates,
     RollingRestart,
@@ -39,7 +40,7 @@ pub struct UnknownKind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Kill,
         Self::KillLeader,
         Self::KillAll,
@@ -52,6 +53,7 @@ impl Kind {
         Self::SlowDisk,
         Self::PowerLoss,
         Self::PowerLossAll,
+        Self::DamagedValues,
         Self::Replace,
         Self::Certificates,
         Self::RollingRestart,
@@ -71,6 +73,7 @@ impl Kind {
             Self::SlowDisk => "slow-disk",
             Self::PowerLoss => "power-loss",
             Self::PowerLossAll => "power-loss-all",
+            Self::DamagedValues => "damaged-values",
             Self::Replace => "replace",
             Self::Certificates => "certificates",
             Self::RollingRestart => "rolling-restart",
@@ -92,6 +95,7 @@ impl Kind {
             Self::SlowDisk => "fsync takes long",
             Self::PowerLoss => "one member loses what no fsync covered",
             Self::PowerLossAll => "all members do, at once",
+            Self::DamagedValues => "a killed member's file of values is lost, cut or changed",
             Self::Replace => "a member is lost for good and another takes its place",
             Self::Certificates => "all certificates and their authority are replaced",
             Self::RollingRestart => "SIGTERM and a new start, one member after another",
@@ -113,6 +117,7 @@ impl Kind {
             Self::SlowDisk => slow_disk::inject(env).await,
             Self::PowerLoss => power_loss::one(env).await,
             Self::PowerLossAll => power_loss::all(env).await,
+            Self::DamagedValues => damaged_values::inject(env).await,
             Self::Replace => replace::inject(env).await,
             Self::Certificates => certificates::inject(env).await,
             Self::RollingRestart => rolling_restart::inject(env).await,

@@ -5,6 +5,7 @@
 //! and a cluster that does not recover fails the run.
 
 mod certificates;
+mod damaged_values;
 mod environment;
 mod full_disk;
 mod kill;
