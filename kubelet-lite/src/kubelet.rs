@@ -217,8 +217,10 @@ impl Kubelet {
             manifests,
             registered.subscribe(),
         )));
+        // A box has its future once, where `join!` would have it twice, and only until it has ended.
         let parts = Box::pin(built_in::run(&shared, registered.subscribe(), &cancel));
-        tokio::join!(registration.run(cancel.clone(), registered), pods.run(), upkeep, parts);
+        let registration = Box::pin(registration.run(cancel.clone(), registered));
+        tokio::join!(registration, Box::pin(pods.run()), upkeep, parts);
     }
 }
 
@@ -230,7 +232,7 @@ async fn keep_up(
 ) {
     let files = async {
         if let Some(source) = &shared.config.static_pods {
-            manifest::follow(source, &shared.config.node_name, &manifests).await;
+            Box::pin(manifest::follow(source, &shared.config.node_name, &manifests)).await;
         }
     };
     let host = shared.provider.keep_up(shared, registered);
@@ -270,7 +272,7 @@ impl Pods {
                         let first = !synced;
                         synced |= self.apply_event(event, &mut listed);
                         if first && synced {
-                            self.end_orphans().await;
+                            Box::pin(self.end_orphans()).await;
                         }
                     }
                 },
@@ -280,7 +282,7 @@ impl Pods {
                     }
                 }
                 Ok(()) = self.manifests.changed() => self.sync_static(),
-                _ = relist.tick(), if synced && self.resyncs() => self.end_orphans().await,
+                _ = relist.tick(), if synced && self.resyncs() => Box::pin(self.end_orphans()).await,
                 Some(done) = self.workers.join_next() => self.finished(done),
             }
         }

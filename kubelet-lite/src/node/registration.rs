@@ -36,6 +36,7 @@ use super::stored::Stored;
 use crate::config::KubeletConfig;
 use crate::pod::time::{NANOS_PER_SECOND, Time, now_nanos};
 use crate::rest::{self, PatchKind};
+use crate::runtime::RuntimeKind;
 
 /// As upstream: a quarter of the lease's duration.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
@@ -87,8 +88,10 @@ impl Registration {
     }
 
     /// Runs until cancelled. Sets `registered` each time the Node has been registered.
+    ///
+    /// Requests are boxed, or each of thousands of nodes would keep their size while it waits.
     pub async fn run(mut self, cancel: CancellationToken, registered: Sender<bool>) {
-        let first = cancel.run_until_cancelled(self.register()).await;
+        let first = cancel.run_until_cancelled(Box::pin(self.register())).await;
         if first.is_none() {
             return;
         }
@@ -114,14 +117,14 @@ impl Registration {
             let lost = tokio::select! {
                 () = cancel.cancelled() => return,
                 event = watch.next() => self.is_gone(event),
-                _ = renew.tick() => self.heartbeat(&mut report).await,
-                Ok(()) = self.observed.changed() => self.heartbeat(&mut report).await,
-                () = host::changed(&mut host) => self.heartbeat(&mut report).await,
+                _ = renew.tick() => Box::pin(self.heartbeat(&mut report)).await,
+                Ok(()) = self.observed.changed() => Box::pin(self.heartbeat(&mut report)).await,
+                () = host::changed(&mut host) => Box::pin(self.heartbeat(&mut report)).await,
             };
             if std::mem::take(&mut self.has_failed) {
                 renew.reset_after(RENEW_RETRY);
             }
-            if lost && cancel.run_until_cancelled(self.register()).await.is_none() {
+            if lost && cancel.run_until_cancelled(Box::pin(self.register())).await.is_none() {
                 return;
             }
             registered.send_if_modified(|_| lost);
@@ -164,10 +167,16 @@ impl Registration {
             tracing::warn!(node = self.config.node_name, %error, "lease not renewed");
             self.has_failed = true;
         }
-        let status = self.status().await;
         let due = tokio::time::Instant::now() >= *report;
         let mut observed = self.observed.borrow().clone();
         observed.runtime_fault = self.config.runtime.fault();
+        // A hollow node has no images, so nothing else changes its status.
+        let is_hollow = self.config.runtime.kind() == RuntimeKind::Hollow;
+        let inputs = is_hollow.then(|| (self.config.node_ips(), observed.clone()));
+        if !due && inputs.is_some() && inputs == self.stored.agreed_for {
+            return false;
+        }
+        let status = self.status().await;
         if !due
             && self.stored.agrees(&self.with_conditions(
                 &status,
@@ -175,9 +184,10 @@ impl Registration {
                 &Transitions::default(),
             ))
         {
+            self.stored.agreed_for = inputs;
             return false;
         }
-        match self.write_status(status, observed).await {
+        match Box::pin(self.write_status(status, observed)).await {
             Ok(()) => *report = tokio::time::Instant::now() + REPORT_EVERY,
             Err(error) if rest::is_not_found(&error) => return true,
             Err(error) => {

@@ -4,20 +4,26 @@ use objects::fields::items;
 use objects::quantity::Quantity;
 use serde_json::Value;
 
+use super::observed::Observed;
+
 /// Kept as text, which is a fifth of the parsed size: one process may have thousands of nodes. The default
 /// is a status that is not known, and agrees with nothing.
 #[derive(Default)]
-pub struct Stored(String);
+pub struct Stored {
+    status: String,
+    /// The node's addresses and state for which the status is known to agree.
+    pub agreed_for: Option<(String, Observed)>,
+}
 
 impl Stored {
     pub fn of(node: &Value) -> Self {
-        Self(node["status"].to_string())
+        Self { status: node["status"].to_string(), agreed_for: None }
     }
 
     /// True if writing `wanted` would change only times. What others have added is no difference:
     /// conditions, resources, and addresses of further types.
     pub fn agrees(&self, wanted: &Value) -> bool {
-        let Ok(stored) = serde_json::from_str::<Value>(&self.0) else { return false };
+        let Ok(stored) = serde_json::from_str::<Value>(&self.status) else { return false };
         wanted.as_object().into_iter().flatten().all(|(name, field)| match name.as_str() {
             "conditions" => items(wanted, name).iter().all(|own| {
                 items(&stored, name).iter().any(|one| {
@@ -65,7 +71,6 @@ mod tests {
 
     use super::*;
     use crate::node::object::{Transitions, conditions};
-    use crate::node::observed::Observed;
     use crate::pod::time::Time;
 
     #[test]

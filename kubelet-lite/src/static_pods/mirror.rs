@@ -31,14 +31,14 @@ pub async fn run(shared: &Shared, mut manifests: watch::Receiver<Manifests>) {
         let mut results = Vec::new();
         for (key, mirror) in &present {
             if shared.config.built_in.is_none() || !client::built_in::is_pod(&mirror.metadata) {
-                results.push((key, update(shared, mirror, wanted.get(key)).await));
+                results.push((key, Box::pin(update(shared, mirror, wanted.get(key))).await));
             }
         }
         for (key, manifest) in wanted.iter().filter(|(key, _)| !present.contains_key(*key)) {
             let mut mirror = Value::clone(&manifest.object);
             mirror["metadata"]["annotations"][ANNOTATION] = manifest.pod.uid().into();
             mirror["metadata"]["namespace"] = manifest.pod.namespace().into();
-            results.push((key, create(shared, mirror).await.map(drop)));
+            results.push((key, Box::pin(create(shared, mirror)).await.map(drop)));
         }
         results.retain(|(_, result)| result.is_err());
         for (pod, result) in &results {
