@@ -24,6 +24,7 @@ use openraft::raft::{
 };
 use openraft::type_config::alias::SnapshotOf;
 use openraft::{OptionalSend, RPCTypes, RaftNetworkFactory, RaftNetworkV2};
+use prost::Message as _;
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
 use tokio::sync::mpsc;
@@ -35,9 +36,11 @@ use super::types::{MemberNode, TypeConfig, Vote};
 use crate::peer::{Links, Responses, send_snapshot, wire};
 use crate::snapshot::Image;
 
-/// Appends in flight to one member. Each has at most [`super::log::READ_BYTES`], so this bounds the
-/// leader's memory for a slow member.
+/// Appends in flight to one member.
 const WINDOW: usize = 64;
+/// Bytes in flight to one member after which no further append is read from the log. Bounds the
+/// memory of both while it catches up.
+const WINDOW_BYTES: usize = 8 << 20;
 /// Commit notices that may wait to be sent, beside the appends.
 const NOTICES: usize = 64;
 
@@ -143,8 +146,8 @@ struct Exchange<'s, S> {
     session: Session,
     input: S,
     ended: bool,
-    /// Send times of the requests in flight.
-    sent: VecDeque<Instant>,
+    /// Send times and sizes of the requests in flight.
+    sent: VecDeque<(Instant, usize)>,
     /// True once an answer in this call has said so. So a heartbeat or a probe, which is the only
     /// request of its call, is never a notice.
     takes_notices: bool,
@@ -157,7 +160,9 @@ where
     /// The next answer, `None` when all requests are answered.
     async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, Failure>> {
         while !(self.ended && self.sent.is_empty()) {
-            let deadline = self.sent.front().map(|sent| *sent + self.client.timeout);
+            let deadline = self.sent.front().map(|(sent, _)| *sent + self.client.timeout);
+            let bytes: usize = self.sent.iter().map(|(_, bytes)| bytes).sum();
+            let has_room = self.sent.len() < WINDOW && bytes < WINDOW_BYTES;
             let waiting = async {
                 match deadline {
                     Some(deadline) => tokio::time::sleep_until(deadline).await,
@@ -172,7 +177,7 @@ where
                     self.sent.pop_front();
                     return Some(self.answer(response));
                 }
-                request = self.input.next(), if !self.ended && self.sent.len() < WINDOW => {
+                request = self.input.next(), if !self.ended && has_room => {
                     match request {
                         Some(request) => self.send(wire::put_append(request)),
                         None => self.ended = true,
@@ -188,7 +193,7 @@ where
         let has_room = self.session.requests.capacity() > WINDOW;
         request.is_notice = self.takes_notices && request.entries.is_empty() && has_room;
         if !request.is_notice {
-            self.sent.push_back(Instant::now());
+            self.sent.push_back((Instant::now(), request.encoded_len()));
         }
         // The channel has room for all requests in flight, so this fails only if the stream broke,
         // and then the answers tell why.

@@ -9,6 +9,7 @@ use http::{HeaderMap, HeaderValue};
 use http_body::{Frame, SizeHint};
 use tonic::Code;
 
+use super::pieces::Pieces;
 use crate::server::calls::Call;
 
 /// One message with the trailers of a success, or any other body.
@@ -19,7 +20,11 @@ pub enum FrontBody {
 
 /// A framed message, then trailers. The call counts as ended once the trailers are sent.
 pub struct Message {
+    /// The message, or its first piece.
     pub(super) frame: Option<Bytes>,
+    pub(super) rest: Option<Box<Pieces>>,
+    /// Bytes of the whole message with its frame header.
+    pub(super) length: usize,
     pub(super) call: Option<Call>,
 }
 
@@ -27,9 +32,12 @@ impl Message {
     fn next(&mut self) -> Option<Frame<Bytes>> {
         if let Some(frame) = self.frame.take() {
             if let Some(call) = &self.call {
-                call.sent(frame.len());
+                call.sent(self.length);
             }
             return Some(Frame::data(frame));
+        }
+        if let Some(piece) = self.rest.as_mut().and_then(|rest| rest.next()) {
+            return Some(Frame::data(piece));
         }
         self.call.take()?.end(Code::Ok);
         let status = (http::HeaderName::from_static("grpc-status"), HeaderValue::from_static("0"));

@@ -115,3 +115,33 @@ async fn fast_and_general_path_respond_alike() {
     }
     store.shutdown().await;
 }
+
+#[tokio::test]
+async fn a_long_range_is_sent_in_pieces_that_make_the_same_message() {
+    const VALUE_BYTES: usize = 100 << 10;
+    let store = Embedded::open(Config::default()).await.expect("a store opens");
+    for number in 0..30 {
+        let (key, value) = (format!("k{number}").into(), vec![number; VALUE_BYTES].into());
+        store.put(PutRequest { key, value, ..PutRequest::default() }).await.expect("it is put");
+    }
+    let routes = ClientRoutes::new(store.clone(), CancellationToken::new());
+    let path = "/etcdserverpb.KV/Range";
+    let all = pb::RangeRequest { key: "k".into(), range_end: "l".into(), ..Default::default() };
+    // The last piece is full, and then has one key and tells of more.
+    for limit in [0, 13] {
+        let request = framed(&pb::RangeRequest { limit, ..all.clone() });
+        let short = ask(routes.all(), path, &[&request]).await;
+        assert_eq!(short.code, Code::Ok);
+        assert!(short == ask(routes.general(), path, &[&request]).await, "limit {limit}");
+    }
+    let request = Request::post(path).header("content-type", "application/grpc");
+    let request = request.body(Body::from(framed(&all))).expect("the request is well-formed");
+    let response = routes.all().oneshot(request).await.expect("a way does not fail");
+    let (mut body, mut lengths) = (Body::new(response.into_body()), Vec::new());
+    while let Some(frame) = next(&mut body).await {
+        lengths.extend(frame.data_ref().map(Bytes::len));
+    }
+    assert_eq!(lengths.len(), 11, "{lengths:?}");
+    assert!(lengths.iter().all(|length| *length < 4 * VALUE_BYTES), "{lengths:?}");
+    store.shutdown().await;
+}

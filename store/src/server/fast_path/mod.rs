@@ -9,6 +9,7 @@ mod body;
 mod front;
 #[cfg(test)]
 mod front_test;
+mod pieces;
 mod unary;
 
 pub use front::Front;

@@ -11,12 +11,15 @@ use tonic::metadata::MetadataMap;
 use tonic::{Code, Status};
 
 use super::body::{FrontBody, Message};
+use super::pieces::{Divisible, Pieces, WHOLE_BYTES};
 use crate::server::calls::{Call, CallLayer};
 use crate::server::gateway::too_large;
 use crate::server::unsent::{LongRange, Unsent};
 
 /// Length of a gRPC frame header: compressed flag and message length.
 const PREFIX: usize = 5;
+/// The largest response, as in etcd.
+const MAX_RESPONSE_BYTES: usize = i32::MAX as usize;
 
 /// Serves `request` with `run`; `at` is its method's index.
 pub(super) async fn answer<Q, A, R, B>(
@@ -27,7 +30,7 @@ pub(super) async fn answer<Q, A, R, B>(
 ) -> Result<Response<FrontBody>, Infallible>
 where
     Q: prost::Message + Default,
-    A: prost::Message,
+    A: Divisible,
     R: Future<Output = Result<tonic::Response<A>, Status>>,
     B: Body<Data = Bytes, Error: Into<axum::BoxError>>,
 {
@@ -39,21 +42,33 @@ where
         let message = receive(pin!(body), &call, layer.limit()).await?;
         let message = Q::decode(message).map_err(|error| Status::internal(error.to_string()))?;
         let metadata = MetadataMap::from_headers(parts.headers);
-        run(tonic::Request::from_parts(metadata, parts.extensions, message)).await
+        let answer = run(tonic::Request::from_parts(metadata, parts.extensions, message)).await?;
+        let length = answer.get_ref().encoded_len();
+        if length > MAX_RESPONSE_BYTES {
+            return Err(Status::resource_exhausted(format!(
+                "grpc: trying to send message larger than max ({length} vs. {MAX_RESPONSE_BYTES}); \
+                 read the range in pages, with a limit"
+            )));
+        }
+        Ok((answer, length))
     };
     Ok(match outcome.await {
-        Ok(answer) => {
-            let (metadata, answer, extensions) = answer.into_parts();
-            let write = || frame(&answer);
-            let frame = Some(match unsent {
+        Ok((answer, length)) => {
+            let (metadata, mut answer, extensions) = answer.into_parts();
+            let rest = if length > WHOLE_BYTES { answer.take_rest() } else { None };
+            let now = if rest.is_some() { answer.encoded_len() } else { length };
+            let write = || frame(&answer, now, length);
+            let frame = match unsent {
                 Some(unsent) => {
                     let long = extensions.get::<LongRange>().cloned();
-                    unsent.write(answer.encoded_len(), long, write).await
+                    unsent.write(length, long, write).await
                 }
                 None => write(),
-            });
-            let mut response =
-                Response::new(FrontBody::Message(Message { frame, call: Some(call) }));
+            };
+            let rest = rest.map(|rest| Box::new(Pieces::after(frame.clone(), rest)));
+            let message =
+                Message { frame: Some(frame), rest, length: PREFIX + length, call: Some(call) };
+            let mut response = Response::new(FrontBody::Message(message));
             let headers = response.headers_mut();
             headers
                 .insert(http::header::CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
@@ -125,12 +140,10 @@ fn length(message: &[u8]) -> Option<usize> {
     Some(u32::from_be_bytes([a, b, c, d]) as usize)
 }
 
-/// A message with its frame header.
-fn frame(message: &impl prost::Message) -> Bytes {
-    let length = message.encoded_len();
-    let mut frame = BytesMut::with_capacity(PREFIX + length);
+/// The header of a frame of `length` bytes, and `message`, which makes the first `now` of them.
+fn frame(message: &impl prost::Message, now: usize, length: usize) -> Bytes {
+    let mut frame = BytesMut::with_capacity(PREFIX + now);
     frame.put_u8(0);
-    // No response reaches 4 GiB: all of it is in memory.
     frame.put_u32(length as u32);
     message.encode_raw(&mut frame);
     frame.freeze()
