@@ -4,6 +4,9 @@
 //! writes the next round compacts to the revision that the previous round recorded; the others only
 //! read the new state. So history covers between one and two intervals.
 //!
+//! A round comes early if history grows faster than the quota or the memory budget allow. None is written
+//! once all changes are compacted.
+//!
 //! A store without space refuses that key too. It is compacted to its newest revision instead, as soon as
 //! it refuses a write.
 
@@ -18,11 +21,17 @@ use store_contract::{
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
+use crate::cache::Reflector;
+
 /// The shared key, with upstream's name and contents.
 pub const KEY: &[u8] = b"compact_rev_key";
 
 /// Time between rounds, as upstream.
 pub const INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// Least time between rounds that the memory budget calls for: paged lists and watchers that have fallen
+/// behind need the history.
+const LEAST_INTERVAL: Duration = Duration::from_secs(75);
 
 /// Least time between compactions of a full store, each of which takes a little space in its log.
 const FULL_PAUSE: Duration = Duration::from_secs(2);
@@ -41,9 +50,10 @@ struct Round {
     revision: i64,
 }
 
-/// Compacts once in each `interval`, and when `full` is notified; never if the interval is zero.
+/// Compacts at least once in each `interval`, and when `full` is notified; never if the interval is zero.
 pub async fn run(
     store: Arc<dyn Store>,
+    reflector: Arc<Reflector>,
     interval: Duration,
     full: Arc<Notify>,
     cancel: CancellationToken,
@@ -56,7 +66,12 @@ pub async fn run(
         let stepped = tokio::select! {
             () = cancel.cancelled() => return,
             () = full.notified() => Err(store_contract::Error::NoSpace),
-            () = tokio::time::sleep(interval) => step(&*store, round).await,
+            () = next_round(&reflector, interval) => {
+                reflector.growth.begin_round();
+                // Beyond the reflector, all caches would have to be loaded again.
+                let revision = round.revision.min(reflector.revision());
+                step(&*store, Round { revision, ..round }).await
+            }
         };
         let outcome = match stepped {
             Err(store_contract::Error::NoSpace) => {
@@ -69,6 +84,26 @@ pub async fn run(
         if let Err(error) = outcome {
             tracing::warn!(%error, "the store's history was not compacted");
         }
+    }
+}
+
+/// Waits until a round is due.
+async fn next_round(reflector: &Reflector, interval: Duration) {
+    let growth = &reflector.growth;
+    let by_time = async {
+        tokio::time::sleep(interval).await;
+        while reflector.compacted() > growth.last_change() {
+            tokio::time::sleep(interval).await;
+        }
+    };
+    let by_memory = async {
+        tokio::time::sleep(LEAST_INTERVAL).await;
+        growth.changes.passed().await;
+    };
+    tokio::select! {
+        () = by_time => {}
+        () = by_memory => {}
+        () = growth.bytes.passed() => {}
     }
 }
 

@@ -106,13 +106,13 @@ impl Filter {
 
     pub fn matches(&self, entry: &Entry) -> bool {
         entry.label_bits.may_contain(self.label_bits)
-            && (self.namespace.is_empty() || *self.namespace == *entry.indexed.namespace)
-            && self.name.as_deref().is_none_or(|name| name == &*entry.indexed.name)
-            && self.labels.matches(|key| entry.indexed.label(key))
+            && (self.namespace.is_empty() || self.namespace == entry.namespace())
+            && self.name.as_deref().is_none_or(|name| name == entry.name())
+            && self.labels.matches(|key| entry.label(key))
             && self.fields.matches(|field| match field {
-                NAME => Some(&entry.indexed.name),
-                NAMESPACE => Some(&entry.indexed.namespace),
-                _ => entry.fields.get(self.position(field)?).map(AsRef::as_ref),
+                NAME => Some(entry.name()),
+                NAMESPACE => Some(entry.namespace()),
+                _ => entry.field_at(self.position(field)?),
             })
     }
 

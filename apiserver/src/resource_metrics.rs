@@ -84,13 +84,12 @@ fn select(state: &State, path: &ResourcePath, query: &Query) -> Result<Vec<Value
     let selector = LabelSelector::parse(query.get("labelSelector").unwrap_or_default());
     let selector = selector.map_err(|error| Status::bad_request(error.to_string()))?;
     let kind = state.registry.resource("", &path.plural).ok_or_else(Status::no_such_resource)?;
-    let prefix = bytes::Bytes::from(kind.suffix(&path.namespace, ""));
-    let all = kind.cache.snapshot(0).objects;
-    let selected = all.iter().filter(|(key, entry)| {
-        (path.namespace.is_empty() || key.starts_with(&prefix))
-            && selector.matches(|label| entry.indexed.label(label))
-    });
-    Ok(selected.filter_map(|(_, entry)| entry.object()).collect())
+    let entries = match path.namespace.as_str() {
+        "" => kind.cache.snapshot(0).objects.values().cloned().collect(),
+        namespace => kind.cached_in(namespace),
+    };
+    let selected = entries.iter().filter(|entry| selector.matches(|label| entry.label(label)));
+    Ok(selected.filter_map(|entry| entry.object()).collect())
 }
 
 async fn summary(state: &State, node: &str) -> Option<Value> {

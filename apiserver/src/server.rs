@@ -16,7 +16,7 @@ use crate::aggregation::Aggregator;
 use crate::authz::Authorizers;
 use crate::background::Background;
 use crate::bootstrap::{self, BootstrapError, Existing, Peers, StartWrites};
-use crate::cache::ReflectorError;
+use crate::cache::{Decrypt, Reflector, ReflectorError, Source};
 use crate::chain::{RecordedPath, audited, for_administrators, handle};
 use crate::compaction;
 use crate::config::Config;
@@ -62,6 +62,10 @@ impl ApiServer {
     pub async fn new(mut config: Config) -> Result<Self, Error> {
         let encrypted =
             config.access.encryption.map(|keys| Encrypted::new(config.store.clone(), keys));
+        let encryption = encrypted.as_ref().map(|it| it.encryption.clone() as Arc<dyn Decrypt>);
+        let source = Source { store: config.store.clone(), encryption };
+        let (budget, quota) = (config.memory_budget, config.store_quota);
+        let reflector = move |caches| Reflector::new(source, caches, budget, quota);
         if let Some(encrypted) = &encrypted {
             config.store = Arc::new(encrypted.clone());
         }
@@ -70,7 +74,7 @@ impl ApiServer {
         let authorizer = Arc::new(Authorizers::default());
         let mut registry = Registry::new(
             &config.rows,
-            config.store.clone(),
+            (config.store.clone(), reflector),
             network.clone(),
             config.sources.clone(),
             authorizer.clone(),
@@ -92,7 +96,8 @@ impl ApiServer {
         let tasks = Background::default();
         tasks.spawn(registry.reflector.clone().run(watcher, stopping.clone()));
         let (interval, full) = (config.compaction_interval, registry.storage.full.clone());
-        tasks.spawn(compaction::run(config.store.clone(), interval, full, stopping.clone()));
+        let (store, reflector) = (config.store.clone(), registry.reflector.clone());
+        tasks.spawn(compaction::run(store, reflector, interval, full, stopping.clone()));
         let gate = Gate {
             authentication: Arc::new(config.access.authentication),
             audit: config.access.audit.map(Arc::new),

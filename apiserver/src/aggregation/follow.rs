@@ -74,7 +74,7 @@ impl Aggregator {
         let objects = self.kind.cache.snapshot(0).objects;
         let remote =
             objects.values().filter(|entry| entry.object().is_some_and(|api| is_remote(&api)));
-        remote.map(|entry| entry.indexed.name.to_string()).collect()
+        remote.map(|entry| entry.name().to_owned()).collect()
     }
 
     fn stored(&self, name: &str) -> Option<Value> {

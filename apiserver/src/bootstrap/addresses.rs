@@ -67,7 +67,7 @@ pub async fn ensure_addresses(registry: &Registry) -> Result<(), BootstrapError>
     for entry in objects.values() {
         // Only those are parsed that may lack one. The index has no second address.
         let first = entry.field(&services.row, "spec.clusterIP").unwrap_or_default();
-        let may_have_two = || is_dual && entry.value.windows(9).any(|word| word == b"DualStack");
+        let may_have_two = || is_dual && entry.value().windows(9).any(|word| word == b"DualStack");
         if matches!(first, "" | "None") || !is_missing(first) && !may_have_two() {
             continue;
         }

@@ -70,11 +70,11 @@ async fn update(registry: &Registry, kind: &Kind) -> Result<(), String> {
         let Some(api) = entry.object() else { continue };
         let version = (text(&api, "spec.group").to_owned(), text(&api, "spec.version").to_owned());
         let written = if !missing.remove(&version) && api_service::is_managed(&api) {
-            delete(registry, kind, &entry.indexed.name).await
+            delete(registry, kind, entry.name()).await
         } else if has(&api, "spec.service") {
             Ok(())
         } else {
-            report_availability(registry, kind, &entry.indexed.name, LOCAL).await
+            report_availability(registry, kind, entry.name(), LOCAL).await
         };
         written.map_err(|status| status.to_string())?;
     }

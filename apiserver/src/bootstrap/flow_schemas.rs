@@ -44,7 +44,7 @@ async fn update(registry: &Registry, schemas: &Kind, levels: &Kind) -> Result<()
         let before = schema["status"].clone();
         report(&mut schema);
         if schema["status"] != before {
-            let place = ("", &*entry.indexed.name);
+            let place = ("", entry.name());
             modify_at(registry, schemas, place, Endpoint::Status, &report).await?;
         }
     }

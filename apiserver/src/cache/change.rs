@@ -1,11 +1,12 @@
 //! A change of one object, with its encoded watch events.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use objects::object::Spliced;
 
 use super::Entry;
+use super::allowance::{Allowance, Charge};
 use super::encoding::object_into;
 use crate::negotiation::{MediaType, event};
 
@@ -28,8 +29,22 @@ impl ChangeType {
     }
 }
 
-/// Encoded events by `ChangeType`.
-type Frames = [OnceLock<Bytes>; 3];
+/// The forms of an event that watchers share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FrameKind {
+    pub media_type: MediaType,
+    pub seen_as: ChangeType,
+    /// True for the resource's projection in the place of the object.
+    pub is_projected: bool,
+}
+
+/// The memory of a change that a ring answers for.
+#[derive(Debug, Default)]
+struct Held {
+    /// For the change itself; `None` outside of a ring.
+    charge: Option<Charge>,
+    frames: Vec<(FrameKind, Bytes, Charge)>,
+}
 
 #[derive(Debug)]
 pub struct Change {
@@ -40,8 +55,7 @@ pub struct Change {
     pub current: Option<Arc<Entry>>,
     /// State before the change; `None` for a creation.
     pub previous: Option<Arc<Entry>>,
-    frames: Frames,
-    protobuf_frames: Frames,
+    held: Mutex<Held>,
 }
 
 impl Change {
@@ -51,8 +65,7 @@ impl Change {
         current: Option<Arc<Entry>>,
         previous: Option<Arc<Entry>>,
     ) -> Self {
-        let (frames, protobuf_frames) = Default::default();
-        Self { revision, key, current, previous, frames, protobuf_frames }
+        Self { revision, key, current, previous, held: Mutex::default() }
     }
 
     /// The event type for a watcher whose selector is `matches`. Entering the selector is an
@@ -77,24 +90,44 @@ impl Change {
         }
     }
 
-    /// The event of a plain watch in JSON or protobuf, encoded once and shared by all watchers.
-    pub fn frame(&self, media_type: MediaType, seen_as: ChangeType) -> Bytes {
-        let frames = match media_type {
-            MediaType::Protobuf => &self.protobuf_frames,
-            MediaType::Json | MediaType::Yaml => &self.frames,
-        };
-        frames[seen_as as usize]
-            .get_or_init(|| match self.shown(seen_as) {
-                Some(entry) => frame(media_type, seen_as, &entry.value, self.revision),
-                None => Bytes::new(),
-            })
-            .clone()
+    // An encoder that panics has changed nothing.
+    fn held(&self) -> MutexGuard<'_, Held> {
+        self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Bytes that this change keeps in memory beyond the cache itself.
+    /// An event, encoded once and shared by all watchers while the change is in a ring that has room.
+    pub fn frame(&self, kind: FrameKind, encode: impl FnOnce() -> Bytes) -> Bytes {
+        let mut held = self.held();
+        if let Some((_, frame, _)) = held.frames.iter().find(|(known, ..)| *known == kind) {
+            return frame.clone();
+        }
+        let frame = encode();
+        if let Some(charge) = held.charge.as_ref().and_then(|own| own.another(frame.len())) {
+            held.frames.reserve_exact(1);
+            held.frames.push((kind, frame.clone(), charge));
+        }
+        frame
+    }
+
+    /// Counts what this change keeps in memory beyond the cache itself, as it enters a ring.
+    pub(super) fn charge(&self, allowance: &Arc<Allowance>) {
+        let previous = self.previous.as_ref().map_or(0, |entry| entry.index_bytes() + entry.size());
+        self.held().charge = Some(allowance.charge(size_of::<Self>() + previous));
+    }
+
+    /// Ends its charges as it leaves the ring, even if a watcher still holds it.
+    pub(super) fn release(&self) {
+        *self.held() = Held::default();
+    }
+
+    pub(super) fn drop_frames(&self) {
+        self.held().frames = Vec::new();
+    }
+
+    /// Bytes of the key and of both states.
     pub(super) fn weight(&self) -> usize {
-        let value = |entry: &Option<Arc<Entry>>| entry.as_ref().map_or(0, |e| e.value.len());
-        self.key.len() + value(&self.previous) + value(&self.current)
+        let size = |entry: &Option<Arc<Entry>>| entry.as_ref().map_or(0, |entry| entry.size());
+        self.key.len() + size(&self.previous) + size(&self.current)
     }
 }
 

@@ -10,7 +10,7 @@ use crate::cache::Entry;
 pub fn item_into(out: &mut Vec<u8>, entry: &Entry) {
     write!(out, "{{\"metadata\":{{\"resourceVersion\":\"{}\",", entry.mod_revision)
         .expect("writing to memory cannot fail");
-    out.extend_from_slice(&entry.value[entry.indexed.metadata.start as usize + 1..]);
+    out.extend_from_slice(&entry.value()[entry.metadata.start as usize + 1..]);
 }
 
 /// An object with its version.
@@ -24,8 +24,13 @@ pub fn object_into(out: &mut Vec<u8>, spliced: &Spliced) {
 /// `metav1.PartialObjectMetadata`: the stored metadata under another kind. The revision of an object
 /// that a dry run created is 0, and not shown.
 pub fn metadata_into(out: &mut Vec<u8>, entry: &Entry, meta_version: &str, revision: i64) {
-    let range = entry.indexed.metadata.start as usize + 1..entry.indexed.metadata.end as usize - 1;
-    partial_metadata_into(out, meta_version, revision, entry.value.get(range).unwrap_or_default());
+    let range = entry.metadata.start as usize + 1..entry.metadata.end as usize - 1;
+    partial_metadata_into(
+        out,
+        meta_version,
+        revision,
+        entry.value().get(range).unwrap_or_default(),
+    );
 }
 
 /// A PartialObjectMetadata around the encoded members of a metadata.
@@ -53,7 +58,7 @@ mod tests {
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {"x": 1},
         })));
         let indexed = IndexedMetadata::read(&value).unwrap();
-        Entry::new(value, 5, indexed)
+        Entry::new(value, 5, &indexed, &[])
     }
 
     fn read(fill: impl Fn(&mut Vec<u8>)) -> Value {

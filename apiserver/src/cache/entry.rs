@@ -1,6 +1,9 @@
 //! A cached object.
 
 use std::borrow::Cow;
+use std::cmp::Ordering;
+use std::fmt;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock};
 
@@ -10,7 +13,14 @@ use resources::resource::{Resource, UnreadableValue};
 use serde_json::Value;
 
 use super::LabelBits;
+use super::fields::selectable_values;
 use super::table_row::RowTemplate;
+use super::texts::Texts;
+
+/// Positions among an entry's texts. The labels' keys and values alternate, and the fields follow them.
+const NAMESPACE_AT: usize = 0;
+const NAME_AT: usize = 1;
+const LABELS_AT: usize = 2;
 
 /// Errors of reading a stored value into the cache.
 #[derive(Debug, thiserror::Error)]
@@ -23,16 +33,26 @@ pub enum EntryError {
     Json(#[from] serde_json::Error),
 }
 
-/// Stored bytes and indexed metadata. Immutable; shared by snapshots, changes and responses.
-#[derive(Debug, PartialEq)]
+/// Makes a value again from the store's bytes. It has done so once, and gives the same each time.
+pub type Remake = Arc<dyn Fn() -> Option<Bytes> + Send + Sync>;
+
+enum Content {
+    Kept(Bytes),
+    Remade { remake: Remake, size: usize },
+}
+
+/// An object's bytes, and its index: all that selectors read, so that they leave the bytes on disk.
+/// Immutable; shared by snapshots, changes and responses.
 pub struct Entry {
-    pub value: Bytes,
+    content: Content,
     pub mod_revision: i64,
-    pub indexed: IndexedMetadata,
     pub label_bits: LabelBits,
-    /// Values of the row's selectable fields, in the row's order.
-    pub fields: Box<[Box<str>]>,
-    /// Set at once if the object is parsed for its selectable fields and is no Event, else by the first list in table form.
+    /// Position of the metadata's `{…}` in the value.
+    pub metadata: Range<u32>,
+    texts: Texts,
+    label_count: usize,
+    /// Set at once by a write of this server that parses the object for its selectable fields, unless it is
+    /// an Event; else by the first list in table form.
     pub table_row: OnceLock<Option<Box<RowTemplate>>>,
     parsed: OnceLock<Option<Arc<Value>>>,
 }
@@ -41,13 +61,8 @@ impl Entry {
     /// Reads a value that this or another apiserver stored.
     pub fn read(row: &Resource, stored: &Bytes, mod_revision: i64) -> Result<Self, EntryError> {
         let value = row.stored_form(stored)?.into_owned();
-        let indexed = IndexedMetadata::read(&value)?;
-        let mut entry = Self::new(value.clone(), mod_revision, indexed);
-        if !row.selectable_fields.is_empty() {
-            let (object, managed) = decode(&value)?;
-            entry.summarize(row, &object, managed);
-        }
-        Ok(entry)
+        let (indexed, fields) = (IndexedMetadata::read(&value)?, selectable_values(row, &value)?);
+        Ok(Self::new(value, mod_revision, &indexed, &fields))
     }
 
     /// The entry of a value that was just encoded from `object`, still without a revision.
@@ -58,45 +73,119 @@ impl Entry {
         managed: &str,
     ) -> Option<Self> {
         let Ok(Cow::Borrowed(_)) = row.stored_form(value) else { return None };
-        let mut entry = Self::new(value.clone(), 0, IndexedMetadata::read_encoded(value).ok()?);
-        entry.summarize(row, object, managed);
+        let indexed = IndexedMetadata::read_encoded(value).ok()?;
+        let mut entry = Self::new(value.clone(), 0, &indexed, &row.selectable_values(object));
+        // Events are written far more often than they are listed.
+        if !row.expires {
+            // A bug in a column must not make the object unreadable.
+            let template = AssertUnwindSafe(|| RowTemplate::new(row, &entry, object, managed));
+            entry.table_row = catch_unwind(template).unwrap_or_default().into();
+        }
         Some(entry)
     }
 
-    pub fn new(value: Bytes, mod_revision: i64, indexed: IndexedMetadata) -> Self {
-        let label_bits = LabelBits::of_object(&indexed);
-        let (fields, table_row, parsed) = Default::default();
-        Self { value, mod_revision, indexed, label_bits, fields, table_row, parsed }
+    /// `fields` are the values of the row's selectable fields, in the row's order.
+    pub fn new(
+        value: Bytes,
+        mod_revision: i64,
+        indexed: &IndexedMetadata,
+        fields: &[String],
+    ) -> Self {
+        let mut texts = Vec::with_capacity(LABELS_AT + 2 * indexed.labels.len() + fields.len());
+        texts.extend([&*indexed.namespace, &*indexed.name]);
+        texts.extend(indexed.labels.iter().flat_map(|(key, value)| [&**key, &**value]));
+        texts.extend(fields.iter().map(String::as_str));
+        Self {
+            content: Content::Kept(value),
+            mod_revision,
+            label_bits: LabelBits::of_object(indexed),
+            metadata: indexed.metadata.clone(),
+            texts: Texts::new(&texts),
+            label_count: indexed.labels.len(),
+            table_row: OnceLock::new(),
+            parsed: OnceLock::new(),
+        }
     }
 
-    /// Sets what is taken from the parsed object.
-    fn summarize(&mut self, row: &Resource, object: &Value, managed: &str) {
-        self.fields =
-            row.selectable_values(object).into_iter().map(String::into_boxed_str).collect();
-        // Events are written far more often than they are listed.
-        if row.expires {
-            return;
+    /// Holds another copy of the same value.
+    pub(super) fn keep(&mut self, value: Bytes) {
+        self.content = Content::Kept(value);
+    }
+
+    /// Drops the value, and makes it again for each reader.
+    pub(super) fn remake_by(&mut self, remake: Remake) {
+        self.content = Content::Remade { remake, size: self.size() };
+    }
+
+    /// The object in the stored form, without its resourceVersion. This may decrypt or convert it, so call
+    /// it once for one use.
+    pub fn value(&self) -> Cow<'_, Bytes> {
+        match &self.content {
+            Content::Kept(value) => Cow::Borrowed(value),
+            Content::Remade { remake, .. } => {
+                Cow::Owned(remake().expect("the same bytes were readable before"))
+            }
         }
-        // A bug in a column must not make the object unreadable.
-        let template = AssertUnwindSafe(|| RowTemplate::new(row, self, object, managed));
-        self.table_row = catch_unwind(template).unwrap_or_default().into();
+    }
+
+    /// Length of the value.
+    pub fn size(&self) -> usize {
+        match &self.content {
+            Content::Kept(value) => value.len(),
+            Content::Remade { size, .. } => *size,
+        }
+    }
+
+    /// Bytes of the entry without its value.
+    pub(super) fn index_bytes(&self) -> usize {
+        let row = self.table_row.get().and_then(Option::as_deref).map_or(0, RowTemplate::bytes);
+        size_of::<Self>() + self.texts.heap_bytes() + row
+    }
+
+    pub(super) fn has_index_of(&self, other: &Self) -> bool {
+        (&self.texts, &self.metadata) == (&other.texts, &other.metadata)
+    }
+
+    /// Empty for a cluster-scoped object.
+    pub fn namespace(&self) -> &str {
+        self.texts.get(NAMESPACE_AT).unwrap_or_default()
+    }
+
+    pub fn name(&self) -> &str {
+        self.texts.get(NAME_AT).unwrap_or_default()
+    }
+
+    pub fn label(&self, key: &str) -> Option<&str> {
+        let mut candidates = 0..self.label_count;
+        while !candidates.is_empty() {
+            let middle = candidates.start.midpoint(candidates.end);
+            let at = LABELS_AT + 2 * middle;
+            match self.texts.get(at)?.cmp(key) {
+                Ordering::Less => candidates.start = middle + 1,
+                Ordering::Equal => return self.texts.get(at + 1),
+                Ordering::Greater => candidates.end = middle,
+            }
+        }
+        None
+    }
+
+    /// Value of a selectable field, by its position in the row.
+    pub fn field_at(&self, at: usize) -> Option<&str> {
+        self.texts.get(LABELS_AT + 2 * self.label_count + at)
     }
 
     /// Value of a selectable field; `None` if the row does not have it.
     pub fn field(&self, row: &Resource, name: &str) -> Option<&str> {
         match name {
-            "metadata.name" => Some(&self.indexed.name),
-            "metadata.namespace" => Some(&self.indexed.namespace),
-            _ => {
-                let at = row.selectable_fields.iter().position(|field| field == name)?;
-                self.fields.get(at).map(AsRef::as_ref)
-            }
+            "metadata.name" => Some(self.name()),
+            "metadata.namespace" => Some(self.namespace()),
+            _ => self.field_at(row.selectable_fields.iter().position(|field| field == name)?),
         }
     }
 
     /// The object as a tree, without its `managedFields`; `None` if it cannot be parsed.
     pub fn object(&self) -> Option<Value> {
-        decode(&self.value).ok().map(|(object, _)| object)
+        decode(&self.value()).ok().map(|(object, _)| object)
     }
 
     /// The same, parsed once and kept: for small objects that many requests read, such as namespaces.
@@ -105,6 +194,46 @@ impl Entry {
     }
 
     pub fn spliced(&self) -> Spliced {
-        Spliced::new(&self.value, self.mod_revision)
+        Spliced::new(&self.value(), self.mod_revision)
+    }
+}
+
+/// Without the value, which may be a Secret.
+impl fmt::Debug for Entry {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}/{} at {}", self.namespace(), self.name(), self.mod_revision)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use objects::object::encode;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_index_of_a_pod_is_small_and_needs_no_value() {
+        let row = resources::resource::builtin().into_iter().find(|row| row.plural == "pods");
+        let row = row.unwrap();
+        let labels = json!({"app": "web", "empty": "", "pod-template-hash": "5d9f7c6b8", "é": "ü"});
+        let value = Bytes::from(encode(&json!({
+            "apiVersion": "v1", "kind": "Pod",
+            "metadata": {"namespace": "shop", "name": "web-5d9f7c6b8-x7k2p", "labels": labels},
+            "spec": {"nodeName": "node-17"}, "status": {"phase": "Running"},
+        })));
+        let mut entry = Entry::read(&row, &value, 7).unwrap();
+        assert_eq!(entry.value().as_ptr(), value.as_ptr());
+        entry.remake_by(Arc::new(|| -> Option<Bytes> { panic!("the value is read") }));
+        assert_eq!((entry.namespace(), entry.name()), ("shop", "web-5d9f7c6b8-x7k2p"));
+        for (key, value) in labels.as_object().unwrap() {
+            assert_eq!(entry.label(key), value.as_str());
+        }
+        assert_eq!(["", "b", "web", "z", "ö"].map(|key| entry.label(key)), [None; 5]);
+        let fields = ["spec.nodeName", "status.phase", "status.nominatedNodeName", "spec"];
+        let expected = [Some("node-17"), Some("Running"), Some(""), None];
+        assert_eq!(fields.map(|name| entry.field(&row, name)), expected);
+        assert_eq!(entry.size(), value.len());
+        assert!(entry.index_bytes() < 400, "{}", entry.index_bytes());
     }
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
 
-use super::{Cursor, Entry, ResourceCache};
+use super::{Cursor, Entry, Interest, ResourceCache};
 
 /// Content of an index. A changed object is removed and inserted again.
 pub trait Indexed: Default {
@@ -97,7 +97,7 @@ fn follow(content: &mut impl Indexed, cache: &ResourceCache, mut cursor: Cursor)
 }
 
 fn load(content: &mut impl Indexed, cache: &ResourceCache) -> Cursor {
-    let (snapshot, cursor) = cache.snapshot_and_cursor(0);
+    let (snapshot, cursor) = cache.snapshot_and_cursor(0, &Interest::Everything);
     for (key, entry) in &snapshot.objects {
         content.insert(cache, key, entry);
     }

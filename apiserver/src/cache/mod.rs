@@ -10,28 +10,45 @@
 //! Within one cache the objects and the ring change together under its lock, so a snapshot with its
 //! cursor neither misses nor repeats an event.
 //!
+//! Memory: an entry holds the store's own bytes and a small index. The rings together, and the objects
+//! that are served in another form than the stored one, stay within their shares of the budget
+//! ([adr/0090](../../../docs/adr/0090-the-cache-holds-the-stores-bytes.md)).
+//!
 //! Rejected: a decoded object per entry, as in upstream's watch cache. It takes five to seven times
 //! the memory, and an encoding per read.
 
+mod allowance;
 mod change;
+mod contents;
 pub mod encoding;
 mod entry;
+mod fields;
+mod growth;
+#[cfg(test)]
+mod history_test;
 mod index;
 mod label_bits;
 mod pending;
 mod reflector;
+mod replay;
 mod resource_cache;
+mod retention;
 mod ring;
+mod source;
 pub mod table_row;
+mod texts;
 #[cfg(test)]
 mod watch_test;
 mod watchers;
 
-pub use change::{Change, ChangeType, frame};
-pub use entry::Entry;
+pub use change::{Change, ChangeType, FrameKind, frame};
+pub use contents::Objects;
+pub use entry::{Entry, Remake};
 pub use index::{Index, Indexed};
 pub use label_bits::LabelBits;
 pub use reflector::{Caches, Reflector, ReflectorError};
-pub use resource_cache::{Objects, ResourceCache, Snapshot};
+pub use replay::{Position, Replay, Replayed};
+pub use resource_cache::{ResourceCache, Snapshot};
 pub use ring::{Cursor, Lagged};
+pub use source::{Clear, Decrypt, Source};
 pub use watchers::{Interest, Subscription};

@@ -27,9 +27,11 @@ impl Pending {
 
     /// The entry for a stored value, if it was made of the same bytes.
     pub fn take(&self, kv: &KeyValue) -> Option<Entry> {
-        let mut entry = self.entries().remove(&kv.key).filter(|entry| entry.value == kv.value)?;
+        let mut entry =
+            self.entries().remove(&kv.key).filter(|entry| *entry.value() == kv.value)?;
         // The store's copy, so that the bytes are in memory once.
-        (entry.value, entry.mod_revision) = (kv.value.clone(), kv.mod_revision);
+        entry.keep(kv.value.clone());
+        entry.mod_revision = kv.mod_revision;
         Some(entry)
     }
 
@@ -73,14 +75,15 @@ mod tests {
 
     fn add<'a>(pending: &'a Pending, kv: &KeyValue) -> PendingWrite<'a> {
         let indexed = IndexedMetadata::read(&kv.value).unwrap();
-        pending.add(&kv.key, Entry::new(kv.value.clone(), 0, indexed))
+        pending.add(&kv.key, Entry::new(Bytes::copy_from_slice(&kv.value), 0, &indexed, &[]))
     }
 
     #[test]
     fn an_entry_is_taken_once_and_for_its_own_bytes_only() {
         let (pending, own) = (Pending::default(), stored("own"));
         add(&pending, &own).committed();
-        assert_eq!(pending.take(&own).map(|entry| entry.mod_revision), Some(7));
+        let entry = pending.take(&own).unwrap();
+        assert_eq!((entry.mod_revision, entry.value().as_ptr()), (7, own.value.as_ptr()));
         assert!(pending.take(&own).is_none());
         add(&pending, &own).committed();
         assert!(pending.take(&stored("another server's")).is_none());

@@ -6,14 +6,20 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use base::memory::Budget;
 use bytes::Bytes;
 use store_contract::{
-    EventType, KeyRange, KeyValue, RangeRequest, Store, WatchItem, WatchRequest, Watcher,
+    Event, EventType, KeyRange, KeyValue, RangeRequest, WatchItem, WatchRequest, Watcher,
 };
-use tokio::sync::{Mutex, mpsc, oneshot, watch};
+use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::ResourceCache;
+use super::allowance::Shares;
+use super::contents::Contents;
+use super::growth::Growth;
+use super::replay::MAX_REPLAYS;
+use super::retention::{self, Aging};
+use super::{Clear, ResourceCache, Source};
 use crate::compaction;
 
 /// Prefix of all keys of the apiserver.
@@ -48,7 +54,7 @@ struct Replacement {
 }
 
 /// A key and its new state; absent when it was deleted.
-pub(super) type KeyChange = (Bytes, Option<KeyValue>);
+pub(super) type KeyChange = (Bytes, Option<Clear>);
 
 /// End of the store's watch.
 #[derive(Debug, PartialEq, Eq)]
@@ -60,7 +66,10 @@ enum Interrupted {
 }
 
 pub struct Reflector {
-    store: Arc<dyn Store>,
+    pub(super) source: Source,
+    shares: Shares,
+    pub(super) replays: Arc<Semaphore>,
+    pub growth: Growth,
     caches: ArcSwap<Caches>,
     revision: watch::Sender<i64>,
     /// The revision to which the apiservers have compacted the store.
@@ -71,10 +80,14 @@ pub struct Reflector {
 }
 
 impl Reflector {
-    pub fn new(store: Arc<dyn Store>, caches: Caches) -> Self {
+    /// `quota` is that of the store, in bytes.
+    pub fn new(source: Source, caches: Caches, budget: Budget, quota: u64) -> Self {
         let (replacements, waiting) = mpsc::channel(REPLACEMENTS);
         Self {
-            store,
+            source,
+            shares: Shares::of(budget),
+            replays: Arc::new(Semaphore::new(MAX_REPLAYS)),
+            growth: Growth::new(quota, budget),
             caches: ArcSwap::from_pointee(caches),
             revision: watch::Sender::new(0),
             compacted: AtomicI64::new(0),
@@ -109,9 +122,6 @@ impl Reflector {
 
     /// Waits until all caches have everything up to `revision`; `false` on timeout.
     pub async fn reached(&self, revision: i64, timeout: Duration) -> bool {
-        if self.revision() >= revision {
-            return true;
-        }
         let mut announced = self.revision.subscribe();
         let reached = announced.wait_for(|current| *current >= revision);
         matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_)))
@@ -119,7 +129,15 @@ impl Reflector {
 
     /// Loads all caches and opens the watch that continues from that revision.
     pub async fn start(&self) -> Result<Watcher, ReflectorError> {
-        let revision = self.load().await?;
+        let revision = loop {
+            match self.load().await {
+                // By another server, during a long load.
+                Err(ReflectorError::Load(store_contract::Error::Compacted { .. })) => {
+                    tracing::warn!("the store was compacted while it was loaded; loading again");
+                }
+                loaded => break loaded?,
+            }
+        };
         let watcher = self.watch_after(revision).await?;
         self.revision.send_replace(revision);
         Ok(watcher)
@@ -128,7 +146,7 @@ impl Reflector {
     async fn watch_after(&self, revision: i64) -> Result<Watcher, ReflectorError> {
         let request =
             WatchRequest { range: KeyRange::prefix(Bytes::new()), start_revision: revision + 1 };
-        self.store.watch(request).await.map_err(ReflectorError::Watch)
+        self.source.store.watch(request).await.map_err(ReflectorError::Watch)
     }
 
     /// The watch that continues from where the caches are, after a lost connection. Clients' watches
@@ -144,21 +162,25 @@ impl Reflector {
         self.start().await
     }
 
-    /// Loads every cache at one revision.
+    /// Loads every cache at one revision. Each value is dropped as soon as it has its entry.
     async fn load(&self) -> Result<i64, ReflectorError> {
         let caches = self.caches();
-        let mut loaded: HashMap<Bytes, Vec<KeyValue>> = HashMap::new();
+        let mut loaded: HashMap<Bytes, Contents> = HashMap::new();
         let revision = self
-            .read(KeyRange::prefix(REGISTRY), 0, |kv| {
-                if let Some(prefix) = prefix_of(&caches, &kv.key) {
-                    loaded.entry(prefix).or_default().push(kv);
+            .read(KeyRange::prefix(REGISTRY), 0, |stored| {
+                if let Some(cache) = cache_of(&caches, &stored.kv.key) {
+                    let objects = loaded.entry(cache.prefix().clone());
+                    let objects = objects.or_insert_with(|| Contents::new(&cache.row));
+                    cache.load(objects, &stored, &self.shares);
                 }
             })
             .await?;
         self.compacted.store(0, Ordering::Relaxed);
         self.read_compaction(revision).await?;
+        self.growth.note_change_at(revision);
         for (prefix, cache) in caches.iter() {
-            cache.reset(loaded.get(prefix).map_or(&[], Vec::as_slice), revision);
+            let objects = loaded.remove(prefix).unwrap_or_else(|| Contents::new(&cache.row));
+            cache.reset(objects, revision);
         }
         Ok(revision)
     }
@@ -166,7 +188,7 @@ impl Reflector {
     /// Reads what is compacted at a revision (0: the newest), which is returned.
     async fn read_compaction(&self, revision: i64) -> Result<i64, ReflectorError> {
         let key = KeyRange::single(compaction::KEY);
-        self.read(key, revision, |kv| self.note_compaction(&kv)).await
+        self.read(key, revision, |stored| self.note_compaction(&stored.kv)).await
     }
 
     fn note_compaction(&self, kv: &KeyValue) {
@@ -178,7 +200,7 @@ impl Reflector {
         &self,
         mut range: KeyRange,
         mut revision: i64,
-        mut take: impl FnMut(KeyValue),
+        mut take: impl FnMut(Clear),
     ) -> Result<i64, ReflectorError> {
         loop {
             let request = RangeRequest {
@@ -187,12 +209,16 @@ impl Reflector {
                 revision,
                 ..RangeRequest::default()
             };
-            let answer = self.store.range(request).await.map_err(ReflectorError::Load)?;
+            let answer = self.source.store.range(request).await.map_err(ReflectorError::Load)?;
             if revision == 0 {
                 revision = answer.header.revision;
             }
             let last = answer.kvs.last().map(|kv| kv.key.clone());
-            answer.kvs.into_iter().for_each(&mut take);
+            for kv in answer.kvs {
+                take(self.source.clear(kv).await.map_err(ReflectorError::Load)?);
+                // The store's tasks share the threads, and have deadlines.
+                tokio::task::coop::consume_budget().await;
+            }
             match last {
                 Some(key) if answer.more => range.key = [&key[..], b"\0"].concat().into(),
                 _ => return Ok(revision),
@@ -209,12 +235,13 @@ impl Reflector {
         for (prefix, cache) in
             caches.iter().filter(|(prefix, cache)| !is_in(&present, prefix, cache))
         {
-            let mut kvs = Vec::new();
-            self.read(KeyRange::prefix(prefix.clone()), revision, |kv| kvs.push(kv)).await?;
-            cache.reset(&kvs, revision);
+            let mut objects = Contents::new(&cache.row);
+            let load = |stored: Clear| cache.load(&mut objects, &stored, &self.shares);
+            self.read(KeyRange::prefix(prefix.clone()), revision, load).await?;
+            cache.reset(objects, revision);
         }
         for (_, gone) in present.iter().filter(|(prefix, cache)| !is_in(&caches, prefix, cache)) {
-            gone.reset(&[], revision);
+            gone.reset(Contents::new(&gone.row), revision);
         }
         self.caches.store(Arc::new(caches));
         Ok(())
@@ -248,9 +275,14 @@ impl Reflector {
         watcher: &mut Watcher,
         replacements: &mut mpsc::Receiver<Replacement>,
     ) -> Interrupted {
+        let mut aging = Aging::new();
         loop {
             let item = tokio::select! {
                 item = watcher.items.recv() => item,
+                () = aging.due() => {
+                    aging.age(&self.caches(), self.revision(), &self.shares.changes);
+                    continue;
+                }
                 Some(Replacement { caches, done }) = replacements.recv() => {
                     // If nobody waits for the answer any more, the caches are replaced all the same.
                     let _ = done.send(self.replace(caches).await);
@@ -260,7 +292,11 @@ impl Reflector {
             let Some(item) = item else { return Interrupted::Closed };
             match item {
                 WatchItem::Events { revision, events } => {
-                    self.apply(revision, &events);
+                    // The change is asked for again, instead of losing the object.
+                    if let Err(error) = self.apply(revision, &events).await {
+                        tracing::warn!(%error, "a change cannot be decrypted yet");
+                        return Interrupted::Closed;
+                    }
                     self.revision.send_replace(revision);
                 }
                 WatchItem::Progress { revision } => {
@@ -275,37 +311,38 @@ impl Reflector {
         }
     }
 
-    fn apply(&self, revision: i64, events: &[store_contract::Event]) {
-        let caches = self.caches.load();
+    async fn apply(&self, revision: i64, events: &[Event]) -> Result<(), store_contract::Error> {
+        let caches = self.caches();
         // One revision rarely changes more than one or two resources.
-        let mut touched: Vec<(Bytes, Vec<KeyChange>)> = Vec::new();
+        let mut touched: Vec<(&Arc<ResourceCache>, Vec<KeyChange>)> = Vec::new();
         for event in events {
             if event.kv.key == compaction::KEY {
                 self.note_compaction(&event.kv);
+                continue;
             }
-            let Some(prefix) = prefix_of(&caches, &event.kv.key) else { continue };
-            let kv = (event.event_type == EventType::Put).then(|| KeyValue::clone(&event.kv));
-            let change = (event.kv.key.clone(), kv);
-            match touched.iter_mut().find(|(known, _)| *known == prefix) {
+            self.growth.note(event);
+            let Some(cache) = cache_of(&caches, &event.kv.key) else { continue };
+            let stored = match event.event_type {
+                EventType::Put => Some(self.source.clear(KeyValue::clone(&event.kv)).await?),
+                EventType::Delete => None,
+            };
+            let change = (event.kv.key.clone(), stored);
+            match touched.iter_mut().find(|(known, _)| Arc::ptr_eq(known, cache)) {
                 Some((_, changes)) => changes.push(change),
-                None => touched.push((prefix, vec![change])),
+                None => touched.push((cache, vec![change])),
             }
         }
-        for (prefix, changes) in touched {
-            if let Some(cache) = caches.get(&prefix) {
-                cache.apply(revision, &changes);
-            }
+        // Before, so that watchers find even a revision that is larger than the share.
+        retention::make_room(&caches, &self.shares.changes);
+        for (cache, changes) in touched {
+            cache.apply(revision, &changes, &self.shares);
         }
+        Ok(())
     }
 }
 
-/// The resource prefix of a key: `/registry/pods/` or `/registry/services/specs/`.
-fn prefix_of(caches: &Caches, key: &Bytes) -> Option<Bytes> {
-    let mut slashes = key.iter().enumerate().filter(|(_, byte)| **byte == b'/').map(|(at, _)| at);
-    slashes
-        .by_ref()
-        .skip(2)
-        .take(2)
-        .map(|at| key.slice(..=at))
-        .find(|prefix| caches.contains_key(prefix))
+/// The cache of a key, whose prefix is like `/registry/pods/` or `/registry/services/specs/`.
+fn cache_of<'c>(caches: &'c Caches, key: &[u8]) -> Option<&'c Arc<ResourceCache>> {
+    let slashes = key.iter().enumerate().filter(|(_, byte)| **byte == b'/');
+    slashes.skip(2).take(2).find_map(|(at, _)| caches.get(&key[..=at]))
 }

@@ -6,22 +6,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
-use imbl::OrdMap;
 use objects::object::{decode, encode_with};
 use resources::resource::Resource;
 use serde_json::Value;
 use store_contract::KeyValue;
 
+use super::allowance::Shares;
+use super::contents::Contents;
 use super::entry::EntryError;
 use super::pending::{Pending, PendingWrite};
 use super::reflector::KeyChange;
 use super::ring::Ring;
 use super::watchers::Watchers;
-use super::{Change, Cursor, Entry, Interest, Lagged, Subscription};
-
-/// Objects by their key after the prefix. A persistent map: a clone is a snapshot and costs one
-/// reference.
-pub type Objects = OrdMap<Bytes, Arc<Entry>>;
+use super::{Change, Clear, Cursor, Entry, Interest, Lagged, Objects, Subscription};
 
 /// A resource's state at one revision.
 #[derive(Clone, Debug)]
@@ -31,7 +28,7 @@ pub struct Snapshot {
 }
 
 struct State {
-    objects: Objects,
+    objects: Contents,
     /// Revision of the newest change.
     revision: i64,
     ring: Ring,
@@ -52,7 +49,7 @@ pub struct ResourceCache {
 impl ResourceCache {
     pub fn new(row: Arc<Resource>) -> Self {
         let prefix = Self::prefix_of(&row);
-        let state = State { objects: Objects::new(), revision: 0, ring: Ring::starting_at(0) };
+        let state = State { objects: Contents::new(&row), revision: 0, ring: Ring::starting_at(0) };
         Self {
             row,
             prefix,
@@ -91,10 +88,16 @@ impl ResourceCache {
         self.generation.load(Ordering::Acquire)
     }
 
-    /// Replaces all objects by `kvs`, read at `revision`. Running watches end.
-    pub(super) fn reset(&self, kvs: &[KeyValue], revision: i64) {
+    /// Adds a stored value to contents that are being loaded for this cache.
+    pub(super) fn load(&self, objects: &mut Contents, stored: &Clear, shares: &Shares) {
+        if let Some((key, entry)) = self.entry(stored, shares) {
+            objects.set(&key, Some(&entry));
+        }
+    }
+
+    /// Replaces all objects by those read at `revision`. Running watches end.
+    pub(super) fn reset(&self, objects: Contents, revision: i64) {
         self.pending.clear();
-        let objects = kvs.iter().filter_map(|kv| self.entry(kv)).collect();
         {
             let mut state = self.write();
             state.objects = objects;
@@ -106,9 +109,9 @@ impl ResourceCache {
 
     /// Applies one revision's changes of this resource; a missing value is a deletion. A value that
     /// cannot be read changes nothing: watchers must not take it for a deletion.
-    pub(super) fn apply(&self, revision: i64, changes: &[KeyChange]) {
-        let read = changes.iter().filter_map(|(key, kv)| match kv {
-            Some(kv) => self.entry(kv).map(|(key, entry)| (key, Some(entry))),
+    pub(super) fn apply(&self, revision: i64, changes: &[KeyChange], shares: &Shares) {
+        let read = changes.iter().filter_map(|(key, stored)| match stored {
+            Some(stored) => self.entry(stored, shares).map(|(key, entry)| (key, Some(entry))),
             None => {
                 let key = self.suffix(key);
                 self.unreadable_keys().remove(&key);
@@ -119,19 +122,27 @@ impl ResourceCache {
         let mut applied = Vec::with_capacity(read.len());
         {
             let mut state = self.write();
+            state.ring.limit_length();
             for (key, current) in read {
-                let previous = match &current {
-                    Some(entry) => state.objects.insert(key.clone(), entry.clone()),
-                    None => state.objects.remove(key.as_ref()),
-                };
+                let previous = state.objects.set(&key, current.as_ref());
                 if current.is_some() || previous.is_some() {
                     let change = Arc::new(Change::new(revision, key, current, previous));
+                    change.charge(&shares.changes);
                     applied.push((state.ring.push(change.clone()), change));
                 }
             }
             state.revision = revision;
         }
         self.watchers.announce(&applied);
+    }
+
+    pub(super) fn ring_weight(&self) -> usize {
+        self.read().ring.weight()
+    }
+
+    /// Lets `shorten` drop changes from the ring.
+    pub(super) fn shorten_ring(&self, shorten: impl FnOnce(&mut Ring)) {
+        shorten(&mut self.write().ring);
     }
 
     /// Prepares the entry of a value that is about to be stored. `None` if that would save nothing.
@@ -148,23 +159,25 @@ impl ResourceCache {
         Some(self.pending.add(key, Entry::of_written(&self.row, value, object, managed)?))
     }
 
-    fn suffix(&self, key: &Bytes) -> Bytes {
+    pub(super) fn suffix(&self, key: &Bytes) -> Bytes {
         key.slice(self.prefix.len()..)
     }
 
     /// Reads a stored value. One that cannot be read is skipped and logged: neither a foreign value
     /// nor a bug in one kind's code may stop the reflector, and with it the reads of all resources.
-    fn entry(&self, kv: &KeyValue) -> Option<(Bytes, Arc<Entry>)> {
+    fn entry(&self, stored: &Clear, shares: &Shares) -> Option<(Bytes, Arc<Entry>)> {
+        let kv = &stored.kv;
         let read = std::panic::catch_unwind(AssertUnwindSafe(|| match self.pending.take(kv) {
             Some(entry) => {
-                debug_assert_eq!(Some(&entry), self.read_entry(kv).ok().as_ref());
+                debug_assert!(read_entry(&self.row, kv).is_ok_and(|it| it.has_index_of(&entry)));
                 Ok(entry)
             }
-            None => self.read_entry(kv),
+            None => read_entry(&self.row, kv),
         }));
         let suffix = self.suffix(&kv.key);
         let fault = match read {
-            Ok(Ok(entry)) => {
+            Ok(Ok(mut entry)) => {
+                self.avoid_copy(&mut entry, stored, shares);
                 self.unreadable_keys().remove(&suffix);
                 return Some((suffix, Arc::new(entry)));
             }
@@ -176,6 +189,28 @@ impl ResourceCache {
             tracing::error!(%key, fault, "a stored value cannot be read, so it is not served");
         }
         None
+    }
+
+    /// Lets an entry hold the store's bytes and no others. Clear text is never kept, and a converted
+    /// value only while its share of the budget has room.
+    fn avoid_copy(&self, entry: &mut Entry, Clear { kv, decrypt }: &Clear, shares: &Shares) {
+        let is_converted = entry.value().as_ptr() != kv.value.as_ptr();
+        match (decrypt.clone(), is_converted) {
+            (None, false) => {}
+            (Some(decrypt), false) => entry.remake_by(decrypt),
+            (Some(decrypt), true) => {
+                let row = self.row.clone();
+                entry.remake_by(Arc::new(move || served_value(&row, &decrypt()?).ok()));
+            }
+            (None, true) => {
+                let (kept, row) = (shares.encodings.keep(&entry.value()), self.row.clone());
+                let stored = kv.value.clone();
+                match kept {
+                    Some(value) => entry.keep(value),
+                    None => entry.remake_by(Arc::new(move || served_value(&row, &stored).ok())),
+                }
+            }
+        }
     }
 
     fn unreadable_keys(&self) -> std::sync::MutexGuard<'_, BTreeSet<Bytes>> {
@@ -192,15 +227,13 @@ impl ResourceCache {
         self.unreadable_keys().contains(key)
     }
 
-    /// Reads a stored value as the cache has it. Custom objects get the fields and defaults of their
-    /// current schema here, once for all readers.
-    pub fn read_entry(&self, kv: &KeyValue) -> Result<Entry, EntryError> {
-        let Some(custom) = &self.row.custom else {
-            return Entry::read(&self.row, &kv.value, kv.mod_revision);
-        };
-        let (object, managed) = decode(&kv.value)?;
-        let value = Bytes::from(encode_with(&custom.stored().read_stored(object), managed));
-        Entry::read(&self.row, if value == kv.value { &kv.value } else { &value }, kv.mod_revision)
+    /// The entry of a value in the store's history: the cached one, if the object is still the same.
+    pub fn past_entry(&self, kv: &KeyValue) -> Result<Arc<Entry>, EntryError> {
+        let cached = self.get(&self.suffix(&kv.key));
+        match cached.filter(|entry| entry.mod_revision == kv.mod_revision) {
+            Some(entry) => Ok(entry),
+            None => read_entry(&self.row, kv).map(Arc::new),
+        }
     }
 
     /// True if the cached objects are those of this row.
@@ -214,22 +247,21 @@ impl ResourceCache {
     /// The newest state. `at_least` is a revision that the reflector has announced: the state is
     /// then exact for it, because nothing of this resource changed since its newest change.
     pub fn snapshot(&self, at_least: i64) -> Snapshot {
-        self.snapshot_and_cursor(at_least).0
+        self.snapshot_and_cursor(at_least, &Interest::Everything).0
     }
 
-    /// The newest state, and the cursor after it.
-    pub fn snapshot_and_cursor(&self, at_least: i64) -> (Snapshot, Cursor) {
+    /// The newest state, and the cursor after it. Objects that cannot concern `interest` may be missing.
+    pub fn snapshot_and_cursor(&self, at_least: i64, interest: &Interest) -> (Snapshot, Cursor) {
         let state = self.read();
-        let snapshot =
-            Snapshot { objects: state.objects.clone(), revision: state.revision.max(at_least) };
-        (snapshot, state.ring.end())
+        let objects = state.objects.of_interest(interest);
+        (Snapshot { objects, revision: state.revision.max(at_least) }, state.ring.end())
     }
 
     /// The state at exactly `revision`, by reverting newer changes; `None` if the ring does not
     /// reach that far back.
-    pub fn snapshot_at(&self, revision: i64) -> Option<Snapshot> {
+    pub fn snapshot_at(&self, revision: i64, interest: &Interest) -> Option<Snapshot> {
         let state = self.read();
-        let mut objects = state.objects.clone();
+        let mut objects = state.objects.of_interest(interest);
         for change in state.ring.newer_than(revision)? {
             match &change.previous {
                 Some(entry) => objects.insert(change.key.clone(), entry.clone()),
@@ -239,6 +271,11 @@ impl ResourceCache {
         Some(Snapshot { objects, revision })
     }
 
+    /// The objects whose `spec.nodeName` is `node`, if that is a selectable field.
+    pub fn on_node(&self, node: &str) -> Objects {
+        self.read().objects.on_node(node)
+    }
+
     /// The revision before the latest `count` changes, at least one, as far as the ring reaches.
     pub fn revision_before(&self, count: usize) -> i64 {
         self.read().ring.revision_before(count)
@@ -246,11 +283,11 @@ impl ResourceCache {
 
     /// One cached object, by its key after the prefix.
     pub fn get(&self, key: &[u8]) -> Option<Arc<Entry>> {
-        self.read().objects.get(key).cloned()
+        self.read().objects.all.get(key).cloned()
     }
 
     pub fn len(&self) -> usize {
-        self.read().objects.len()
+        self.read().objects.all.len()
     }
 
     /// The cursor after `revision`, and true if changes follow it already.
@@ -258,6 +295,16 @@ impl ResourceCache {
         let state = self.read();
         let cursor = state.ring.after(revision)?;
         Ok((cursor, cursor != state.ring.end()))
+    }
+
+    /// The cursor after `revision` for a watcher that the ring has overtaken; `None` while the ring lacks
+    /// changes after it.
+    pub(super) fn rejoin(
+        &self,
+        overtaken: Cursor,
+        revision: i64,
+    ) -> Result<Option<Cursor>, Lagged> {
+        self.read().ring.rejoin(overtaken, revision)
     }
 
     /// The next batch of changes, and the cursor after it.
@@ -272,38 +319,108 @@ impl ResourceCache {
     }
 }
 
+fn read_entry(row: &Resource, kv: &KeyValue) -> Result<Entry, EntryError> {
+    Entry::read(row, &with_current_schema(row, &kv.value)?, kv.mod_revision)
+}
+
+/// The value of the entry that `read_entry` makes.
+fn served_value(row: &Resource, stored: &Bytes) -> Result<Bytes, EntryError> {
+    Ok(row.stored_form(&with_current_schema(row, stored)?)?.into_owned())
+}
+
+/// Custom objects get the fields and defaults of their current schema here, once for all readers. The
+/// result is `stored` itself if that changes nothing.
+fn with_current_schema(row: &Resource, stored: &Bytes) -> Result<Bytes, EntryError> {
+    let Some(custom) = &row.custom else { return Ok(stored.clone()) };
+    let (object, managed) = decode(stored)?;
+    let value = encode_with(&custom.stored().read_stored(object), managed);
+    Ok(if value == **stored { stored.clone() } else { value.into() })
+}
+
 #[cfg(test)]
 mod tests {
+    use base::memory::{Budget, Share};
     use objects::object::encode;
     use serde_json::json;
 
     use super::*;
 
+    fn cache(plural: &str) -> ResourceCache {
+        let rows = resources::resource::builtin();
+        ResourceCache::new(rows.into_iter().find(|row| row.plural == plural).unwrap())
+    }
+
+    fn change_of(key: &str, value: Option<Bytes>) -> KeyChange {
+        let key = Bytes::from(format!("/registry/{key}"));
+        let kv = value.map(|value| KeyValue { key: key.clone(), value, ..KeyValue::default() });
+        (key, kv.map(Clear::from))
+    }
+
     fn change(value: Option<&str>) -> KeyChange {
-        let key = Bytes::from_static(b"/registry/namespaces/a");
-        let kv = value.map(|value| KeyValue {
-            key: key.clone(),
-            value: value.to_owned().into(),
-            ..KeyValue::default()
-        });
-        (key, kv)
+        change_of("namespaces/a", value.map(|value| value.to_owned().into()))
+    }
+
+    #[test]
+    fn the_pods_of_a_node_are_found_without_the_others() {
+        let (cache, shares) = (cache("pods"), Shares::of(Budget::default()));
+        let steps = [("a", Some("")), ("b", Some("n")), ("c", Some("m")), ("a", Some("n"))];
+        for (revision, (name, node)) in (1..).zip(steps.into_iter().chain([("b", None)])) {
+            let pod = node.map(|node| {
+                Bytes::from(encode(&json!({"apiVersion": "v1", "kind": "Pod",
+                    "metadata": {"namespace": "x", "name": name}, "spec": {"nodeName": node}})))
+            });
+            cache.apply(revision, &[change_of(&format!("pods/x/{name}"), pod)], &shares);
+        }
+        let names = |objects: Objects| objects.values().map(|it| it.name()).collect::<String>();
+        assert_eq!(["", "n", "m"].map(|node| names(cache.on_node(node))), ["", "a", "c"]);
+        let on_n = Interest::Field { at: 0, value: "n".into() };
+        assert_eq!(names(cache.snapshot_and_cursor(0, &on_n).0.objects), "a");
+        assert_eq!(names(cache.snapshot_at(4, &on_n).unwrap().objects), "ab");
+    }
+
+    #[test]
+    fn converted_values_are_kept_within_their_share_and_clear_text_never() {
+        let budget = Budget::from_bytes(8 << 10);
+        let (cache, shares) = (cache("namespaces"), Shares::of(budget));
+        // Upstream ends its JSON with a line break.
+        let foreign = |name: usize| {
+            let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name.to_string()}});
+            Bytes::from(format!("{object}\n"))
+        };
+        let is_kept = |entry: &Entry| matches!(entry.value(), std::borrow::Cow::Borrowed(_));
+        let (key, mut encrypted) = change_of("namespaces/0", Some(foreign(0)));
+        encrypted.as_mut().unwrap().decrypt = Some(Arc::new(move || Some(foreign(0))));
+        cache.apply(1, &[(key, encrypted)], &shares);
+        assert!(!is_kept(&cache.get(b"0").unwrap()));
+        for name in 1..100 {
+            let change = change_of(&format!("namespaces/{name}"), Some(foreign(name)));
+            cache.apply(1 + name as i64, &[change], &shares);
+        }
+        let mut kept = 0;
+        for entry in cache.snapshot(0).objects.values() {
+            let expected = served_value(&cache.row, &foreign(entry.name().parse().unwrap()));
+            assert_eq!(*entry.value(), expected.unwrap());
+            kept += if is_kept(entry) { entry.size() } else { 0 };
+        }
+        assert!(kept > 0 && kept <= budget.share(Share::Encodings), "{kept}");
+        assert_eq!((cache.len(), shares.encodings.used()), (100, kept));
+        drop(cache);
+        assert_eq!((shares.encodings.used(), shares.changes.used()), (0, 0));
     }
 
     #[test]
     fn a_value_that_cannot_be_read_is_passed_over() {
-        let rows = resources::resource::builtin();
-        let row = rows.into_iter().find(|row| row.plural == "namespaces").unwrap();
-        let cache = ResourceCache::new(row);
+        let (cache, shares) = (cache("namespaces"), Shares::of(Budget::default()));
         let good =
             encode(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "a"}}));
         let good = String::from_utf8(good).unwrap();
-        cache.apply(1, &[change(Some(&good))]);
+        cache.apply(1, &[change(Some(&good))], &shares);
         let (cursor, _) = cache.cursor_after(1).unwrap();
         for foreign in ["no JSON", "{}", "[]", "{\"metadata\":{\"name\":7}}", ""] {
-            cache.apply(2, &[change(Some(foreign))]);
+            cache.apply(2, &[change(Some(foreign))], &shares);
             assert_eq!((cache.len(), cache.changes(cursor).unwrap().0.len()), (1, 0), "{foreign}");
         }
-        cache.apply(3, &[change(None)]);
+        cache.apply(3, &[change(None)], &shares);
         let (changes, _) = cache.changes(cursor).unwrap();
         assert_eq!((cache.len(), changes.len(), changes[0].revision), (0, 1, 3));
         assert!(changes[0].previous.is_some());

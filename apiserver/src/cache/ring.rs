@@ -1,8 +1,9 @@
 //! Ring buffer of recent changes of one resource.
 //!
 //! Watchers have no queue: each keeps a [`Cursor`] and copies from the ring when woken. A watcher
-//! whose next change was dropped is [`Lagged`] and ends, so it can neither delay a write nor grow
-//! memory: a client that does not read holds one batch, of [`BATCH_CHANGES`] and [`BATCH_BYTES`].
+//! whose next change was dropped is [`Lagged`] and turns to the store's history, so it can neither
+//! delay a write nor grow memory: a client that does not read holds one batch, of [`BATCH_CHANGES`]
+//! and [`BATCH_BYTES`]. The bytes of all rings are bounded together, in `retention`.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -10,15 +11,8 @@ use std::sync::Arc;
 
 use super::Change;
 
-/// Maximum number of changes: at some hundred a second by kubelets and controllers, this lasts well
-/// over the time that a client needs to reconnect.
+/// Maximum number of changes, which bounds the time that it takes to revert them for a list.
 const MAX_CHANGES: usize = 8192;
-
-/// Maximum bytes of objects that the ring keeps in memory.
-const MAX_BYTES: usize = 16 << 20;
-
-/// Minimum number of changes, even above `MAX_BYTES`, for resources with large objects.
-const MIN_CHANGES: usize = 128;
 
 /// Maximum number of changes that a watcher copies from the ring at once.
 pub const BATCH_CHANGES: usize = 64;
@@ -58,52 +52,70 @@ pub struct Lagged {
 #[derive(Debug)]
 pub(super) struct Ring {
     changes: VecDeque<Arc<Change>>,
-    bytes: usize,
+    /// Sum of their weights.
+    weight: usize,
     /// Sequence number of `changes[0]`.
     first: u64,
     /// Every change with a greater revision is in the ring.
     oldest: i64,
+    /// Revision at which the cache was loaded. No watch begins before it, as upstream.
+    loaded: i64,
     /// Counts resets; a cursor of another epoch is lagged.
     epoch: u64,
 }
 
 impl Ring {
     pub fn starting_at(revision: i64) -> Self {
-        Self { changes: VecDeque::new(), bytes: 0, first: 0, oldest: revision, epoch: 0 }
+        let (oldest, loaded) = (revision, revision);
+        Self { changes: VecDeque::new(), weight: 0, first: 0, oldest, loaded, epoch: 0 }
     }
 
     /// Drops all changes, after the reflector loaded the cache at `revision`.
     pub fn reset(&mut self, revision: i64) {
-        self.first = self.end().next; // A sequence number is never used twice.
-        self.changes.clear();
-        self.bytes = 0;
-        self.oldest = revision;
+        // A sequence number is never used twice.
+        self.drop_while(|_| true);
+        (self.oldest, self.loaded) = (revision, revision);
         self.epoch += 1;
     }
 
     /// Adds a change and returns its sequence number.
     pub fn push(&mut self, change: Arc<Change>) -> u64 {
         let sequence = self.end().next;
-        self.bytes += change.weight();
+        self.weight += change.weight();
         self.changes.push_back(change);
-        while self.changes.len() > MAX_CHANGES
-            || (self.bytes > MAX_BYTES && self.changes.len() > MIN_CHANGES)
-        {
-            self.pop_revision();
-        }
         sequence
     }
 
-    /// Drops all changes of the oldest revision: watches resume at whole revisions.
-    fn pop_revision(&mut self) {
-        let Some(front) = self.changes.front() else { return };
-        self.oldest = front.revision;
-        while self.changes.front().is_some_and(|change| change.revision == self.oldest) {
-            if let Some(change) = self.changes.pop_front() {
-                self.bytes -= change.weight();
-                self.first += 1;
+    /// Keeps to the maximum number of changes. Called between revisions.
+    pub fn limit_length(&mut self) {
+        self.drop_while(|ring| ring.changes.len() > MAX_CHANGES);
+    }
+
+    pub fn weight(&self) -> usize {
+        self.weight
+    }
+
+    /// Drops the oldest revisions, each whole: watches resume at whole revisions.
+    pub fn drop_while(&mut self, goes_on: impl Fn(&Self) -> bool) {
+        while let Some(front) = self.changes.front().filter(|_| goes_on(self)) {
+            self.oldest = front.revision;
+            while self.changes.front().is_some_and(|change| change.revision == self.oldest) {
+                if let Some(change) = self.changes.pop_front() {
+                    change.release();
+                    self.weight -= change.weight();
+                    self.first += 1;
+                }
             }
         }
+    }
+
+    /// Drops the changes up to `revision`. The newest `kept` of the ring lose only their events.
+    pub fn age(&mut self, revision: i64, kept: usize) {
+        let last = revision.min(self.revision_before(kept));
+        self.drop_while(|ring| ring.changes.front().is_some_and(|front| front.revision <= last));
+        let aged = self.changes.iter().take_while(|change| change.revision <= revision);
+        aged.for_each(|change| change.drop_frames());
+        self.changes.shrink_to_fit();
     }
 
     /// The position after the newest change.
@@ -111,21 +123,30 @@ impl Ring {
         Cursor { epoch: self.epoch, next: self.first + self.changes.len() as u64, last: u64::MAX }
     }
 
-    /// The position before the first change newer than `revision`.
+    /// The position before the first change newer than `revision`. If that one is dropped, reading from
+    /// the position tells so.
     pub fn after(&self, revision: i64) -> Result<Cursor, Lagged> {
-        if revision < self.oldest {
+        let overtaken = Cursor { epoch: self.epoch, next: 0, last: u64::MAX };
+        Ok(self.rejoin(overtaken, revision)?.unwrap_or(overtaken))
+    }
+
+    /// The same for a watcher that had the cursor `overtaken`; `None` if that change is dropped.
+    pub fn rejoin(&self, overtaken: Cursor, revision: i64) -> Result<Option<Cursor>, Lagged> {
+        if overtaken.epoch != self.epoch || revision < self.loaded {
             return Err(Lagged { oldest: self.oldest });
         }
         let at = self.changes.partition_point(|change| change.revision <= revision);
-        Ok(Cursor { epoch: self.epoch, next: self.first + at as u64, last: u64::MAX })
+        let cursor = Cursor { epoch: self.epoch, next: self.first + at as u64, last: u64::MAX };
+        Ok((revision >= self.oldest).then_some(cursor))
     }
 
     /// One batch of changes from the cursor on, and the cursor after them. Empty at the end of either.
     pub fn read(&self, cursor: Cursor) -> Result<(Vec<Arc<Change>>, Cursor), Lagged> {
-        if cursor.epoch != self.epoch || cursor.next < self.first {
+        let wanted = cursor.last.saturating_add(1).saturating_sub(cursor.next);
+        if cursor.epoch != self.epoch || (cursor.next < self.first && wanted > 0) {
             return Err(Lagged { oldest: self.oldest });
         }
-        let skip = (cursor.next - self.first) as usize;
+        let skip = cursor.next.saturating_sub(self.first) as usize;
         let mut bytes = 0;
         let fits = |change: &&Arc<Change>| {
             let is_first = bytes == 0;
@@ -133,7 +154,6 @@ impl Ring {
             is_first || bytes <= BATCH_BYTES
         };
         let rest = self.changes.range(skip.min(self.changes.len())..);
-        let wanted = cursor.last.saturating_add(1).saturating_sub(cursor.next);
         let count = wanted.min(BATCH_CHANGES as u64) as usize;
         let batch: Vec<_> = rest.take(count).take_while(fits).cloned().collect();
         let next = Cursor { next: cursor.next + batch.len() as u64, ..cursor };
@@ -227,10 +247,15 @@ mod tests {
         let mut ring = Ring::starting_at(0);
         let cursor = ring.end();
         (1..=MAX_CHANGES as i64 + 5).for_each(|revision| _ = ring.push(change(revision)));
+        ring.limit_length();
         assert_eq!(ring.read(cursor).unwrap_err(), Lagged { oldest: 5 });
+        assert_eq!(ring.read(ring.after(4).unwrap()).unwrap_err(), Lagged { oldest: 5 });
         assert_eq!(ring.changes.len(), MAX_CHANGES);
+        assert_eq!(ring.rejoin(cursor, 4), Ok(None));
+        assert_eq!(ring.read(ring.rejoin(cursor, 5).unwrap().unwrap()).unwrap().0[0].revision, 6);
         let cursor = ring.end();
         ring.reset(99_999);
+        assert_eq!(ring.rejoin(cursor, 99_999), Err(Lagged { oldest: 99_999 }));
         assert_eq!(ring.read(cursor).unwrap_err(), Lagged { oldest: 99_999 });
     }
 
@@ -240,9 +265,11 @@ mod tests {
         ring.push(change(1));
         (0..3).for_each(|_| _ = ring.push(change(2)));
         (3..=MAX_CHANGES as i64 - 1).for_each(|revision| _ = ring.push(change(revision)));
+        ring.limit_length();
         assert_eq!(ring.oldest, 1);
         ring.push(change(90_000));
         ring.push(change(90_001));
+        ring.limit_length();
         assert_eq!(ring.oldest, 2);
         assert_eq!(ring.changes.front().unwrap().revision, 3);
     }

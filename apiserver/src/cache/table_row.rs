@@ -2,7 +2,6 @@
 
 use std::ops::Range;
 
-use objects::object::IndexedMetadata;
 use resources::resource::Resource;
 use resources::resource::age::{human_duration, unix_seconds};
 use serde_json::Value;
@@ -20,7 +19,7 @@ const MANAGED_FIELDS: &[u8] = br#","managedFields":"#;
 
 /// A row in the form that kubectl asks for: encoded cells with a gap for the object's age, and the place of
 /// its metadata in the stored value.
-#[derive(Debug, PartialEq)]
+#[derive(Debug)]
 pub struct RowTemplate {
     cells: Box<[u8]>,
     gap: usize,
@@ -42,7 +41,7 @@ impl RowTemplate {
         if resource.custom.is_some() || object["metadata"].get("resourceVersion").is_some() {
             return None;
         }
-        let metadata = shown_metadata(&entry.value, &entry.indexed, managed)?;
+        let metadata = shown_metadata(entry, managed)?;
         let created = unix_seconds(object["metadata"]["creationTimestamp"].as_str()?)?;
         // Ages below two minutes are exact, which tells the object's age from that of any other time.
         let cells = resource.cells(object, created + 1);
@@ -68,13 +67,17 @@ impl RowTemplate {
             .then(|| Box::new(Self { cells: text.into(), gap, created, metadata }))
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        size_of::<Self>() + self.cells.len()
+    }
+
     /// Writes the row of the entry that the template was made for.
     pub(crate) fn write(&self, out: &mut Vec<u8>, entry: &Entry, now: i64) {
         out.extend_from_slice(&self.cells[..self.gap]);
         out.extend_from_slice(human_duration(now - self.created).as_bytes());
         out.extend_from_slice(&self.cells[self.gap..]);
         out.extend_from_slice(br#","object":"#);
-        partial_metadata_into(out, "v1", entry.mod_revision, &entry.value[self.metadata.clone()]);
+        partial_metadata_into(out, "v1", entry.mod_revision, &entry.value()[self.metadata.clone()]);
         out.push(b'}');
     }
 }
@@ -90,9 +93,9 @@ pub(crate) fn conditions_into(out: &mut Vec<u8>, resource: &Resource, object: &V
 
 /// The place of the metadata's members before `managed`. `None` if another writer put those elsewhere than
 /// at the end.
-fn shown_metadata(value: &[u8], indexed: &IndexedMetadata, managed: &str) -> Option<Range<usize>> {
-    let start = indexed.metadata.start as usize + 1;
-    let mut members = value.get(start..indexed.metadata.end as usize - 1)?;
+fn shown_metadata(entry: &Entry, managed: &str) -> Option<Range<usize>> {
+    let (value, start) = (entry.value(), entry.metadata.start as usize + 1);
+    let mut members = value.get(start..entry.metadata.end as usize - 1)?;
     if !managed.is_empty() {
         members = members.strip_suffix(managed.as_bytes())?.strip_suffix(MANAGED_FIELDS)?;
     }

@@ -1,10 +1,12 @@
 //! A property of cache and watch, tried on seeded histories: for any history, size of revisions, pace of
-//! the client and point of resumption, a watch gives exactly the changes, or ends with 410.
+//! the client, length of the ring and point of resumption, a watch gives exactly the changes. It ends with
+//! 410 only if the store has lost them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use base::memory::Budget;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
@@ -12,12 +14,16 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use resources::Status;
 use serde_json::{Value, json};
-use store_contract::KeyValue;
+use store_contract::{Event, EventType, KeyValue};
+use tokio::task::coop::unconstrained;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use super::allowance::Shares;
+use super::contents::Contents;
+use super::history_test::History;
 use super::ring::BATCH_CHANGES;
-use super::{Caches, Reflector, ResourceCache};
+use super::{Caches, Clear, Interest, Reflector, ResourceCache, Source};
 use crate::clock::SystemSources;
 use crate::filter::Filter;
 use crate::negotiation::{Form, MediaType};
@@ -27,15 +33,12 @@ use crate::table;
 use crate::watch::{Beginning, Renderer, WatchStream, events};
 
 const SEEDS: u64 = 24;
-/// With the largest revision in each, these steps do not fill the ring.
 const STEPS: usize = 60;
 const LARGEST: usize = 2 * BATCH_CHANGES + 2;
 const OBJECTS: usize = LARGEST + 10;
 /// Changes in one revision: around the ends of batches.
 const SIZES: [usize; 8] =
     [1, 1, 2, 3, BATCH_CHANGES - 1, BATCH_CHANGES, BATCH_CHANGES + 1, LARGEST];
-/// Largest revisions that overflow the ring.
-const FLOOD: usize = 65;
 /// A few objects of this size end a batch by its bytes.
 const PADDING: usize = 100 << 10;
 
@@ -79,32 +82,46 @@ impl Step {
 struct World {
     seed: u64,
     kind: Arc<Kind>,
+    store: Arc<History>,
+    /// Only bookmarks and replays ask it.
     reflector: Arc<Reflector>,
+    shares: Shares,
     revision: i64,
     objects: BTreeMap<usize, (bool, KeyValue)>,
     history: Vec<Step>,
-    /// True once the cache may lack history. Before that, 410 is a fault too.
+    /// True once history may be lost. Before that, 410 is a fault too.
     has_forgotten: bool,
 }
 
 impl World {
-    fn new(seed: u64, reflector: Arc<Reflector>) -> Self {
+    fn new(seed: u64) -> Self {
         let rows = resources::resource::builtin();
         let row = rows.into_iter().find(|row| row.plural == "configmaps").unwrap();
         let kind = Arc::new(Kind::new(row.clone(), Arc::new(ResourceCache::new(row))));
         let (objects, history) = (BTreeMap::new(), Vec::new());
-        Self { seed, kind, reflector, revision: 1, objects, history, has_forgotten: false }
+        let (store, budget) = (Arc::new(History::default()), Budget::from_bytes(1 << 30));
+        let source = Source { store: store.clone(), encryption: None };
+        let reflector = Arc::new(Reflector::new(source, Caches::new(), budget, u64::MAX));
+        let (shares, has_forgotten) = (Shares::of(budget), false);
+        Self { seed, kind, store, reflector, shares, revision: 1, objects, history, has_forgotten }
     }
 
     /// Changes `count` objects in one revision. Other resources take some revisions in between.
     fn write(&mut self, random: &mut StdRng, count: usize) {
         self.revision += random.random_range(1..=2_i64);
         let (revision, first) = (self.revision, random.random_range(0..OBJECTS));
-        let mut changes = Vec::new();
+        let (mut changes, mut events) = (Vec::new(), Vec::new());
         for number in (first..first + count).map(|number| number % OBJECTS) {
             let (namespace, name) = (namespace(number), format!("k{number}"));
             let key = Bytes::from(format!("/registry/configmaps/{namespace}/{name}"));
-            let before = self.objects.remove(&number).map(|(marked, _)| marked);
+            let (before, previous) = self.objects.remove(&number).unzip();
+            let version = previous.as_ref().map_or(1, |kv| kv.version + 1);
+            let empty = KeyValue {
+                key: key.clone(),
+                mod_revision: revision,
+                version,
+                ..KeyValue::default()
+            };
             let after =
                 (before.is_none() || random.random_ratio(2, 3)).then(|| random.random_ratio(1, 2));
             let kv = after.map(|marked| {
@@ -114,19 +131,40 @@ impl World {
                 let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata,
                     "data": {"padding": padding}});
                 let value = Bytes::from(objects::object::encode(&object));
-                KeyValue { key: key.clone(), value, mod_revision: revision, ..KeyValue::default() }
+                KeyValue { value, ..empty.clone() }
             });
             self.objects.extend(after.zip(kv.clone()).map(|state| (number, state)));
             self.history.push(Step { revision, number, before, after });
-            changes.push((key, kv));
+            events.push(Event {
+                event_type: if kv.is_some() { EventType::Put } else { EventType::Delete },
+                kv: Arc::new(kv.clone().unwrap_or(empty)),
+                prev_kv: previous.map(Arc::new),
+            });
+            changes.push((key, kv.map(Clear::from)));
         }
-        self.kind.cache.apply(revision, &changes);
+        self.store.add(revision, events);
+        self.kind.cache.apply(revision, &changes, &self.shares);
+    }
+
+    /// Drops the oldest changes of the ring, or all.
+    fn shorten_ring(&self, random: &mut StdRng) {
+        let weight = self.kind.cache.ring_weight() * random.random_range(0..2_usize) / 4;
+        self.kind.cache.shorten_ring(|ring| ring.drop_while(|it| it.weight() > weight));
+    }
+
+    fn compact(&mut self, random: &mut StdRng) {
+        self.store.forget_before(random.random_range(1..=self.revision));
+        self.has_forgotten = true;
     }
 
     /// Loads the cache again, as after the store's history was lost.
     fn reload(&mut self) {
-        let kvs: Vec<KeyValue> = self.objects.values().map(|(_, kv)| kv.clone()).collect();
-        self.kind.cache.reset(&kvs, self.revision);
+        let cache = &self.kind.cache;
+        let mut objects = Contents::new(&cache.row);
+        for (_, kv) in self.objects.values() {
+            cache.load(&mut objects, &Clear::from(kv.clone()), &self.shares);
+        }
+        cache.reset(objects, self.revision);
         self.has_forgotten = true;
     }
 
@@ -140,7 +178,8 @@ impl World {
                 .cursor_after(after)
                 .map_err(|lagged| Status::too_old_resource_version(after, lagged.oldest)),
             None => {
-                let (snapshot, cursor) = cache.snapshot_and_cursor(self.revision);
+                let (snapshot, cursor) =
+                    cache.snapshot_and_cursor(self.revision, &Interest::Everything);
                 assert_eq!(snapshot.objects.len(), self.objects.len(), "seed {}", self.seed);
                 Ok((cursor, false))
             }
@@ -177,6 +216,7 @@ struct Tally {
     events: usize,
     resumed: usize,
     expired: usize,
+    replays: usize,
 }
 
 /// A client that resumes after the last version that it saw, as an informer does.
@@ -240,12 +280,12 @@ impl Client {
 
 async fn try_history(mut world: World, tally: &mut Tally) {
     let random = &mut StdRng::seed_from_u64(world.seed);
-    let (floods, reloads) = (world.seed % 12 == 1, world.seed % 4 == 2);
+    let (shortens, reloads, compacts) =
+        (world.seed % 2 == 1, world.seed % 4 == 2, world.seed % 6 == 1);
     let mut clients = SELECTIONS.map(|selection| world.watch(random, selection, None));
-    for step in 0..STEPS {
-        if floods && step == STEPS / 2 {
-            (0..FLOOD).for_each(|_| world.write(random, LARGEST));
-            world.has_forgotten = true;
+    for _ in 0..STEPS {
+        if shortens && random.random_ratio(1, 4) {
+            world.shorten_ring(random);
         }
         let size = SIZES[random.random_range(0..SIZES.len())];
         let client = &mut clients[random.random_range(0..SELECTIONS.len())];
@@ -254,6 +294,7 @@ async fn try_history(mut world: World, tally: &mut Tally) {
             7..=14 => client.read(&world, random, size, tally),
             15..=17 => tokio::time::advance(Duration::from_secs(1)).await,
             18 if reloads => world.reload(),
+            18 if compacts => world.compact(random),
             _ => {
                 let after = random.random_range(1..=world.revision);
                 *client = world.watch(random, client.selection, Some(after));
@@ -263,21 +304,16 @@ async fn try_history(mut world: World, tally: &mut Tally) {
     for client in &mut clients {
         client.read(&world, random, usize::MAX, tally);
     }
-}
-
-/// Only bookmarks ask it.
-async fn reflector() -> Arc<Reflector> {
-    let store = store::Embedded::open(store::Config::default()).await.unwrap();
-    Arc::new(Reflector::new(store, Caches::new()))
+    tally.replays += world.store.watches();
 }
 
 #[tokio::test]
 async fn a_watch_that_breaks_between_the_deletions_of_a_revision_loses_none() {
-    let (mut world, random) = (World::new(0, reflector().await), &mut StdRng::seed_from_u64(0));
+    let (mut world, random) = (World::new(0), &mut StdRng::seed_from_u64(0));
     tokio::time::pause();
     world.write(random, LARGEST);
     let gone: Vec<_> = world.objects.values().map(|(_, kv)| (kv.key.clone(), None)).collect();
-    world.kind.cache.apply(world.revision + 1, &gone);
+    world.kind.cache.apply(world.revision + 1, &gone, &world.shares);
     for selection in SELECTIONS {
         let mut versions = |after| {
             let mut events = world.watch(random, selection, Some(after)).events;
@@ -300,11 +336,12 @@ async fn a_watch_that_breaks_between_the_deletions_of_a_revision_loses_none() {
 
 #[tokio::test]
 async fn a_watch_gives_exactly_the_changes_or_ends_with_410() {
-    let reflector = reflector().await;
     tokio::time::pause();
     let mut tally = Tally::default();
     for seed in 0..SEEDS {
-        try_history(World::new(seed, reflector.clone()), &mut tally).await;
+        // Else the runtime makes the store's channel wait after some items.
+        unconstrained(try_history(World::new(seed), &mut tally)).await;
     }
-    assert!(tally.events > 10_000 && tally.resumed > 20 && tally.expired > 2, "{tally:?}");
+    assert!(tally.events > 5_000 && tally.resumed > 20, "{tally:?}");
+    assert!(tally.expired > 2 && tally.replays > 20, "{tally:?}");
 }

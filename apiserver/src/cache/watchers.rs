@@ -9,8 +9,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -34,8 +34,32 @@ pub enum Interest {
     },
 }
 
-/// Mark of a watcher that no change concerns.
-const NOTHING: u64 = u64::MAX;
+impl Interest {
+    /// The node, if the interest is in one value of the field at `node_field`.
+    pub(super) fn node(&self, node_field: Option<usize>) -> Option<&str> {
+        let Self::Field { at, value } = self else { return None };
+        (Some(*at) == node_field).then_some(&**value)
+    }
+
+    /// False if no change of this key, after the prefix, can concern the watcher.
+    pub(super) fn covers(&self, key: &[u8]) -> bool {
+        match self {
+            Self::Everything | Self::Field { .. } => true,
+            Self::Namespace(namespace) => key.starts_with(namespace.as_bytes()),
+            Self::Name(name) => key.ends_with(name.as_bytes()),
+            Self::Object(own) => **own == *key,
+        }
+    }
+}
+
+/// The unread changes that can concern a watcher.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Marked {
+    /// Sequence numbers from the first one to the end of the latest one's revision.
+    pub sequences: RangeInclusive<u64>,
+    /// Revision of the first one.
+    pub revision: i64,
+}
 
 /// Batching of events. A write to a socket costs more than all else about an event, so watchers that
 /// share their interest with many pause after each write: a thousand of them then cost 10,000 writes a
@@ -46,20 +70,23 @@ const MAX_PAUSE: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 struct Mark {
-    /// Sequence number of the first unread change that can concern the watcher.
-    first: AtomicU64,
-    /// And of the end of the latest one's revision.
-    last: AtomicU64,
+    unread: Mutex<Option<Marked>>,
     /// Number of watchers with the same interest, at the last change.
     fan_out: AtomicUsize,
     woken: Notify,
 }
 
 impl Mark {
-    fn set(&self, first: u64, last: u64) {
-        // Before `first`, which is taken first.
-        self.last.fetch_max(last, Ordering::AcqRel);
-        self.first.fetch_min(first, Ordering::AcqRel);
+    fn unread(&self) -> MutexGuard<'_, Option<Marked>> {
+        self.unread.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn set(&self, first: u64, last: u64, revision: i64) {
+        let mut unread = self.unread();
+        let Marked { sequences, .. } =
+            unread.get_or_insert(Marked { sequences: first..=last, revision });
+        *sequences = *sequences.start()..=last.max(*sequences.end());
+        drop(unread);
         self.woken.notify_one();
     }
 }
@@ -85,8 +112,7 @@ impl Watchers {
     /// Registers a watcher. Every change that is applied afterwards marks it.
     pub fn subscribe(self: &Arc<Self>, interest: Interest) -> Subscription {
         let mark = Arc::new(Mark {
-            first: AtomicU64::new(NOTHING),
-            last: AtomicU64::new(0),
+            unread: Mutex::default(),
             fan_out: AtomicUsize::new(0),
             woken: Notify::new(),
         });
@@ -114,7 +140,7 @@ impl Watchers {
                 let Some(marks) = groups.marks.get(&interest) else { continue };
                 for mark in marks.values() {
                     mark.fan_out.store(marks.len(), Ordering::Relaxed);
-                    mark.set(*sequence, *last);
+                    mark.set(*sequence, *last, change.revision);
                 }
             }
         }
@@ -123,7 +149,7 @@ impl Watchers {
     /// Wakes all, after the ring was reset.
     pub fn announce_reset(&self) {
         let groups = self.lock();
-        groups.marks.values().flat_map(HashMap::values).for_each(|mark| mark.set(0, 0));
+        groups.marks.values().flat_map(HashMap::values).for_each(|mark| mark.set(0, 0, 0));
     }
 
     fn unsubscribe(&self, interest: &Interest, number: u64) {
@@ -150,12 +176,12 @@ fn interests(change: &Change, fields: impl Iterator<Item = usize>) -> Vec<Intere
     let (current, previous) = (change.current.as_deref(), change.previous.as_deref());
     let mut found = vec![Interest::Everything, Interest::Object(change.key.clone())];
     let Some(either) = current.or(previous) else { return found };
-    found.push(Interest::Name(either.indexed.name.clone()));
-    if !either.indexed.namespace.is_empty() {
-        found.push(Interest::Namespace(either.indexed.namespace.clone()));
+    found.push(Interest::Name(either.name().into()));
+    if !either.namespace().is_empty() {
+        found.push(Interest::Namespace(either.namespace().into()));
     }
     for at in fields {
-        let value = |entry: Option<&Entry>| entry.map(|entry| entry.fields.get(at).cloned());
+        let value = |entry: Option<&Entry>| entry.map(|it| it.field_at(at).map(Box::<str>::from));
         let (now, before) = (value(current), value(previous));
         let changed = if now == before { None } else { before };
         for value in [now, changed].into_iter().flatten() {
@@ -187,11 +213,13 @@ impl Subscription {
             .then(|| (PAUSE_PER_WATCHER * watchers as u32).min(MAX_PAUSE))
     }
 
-    /// Takes the mark: the sequence numbers to read, or `None` if no change since the last
-    /// call can concern the watcher.
-    pub fn take(&self) -> Option<RangeInclusive<u64>> {
-        let first = self.mark.first.swap(NOTHING, Ordering::AcqRel);
-        (first != NOTHING).then(|| first..=self.mark.last.load(Ordering::Acquire))
+    pub fn interest(&self) -> &Interest {
+        &self.interest
+    }
+
+    /// Takes the mark; `None` if no change since the last call can concern the watcher.
+    pub fn take(&self) -> Option<Marked> {
+        self.mark.unread().take()
     }
 }
 
@@ -258,8 +286,9 @@ mod tests {
             let sequence = sequence as u64;
             watchers.announce(&[(sequence, change)]);
             let marked = subscriptions.iter().enumerate();
-            let marked: Vec<_> =
-                marked.filter_map(|(at, subscription)| Some((at, subscription.take()?))).collect();
+            let marked: Vec<_> = marked
+                .filter_map(|(at, subscription)| Some((at, subscription.take()?.sequences)))
+                .collect();
             let expected: Vec<_> =
                 expected.into_iter().map(|at| (at, sequence..=sequence)).collect();
             assert_eq!(marked, expected);
@@ -288,7 +317,7 @@ mod tests {
         let subscription = watchers.subscribe(Interest::Name("a".into()));
         let made = |name| change(name, None, pod(name, ""));
         watchers.announce(&[(5, made("b")), (6, made("a")), (7, made("c"))]);
-        assert_eq!(subscription.take(), Some(6..=7));
+        assert_eq!(subscription.take(), Some(Marked { sequences: 6..=7, revision: 1 }));
     }
 
     #[tokio::test]
@@ -299,9 +328,10 @@ mod tests {
         watchers.announce(&[(5, made.clone()), (6, made.clone())]);
         watchers.announce(&[(7, made)]);
         subscription.woken().await;
-        assert_eq!((subscription.take(), subscription.take()), (Some(5..=7), None));
+        let take = || subscription.take().map(|marked| marked.sequences);
+        assert_eq!((take(), take()), (Some(5..=7), None));
         watchers.announce_reset();
         subscription.woken().await;
-        assert_eq!(subscription.take(), Some(0..=7));
+        assert_eq!(take(), Some(0..=0));
     }
 }

@@ -51,7 +51,7 @@ pub struct NewStatus {
 impl Known {
     /// Takes the current definitions. `now` is the time of new conditions.
     pub fn update(&mut self, objects: &Objects, now: &str) -> Plan {
-        let names: BTreeSet<&str> = objects.values().map(|entry| &*entry.indexed.name).collect();
+        let names: BTreeSet<&str> = objects.values().map(|entry| entry.name()).collect();
         let mut groups = BTreeSet::new();
         let mut changed = false;
         self.definitions.retain(|name, seen| {
@@ -94,15 +94,15 @@ impl Known {
 
     /// Takes one definition; returns its group if it has changed.
     fn see(&mut self, entry: &Entry) -> Option<String> {
-        let name = &*entry.indexed.name;
+        let name = entry.name();
         let old = self.definitions.get(name);
         if old.is_some_and(|old| old.revision == entry.mod_revision) {
             return None;
         }
-        let same = old.filter(|old| old.definition.adopt(&entry.value));
+        let same = old.filter(|old| old.definition.adopt(&entry.value()));
         let definition = match same.map(|old| Ok(old.definition.clone())) {
             Some(same) => same,
-            None => Definition::read(&entry.value).map(Arc::new),
+            None => Definition::read(&entry.value()).map(Arc::new),
         };
         let read = definition.and_then(|definition| Ok((definition, outline(entry)?)));
         let (definition, outline) = match read {
@@ -180,7 +180,7 @@ impl Seen {
 
 /// The inputs of the status. Schemas and annotations can be large and are left out.
 fn outline(cached: &Entry) -> Result<Value, serde_json::Error> {
-    let object: Value = serde_json::from_slice(&cached.value)?;
+    let object: Value = serde_json::from_slice(&cached.value())?;
     let approval = entry(&object, "metadata.annotations", API_APPROVED);
     Ok(json!({
         "metadata": {

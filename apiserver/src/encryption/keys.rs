@@ -3,11 +3,14 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use bytes::Bytes;
+use store_contract::KeyValue;
 
 use super::cipher::Cipher;
 use super::configuration::parse;
 use super::kms::{Error, Kms};
+use crate::cache::{Clear, Decrypt, Remake};
 use crate::config_file::FileError;
 use crate::config_file::followed::Followed;
 
@@ -47,6 +50,19 @@ impl Provider {
                 sealed.and_then(|sealed| cipher.open(key, place, sealed)).map(Bytes::from)
             }
         })
+    }
+
+    /// Opens a value again that this provider has just opened, also after its key has left the
+    /// configuration, and without a plug-in.
+    fn reopener(&self, place: Vec<u8>, stored: Bytes) -> Option<Remake> {
+        match self {
+            Self::Identity => None,
+            Self::Kms(kms) => kms.reopener(place, &stored),
+            Self::Key { prefix, cipher, key } => {
+                let (cipher, key, sealed) = (*cipher, key.clone(), stored.slice(prefix.len()..));
+                Some(Arc::new(move || cipher.open(&key, &place, &sealed).map(Bytes::from)))
+            }
+        }
     }
 
     pub fn kms(&self) -> Option<&Kms> {
@@ -136,18 +152,34 @@ impl Encryption {
     }
 
     /// A value that no provider reads stays unreadable, and clear text becomes so if `identity` is not
-    /// among them.
-    pub(super) async fn open(&self, key: &[u8], value: &mut Bytes) -> Result<(), Error> {
+    /// among them. Returns a way to decrypt the value again, if it was encrypted.
+    pub(super) async fn open(
+        &self,
+        key: &[u8],
+        value: &mut Bytes,
+    ) -> Result<Option<Remake>, Error> {
         let keys = self.keys();
         if value.is_empty() || keys.providers(key).next().is_none() {
-            return Ok(());
+            return Ok(None);
         }
         let place = self.place(key);
-        match keys.open(key, &place, value).await? {
-            Some((_, plain)) => *value = plain,
-            None if value.starts_with(MARK.as_bytes()) => {}
-            None => *value = format!("{MARK}identity").into(),
-        }
-        Ok(())
+        let opened = keys.open(key, &place, value).await?;
+        let Some((position, plain)) = opened else {
+            if !value.starts_with(MARK.as_bytes()) {
+                *value = format!("{MARK}identity").into();
+            }
+            return Ok(None);
+        };
+        let stored = std::mem::replace(value, plain);
+        let provider = keys.providers(key).nth(position);
+        Ok(provider.and_then(|provider| provider.reopener(place, stored)))
+    }
+}
+
+#[async_trait]
+impl Decrypt for Encryption {
+    async fn decrypt(&self, mut kv: KeyValue) -> Result<Clear, store_contract::Error> {
+        let decrypt = self.open(&kv.key, &mut kv.value).await?;
+        Ok(Clear { kv, decrypt })
     }
 }

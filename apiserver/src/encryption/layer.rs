@@ -64,8 +64,8 @@ impl Encrypted {
         Ok(())
     }
 
-    /// Ends with the store's watch, or with its receiver. So it does when a KMS plug-in fails: the caches
-    /// then ask for the same change again, instead of losing the object.
+    /// Ends with the store's watch, or with its receiver. So it does when a KMS plug-in fails, instead
+    /// of leaving a change out.
     async fn forward(self, mut watcher: Watcher, sender: mpsc::Sender<WatchItem>) {
         loop {
             let item = tokio::select! {

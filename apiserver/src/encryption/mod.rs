@@ -1,5 +1,6 @@
-//! Encryption at rest, in upstream's formats. It is a layer around the store: the registry and the
-//! caches see clear text; the log, snapshots, backups and etcd clients do not.
+//! Encryption at rest, in upstream's formats. It is a layer around the store: the registry sees
+//! clear text; the log, snapshots, backups and etcd clients do not. The caches hold the cipher text, and
+//! decrypt it for each reader.
 
 mod cipher;
 mod configuration;

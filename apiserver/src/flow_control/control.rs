@@ -40,12 +40,12 @@ struct Levels {
 impl Indexed for Levels {
     fn insert(&mut self, _: &ResourceCache, _: &Bytes, entry: &Arc<Entry>) {
         let limits = Limits::of(&entry.object().unwrap_or_default()["spec"]);
-        self.by_name.insert(entry.indexed.name.clone().into(), (uid_of(entry), limits));
+        self.by_name.insert(entry.name().into(), (uid_of(entry), limits));
         self.applied.take();
     }
 
     fn remove(&mut self, _: &ResourceCache, _: &Bytes, entry: &Entry) {
-        self.by_name.remove(&*entry.indexed.name);
+        self.by_name.remove(entry.name());
         self.applied.take();
     }
 }

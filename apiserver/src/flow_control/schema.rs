@@ -29,14 +29,15 @@ pub struct Schema {
 pub struct Schemas(pub Vec<Arc<Schema>>);
 
 pub fn uid_of(entry: &Entry) -> HeaderValue {
-    entry.indexed.uid.parse().unwrap_or(HeaderValue::from_static(""))
+    let object = entry.object().unwrap_or_default();
+    text(&object, "metadata.uid").parse().unwrap_or(HeaderValue::from_static(""))
 }
 
 impl Indexed for Schemas {
     fn insert(&mut self, _: &ResourceCache, _: &Bytes, entry: &Arc<Entry>) {
         let spec = entry.object().unwrap_or_default()["spec"].take();
         let new = Schema {
-            name: entry.indexed.name.clone(),
+            name: entry.name().into(),
             uid: uid_of(entry),
             level: text(&spec, "priorityLevelConfiguration.name").into(),
             precedence: number(&spec, "matchingPrecedence"),
@@ -50,7 +51,7 @@ impl Indexed for Schemas {
     }
 
     fn remove(&mut self, _: &ResourceCache, _: &Bytes, entry: &Entry) {
-        self.0.retain(|schema| schema.name != entry.indexed.name);
+        self.0.retain(|schema| &*schema.name != entry.name());
     }
 }
 

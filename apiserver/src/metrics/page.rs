@@ -122,7 +122,7 @@ fn write_api_services(page: &mut Page, registry: &Registry) {
     let help = "1 while the server of an APIService is unavailable.";
     let family = page.family("aggregator_unavailable_apiservice", MetricType::Gauge, help);
     for entry in objects.values() {
-        let name = entry.indexed.name.to_string();
+        let name = entry.name().to_owned();
         let is_down = served.remotes().get(&name).is_some_and(|remote| remote.offer.is_none());
         family.number(&[("name", &name)], u8::from(is_down));
     }

@@ -65,7 +65,7 @@ impl ServicePort {
         };
         kind.cached_in(&self.namespace)
             .iter()
-            .filter(|entry| entry.indexed.label("kubernetes.io/service-name") == Some(&self.name))
+            .filter(|entry| entry.label("kubernetes.io/service-name") == Some(&self.name))
             .filter_map(|entry| entry.object())
             .collect()
     }

@@ -52,10 +52,11 @@ struct Rows {
 }
 
 impl Registry {
-    /// `address` (`host:port`) is shown to clients by `/api`.
+    /// `address` (`host:port`) is shown to clients by `/api`. `reflector` makes the task that fills the
+    /// caches; unlike `store`, it reads below the encryption.
     pub fn new(
         rows: &[Arc<Resource>],
-        store: Arc<dyn Store>,
+        (store, reflector): (Arc<dyn Store>, impl FnOnce(Caches) -> Reflector),
         network: ServiceNetwork,
         sources: SharedSources,
         authorizer: Arc<dyn Authorizer>,
@@ -70,7 +71,7 @@ impl Registry {
             rows: Mutex::new(Rows { built_in: rows.to_vec(), custom: Vec::new() }),
             rows_changed: Notify::new(),
             storage: Storage::new(store.clone()),
-            reflector: Arc::new(Reflector::new(store.clone(), caches)),
+            reflector: Arc::new(reflector(caches)),
             event_leases: EventLeases::new(store, sources.clone()),
             head_start: Duration::ZERO,
             paused_after: AtomicI64::new(0),
@@ -189,12 +190,19 @@ impl Registry {
         self.wait_for(self.storage.known_revision()).await
     }
 
-    /// Waits until the caches have everything up to `revision`; 504 on timeout.
+    /// Waits until the caches have everything up to `revision`; 504 on timeout. If the revision exists,
+    /// the wait goes on while they advance.
     pub async fn wait_for(&self, revision: i64) -> Result<(), Status> {
-        if self.reflector.reached(revision, CATCH_UP_TIMEOUT).await {
-            return Ok(());
+        loop {
+            let before = self.reflector.revision();
+            if before >= revision || self.reflector.reached(revision, CATCH_UP_TIMEOUT).await {
+                return Ok(());
+            }
+            let current = self.reflector.revision();
+            if current == before || revision > self.storage.known_revision() {
+                return Err(Status::too_large_resource_version(revision, current));
+            }
         }
-        Err(Status::too_large_resource_version(revision, self.reflector.revision()))
     }
 }
 

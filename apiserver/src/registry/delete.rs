@@ -159,11 +159,7 @@ impl Registry {
     ) -> Result<(), Status> {
         let mut deletions = futures::stream::iter(entries)
             .map(|entry| async move {
-                let scope = Scope {
-                    namespace: &entry.indexed.namespace,
-                    name: &entry.indexed.name,
-                    ..*scope
-                };
+                let scope = Scope { namespace: entry.namespace(), name: entry.name(), ..*scope };
                 let mut warnings = Vec::new();
                 self.delete(&scope, options, &mut warnings).await
             })

@@ -55,7 +55,7 @@ impl Registry {
         let Some(budgets) = budgets.filter(|_| is_guarded(pod)) else { return Ok(None) };
         let mut matching = Vec::new();
         for cached in budgets.cached_in(namespace) {
-            let (budget, managed) = budgets.decode_owned(&cached.value)?;
+            let (budget, managed) = budgets.decode_owned(&cached.value())?;
             let selector = LabelSelector::from_object(at(&budget, "spec.selector"));
             if selector
                 .is_ok_and(|selector| selector.matches(|key| entry(pod, "metadata.labels", key)))
@@ -70,7 +70,7 @@ impl Registry {
             return Err(Status::new(500, Reason::Unknown, message));
         }
         Ok(disrupt(budget, pod, self.sources.now())?.map(|budget| Companion {
-            key: budgets.key(namespace, &cached.indexed.name),
+            key: budgets.key(namespace, cached.name()),
             expected: cached.mod_revision,
             value: budgets.encode(&budget, &managed),
         }))

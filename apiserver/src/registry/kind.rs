@@ -159,7 +159,7 @@ impl Kind {
         if self.is_stored() || self.converter.is_some() {
             return entry.clone();
         }
-        Entry::read(&self.row, &self.view_bytes(&entry.value), entry.mod_revision)
+        Entry::read(&self.row, &self.view_bytes(&entry.value()), entry.mod_revision)
             .map_or_else(|_| entry.clone(), Arc::new)
     }
 

@@ -204,7 +204,7 @@ impl Lister for Cached<'_> {
 
     fn node_label(&self, node: &str, key: &str) -> Option<String> {
         let entry = self.0.resource("", "nodes")?.cache.get(node.as_bytes())?;
-        entry.indexed.label(key).map(str::to_owned)
+        entry.label(key).map(str::to_owned)
     }
 
     fn resource_of(&self, api_version: &str, kind: &str) -> Option<Arc<Resource>> {

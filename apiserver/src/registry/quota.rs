@@ -47,12 +47,12 @@ impl Registry {
         }
         let target = scope.kind.target(text(object, "metadata.name"));
         for entry in quotas.cached_in(scope.namespace) {
-            let key = quotas.key(scope.namespace, &entry.indexed.name);
+            let key = quotas.key(scope.namespace, entry.name());
             // The create of a quota that exists fails anyway, and a transaction writes a key once.
             if key == scope.kind.key(scope.namespace, target.name) {
                 continue;
             }
-            let (mut quota, managed) = quotas.decode_owned(&entry.value)?;
+            let (mut quota, managed) = quotas.decode_owned(&entry.value())?;
             let raised = charge(&quota, &resource, object, old, self.sources.now())
                 .map_err(|refusal| Status::forbidden(target, &refusal.to_string()))?;
             if raised.is_empty() {

@@ -137,8 +137,9 @@ struct State {
 
 /// An object that does not parse is shown by its name alone. A pod then has no address, and stays closed.
 fn read(entry: &Entry, kind: &str, revision: i64) -> (Value, Spec, State) {
-    let Shown { metadata, spec, status } = serde_json::from_slice(&entry.value).unwrap_or_default();
-    let (namespace, name): (&str, &str) = (&entry.indexed.namespace, &entry.indexed.name);
+    let Shown { metadata, spec, status } =
+        serde_json::from_slice(&entry.value()).unwrap_or_default();
+    let (namespace, name) = (entry.namespace(), entry.name());
     let mut object = json!({"kind": kind, "apiVersion": "v1", "metadata": {
         "name": name,
         "resourceVersion": revision.to_string(),

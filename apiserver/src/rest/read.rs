@@ -52,7 +52,7 @@ pub async fn read_page(
     for entries in all.entries.chunks_mut(CONVERTED_PAGE) {
         converter.entries(registry, entries.iter_mut().collect()).await?;
         for entry in entries {
-            let key = kind.suffix(&entry.indexed.namespace, &entry.indexed.name);
+            let key = kind.suffix(entry.namespace(), entry.name());
             selection.offer(&key.into(), entry);
             left -= 1;
             if selection.is_full() {
@@ -83,12 +83,14 @@ async fn stored_page(
             None
         }
     };
+    let interest = filter.interest();
     let Some(revision) = exact else {
-        return Ok(page(&kind.cache.snapshot(registry.reflector.revision()), filter, options));
+        let (newest, _) = kind.cache.snapshot_and_cursor(registry.reflector.revision(), &interest);
+        return Ok(page(&newest, filter, options));
     };
     registry.wait_for(revision).await?;
     if revision >= registry.reflector.compacted()
-        && let Some(snapshot) = kind.cache.snapshot_at(revision)
+        && let Some(snapshot) = kind.cache.snapshot_at(revision, &interest)
     {
         return Ok(page(&snapshot, filter, options));
     }
@@ -173,7 +175,9 @@ pub fn page(snapshot: &Snapshot, filter: &Filter, options: &ListOptions) -> Page
         let Some((key, entry)) = walk.next() else { break };
         selection.offer(key, entry);
     }
-    let left = if selection.is_full() { walk.count() } else { 0 };
+    // With selectors the number is not shown, and one more object is as good as all.
+    let counted = if filter.is_everything() { usize::MAX } else { 1 };
+    let left = if selection.is_full() { walk.take(counted).count() } else { 0 };
     selection.page(snapshot.revision, left)
 }
 
@@ -201,8 +205,8 @@ async fn past_page(
         let answer = registry.storage.range_at(range.clone(), revision, size).await?;
         let found = usize::try_from(answer.count).unwrap_or(0);
         for (at, kv) in answer.kvs.iter().enumerate() {
-            if let Ok(entry) = kind.cache.read_entry(kv) {
-                selection.offer(&kv.key.slice(prefix.len()..), &Arc::new(entry));
+            if let Ok(entry) = kind.cache.past_entry(kv) {
+                selection.offer(&kv.key.slice(prefix.len()..), &entry);
             }
             if selection.is_full() {
                 return Ok(selection.page(revision, found.saturating_sub(at + 1)));
@@ -247,10 +251,8 @@ mod tests {
         let token = |start: &str| ContinueToken { revision: 9, start: start.to_owned() };
         let at = start.map_or(ReadAt::Latest, |start| ReadAt::Continue(token(start)));
         let page = page(&snapshot, &filter, &ListOptions { at, limit });
-        let names = page.entries.iter().map(|entry| {
-            let indexed = &entry.indexed;
-            format!("{}/{}", indexed.namespace, indexed.name)
-        });
+        let names =
+            page.entries.iter().map(|entry| format!("{}/{}", entry.namespace(), entry.name()));
         let next = page.next.map(|token| ContinueToken::decode(&token).unwrap().start);
         (names.collect(), next, page.remaining)
     }

@@ -102,7 +102,8 @@ async fn begin(
         }
         ReadAt::Any | ReadAt::Exact(_) | ReadAt::Continue(_) => {}
     }
-    let (snapshot, cursor) = kind.cache.snapshot_and_cursor(registry.reflector.revision());
+    let newest = registry.reflector.revision();
+    let (snapshot, cursor) = kind.cache.snapshot_and_cursor(newest, &filter.interest());
     let initial = if start.initial_events {
         page(&snapshot, filter, &ListOptions { at: ReadAt::Any, limit: 0 }).entries
     } else {

@@ -82,7 +82,8 @@ impl<'a> Renderer<'a> {
     /// The row of a cached object. The form that kubectl asks for is kept with the entry.
     pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) {
         let template = || {
-            let (object, managed) = decode(&entry.value).ok()?;
+            let value = entry.value();
+            let (object, managed) = decode(&value).ok()?;
             RowTemplate::new(self.resource, entry, &object, managed)
         };
         if self.resource.custom.is_none()
@@ -274,9 +275,9 @@ mod tests {
         ] {
             let value = format!(r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{{metadata}}}}}"#);
             let entry = Entry::read(&resource, &value.into(), 7).unwrap();
-            assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{metadata}");
             let mut row = Vec::new();
             renderer.entry_into(&mut row, &entry);
+            assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{metadata}");
             assert_eq!(
                 read(&row)["object"]["metadata"],
                 json!({"name": "a", "creationTimestamp": "2026-01-01T00:00:00Z", "resourceVersion": "7"})

@@ -7,7 +7,7 @@ use resources::Status;
 use serde_json::json;
 
 use crate::cache::encoding::metadata_into;
-use crate::cache::{Change, ChangeType, Entry, frame};
+use crate::cache::{Change, ChangeType, Entry, FrameKind, frame};
 use crate::negotiation::{Form, MediaType, event};
 use crate::registry::Kind;
 use crate::table;
@@ -42,17 +42,14 @@ impl Renderer {
 
     /// One change for this watcher, with `version` as the object's resourceVersion.
     pub fn change(&mut self, change: &Change, seen_as: ChangeType, version: i64) -> Bytes {
-        let is_plain = self.kind.is_stored() && self.projection.is_none();
-        match self.form {
-            // Encoded once for all watchers of the stored version.
-            Form::Objects if is_plain && version == change.revision => {
-                change.frame(self.media_type, seen_as)
-            }
-            _ => match change.shown(seen_as) {
-                Some(entry) => self.entry(entry, seen_as, version),
-                None => Bytes::new(),
-            },
+        let Some(entry) = change.shown(seen_as) else { return Bytes::new() };
+        if self.form != Form::Objects || !self.kind.is_stored() || version != change.revision {
+            return self.entry(entry, seen_as, version);
         }
+        // Encoded once for all watchers of the stored version.
+        let (media_type, is_projected) = (self.media_type, self.projection.is_some());
+        let kind = FrameKind { media_type, seen_as, is_projected };
+        change.frame(kind, || self.entry(entry, seen_as, version))
     }
 
     /// An object that existed when the watch began.
@@ -62,11 +59,11 @@ impl Renderer {
 
     fn entry(&mut self, entry: &Arc<Entry>, seen_as: ChangeType, revision: i64) -> Bytes {
         let entry = &*self.kind.entry(entry);
-        let mut object = Vec::with_capacity(entry.value.len() + 96);
+        let mut object = Vec::new();
         match self.form {
             Form::Objects => match self.projection {
                 Some(write) => write(&mut object, entry, revision),
-                None => return frame(self.media_type, seen_as, &entry.value, revision),
+                None => return frame(self.media_type, seen_as, &entry.value(), revision),
             },
             Form::Metadata { version } => metadata_into(&mut object, entry, version, revision),
             Form::Table { version } => {

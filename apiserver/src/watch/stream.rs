@@ -14,7 +14,8 @@ use tokio_util::sync::CancellationToken;
 use super::render::Renderer;
 use super::tap::Tap;
 use crate::cache::{
-    Change, ChangeType, Cursor, Entry, Lagged, Reflector, ResourceCache, Subscription,
+    Change, ChangeType, Cursor, Entry, Lagged, Position, Reflector, Replay, Replayed,
+    ResourceCache, Subscription,
 };
 use crate::filter::Filter;
 use crate::intercept::WatchEnd;
@@ -72,6 +73,8 @@ pub fn events(
         initial: initial.into_iter(),
         initial_end: watch.marks_end.then_some(after),
         cursor,
+        position: Position { revision: after.saturating_add(1), read_through: None },
+        replay: None,
         after,
         reached: after,
         has_unread,
@@ -102,6 +105,10 @@ struct Running {
     /// Version of the annotated bookmark after the initial objects.
     initial_end: Option<i64>,
     cursor: Cursor,
+    /// The cursor's place in the store's history, for the case that the ring overtakes it.
+    position: Position,
+    /// Set while changes come from the store's history.
+    replay: Option<Box<Replay>>,
     after: i64,
     /// Revision of the last change that was read. More changes may have it: a batch can end within one.
     reached: i64,
@@ -151,11 +158,13 @@ impl Running {
 
     /// Moves the cursor to the changes that can concern this watch.
     fn note_mark(&mut self) {
-        if let Some(marked) = self.watch.subscription.take() {
-            match std::mem::replace(&mut self.has_unread, true) {
-                true => self.cursor.extend_to(*marked.end()),
-                false => self.cursor.narrow_to(&marked),
-            }
+        let Some(marked) = self.watch.subscription.take() else { return };
+        if std::mem::replace(&mut self.has_unread, true) {
+            return self.cursor.extend_to(*marked.sequences.end());
+        }
+        self.cursor.narrow_to(&marked.sequences);
+        if marked.revision > self.position.revision {
+            self.position = Position { revision: marked.revision, read_through: None };
         }
     }
 
@@ -269,12 +278,53 @@ impl Running {
     }
 
     async fn read_changes(&mut self) -> Result<Vec<Arc<Change>>, Status> {
-        let lagged = |Lagged { oldest }| Status::too_old_resource_version(self.reached, oldest);
-        let (changes, next) = self.watch.cache.changes(self.cursor).map_err(lagged)?;
-        self.cursor = next;
+        let changes = match self.watch.cache.changes(self.cursor) {
+            Ok((changes, next)) => {
+                self.cursor = next;
+                changes
+            }
+            // Boxed, so that a watch that keeps up does not carry the state of a replay.
+            Err(Lagged { oldest }) => {
+                let changes = Box::pin(self.read_history()).await;
+                changes.ok_or_else(|| Status::too_old_resource_version(self.reached, oldest))?
+            }
+        };
+        if let Some(last) = changes.last().filter(|last| last.revision >= self.position.revision) {
+            self.position =
+                Position { revision: last.revision, read_through: Some(last.key.clone()) };
+        }
         match &self.watch.conversion {
             Some((converter, registry)) => Box::pin(converter.changes(registry, &changes)).await,
             None => Ok(changes),
+        }
+    }
+
+    /// The next batch of a watch that the ring has overtaken; `None` if the store does not have it either.
+    /// The cursor stays overtaken until the replay replaces it.
+    async fn read_history(&mut self) -> Option<Vec<Arc<Change>>> {
+        loop {
+            let mut replay = match self.replay.take() {
+                Some(replay) => replay,
+                None => {
+                    let (reflector, cache) =
+                        (self.watch.reflector.clone(), self.watch.cache.clone());
+                    let interest = self.watch.subscription.interest().clone();
+                    let from = self.position.clone();
+                    let opening = Replay::open(reflector, cache, interest, self.cursor, from);
+                    Box::new(self.watch.stopping.run_until_cancelled(opening).await??)
+                }
+            };
+            match replay.next().await? {
+                Replayed::Changes(changes) => {
+                    self.replay = Some(replay);
+                    return Some(changes);
+                }
+                Replayed::Rejoined(cursor) => self.cursor = cursor,
+            }
+            if let Ok((changes, next)) = self.watch.cache.changes(self.cursor) {
+                self.cursor = next;
+                return Some(changes);
+            }
         }
     }
 

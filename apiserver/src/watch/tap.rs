@@ -26,8 +26,8 @@ impl Tap {
             self.seen = (latest.max(change.revision), Instant::now());
         }
         if let Some(entry) = change.current.as_ref().or(change.previous.as_ref()) {
-            self.request.namespace = entry.indexed.namespace.to_string();
-            self.request.name = entry.indexed.name.to_string();
+            self.request.namespace = entry.namespace().to_owned();
+            self.request.name = entry.name().to_owned();
         }
         let faults = self.interception.injector.event(&self.request);
         (base::time::deadline(self.seen.1, faults.lag), faults.end)

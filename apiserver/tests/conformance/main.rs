@@ -20,6 +20,7 @@ mod jobs;
 mod listener;
 mod lists;
 mod logging;
+mod memory;
 mod metrics;
 mod network_view;
 mod protobuf;

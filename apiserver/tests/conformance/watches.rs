@@ -231,7 +231,7 @@ async fn flood(world: &World, changes: usize) {
 }
 
 #[tokio::test]
-async fn a_watcher_that_does_not_read_is_cut_off_and_others_are_not() {
+async fn a_watcher_that_does_not_read_is_cut_off_by_compaction_and_others_are_not() {
     let world = World::new().await;
     let a = world.config_map("a", json!({})).await;
     let from = format!("resourceVersion={}", version(&a));
@@ -241,6 +241,7 @@ async fn a_watcher_that_does_not_read_is_cut_off_and_others_are_not() {
     flood(&world, 10_000).await;
     world.config_map("b", json!({})).await;
     assert_eq!(scoped.next_named().await, event("ADDED", "b"));
+    world.compact().await;
     let last = slow.next().await.unwrap();
     assert_eq!((&last["type"], &last["object"]["code"]), (&json!("ERROR"), &json!(410)));
     assert_eq!(slow.next().await, None);

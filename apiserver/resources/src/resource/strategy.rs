@@ -101,6 +101,12 @@ pub trait Strategy: Send + Sync {
         None
     }
 
+    /// Paths that `selectable_values` reads besides the names of the fields. The cache gives it an object
+    /// with nothing else.
+    fn selected_paths(&self) -> &'static [&'static str] {
+        &[]
+    }
+
     /// `conditions` of the object's row in a Table (`Completed` of a finished pod).
     fn row_conditions(&self, _object: &Value) -> Vec<Value> {
         Vec::new()

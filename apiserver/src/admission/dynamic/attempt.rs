@@ -129,7 +129,7 @@ impl<'a> Attempt<'a> {
             matcher.namespaces.matches(|key| namespace["metadata"]["labels"][key].as_str())
         } else {
             scope.namespace.is_empty()
-                || matcher.namespaces.matches(|key| self.namespace.as_ref()?.indexed.label(key))
+                || matcher.namespaces.matches(|key| self.namespace.as_ref()?.label(key))
         };
         // A Scale has no labels, and the options of a connection cannot have any.
         let is_selected = match (operation, scope.subresource) {

@@ -70,7 +70,7 @@ fn select(
             let selector = LabelSelector::from_object(at(reference, "selector"))
                 .map_err(|_| "paramRef.selector is invalid")?;
             let mut all = kind.cached_in(namespace);
-            all.retain(|entry| selector.matches(|key| entry.indexed.label(key)));
+            all.retain(|entry| selector.matches(|key| entry.label(key)));
             all
         }
         name => kind.cache.get(&kind.suffix(namespace, name)).into_iter().collect(),

@@ -1,9 +1,8 @@
 //! Decisions for nodes, from the caches.
 //!
-//! Upstream keeps a graph of all references. Here the only index is that of pods by node, and the few
+//! Upstream keeps a graph of all references. Here the only index is the cache's of pods by node, and the few
 //! pods of one node and namespace are read when it asks: kubelets ask once per pod and object.
 
-use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -14,7 +13,7 @@ use serde_json::Value;
 use super::policy::{Condition, condition};
 use super::references::{pod_uses, volume_uses};
 use crate::authz::default_roles::default_rules;
-use crate::cache::{Entry, Index, Indexed, ResourceCache};
+use crate::cache::{Entry, ResourceCache};
 use crate::permission::rule::Rule;
 use crate::permission::{Authorizer, Decision, Rules};
 use crate::registry::Served;
@@ -22,28 +21,9 @@ use crate::request::{Attributes, Path, ResourcePath};
 
 const CLAIMS: &str = "persistentvolumeclaims";
 
-/// Keys of pods by node.
-#[derive(Default)]
-struct Placement(HashMap<String, BTreeSet<Bytes>>);
-
-impl Indexed for Placement {
-    fn insert(&mut self, cache: &ResourceCache, key: &Bytes, entry: &Arc<Entry>) {
-        let node = entry.field(&cache.row, "spec.nodeName").unwrap_or_default();
-        self.0.entry(node.to_owned()).or_default().insert(key.clone());
-    }
-
-    fn remove(&mut self, cache: &ResourceCache, key: &Bytes, entry: &Entry) {
-        let node = entry.field(&cache.row, "spec.nodeName").unwrap_or_default();
-        if self.0.get_mut(node).is_some_and(|pods| pods.remove(key) && pods.is_empty()) {
-            self.0.remove(node);
-        }
-    }
-}
-
 pub struct NodeAuthorizer {
     served: Arc<Served>,
     pods: Arc<ResourceCache>,
-    placement: Index<Placement>,
     rules: OnceLock<Vec<Rule>>,
 }
 
@@ -62,13 +42,13 @@ fn holds(node: &str, volume: &Value) -> bool {
 
 /// A quick test that saves parsing objects in which a name does not occur.
 fn mentions(entry: &Entry, name: &str) -> bool {
-    str::from_utf8(&entry.value).is_ok_and(|json| json.contains(name))
+    str::from_utf8(&entry.value()).is_ok_and(|json| json.contains(name))
 }
 
 impl NodeAuthorizer {
     pub fn new(served: Arc<Served>) -> Option<Self> {
         let pods = served.resource("", "pods")?.cache.clone();
-        Some(Self { served, placement: Index::new(pods.clone()), pods, rules: OnceLock::new() })
+        Some(Self { served, pods, rules: OnceLock::new() })
     }
 
     fn is_related(&self, node: &str, path: &ResourcePath) -> bool {
@@ -90,13 +70,12 @@ impl NodeAuthorizer {
 
     fn has_pod_using(&self, node: &str, plural: &str, namespace: &str, name: &str) -> bool {
         let keys = Bytes::from(format!("{namespace}/"))..Bytes::from(format!("{namespace}0"));
-        let keys: Option<Vec<Bytes>> =
-            self.placement.with(|nodes| Some(nodes.0.get(node)?.range(keys).cloned().collect()));
-        let pods = keys.iter().flatten().filter_map(|key| self.pods.get(key));
+        let on_node = self.pods.on_node(node);
+        let pods = on_node.range(keys).map(|(_, pod)| pod);
         // The name of an ephemeral volume's claim is not in the pod.
         pods.filter(|pod| plural == CLAIMS || mentions(pod, name))
             .filter_map(|pod| pod.object())
-            .any(|pod| text(&pod, "spec.nodeName") == node && pod_uses(&pod, plural, name))
+            .any(|pod| pod_uses(&pod, plural, name))
     }
 
     fn mounts(&self, node: &str, volume: &Value) -> bool {

@@ -85,14 +85,14 @@ impl Bindings {
         let Some((role, grants)) = read(entry) else { return };
         for Stated { is_group, holder, reason } in grants {
             let grant = Grant { role: roles.hold(&role), reason: reason.into() };
-            let grants = self.scope(&entry.indexed.namespace).grants(is_group);
+            let grants = self.scope(entry.namespace()).grants(is_group);
             grants.entry(holder.as_bytes().into()).or_default().push(grant);
         }
     }
 
     pub fn remove(&mut self, entry: &Entry, roles: &mut Roles) {
         let Some((_, grants)) = read(entry) else { return };
-        let subjects = self.scope(&entry.indexed.namespace);
+        let subjects = self.scope(entry.namespace());
         for Stated { is_group, holder, reason } in grants {
             let grants = subjects.grants(is_group);
             let Some(held) = grants.get_mut(holder.as_bytes()) else { continue };
@@ -104,7 +104,7 @@ impl Bindings {
             }
         }
         if subjects.users.is_empty() && subjects.groups.is_empty() {
-            self.namespaces.remove(entry.indexed.namespace.as_bytes());
+            self.namespaces.remove(entry.namespace().as_bytes());
         }
     }
 
@@ -119,7 +119,7 @@ impl Bindings {
 /// The key of a binding's role, and its grants.
 fn read(entry: &Entry) -> Option<(String, Vec<Stated>)> {
     let binding = entry.object()?;
-    let (namespace, name) = (&*entry.indexed.namespace, &entry.indexed.name);
+    let (namespace, name) = (entry.namespace(), entry.name());
     let (kind, role) = (text(&binding, "roleRef.kind"), text(&binding, "roleRef.name"));
     let source = match namespace {
         "" => format!("ClusterRoleBinding {name:?}"),

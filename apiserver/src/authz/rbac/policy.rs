@@ -68,7 +68,7 @@ mod tests {
 
     fn entry(object: &Value) -> Arc<Entry> {
         let value = Bytes::from(encode(object));
-        Arc::new(Entry::new(value.clone(), 1, IndexedMetadata::read(&value).unwrap()))
+        Arc::new(Entry::new(value.clone(), 1, &IndexedMetadata::read(&value).unwrap(), &[]))
     }
 
     fn role(verb: &str) -> Option<Arc<Entry>> {

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use objects::fields::{map, text, text_or};
 use prost::Message;
 use serde_json::Value;
@@ -11,6 +12,7 @@ use tokio::time::Instant;
 
 use super::envelope::{Envelope, Secret};
 use super::plugin::{Error, Plugin};
+use crate::cache::Remake;
 use crate::config_file::file::require;
 use crate::encryption::keys::MARK;
 
@@ -90,6 +92,17 @@ impl Kms {
                 .inspect(|secret| self.remember(&envelope, *secret))?,
         };
         Ok(envelope.open(&secret, place, &data))
+    }
+
+    /// Opens a value again without the plug-in; `None` unless its secret is known.
+    pub fn reopener(&self, place: Vec<u8>, stored: &Bytes) -> Option<Remake> {
+        let known = Envelope { data: Vec::new(), ..self.envelope(stored)? };
+        let secret = *self.state().secrets.get(&known)?;
+        let encoded = stored.slice(self.prefix.len()..);
+        Some(Arc::new(move || {
+            let envelope = Envelope::decode(&encoded[..]).ok()?;
+            envelope.open(&secret, &place, &envelope.data).map(Bytes::from)
+        }))
     }
 
     /// True if the plug-in has another key by now than the one that wrote this value.

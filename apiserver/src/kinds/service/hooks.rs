@@ -92,7 +92,7 @@ fn in_use(pool: &Pool<'_>) -> InUse {
     let is_dual = pool.network.ranges.iter().count() > 1;
     if is_dual && let Some(addresses) = (pool.cache_of)(NETWORKING, "ipaddresses") {
         let addresses = addresses.snapshot(0).objects;
-        addresses.values().for_each(|entry| in_use.note_address(&entry.indexed.name));
+        addresses.values().for_each(|entry| in_use.note_address(entry.name()));
     }
     in_use
 }

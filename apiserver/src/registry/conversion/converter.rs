@@ -94,12 +94,13 @@ impl Converter {
         let head = format!("{{\"apiVersion\":\"{api_version}\"");
         let mut missing = entries;
         missing
-            .retain_mut(|entry| !entry.value.starts_with(head.as_bytes()) && !self.recall(entry));
+            .retain_mut(|entry| !entry.value().starts_with(head.as_bytes()) && !self.recall(entry));
         for batch in missing.chunks_mut(BATCH) {
             let (mut objects, mut owners) = (Vec::new(), Vec::new());
             for entry in batch.iter() {
+                let value = entry.value();
                 let (object, managed) =
-                    decode(&entry.value).map_err(|error| unreadable(&self.row, error))?;
+                    decode(&value).map_err(|error| unreadable(&self.row, error))?;
                 objects.push(object);
                 owners.push(managed.to_owned());
             }

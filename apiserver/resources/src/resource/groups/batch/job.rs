@@ -110,6 +110,10 @@ impl Strategy for JobStrategy {
         )
     }
 
+    fn selected_paths(&self) -> &'static [&'static str] {
+        &["status.succeeded"]
+    }
+
     fn selectable_values(&self, job: &Value) -> Option<Vec<String>> {
         Some(vec![number(job, "status.succeeded").to_string()])
     }
