@@ -37,7 +37,7 @@ fn config(dir: &std::path::Path) -> Config {
     let files = std::env::var_os("INSIDE_MEMORY").is_none();
     let mut config = Config { data_dir: files.then(|| dir.join("store")), ..Config::default() };
     if std::env::var_os("INSIDE_NO_HOME").is_some() {
-        config.write_behind.open_delay = Duration::from_secs(3600);
+        config.write_behind.least_bytes = u64::MAX;
     }
     config
 }

@@ -30,16 +30,16 @@ pub const DEFAULT_MAX_LEARNERS: usize = 1;
 /// Settings of the write-behind database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteBehind {
-    /// Delay after the start before the database is opened, if the start did not need it. Keeps the
-    /// start fast.
-    pub open_delay: Duration,
-    /// Number of log entries above which the start reads the database instead of replaying them.
-    pub read_from_entries: u64,
+    /// Bytes of changes after which a checkpoint is due.
+    pub checkpoint_bytes: u64,
+    /// A smaller state has no database, and a stop leaves fewer changes to the log: replaying them
+    /// is as quick as opening one.
+    pub least_bytes: u64,
 }
 
 impl Default for WriteBehind {
     fn default() -> Self {
-        Self { open_delay: Duration::from_secs(1), read_from_entries: 10_000 }
+        Self { checkpoint_bytes: 16 << 20, least_bytes: 2 << 20 }
     }
 }
 

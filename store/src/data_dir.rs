@@ -10,7 +10,8 @@
 //!  member         keeps etcd from starting here: it would need a directory of this name, and begin
 //!                 an empty cluster in it
 //!  reserve.0, .1  empty space that the log gets when the disk is full
-//!  sled/          applied state, disposable
+//!  sled/          applied state, disposable: the file `values`, and sled's `index/` of it. Releases
+//!                 that have sled itself here wipe both
 //!  restoring/     a restore in progress, or an interrupted one
 //! ```
 
@@ -150,6 +151,15 @@ impl DataDir {
 
     pub fn sled(&self) -> PathBuf {
         self.path.join("sled")
+    }
+
+    /// The write-behind database.
+    pub fn index(&self) -> PathBuf {
+        self.sled().join("index")
+    }
+
+    pub fn values(&self) -> PathBuf {
+        self.sled().join("values")
     }
 
     /// Unlocks the directory for another process.

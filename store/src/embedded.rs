@@ -37,6 +37,7 @@ use crate::raft::machine::StateMachine;
 use crate::raft::types::TypeConfig;
 use crate::snapshot::{self, SnapshotDir, SnapshotFormat, SnapshotReader};
 use crate::wal::Wal;
+use crate::work;
 use crate::write_behind::BackgroundWriter;
 
 pub(crate) use contact::Contact;
@@ -97,7 +98,7 @@ pub(crate) struct OnDisk {
     pub(crate) wal: Wal,
     /// `None` on a disk that does not tell its space.
     reserve: Option<Arc<Reserve>>,
-    /// The writer of the write-behind database; unset if the database cannot be opened.
+    /// The writer of the write-behind database; unset if work is done in line.
     pub(crate) write_behind: OnceLock<BackgroundWriter>,
 }
 
@@ -124,6 +125,10 @@ impl Embedded {
             })
             .await;
         let (meta, state) = captured.map_err(|fatal| self.fail(fatal.to_string()))?;
+        let values = self.published.values.clone();
+        let verified = work::blocking_io(move || values.verify(state.values()).map(|()| state));
+        // A start rebuilds the values from the log and the last snapshot.
+        let state = verified.await.map_err(|error| self.fail(error.to_string()))?;
         let failed = |error: std::io::Error| Error::Fatal { reason: error.to_string() };
         snapshot::stream(format, meta, state).await.map_err(failed)
     }
@@ -170,8 +175,7 @@ impl Embedded {
     #[cfg(test)]
     pub(crate) fn disk_bytes(&self) -> Option<u64> {
         let disk = self.disk.as_ref()?;
-        let write_behind = disk.write_behind.get().map_or(0, BackgroundWriter::bytes);
-        Some(disk.wal.bytes() + disk.snapshots.bytes() + write_behind)
+        Some(disk.wal.bytes() + disk.snapshots.bytes() + self.published.values.usage().disk_bytes)
     }
 
     /// Histogram of log sync times, `None` for a member in memory.

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use tokio::sync::watch;
+
 use crate::config::WriteBehind;
 use crate::embedded::OnDisk;
 use crate::open_error::OpenError;
@@ -23,6 +25,7 @@ pub(crate) fn prepare(
     log: &LogStore,
     published: &Published,
     tuning: WriteBehind,
+    failed: &watch::Sender<Option<String>>,
 ) -> Result<Option<Start>, OpenError> {
     let newest = disk.snapshots.newest()?;
     if let Some((path, meta)) = &newest
@@ -36,18 +39,18 @@ pub(crate) fn prepare(
     {
         return Err(OpenError::MissingSnapshot { dir: disk.dir.wal(), purged });
     }
-    let first = reaches.map_or(0, |(_, index)| index + 1);
-    let (database, held) = if log.entries_from(first) < tuning.read_from_entries {
-        (Some(unopened(log, reaches, tuning)), None)
-    } else {
-        let (engine, held) = write_behind::open(&disk.dir.sled(), disk.dir.identity);
-        let held = held.filter(|held| continues(log, reaches, &held.meta));
-        let state = held.as_ref().map(|held| (held.meta.clone(), held.state.clone()));
-        (engine.map(|engine| Database::Open(engine, held.map(Box::new))), state)
-    };
-    let newer = held.filter(|(meta, _)| meta.last_log > reaches);
+    let (dir, values) = (&disk.dir, &published.values);
+    // Earlier releases had all values in a database here.
+    if let Err(error) = write_behind::remove_all_but(&dir.sled(), &[dir.index(), dir.values()]) {
+        tracing::warn!(%error, "cannot remove the former files in {}", dir.sled().display());
+    }
+    let mut database = Database::new(dir.index(), dir.identity, values.clone());
+    let held = database.read(|meta| meta.last_log >= reaches && continues(log, reaches, meta));
+    values.free_the_rest();
+    let written = held.as_ref().map(|(meta, state)| (meta.log_index(), state));
+    let mailbox = Mailbox::new(tuning, written);
     let snapshot = newest.as_ref().map(|(path, meta)| (meta.raft_meta(), path.clone()));
-    let start = match (newer, &newest) {
+    let start = match (held, &newest) {
         (Some((meta, state)), newest) => {
             if let Some((path, _)) = newest {
                 check(path)?;
@@ -55,24 +58,23 @@ pub(crate) fn prepare(
             Some(Start { applied: meta.raft_meta(), state, snapshot })
         }
         (None, Some((path, _))) => {
-            let loaded = load(path, &published.values)?;
+            let loaded = load(path, values)?;
             let applied = loaded.meta.raft_meta();
             Some(Start { applied, state: loaded.state, snapshot })
         }
         (None, None) => None,
     };
-    if let Some(database) = database
-        && !work::is_in_line()
-    {
-        start_write_behind(disk, published, database);
+    if !work::is_in_line() {
+        let mailbox = Arc::new(mailbox);
+        match BackgroundWriter::start(database, Arc::clone(&mailbox), failed.clone()) {
+            Ok(write_behind) => {
+                published.mailbox.get_or_init(|| mailbox);
+                disk.write_behind.get_or_init(|| write_behind);
+            }
+            Err(error) => tracing::warn!(%error, "applied state is not kept on disk"),
+        }
     }
     Ok(start)
-}
-
-/// A database that the start does not need: the thread opens it later.
-fn unopened(log: &LogStore, snapshot: Option<(u64, u64)>, tuning: WriteBehind) -> Database {
-    let log = log.clone();
-    Database::Unopened(Box::new(move |meta| continues(&log, snapshot, meta)), tuning.open_delay)
 }
 
 /// True if the database holds a state from the history of this log.
@@ -84,17 +86,4 @@ fn continues(log: &LogStore, snapshot: Option<(u64, u64)>, database: &Meta) -> b
         tracing::warn!(term, index, "state on disk is ahead of the log and is rewritten");
     }
     continues
-}
-
-fn start_write_behind(disk: &OnDisk, published: &Published, database: Database) {
-    let mailbox = Arc::new(Mailbox::default());
-    let identity = disk.dir.identity;
-    match BackgroundWriter::start(disk.dir.sled(), identity, database, Arc::clone(&mailbox)) {
-        Ok(write_behind) => {
-            // Set only once: a member starts once.
-            let _ = published.mailbox.set(mailbox);
-            let _ = disk.write_behind.set(write_behind);
-        }
-        Err(error) => tracing::warn!(%error, "applied state is not kept on disk"),
-    }
 }

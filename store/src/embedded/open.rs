@@ -81,7 +81,10 @@ impl Embedded {
         };
         let lessor = Arc::new(Lessor::new(Arc::clone(&config.clock)));
         let tokens = Tokens::new(Arc::clone(&config.clock), config.auth_token_ttl);
-        let published = Arc::new(Published::new(identity, lessor, tokens, Values::default()));
+        let values = disk.as_ref().map_or_else(Values::default, |disk| {
+            Values::open(&disk.dir.values(), config.memory_budget, disk.reserve.clone())
+        });
+        let published = Arc::new(Published::new(identity, lessor, tokens, values));
         let machine = match &disk {
             None => StateMachine::in_memory(identity, Arc::clone(&published)),
             Some(disk) => {
@@ -89,7 +92,7 @@ impl Embedded {
                     published.space.keep_reserve(Arc::clone(reserve), known);
                 }
                 let home = disk.snapshots.clone();
-                let start = start::prepare(disk, &log, &published, config.write_behind)?;
+                let start = start::prepare(disk, &log, &published, config.write_behind, &failed)?;
                 if config.cluster.force_new {
                     force_new(&log, start.as_ref(), identity, &config).await?;
                 }

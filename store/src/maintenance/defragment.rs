@@ -2,17 +2,20 @@
 //!
 //! ```text
 //!  seal the open segment ─► snapshot of all that is sealed ─► purge ─► remove the segments,
-//!                                                 older snapshots and the write-behind database
+//!         older snapshots and the write-behind database ─► clear the gaps of the value file
 //! ```
 //!
 //! Each step is one that a member also takes by itself, so a crash between two loses nothing. No
 //! entries are kept for other members: one that is away gets a snapshot.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::Error;
 use crate::embedded::{Embedded, OnDisk};
+use crate::published::Published;
+use crate::values::Place;
 use crate::work;
 
 /// Greatest number of snapshots requested: one that was under way when defragmentation began may be
@@ -22,6 +25,10 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// Time for the log to be purged. A leader first lets the entries on their way to others arrive.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Looks for compacted values that are still held, and the pause between two.
+const HOLDER_ATTEMPTS: usize = 5;
+const HOLDER_PAUSE: Duration = Duration::from_millis(100);
 
 fn failed(error: impl std::fmt::Display) -> Error {
     Error::Fatal { reason: format!("cannot defragment: {error}") }
@@ -59,7 +66,25 @@ impl Embedded {
         let applying = tokio::time::timeout(self.request_timeout(), self.published.applied(target));
         applying.await.map_err(|_| Error::TimedOut)?;
         self.replace_log(target).await?;
-        remove_replaced(disk, before.open, target).await.map_err(failed)
+        remove_replaced(disk, before.open, target).await.map_err(failed)?;
+        self.erase_values().await.map_err(failed)
+    }
+
+    /// Leaves only the values of the state in the value file. A compacted one cannot be cleared under a
+    /// holder, such as a cache or a slow watcher. If one is held for long, the file loses its name
+    /// instead, and the next start copies the values from the snapshot.
+    async fn erase_values(&self) -> io::Result<()> {
+        let values = self.published.values.clone();
+        let mut strays = values.held();
+        for _ in 0..HOLDER_ATTEMPTS {
+            let published = Arc::clone(&self.published);
+            strays = work::blocking(move || held_outside_the_state(&published, strays)).await?;
+            if strays.is_empty() {
+                return work::blocking_io(move || values.erase_freed()).await;
+            }
+            tokio::time::sleep(HOLDER_PAUSE).await;
+        }
+        work::blocking_io(move || values.unlink().and_then(|()| values.erase_freed())).await
     }
 
     /// Checks that the disk has room for a snapshot and `more` bytes.
@@ -102,6 +127,14 @@ impl Embedded {
         }
         Err(Error::TimedOut)
     }
+}
+
+/// Those of `places` whose values are still held, but are not in the state.
+fn held_outside_the_state(published: &Published, mut places: Vec<Place>) -> Vec<Place> {
+    let in_state = published.values.places_of(published.state.load_full().values());
+    let held = published.values.held();
+    places.retain(|at| held.binary_search(at).is_ok() && in_state.binary_search(at).is_err());
+    places
 }
 
 /// Removes the files that a snapshot up to `index` has replaced. Segments from `open` on stay.

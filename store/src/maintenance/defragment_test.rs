@@ -1,7 +1,6 @@
 //! Tests that defragmentation leaves no compacted value in a member's files.
 
 use std::path::Path;
-use std::time::Duration;
 
 use crate::peer::memory::Memory;
 use crate::peer::testing::{TestCluster, Transport, until};
@@ -36,7 +35,7 @@ async fn no_file_holds_a_compacted_value() {
     let config = Config {
         data_dir: Some(dir.path().to_owned()),
         wal_segment_bytes: 1 << 20,
-        write_behind: WriteBehind { open_delay: Duration::ZERO, ..WriteBehind::default() },
+        write_behind: WriteBehind { checkpoint_bytes: 1, least_bytes: 0 },
         ..Config::default()
     };
     let store = Embedded::open(config.clone()).await.expect("the store opens");
@@ -44,8 +43,7 @@ async fn no_file_holds_a_compacted_value() {
     store.put(put("a", MARKER)).await.expect("a put is accepted");
     store.defragment().await.expect("the store is defragmented");
     store.put(put("a", MARKER)).await.expect("a put is accepted");
-    // The database compresses its values, so a file stands for its free space.
-    until("the database", || std::fs::write(disk.dir.sled().join("free"), MARKER).is_ok()).await;
+    until("the value in the database", || holds_marker(&disk.dir.index())).await;
     replace_and_compact(&store).await;
     assert!(holds_marker(&disk.dir.wal()) && holds_marker(&disk.dir.snapshots()));
 

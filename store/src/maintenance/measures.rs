@@ -6,6 +6,7 @@ use base::metrics::Histogram;
 use openraft::async_runtime::watch::WatchReceiver;
 
 use crate::embedded::Embedded;
+use crate::values::Usage;
 
 /// The measurements at one moment.
 #[derive(Debug)]
@@ -24,6 +25,7 @@ pub(crate) struct Measures {
     /// The quota in force, `None` when it is off.
     pub quota: Option<u64>,
     pub disk_stalls: u64,
+    pub values: Usage,
     /// `None` for a member in memory.
     pub syncs: Option<Arc<Histogram>>,
 }
@@ -54,6 +56,7 @@ impl Embedded {
             size: self.used_bytes(),
             quota: self.config.maintenance.quota(),
             disk_stalls: self.published.space.stalls(),
+            values: self.published.values.usage(),
             syncs: self.sync_times(),
         }
     }

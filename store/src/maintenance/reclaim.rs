@@ -23,7 +23,7 @@ use crate::embedded::Embedded;
 /// Revisions freed in one step: a fraction of a millisecond.
 const SWEEP_STEP: usize = 512;
 
-/// Approximate minimum disk usage of a member: a log segment and an empty write-behind database.
+/// Approximate minimum disk usage of a member: two log segments.
 const DISK_FLOOR: u64 = 32 << 20;
 
 /// Starts the reclamation task.
@@ -59,6 +59,7 @@ async fn reclaim(store: &Weak<Embedded>) -> Result<(), Error> {
     while store.sweep_step().await? {
         tokio::task::yield_now().await;
     }
+    store.require_checkpoint();
     if worth_a_snapshot(&store.disk_use()) {
         store.trigger_snapshot().await?;
     }
@@ -90,6 +91,17 @@ impl Embedded {
     fn note_snapshot(&self) {
         if let Some(disk) = &self.disk {
             self.published.space.note_snapshot(disk.snapshots.bytes());
+        }
+    }
+
+    /// A write-behind database from before the snapshot is of no use to a start. On a full disk it is
+    /// removed in place of a checkpoint, which frees the values that only it names.
+    fn require_checkpoint(&self) {
+        let Some(mailbox) = self.published.mailbox.get() else { return };
+        if self.published.space.is_disk_full() {
+            mailbox.require(self.published.applied_index());
+        } else if let Some(snapshot) = self.raft.watch_snapshot_progress().get() {
+            mailbox.require(snapshot.index);
         }
     }
 

@@ -90,6 +90,12 @@ impl Reserve {
         self.disk.available(&self.dir).is_none_or(|available| available >= needed)
     }
 
+    /// True if `bytes` can be written without taking the room that a full disk has left for the log.
+    pub(crate) fn spares(&self, bytes: u64) -> bool {
+        let needed = bytes.saturating_add(self.segment_bytes);
+        !self.is_full() || self.disk.available(&self.dir).is_none_or(|room| room >= needed)
+    }
+
     /// Decides anew whether the disk is full, and makes the reserve whole if it is not. Returns true if it
     /// was or is full. Blocks.
     pub(super) fn review(&self) -> bool {

@@ -3,8 +3,8 @@
 //! As in etcd, the data counts and the log does not. The size is the larger of the state (live
 //! keys, and values superseded since the last compaction) and its snapshot on disk. The first grows
 //! with each write, so the quota is exact; the second stays large after deletions and compactions
-//! until [`super::reclaim`] writes a new snapshot. The write-behind database does not count: it is
-//! disposable, and rebuilt when it is mostly holes.
+//! until [`super::reclaim`] writes a new snapshot. The value file and the write-behind database do
+//! not count: they are disposable, and follow the size of the state.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -138,8 +138,11 @@ impl<'a> Batch<'a> {
                 _ => request.value,
             },
             lease: if request.ignore_lease { old_lease } else { request.lease },
-            // One allocation for a key, not one for each of its versions.
-            key: previous.as_ref().map_or(request.key, |kv| kv.key.clone()),
+            // One allocation for all versions of a key. The request's would pin the whole command.
+            key: match &previous {
+                Some(kv) => kv.key.clone(),
+                None => Bytes::copy_from_slice(&request.key),
+            },
             create_revision,
             mod_revision: revision,
             version: version + i64::from(failpoint!(ApplyByChance) && rand::random::<u8>() < 8),
@@ -225,6 +228,7 @@ impl State {
     /// Adds a revision's changes to history.
     pub(super) fn remember(&mut self, revision: i64, changes: Arc<Changes>) {
         self.superseded_bytes += changes.superseded_bytes();
+        self.added_bytes += changes.added_bytes();
         self.history.insert(revision, changes);
     }
 

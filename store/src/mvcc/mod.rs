@@ -16,8 +16,9 @@
 //! revisions, revision -> value), which needs two lookups for the common read and a scan of all
 //! keys for compaction.
 //!
-//! Memory: every value written since the last compaction stays in memory. The bound is therefore
-//! the compactor's: live bytes plus the bytes written between two compactions.
+//! Memory: the maps, the keys and the small values are on the heap, so their bound is the
+//! compactor's: the live keys plus the changes between two compactions. Other values point into a
+//! file ([`crate::values`]).
 
 mod apply;
 mod check;

@@ -68,7 +68,11 @@ impl Rebuild {
         self.values.keep(events.iter_mut().map(|(_, kv)| &mut kv.value));
         let in_base = revision <= self.state.compacted;
         let mut changes = Vec::with_capacity(events.len());
-        for (event_type, kv) in events {
+        for (event_type, mut kv) in events {
+            // One allocation for all versions of a key.
+            if let Some(live) = self.state.get(&kv.key) {
+                kv.key = live.key.clone();
+            }
             let kv = Arc::new(kv);
             let change = match in_base {
                 true => {

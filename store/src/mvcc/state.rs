@@ -121,6 +121,12 @@ impl Changes {
         replaced.map(|kv| (kv.key.len() + kv.value.len()) as u64).sum()
     }
 
+    /// Bytes of the new keys and values, with their overhead.
+    pub(super) fn added_bytes(&self) -> u64 {
+        let bytes = self.events.iter().map(|event| event.kv.key.len() + event.kv.value.len());
+        bytes.sum::<usize>() as u64 + REVISION_OVERHEAD
+    }
+
     /// The same changes without the values they replaced, as a watch from the compact revision
     /// shows them.
     pub fn without_previous(&self) -> Self {
@@ -147,6 +153,8 @@ pub struct State {
     pub(super) live_bytes: u64,
     /// Bytes of keys and values that only history holds.
     pub(super) superseded_bytes: u64,
+    /// Bytes of all changes that have entered history. Not replicated: it counts from a start.
+    pub(super) added_bytes: u64,
     /// Replicated data other than keys. Its changes consume no revision.
     pub side: Arc<Side>,
 }
@@ -172,6 +180,7 @@ impl Default for State {
             leases: OrdMap::new(),
             live_bytes: 0,
             superseded_bytes: 0,
+            added_bytes: 0,
             side: Arc::default(),
         }
     }
@@ -285,6 +294,18 @@ impl State {
     /// Number of entries in a snapshot: live keys, and revisions since the last compaction.
     pub fn entry_count(&self) -> usize {
         self.live.len() + self.history.len()
+    }
+
+    /// Every value that the state holds, some more than once.
+    pub fn values(&self) -> impl Iterator<Item = &Bytes> {
+        let events = self.history.values().flat_map(|changes| changes.events.iter());
+        let in_history = events.flat_map(|event| event.prev_kv.iter().chain([&event.kv]));
+        self.live.values().chain(in_history).map(|kv| &kv.value)
+    }
+
+    /// A counter that grows with the volume of changes.
+    pub fn added_bytes(&self) -> u64 {
+        self.added_bytes
     }
 
     /// Number of live keys.

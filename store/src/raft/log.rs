@@ -46,12 +46,6 @@ impl LogStore {
         self.lock().purged.as_ref().map(|purged| purged.index)
     }
 
-    /// Number of entries from `index` on.
-    pub fn entries_from(&self, index: u64) -> u64 {
-        let held = self.lock().indexes();
-        held.end.saturating_sub(index.max(held.start))
-    }
-
     /// Index up to which entries can be purged so that at most `count` entries and `bytes` remain.
     pub fn surplus(&self, count: u64, bytes: usize) -> Option<u64> {
         self.lock().surplus(count, bytes)

@@ -26,6 +26,7 @@ use crate::mvcc::{Applied, Changes, Identity, Machine, State};
 use crate::published::Published;
 use crate::reply::Reply;
 use crate::snapshot::{self, Image, SnapshotDir};
+use crate::values::Values;
 use crate::work;
 
 /// Entries applied before their effect is published. Bounds the latency of the first one in a long
@@ -378,6 +379,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             identity: self.published.identity,
             meta: self.meta(),
             state: self.machine.state().clone(),
+            values: self.published.values.clone(),
             snapshots: self.snapshots.clone(),
             kept: Arc::clone(&self.snapshot),
             may_wait_for: None,
@@ -421,6 +423,7 @@ pub struct Builder {
     identity: Identity,
     meta: SnapshotMeta,
     state: State,
+    values: Values,
     snapshots: Option<SnapshotDir>,
     kept: Arc<Mutex<Option<Kept>>>,
     /// The disk's reserve, if the snapshot may be put off for lack of space.
@@ -453,8 +456,13 @@ impl Builder {
             None => Image::Memory(Box::new(self.state.clone())),
             Some(snapshots) => {
                 let meta = snapshot::Meta::new(self.identity, &self.meta, &self.state);
-                let state = self.state.clone();
-                Image::File(work::blocking_io(move || snapshots.write(&meta, &state)).await?)
+                let (state, values) = (self.state.clone(), self.values.clone());
+                let write = move || {
+                    // The log that has a damaged value whole must not be purged.
+                    values.verify(state.values())?;
+                    snapshots.write(&meta, &state)
+                };
+                Image::File(work::blocking_io(write).await?)
             }
         };
         keep(&self.kept, self.meta.clone(), image.clone());

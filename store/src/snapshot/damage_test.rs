@@ -1,7 +1,6 @@
 //! Tests of damaged snapshots: they are refused with file, offset and advice, and never loaded.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -103,8 +102,8 @@ async fn random_damage_to_a_large_one_is_refused() {
     }
 }
 
-async fn opened(data_dir: &Path, read_from_entries: u64) -> Result<(), OpenError> {
-    let write_behind = WriteBehind { open_delay: Duration::ZERO, read_from_entries };
+async fn opened(data_dir: &Path, least_bytes: u64) -> Result<(), OpenError> {
+    let write_behind = WriteBehind { least_bytes, ..WriteBehind::default() };
     let data_dir = Some(data_dir.to_owned());
     let config = Config { data_dir, write_behind, ..Config::default() };
     let store = Embedded::open(config).await?;
@@ -118,14 +117,14 @@ async fn a_member_does_not_start_with_a_damaged_one() {
     let (dir, file) = member(20, 100).await;
     let data_dir = dir.path().join("store");
     let whole = std::fs::read(&file).expect("the file is readable");
-    for read_from_entries in [0, u64::MAX] {
-        opened(&data_dir, read_from_entries).await.expect("the member is whole");
+    for least_bytes in [0, u64::MAX] {
+        opened(&data_dir, least_bytes).await.expect("the member is whole");
         // At the front, in the middle, and in the hash.
         for at in [0, 9, 30, whole.len() / 2, whole.len() - 1] {
             let mut bytes = whole.clone();
             bytes[at] ^= 4;
             std::fs::write(&file, bytes).expect("the file is written");
-            let outcome = opened(&data_dir, read_from_entries).await;
+            let outcome = opened(&data_dir, least_bytes).await;
             assert_refused(outcome, &file, &format!("byte {at}"));
         }
         std::fs::write(&file, &whole).expect("the file is written");

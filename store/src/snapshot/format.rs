@@ -69,7 +69,7 @@ impl Meta {
     }
 
     /// The log index in the file's name.
-    pub(super) fn log_index(&self) -> u64 {
+    pub(crate) fn log_index(&self) -> u64 {
         self.last_log.map_or(0, |(_, index)| index)
     }
 

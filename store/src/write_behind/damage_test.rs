@@ -2,19 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
+use super::checkpoint::Database;
 use super::engine::SledEngine;
-use super::mailbox::Mailbox;
-use super::start::{open, read_database};
-use super::thread::{Database, Writer};
 use super::write_behind_test::{IDENTITY, contents, put, view, walk};
 use crate::command::Command;
 use crate::mvcc::{Machine, State};
 use crate::scratch::in_memory;
+use crate::values::Values;
 
 /// The files of a database, and the states that it held, by their last log index.
 struct Sample {
@@ -25,19 +23,16 @@ struct Sample {
 }
 
 impl Sample {
-    /// A database that was reopened, folded and flushed, so that it has all kinds of sled's files:
-    /// its snapshot, a log of several frames, leaves that were moved. `keys` of `size` bytes.
+    /// A database that was reopened, compacted and flushed, so that it has all kinds of sled's files:
+    /// its snapshot, its log, leaves that were moved. `keys` of `size` bytes.
     fn new(keys: u64, size: usize) -> Self {
         let dir = in_memory();
         let database = dir.path().join("sled");
         let mut machine = Machine::new(IDENTITY, State::default());
         let (mut index, mut states) = (0, BTreeMap::new());
         for round in 0..3u64 {
-            let (engine, held) = open(&database, IDENTITY);
-            assert_eq!(held.is_some(), round > 0, "the database is kept");
-            let engine = Database::Open(engine.expect("a database"), held.map(Box::new));
-            let mailbox = Arc::new(Mailbox::default());
-            let mut writer = Writer::new(database.clone(), IDENTITY, engine, mailbox);
+            let mut writer = Database::new(database.clone(), IDENTITY, Values::default());
+            assert_eq!(writer.read(|_| true).is_some(), round > 0, "the database is kept");
             for step in 0..3 {
                 for key in 0..keys {
                     index += 1;
@@ -49,8 +44,7 @@ impl Sample {
                 drop(machine.apply(1, put("leased".into(), "x".into(), id)));
                 let revision = machine.state().revision - keys as i64;
                 drop(machine.apply(1, Command::Compact { revision }));
-                writer.write(&view(&machine, index)).expect("the engine works");
-                writer.flush().expect("the engine works");
+                writer.checkpoint(&view(&machine, index)).expect("the engine works");
                 states.insert(index, machine.state().clone());
             }
         }
@@ -88,22 +82,17 @@ impl Sample {
             }
             .expect("the file is written");
         }
-        let (engine, held) = open(&database, IDENTITY);
-        let engine = engine.unwrap_or_else(|| panic!("{what}: no database any more"));
+        let held = Database::new(database.clone(), IDENTITY, Values::default()).read(|_| true);
         let believed = held.is_some();
-        if let Some(held) = held {
+        if let Some((meta, state)) = held {
             // Without their content, which is long.
-            let (_, reached) = held.meta.last_log.expect("it says what it reaches");
+            let reached = meta.log_index();
             let (latest, _) = self.states.last_key_value().expect("it held something");
             assert!(reached == *latest || older, "{what}: an earlier state");
-            let state = &self.states[&reached];
-            assert!(contents(&held.state) == contents(state), "{what}: another state");
-        } else {
-            let left = read_database(&*engine, IDENTITY);
-            assert!(left.is_ok_and(|left| left.is_none()), "{what}: not wiped");
+            assert!(contents(&state) == contents(&self.states[&reached]), "{what}: another state");
+            std::fs::remove_dir_all(&database).expect("the directory is removed");
         }
-        drop(engine);
-        std::fs::remove_dir_all(&database).expect("the directory is removed");
+        assert!(!database.exists(), "{what}: not wiped");
         believed
     }
 }

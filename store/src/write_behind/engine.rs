@@ -14,6 +14,15 @@ pub enum Op {
     Remove(Vec<u8>),
 }
 
+impl Op {
+    pub fn bytes(&self) -> usize {
+        match self {
+            Self::Put(key, value) => key.len() + value.len(),
+            Self::Remove(key) => key.len(),
+        }
+    }
+}
+
 /// An entry of the map.
 pub type Entry = (Vec<u8>, Vec<u8>);
 
@@ -28,15 +37,13 @@ pub trait Engine: Send {
 
     /// Up to `limit` entries of `[from, to)` in key order.
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> io::Result<Vec<Entry>>;
-
-    fn bytes(&self) -> u64;
 }
 
-/// Entries per leaf. Keys are written in order, so leaves are rewritten while they fill only.
-const LEAF_FANOUT: usize = 256;
+/// Entries per leaf. Few, because a change of one rewrites all.
+pub const LEAF_FANOUT: usize = 64;
 
-/// sled's cache size. Small, because the state is in memory and is read from sled only at start.
-const CACHE_BYTES: usize = 4 << 20;
+/// sled's cache size. Small, because sled is read only at start, and in order.
+const CACHE_BYTES: usize = 1 << 20;
 
 /// Flushes are explicit. A value of centuries, because sled takes "never" as "whenever a handle is
 /// dropped", and a background flush of a failed engine would end the process.
@@ -126,10 +133,6 @@ impl Engine for SledEngine {
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> io::Result<Vec<Entry>> {
         let entries = self.db.range(from..to).take(limit);
         entries.map(|entry| entry.map(|(key, value)| (key.to_vec(), value.to_vec()))).collect()
-    }
-
-    fn bytes(&self) -> u64 {
-        self.db.size_on_disk().unwrap_or(0)
     }
 }
 

@@ -1,26 +1,35 @@
 //! Keys and values of the write-behind database.
 //!
 //! ```text
-//!  b <key>        the key as it was at the revision up to which changes are folded
+//!  b <key>        the key as it was at the compact revision
 //!  c <revision>   the changes of one revision after that, or at it
 //!  l <lease id>   its TTL, and what was left of it at the last checkpoint
-//!  m              what the batch reaches: log id, revision, compaction, folding
+//!  m              what the database reaches: log id, revision, compaction
 //! ```
+//!
+//! Records are items of the snapshot format, with a *reference* for each value: the value itself,
+//! or its place in the value file.
 
-use bytes::Buf;
+use std::io;
+use std::sync::Arc;
+
+use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 
 use crate::mvcc::Changes;
 use crate::snapshot::Meta;
-use crate::snapshot::format::{Item, put_base, put_changes, take_item};
+use crate::snapshot::format::{Item, put_base, put_changes, put_lease, take_item};
 use crate::types::*;
+use crate::values::{Place, Values};
 
 pub(super) const META: &[u8] = b"m";
 
-/// The first key after all keys with prefix `kind`.
-pub(super) fn end_of(kind: u8) -> Vec<u8> {
-    vec![kind + 1]
-}
+/// The first bytes of the keys of records, in the order in which a state is rebuilt.
+pub(super) const KINDS: [u8; 3] = *b"lbc";
+
+/// The first byte of a reference.
+const INLINE: u8 = 0;
+const PLACED: u8 = 1;
 
 pub(super) fn base_key(key: &[u8]) -> Vec<u8> {
     [b"b", key].concat()
@@ -34,63 +43,92 @@ pub(super) fn lease_key(id: i64) -> Vec<u8> {
     [&b"l"[..], &id.to_be_bytes()].concat()
 }
 
-/// The revision or lease id in a key.
-pub(super) fn number_of(key: &[u8]) -> Option<i64> {
-    key.get(1..)?.try_get_i64().ok()
-}
-
-pub(super) fn base_value(kv: &KeyValue) -> Vec<u8> {
-    let mut out = Vec::with_capacity(kv.key.len() + kv.value.len() + 48);
-    put_base(&mut out, kv);
-    out
-}
-
-pub(super) fn changes_value(revision: i64, changes: &Changes) -> Vec<u8> {
+pub(super) fn base_record(kv: &KeyValue, values: &Values) -> Vec<u8> {
     let mut out = Vec::new();
-    put_changes(&mut out, revision, &changes.events);
+    // The record's key has it.
+    put_base(&mut out, &KeyValue { key: Bytes::new(), ..with_reference(kv, values) });
     out
 }
 
-/// Reads a value of `b` or `c`.
-pub(super) fn read_item(mut value: &[u8]) -> Option<Item> {
-    take_item(&mut value).filter(|_| value.is_empty())
+pub(super) fn changes_record(revision: i64, changes: &Changes, values: &Values) -> Vec<u8> {
+    let refer = |event: &Event| Event {
+        event_type: event.event_type,
+        kv: Arc::new(with_reference(&event.kv, values)),
+        prev_kv: None,
+    };
+    let mut out = Vec::new();
+    put_changes(&mut out, revision, &changes.events.iter().map(refer).collect::<Vec<_>>());
+    out
 }
 
-/// TTLs of a lease.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct LeaseTimes {
-    pub(super) ttl: i64,
-    /// 0: all of the TTL.
-    pub(super) remaining_ttl: i64,
+pub(super) fn lease_record(id: i64, ttl: i64, remaining_ttl: i64) -> Vec<u8> {
+    let mut out = Vec::new();
+    put_lease(&mut out, id, ttl, remaining_ttl);
+    out
 }
 
-impl LeaseTimes {
-    /// A lease without a checkpoint has its TTL alone.
-    pub(super) fn encode(self) -> Vec<u8> {
-        let mut out = self.ttl.to_be_bytes().to_vec();
-        if self.remaining_ttl != 0 {
-            out.extend(self.remaining_ttl.to_be_bytes());
+fn with_reference(kv: &KeyValue, values: &Values) -> KeyValue {
+    let mut reference = Vec::with_capacity(1 + size_of::<Place>());
+    match values.place_of(&kv.value) {
+        Some(Place { offset, length, checksum }) => {
+            reference.put_u8(PLACED);
+            reference.put_u64_le(offset);
+            reference.put_u32_le(length);
+            reference.put_u32_le(checksum);
         }
-        out
+        None => {
+            reference.put_u8(INLINE);
+            reference.put_slice(&kv.value);
+        }
     }
+    KeyValue { key: kv.key.clone(), value: reference.into(), ..*kv }
+}
 
-    pub(super) fn decode(mut value: &[u8]) -> Option<Self> {
-        let ttl = value.try_get_i64().ok()?;
-        let remaining_ttl = if value.is_empty() { 0 } else { value.try_get_i64().ok()? };
-        value.is_empty().then_some(Self { ttl, remaining_ttl })
+pub(super) fn invalid(what: &'static str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, what)
+}
+
+/// Reads a record, and adopts its values.
+pub(super) fn read_record(key: &[u8], mut record: &[u8], values: &Values) -> io::Result<Item> {
+    let item = take_item(&mut record).filter(|_| record.is_empty());
+    let mut item = item.ok_or_else(|| invalid("a record is unreadable"))?;
+    match &mut item {
+        Item::Base(kv) => {
+            kv.key = Bytes::copy_from_slice(&key[1..]);
+            kv.value = resolve(&kv.value, values)?;
+        }
+        Item::Changes { events, .. } => {
+            for (_, kv) in events {
+                kv.value = resolve(&kv.value, values)?;
+            }
+        }
+        Item::Lease { .. } | Item::Meta(_) | Item::End(_) => {}
+    }
+    Ok(item)
+}
+
+fn resolve(reference: &[u8], values: &Values) -> io::Result<Bytes> {
+    match reference {
+        [INLINE, value @ ..] => Ok(Bytes::copy_from_slice(value)),
+        [PLACED, place @ ..] if place.len() == size_of::<Place>() => {
+            let mut place = place;
+            let (offset, length) = (place.get_u64_le(), place.get_u32_le());
+            values.adopt(Place { offset, length, checksum: place.get_u32_le() })
+        }
+        _ => Err(invalid("a value is unreadable")),
     }
 }
 
-/// The state that the database has reached, written with each batch.
+/// The state that the database has reached. Without it, the database counts as empty.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Position {
     pub(super) format: u32,
     pub(super) meta: Meta,
-    /// Changes up to this revision are folded into the base.
-    pub(super) folded: i64,
+    /// Number of records besides this one.
+    pub(super) records: u64,
 }
 
-pub(super) const FORMAT: u32 = 1;
+pub(super) const FORMAT: u32 = 2;
 
 impl Position {
     pub(super) fn encode(&self) -> Vec<u8> {

@@ -1,19 +1,21 @@
-//! The write-behind database: a disposable copy of the applied state in sled, which speeds up the
-//! start.
+//! The write-behind database: a disposable index of the applied state in sled, which speeds up the
+//! start. It has the keys and the small values, and the places of the others in the value file.
 //!
 //! ```text
-//!  apply ──► mailbox (one slot: the latest state) ──► thread: wait a little → diff → one batch
+//!  apply ──► mailbox (the latest state) ── enough has changed ──► thread: a checkpoint
+//!                                             sync the values → open → difference → flush → close
 //! ```
 //!
 //! Nothing waits for it and nothing depends on it: the WAL and the snapshots are authoritative. It
-//! saves replaying the log at start. The mailbox holds the latest state only, so a slow disk makes
-//! for larger batches, never for a queue. Each batch carries the log id it reaches, so a crash
-//! leaves a consistent earlier state. On any error (of sled, a panic inside it, a log id that does
-//! not fit the WAL, a damaged file) the directory is wiped and rebuilt. [`frames`] finds damage
-//! that sled alone would not.
+//! saves replaying the log and copying the values at start. So checkpoints follow the volume of
+//! changes, never the clock. The thread holds the state of the last checkpoint, which keeps the
+//! values that the database names in their places. On any error (of sled, a panic inside it, a log
+//! id that does not fit the WAL, a damaged file) the directory is wiped and rebuilt. [`frames`] finds
+//! damage that sled alone would not.
 //!
-//! sled is accessed through [`Engine`], a trait with five methods, so that it can be replaced.
+//! sled is accessed through [`engine::Engine`], a trait with four methods, so that it can be replaced.
 
+mod checkpoint;
 mod engine;
 mod frames;
 mod layout;
@@ -22,9 +24,10 @@ mod plan;
 mod start;
 mod thread;
 
+pub use checkpoint::Database;
 pub use mailbox::{Mailbox, View};
-pub use start::open;
-pub use thread::{BackgroundWriter, Database};
+pub use start::remove_all_but;
+pub use thread::BackgroundWriter;
 
 #[cfg(test)]
 mod damage_test;

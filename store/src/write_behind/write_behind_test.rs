@@ -4,15 +4,18 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
+use base::memory::Budget;
+
+use super::checkpoint::Database;
 use super::engine::{Engine, Entry, Op};
-use super::mailbox::{Mailbox, View};
-use super::start::{open, read_database};
-use super::thread::{BackgroundWriter, Database, Writer};
+use super::mailbox::{Mail, Mailbox, View};
+use super::start::read_database;
 use crate::command::Command;
 use crate::mvcc::{Identity, Machine, State};
 use crate::raft::types::{StoredMembership, log_id};
+use crate::snapshot::Meta;
+use crate::values::Values;
 use crate::*;
 
 pub(super) const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
@@ -21,10 +24,24 @@ pub(super) const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
 #[derive(Clone, Default)]
 struct Shared {
     map: Arc<Mutex<BTreeMap<Vec<u8>, Vec<u8>>>>,
+    /// The batches that were written.
+    batches: Arc<Mutex<Vec<Vec<Op>>>>,
+}
+
+impl Shared {
+    fn update(&self, database: &mut Database, view: &View, opening_bytes: usize) -> Vec<Vec<Op>> {
+        database.write(view, opening_bytes, || Ok(self.clone())).expect("the engine works");
+        std::mem::take(&mut *self.batches.lock().expect("not poisoned"))
+    }
+
+    fn read(&self, values: &Values) -> io::Result<Option<(Meta, State)>> {
+        read_database(self, IDENTITY, values, &|_| true)
+    }
 }
 
 impl Engine for Shared {
     fn write(&mut self, batch: Vec<Op>) -> io::Result<()> {
+        self.batches.lock().expect("not poisoned").push(batch.clone());
         let mut map = self.map.lock().expect("not poisoned");
         for op in batch {
             match op {
@@ -48,15 +65,10 @@ impl Engine for Shared {
         let range = map.range(from.to_vec()..to.to_vec());
         Ok(range.take(limit).map(|(key, value)| (key.clone(), value.clone())).collect())
     }
-
-    fn bytes(&self) -> u64 {
-        0
-    }
 }
 
-fn writer(engine: Shared) -> Writer {
-    let database = Database::Open(Box::new(engine), None);
-    Writer::new(PathBuf::from("unused"), IDENTITY, database, Arc::new(Mailbox::default()))
+fn database(values: &Values) -> Database {
+    Database::new(PathBuf::from("unused"), IDENTITY, values.clone())
 }
 
 pub(super) fn view(machine: &Machine, index: u64) -> View {
@@ -112,10 +124,6 @@ impl Engine for Broken {
     fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> io::Result<Vec<Entry>> {
         self.map.scan(from, to, limit)
     }
-
-    fn bytes(&self) -> u64 {
-        0
-    }
 }
 
 impl Drop for Broken {
@@ -124,34 +132,93 @@ impl Drop for Broken {
     }
 }
 
-#[tokio::test]
-async fn a_failed_database_does_not_delay_shutdown() {
-    let directory = crate::scratch::in_memory();
+#[test]
+fn a_failed_engine_is_not_dropped() {
+    let machine = Machine::new(IDENTITY, State::default());
+    for takes_writes in [true, false] {
+        let open = || Ok(Broken { map: Shared::default(), takes_writes });
+        assert!(database(&Values::default()).write(&view(&machine, 1), usize::MAX, open).is_err());
+    }
+}
+
+/// A machine with `count` keys.
+fn filled(count: usize) -> Machine {
     let mut machine = Machine::new(IDENTITY, State::default());
-    drop(machine.apply(1, put("a".to_owned(), "1".to_owned(), 0)));
-    let anew = directory.path().join("sled");
-    std::fs::create_dir(&anew).expect("made");
-    for (dir, takes_writes) in
-        [(PathBuf::from("unused"), true), (anew, false), (PathBuf::from("/dev/null/never"), false)]
-    {
-        let mailbox = Arc::new(Mailbox::default());
-        let engine = Broken { map: Shared::default(), takes_writes };
-        let database = Database::Open(Box::new(engine), None);
-        let write_behind = BackgroundWriter::start(dir, IDENTITY, database, Arc::clone(&mailbox))
-            .expect("a thread");
-        mailbox.put(view(&machine, 1));
-        write_behind.stop().await;
+    for index in 0..count {
+        drop(machine.apply(1, put(format!("key{index}"), "x".into(), 0)));
+    }
+    machine
+}
+
+fn compact(machine: &mut Machine) {
+    drop(machine.apply(1, Command::Compact { revision: machine.state().revision }));
+}
+
+#[test]
+fn a_checkpoint_writes_what_has_changed_even_beyond_a_compaction() {
+    let (engine, mut database) = (Shared::default(), database(&Values::default()));
+    let mut machine = filled(1000);
+    compact(&mut machine);
+    engine.update(&mut database, &view(&machine, 1), usize::MAX);
+    for _ in 0..50 {
+        drop(machine.apply(1, put("key7".into(), "y".into(), 0)));
+    }
+    compact(&mut machine);
+    // The key, the changes of the old and of the new compact revision, and the position.
+    assert_eq!(engine.update(&mut database, &view(&machine, 2), usize::MAX).concat().len(), 4);
+}
+
+#[test]
+fn a_part_of_a_checkpoint_is_not_taken_for_a_state() {
+    let values = Values::default();
+    let (engine, mut database) = (Shared::default(), database(&values));
+    let mut machine = filled(100);
+    let mut crashed = Shared::default();
+    let first = engine.update(&mut database, &view(&machine, 1), usize::MAX);
+    crashed.write(first.concat()).expect("the engine works");
+    compact(&mut machine);
+    let batches = engine.update(&mut database, &view(&machine, 2), 4096);
+    let count = batches.len();
+    assert!(count > 2, "{count}");
+    for (at, batch) in batches.into_iter().enumerate() {
+        crashed.write(batch).expect("the engine works");
+        assert_eq!(crashed.read(&values).expect("it is readable").is_some(), at + 1 == count);
+    }
+}
+
+#[test]
+fn checkpoints_follow_the_volume_of_changes_and_snapshots() {
+    let tuning = WriteBehind { checkpoint_bytes: 1 << 20, least_bytes: 10_000 };
+    let cases = [
+        // bytes of a put, required index, due, written at a stop
+        (100, 0, false, false),
+        (100, 1, false, false),
+        (100, 2, true, true),
+        (100, 3, false, false),
+        (20_000, 0, false, true),
+        (1 << 20, 0, true, true),
+    ];
+    for (bytes, required, is_due, is_written) in cases {
+        let mut machine = filled(100);
+        let mailbox = Mailbox::new(tuning, Some((1, machine.state())));
+        drop(machine.apply(1, put("key".into(), "x".repeat(bytes), 0)));
+        mailbox.put(view(&machine, 2));
+        mailbox.require(required);
+        assert_eq!(mailbox.is_due(), is_due, "{bytes} {required}");
+        mailbox.close();
+        assert_eq!(matches!(mailbox.wait(), Mail::Closed(Some(_))), is_written, "{bytes}");
     }
 }
 
 #[test]
 fn the_database_follows_the_state() {
-    let engine = Shared::default();
-    let mut writer = writer(engine.clone());
+    let dir = crate::scratch::in_memory();
+    let values = Values::open(&dir.path().join("values"), Budget::from_bytes(0), None);
+    let (engine, mut database) = (Shared::default(), database(&values));
     let mut machine = Machine::new(IDENTITY, State::default());
     let apply = |machine: &mut Machine, index: u64| {
         let step = index as i64;
-        let command = match index % 17 {
+        let mut command = match index % 17 {
             3 => Command::LeaseGrant { id: step, ttl: 50 },
             5 => put(format!("leased{}", index % 3), index.to_string(), step - 2),
             9 if index > 40 => Command::LeaseRevoke { id: step - 6 - 17 },
@@ -161,56 +228,63 @@ fn the_database_follows_the_state() {
             }),
             13 => Command::Compact { revision: machine.state().revision - 6 },
             15 => Command::Compact { revision: machine.state().revision },
-            _ => put(format!("key{}", index % 7), index.to_string(), 0),
+            _ => {
+                put(format!("key{}", index % 7), index.to_string().repeat(index as usize % 200), 0)
+            }
         };
+        values.keep_puts([&mut command]);
         drop(machine.apply(1, command));
     };
     for index in 1..400 {
         apply(&mut machine, index);
         // Some views contain several commands, as under load.
         if index % 5 == 0 || index > 300 {
-            writer.write(&view(&machine, index)).expect("the engine works");
-            let held =
-                read_database(&engine, IDENTITY).expect("it is readable").expect("it is there");
-            assert_eq!(held.meta.last_log, Some((1, index)));
-            assert_eq!(contents(&held.state), contents(machine.state()), "after {index}");
+            engine.update(&mut database, &view(&machine, index), usize::MAX);
+            let (meta, state) = engine.read(&values).expect("it is readable").expect("it is there");
+            assert_eq!(meta.last_log, Some((1, index)));
+            assert_eq!(contents(&state), contents(machine.state()), "after {index}");
         }
     }
-    // A compaction far beyond the database forces a rebuild.
-    for index in 400..420 {
-        apply(&mut machine, index);
-    }
-    drop(machine.apply(1, Command::Compact { revision: machine.state().revision }));
-    writer.write(&view(&machine, 420)).expect("the engine works");
-    let held = read_database(&engine, IDENTITY).expect("it is readable").expect("it is there");
-    assert_eq!(contents(&held.state), contents(machine.state()));
     let of_another = Identity { member_id: 3, ..IDENTITY };
-    assert!(read_database(&engine, of_another).expect("it is readable").is_none());
+    let found = read_database(&engine, of_another, &values, &|_| true);
+    assert!(found.expect("it is readable").is_none());
+}
+
+#[test]
+fn equal_values_in_other_places_are_recorded_anew() {
+    let dir = crate::scratch::in_memory();
+    let values = Values::open(&dir.path().join("values"), Budget::from_bytes(0), None);
+    let (engine, mut database) = (Shared::default(), database(&values));
+    // The second state stands for an installed snapshot.
+    for index in 1..3 {
+        let mut machine = Machine::new(IDENTITY, State::default());
+        let mut command = put("key".into(), "x".repeat(1000), 0);
+        values.keep_puts([&mut command]);
+        drop(machine.apply(1, command));
+        compact(&mut machine);
+        engine.update(&mut database, &view(&machine, index), usize::MAX);
+        let (_, state) = engine.read(&values).expect("it is readable").expect("it is there");
+        assert_eq!(values.places_of(state.values()), values.places_of(machine.state().values()));
+    }
 }
 
 #[test]
 fn a_database_with_a_gap_is_rejected() {
-    let engine = Shared::default();
-    let mut writer = writer(engine.clone());
-    let mut machine = Machine::new(IDENTITY, State::default());
-    for index in 1..10 {
-        drop(machine.apply(1, put(format!("key{index}"), "x".into(), 0)));
-    }
-    writer.write(&view(&machine, 9)).expect("the engine works");
+    let (engine, values) = (Shared::default(), Values::default());
+    engine.update(&mut database(&values), &view(&filled(9), 9), usize::MAX);
     let whole = engine.map.lock().expect("not poisoned").clone();
-    assert!(read_database(&engine, IDENTITY).is_ok());
+    assert!(engine.read(&values).is_ok());
     for missing in whole.keys().filter(|key| *key != b"m") {
         let mut damaged = whole.clone();
         damaged.remove(missing);
         *engine.map.lock().expect("not poisoned") = damaged;
-        assert!(read_database(&engine, IDENTITY).is_err(), "without {missing:?}");
+        assert!(engine.read(&values).is_err(), "without {missing:?}");
     }
 }
 
 async fn open_store(dir: &std::path::Path) -> Arc<Embedded> {
-    // The database is opened at once, and read however little there is to replay.
-    let write_behind =
-        crate::config::WriteBehind { open_delay: Duration::ZERO, read_from_entries: 0 };
+    // A stop writes the database, however little there is to replay.
+    let write_behind = WriteBehind { least_bytes: 0, ..WriteBehind::default() };
     let config = Config { data_dir: Some(dir.to_owned()), write_behind, ..Config::default() };
     Embedded::open(config).await.expect("the store opens")
 }
@@ -233,19 +307,22 @@ async fn a_member_starts_from_its_database_and_without_it() {
     let applied = store.published.applied_index();
     let before = store.published.state.load_full();
     store.shutdown().await;
-    let (engine, held) = open(&data_dir.join("sled"), identity);
-    let held = held.expect("the database holds the state");
-    assert_eq!(held.meta.last_log.map(|(_, index)| index), Some(applied));
-    assert_eq!(contents(&held.state), contents(&before));
-    drop(engine);
+    let mut database = Database::new(data_dir.join("sled/index"), identity, Values::default());
+    let (meta, state) = database.read(|_| true).expect("the database holds the state");
+    assert_eq!(meta.log_index(), applied);
+    assert_eq!(contents(&state), contents(&before));
+    // The last release had its database one level higher.
+    let former = data_dir.join("sled/slabs");
+    std::fs::create_dir(&former).expect("the directory is created");
 
     let store = open_store(&data_dir).await;
     assert_eq!(contents(&store.published.state.load()), contents(&before));
+    assert!(!former.exists());
     fill(&store, 50).await;
     let before = store.published.state.load_full();
     store.shutdown().await;
     // The log has everything without the database.
-    for file in walk(&data_dir.join("sled")) {
+    for file in walk(&data_dir.join("sled/index")) {
         std::fs::write(file, b"garbage").expect("the file is written");
     }
     let store = open_store(&data_dir).await;

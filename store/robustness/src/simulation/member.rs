@@ -161,7 +161,6 @@ impl Member {
         config.cluster.max_learners = 2;
         config.maintenance.snapshot_count = self.settings.snapshot_count;
         config.maintenance.snapshot_catchup_entries = self.settings.catchup_entries;
-        config.write_behind.read_from_entries = u64::MAX;
         config
     }
 

@@ -87,8 +87,18 @@ fn storage(page: &mut Page, measures: &crate::maintenance::Measures) {
     page.gauge("etcd_mvcc_db_total_size_in_bytes", "Bytes on disk.", measures.size);
     page.gauge(
         "etcd_mvcc_db_total_size_in_use_in_bytes",
-        "Bytes of live keys in memory.",
+        "Bytes of live keys and of history.",
         measures.size_in_use,
+    );
+    page.gauge(
+        "coracle_store_values_disk_bytes",
+        "Bytes that the value file takes on disk.",
+        measures.values.disk_bytes,
+    );
+    page.gauge(
+        "coracle_store_values_resident_bytes",
+        "Bytes of the value file in this process's memory, at most.",
+        measures.values.resident_bytes,
     );
     let quota = measures.quota.map_or(-1, |quota| i64::try_from(quota).unwrap_or(i64::MAX));
     page.gauge("etcd_server_quota_backend_bytes", "The quota in force, -1 for none.", quota);

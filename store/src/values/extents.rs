@@ -1,0 +1,300 @@
+//! The allocator of the value file. No file, no clock.
+//!
+//! Values are appended to a *run* of free blocks, so that a batch is one write. Runs are taken from
+//! the gaps between values, in laps from the start of the file; at its end the file grows until a
+//! quarter of it has been freed. So its length follows what is held, not what was ever written.
+
+use std::collections::BTreeMap;
+use std::iter::once;
+use std::ops::Range;
+
+/// The unit in which file systems give space back.
+pub(super) const BLOCK: u64 = 4096;
+
+/// The file is mapped in windows of this size, and no value crosses from one into the next.
+pub(super) const WINDOW: u64 = 64 << 20;
+
+/// Greatest length of the file: 4,096 mappings.
+const MAX_LENGTH: u64 = 4096 * WINDOW;
+
+/// Smaller gaps are not reused: a batch would take a write for every few values.
+const MIN_RUN: u64 = 4 * BLOCK;
+const MAX_RUN: u64 = 4 << 20;
+
+/// The position and checksum of a value in the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub offset: u64,
+    pub length: u32,
+    /// CRC32C.
+    pub checksum: u32,
+}
+
+impl Place {
+    pub(super) fn end(self) -> u64 {
+        self.offset.saturating_add(self.length.into())
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Used {
+    length: u32,
+    checksum: u32,
+    /// More than one only after a start, if several records name the value.
+    owners: u32,
+}
+
+impl Used {
+    fn at(self, offset: u64) -> Place {
+        Place { offset, length: self.length, checksum: self.checksum }
+    }
+}
+
+/// The used and free parts of the file.
+#[derive(Debug)]
+pub(super) struct Extents {
+    used: BTreeMap<u64, Used>,
+    /// The rest of the present run.
+    run: Range<u64>,
+    run_bytes: u64,
+    freed_in_lap: u64,
+    /// Ranges that were freed and may still take space on disk, and their bytes.
+    dead: Vec<Range<u64>>,
+    dead_bytes: u64,
+}
+
+fn round_down(offset: u64, unit: u64) -> u64 {
+    offset - offset % unit
+}
+
+impl Extents {
+    /// An empty file. `run_bytes` is the wanted size of a run.
+    pub(super) fn new(run_bytes: u64) -> Self {
+        Self {
+            used: BTreeMap::new(),
+            run: 0..0,
+            run_bytes: run_bytes.clamp(MIN_RUN, MAX_RUN),
+            freed_in_lap: 0,
+            dead: Vec::new(),
+            dead_bytes: 0,
+        }
+    }
+
+    /// The end of the last value.
+    pub(super) fn end(&self) -> u64 {
+        self.used.last_key_value().map_or(0, |(offset, used)| used.at(*offset).end())
+    }
+
+    /// The value that starts at `offset`.
+    pub(super) fn get(&self, offset: u64) -> Option<Place> {
+        self.used.get(&offset).map(|used| used.at(offset))
+    }
+
+    pub(super) fn places(&self) -> impl Iterator<Item = Place> {
+        self.used.iter().map(|(offset, used)| used.at(*offset))
+    }
+
+    /// Finds room for a value; `None` if the file has reached its greatest length.
+    pub(super) fn allocate(&mut self, length: u32, checksum: u32) -> Option<Place> {
+        if self.run.end - self.run.start < u64::from(length) {
+            self.run = self.next_run(length.into())?;
+        }
+        let used = Used { length, checksum, owners: 1 };
+        let place = used.at(self.run.start);
+        self.used.insert(place.offset, used);
+        self.run.start = place.end();
+        Some(place)
+    }
+
+    fn next_run(&mut self, length: u64) -> Option<Range<u64>> {
+        let end = self.end();
+        let mut from = self.run.start.min(end);
+        if from == end && self.freed_in_lap >= self.run_bytes.max(end / 4) {
+            (from, self.freed_in_lap) = (0, 0);
+        }
+        let least = length.max(MIN_RUN);
+        // Whole blocks only: a write into a block with an older value would have to read it first.
+        self.gaps(from..MAX_LENGTH).find_map(|gap| {
+            let mut start = gap.start.next_multiple_of(BLOCK);
+            if start % WINDOW + least > WINDOW {
+                start = start.next_multiple_of(WINDOW);
+            }
+            let limit = round_down(gap.end, BLOCK).min(round_down(start, WINDOW) + WINDOW);
+            let run = start..limit.min(start + least.max(self.run_bytes));
+            (start + least <= run.end).then_some(run)
+        })
+    }
+
+    /// The free ranges within `range`, in order.
+    fn gaps(&self, range: Range<u64>) -> impl Iterator<Item = Range<u64>> {
+        let taken = |(offset, used): (&u64, &Used)| *offset..used.at(*offset).end();
+        let before = self.used.range(..range.start).next_back().map(taken);
+        let mut at = before.map_or(0, |before| before.end).max(range.start);
+        let end = once(range.end..range.end);
+        self.used.range(range).map(taken).chain(end).filter_map(move |used| {
+            let gap = std::mem::replace(&mut at, used.end)..used.start;
+            (!gap.is_empty()).then_some(gap)
+        })
+    }
+
+    /// Takes over a value of an earlier process, before anything is allocated. Returns false if no
+    /// allocation can have had that place.
+    pub(super) fn adopt(&mut self, place: Place) -> bool {
+        if let Some(used) = self.used.get_mut(&place.offset) {
+            let is_same = used.at(place.offset) == place;
+            used.owners += u32::from(is_same);
+            return is_same;
+        }
+        let range = place.offset..place.end();
+        let is_free = range.end <= MAX_LENGTH
+            && range.start % WINDOW + u64::from(place.length) <= WINDOW
+            && self.gaps(range.clone()).next() == Some(range);
+        if is_free {
+            let Place { offset, length, checksum } = place;
+            self.used.insert(offset, Used { length, checksum, owners: 1 });
+        }
+        is_free
+    }
+
+    /// Ends one ownership of the value at `offset`.
+    pub(super) fn free(&mut self, offset: u64) {
+        let Some(used) = self.used.get_mut(&offset) else { return };
+        used.owners -= 1;
+        if used.owners == 0 {
+            let place = used.at(offset);
+            self.used.remove(&offset);
+            self.note_dead(offset..place.end());
+        }
+    }
+
+    /// Records that the gaps in `range` may take space on disk.
+    pub(super) fn note_dead(&mut self, range: Range<u64>) {
+        self.freed_in_lap += range.end - range.start;
+        self.dead_bytes += range.end - range.start;
+        let blocks = round_down(range.start, BLOCK)..range.end.next_multiple_of(BLOCK);
+        add_range(&mut self.dead, blocks);
+    }
+
+    /// True once enough was freed to be worth the system calls.
+    pub(super) fn has_dead(&self) -> bool {
+        self.dead_bytes >= self.run_bytes / 4
+    }
+
+    /// The blocks in which something was freed since the last call, in order.
+    pub(super) fn take_dead(&mut self) -> Vec<Range<u64>> {
+        self.dead_bytes = 0;
+        let mut dead = std::mem::take(&mut self.dead);
+        dead.sort_unstable_by_key(|range| range.start);
+        let mut merged = Vec::new();
+        dead.into_iter().for_each(|range| add_range(&mut merged, range));
+        merged
+    }
+
+    /// Keeps values out of the first gap in `within`, in whole `unit`s and at most a run's size,
+    /// until [`Extents::unclaim`]. It can then be cleared without a lock.
+    pub(super) fn claim(&mut self, within: Range<u64>, unit: u64) -> Option<Range<u64>> {
+        let gap = self.gaps(within).find_map(|gap| {
+            let start = gap.start.next_multiple_of(unit);
+            let whole = start..round_down(gap.end, unit).min(start + MAX_RUN);
+            (!whole.is_empty()).then_some(whole)
+        })?;
+        let length = (gap.end - gap.start) as u32;
+        self.used.insert(gap.start, Used { length, checksum: 0, owners: 1 });
+        if gap.start < self.run.end && self.run.start < gap.end {
+            self.run.end = self.run.start;
+        }
+        Some(gap)
+    }
+
+    pub(super) fn unclaim(&mut self, gap: &Range<u64>) {
+        self.used.remove(&gap.start);
+    }
+}
+
+/// Appends `range`, or extends the last range by it.
+fn add_range(ranges: &mut Vec<Range<u64>>, range: Range<u64>) {
+    match ranges.last_mut() {
+        Some(last) if (last.start..=last.end).contains(&range.start) => {
+            last.end = last.end.max(range.end);
+        }
+        _ => ranges.push(range),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::VecDeque;
+
+    use super::*;
+
+    fn allocate(extents: &mut Extents, length: u32) -> Place {
+        extents.allocate(length, 0).expect("there is room")
+    }
+
+    #[test]
+    fn churn_between_values_that_stay_does_not_grow_the_file() {
+        let mut extents = Extents::new(64 << 10);
+        let mut recent = VecDeque::new();
+        for turn in 0..50_000 {
+            let place = allocate(&mut extents, 300 + turn % 7 * 500);
+            if turn % 1000 != 0 {
+                recent.push_back(place);
+            }
+            if recent.len() > 200 {
+                extents.free(recent.pop_front().expect("it has some").offset);
+            }
+        }
+        // 90 MB were written, and 450 kB are held.
+        assert!(extents.end() < 2 << 20, "{}", extents.end());
+        let places: Vec<_> = extents.places().collect();
+        assert_eq!(places.len(), 250);
+        assert!(places.windows(2).all(|pair| pair[0].end() <= pair[1].offset));
+    }
+
+    #[test]
+    fn no_value_crosses_a_window() {
+        let mut extents = Extents::new(MAX_RUN);
+        for _ in 0..200 {
+            let place = allocate(&mut extents, 1_000_000);
+            assert_eq!(place.offset / WINDOW, (place.end() - 1) / WINDOW);
+        }
+        assert!(extents.end() < 204_000_000);
+    }
+
+    #[test]
+    fn a_claimed_gap_has_only_free_blocks_and_gets_no_value() {
+        let mut extents = Extents::new(MIN_RUN);
+        let places = [1000, 12_000, 1000].map(|length| allocate(&mut extents, length));
+        extents.free(places[1].offset);
+        let dead = extents.take_dead().pop().expect("blocks are dead");
+        assert_eq!(dead, 0..4 * BLOCK);
+        assert_eq!(extents.claim(dead.clone(), BLOCK), Some(BLOCK..3 * BLOCK));
+        assert_eq!(extents.claim(dead, BLOCK), None);
+        assert_eq!(extents.claim(13_000..20_000, 1), Some(14_000..20_000));
+        assert!(allocate(&mut extents, 300).offset >= 20_000);
+    }
+
+    #[test]
+    fn only_possible_places_are_adopted() {
+        let mut extents = Extents::new(MIN_RUN);
+        let cases = [
+            (1000, 500, true),
+            (1000, 500, true),
+            (1000, 400, false),
+            (600, 401, false),
+            (1499, 300, false),
+            (1500, 300, true),
+            (5000, 0, false),
+            (WINDOW - 1, 300, false),
+            (u64::MAX, 300, false),
+        ];
+        for (offset, length, expected) in cases {
+            let place = Place { offset, length, checksum: 0 };
+            assert_eq!(extents.adopt(place), expected, "{place:?}");
+        }
+        for remains in [true, false] {
+            extents.free(1000);
+            assert_eq!(extents.get(1000).is_some(), remains);
+        }
+    }
+}
