@@ -118,7 +118,8 @@ pub(crate) fn snapshot(mut data: &[u8]) {
     }
     let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
     // Either outcome is fine: accepted snapshots are verified by their own checksums.
-    let _ = runtime.block_on(pieces::receive(stream::iter(arriving), None)).is_ok();
+    let receiving = pieces::receive(stream::iter(arriving), None, crate::values::Values::default());
+    let _ = runtime.block_on(receiving).is_ok();
 }
 
 /// Well-formed messages for [`messages`].

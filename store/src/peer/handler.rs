@@ -105,7 +105,8 @@ impl PeerHandler {
         pieces: BoxStream<'static, Result<pb::SnapshotPiece, Status>>,
     ) -> Result<pb::SnapshotAnswer, Status> {
         let store = self.authorize(&caller)?;
-        let received = pieces::receive(pieces, store.snapshot_dir()).await?;
+        let values = store.published.values.clone();
+        let received = pieces::receive(pieces, store.snapshot_dir(), values).await?;
         tracing::info!(
             from = format_args!("{:x}", caller.from),
             last = ?received.meta.last_log_id,

@@ -111,6 +111,7 @@ pub(super) struct Received {
 pub(super) async fn receive(
     mut pieces: impl Stream<Item = Result<pb::SnapshotPiece, Status>> + Unpin,
     dir: Option<PathBuf>,
+    values: Values,
 ) -> Result<Received, Status> {
     let Some(Piece::Head(head)) = next(&mut pieces).await? else {
         return Err(Status::invalid_argument("a snapshot begins with its head"));
@@ -142,7 +143,7 @@ pub(super) async fn receive(
             head.size
         )));
     }
-    let loaded = target.finish(Values::default()).await.map_err(broken)?;
+    let loaded = target.finish(values).await.map_err(broken)?;
     // The head has the log position, and no checksum.
     if loaded.meta.raft_meta().last_log_id != meta.last_log_id {
         return Err(Status::data_loss("the snapshot is another than its head says"));
@@ -220,7 +221,7 @@ mod tests {
 
     async fn received(pieces: Vec<pb::SnapshotPiece>) -> Result<(), Status> {
         let pieces = futures::stream::iter(pieces.into_iter().map(Ok));
-        receive(pieces, None).await.map(drop)
+        receive(pieces, None, Values::default()).await.map(drop)
     }
 
     fn meta() -> SnapshotMeta {

@@ -47,10 +47,12 @@ pub enum Bug {
     ApplyByChance,
     /// An entry leaves memory before the write-ahead log has it.
     EvictedBeforeWritten,
+    /// Values that are stored with one write get each other's places in the file.
+    ValuesExchanged,
 }
 
 impl Bug {
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::AcknowledgeBeforeSync,
         Self::LeaderRestored,
         Self::CacheBelieved,
@@ -72,6 +74,7 @@ impl Bug {
         Self::CompactionTooEager,
         Self::ApplyByChance,
         Self::EvictedBeforeWritten,
+        Self::ValuesExchanged,
     ];
 }
 

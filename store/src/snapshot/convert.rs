@@ -21,8 +21,9 @@ pub enum ConvertError {
     Io { path: PathBuf, source: io::Error },
 }
 
-/// Reads `from`, of either format, and writes `to` in `format`, whole or not at all. The state in
-/// between is held in memory: the two formats order it differently, one by key and one by revision.
+/// Reads `from`, of either format, and writes `to` in `format`, whole or not at all. The two formats
+/// order the state differently, one by key and one by revision: in between, the keys are held in memory
+/// and the values in a temporary file beside `to`.
 pub fn convert(
     from: impl AsRef<Path>,
     to: impl AsRef<Path>,
@@ -31,8 +32,8 @@ pub fn convert(
     on_progress: OnProgress<'_>,
 ) -> Result<(), ConvertError> {
     let to = to.as_ref();
-    let Loaded { mut meta, state } =
-        load_any(from.as_ref(), check_hash, &Values::default(), on_progress)?;
+    let values = Values::temporary(base::file::parent(to));
+    let Loaded { mut meta, state } = load_any(from.as_ref(), check_hash, &values, on_progress)?;
     if meta.version.is_empty() {
         meta.version = crate::ETCD_VERSION.to_owned();
     }

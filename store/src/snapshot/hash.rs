@@ -32,7 +32,7 @@ pub enum FileHashError {
 pub fn hash_kv(path: impl AsRef<Path>, revision: i64) -> Result<FileHash, FileHashError> {
     let path = path.as_ref();
     let Some(file) = DatabaseFile::open(path)? else {
-        let state = load(path, &Values::default())?.state;
+        let state = load(path, &Values::temporary(base::file::parent(path)))?.state;
         state.check_revision(revision)?;
         let revision = if revision > 0 { revision } else { state.revision };
         let (hash, compact_revision) = (state.hash(revision), state.compacted);

@@ -124,8 +124,10 @@ pub fn restore(
             return Err(RestoreError::WalExists { dir: dir.clone() });
         }
     }
-    let mut loaded =
-        load_any(path.as_ref(), !options.skip_hash_check, &Values::default(), on_progress)?;
+    // The file has no name, so the directory stays empty.
+    let existing = data_dir.ancestors().find(|dir| dir.is_dir());
+    let values = Values::temporary(existing.unwrap_or(Path::new(".")));
+    let mut loaded = load_any(path.as_ref(), !options.skip_hash_check, &values, on_progress)?;
     bump(&mut loaded.state, options.bump_revision)?;
     forget_alarms(&mut loaded.state);
     // The new cluster's log begins as one that was just created: with this membership.

@@ -157,6 +157,9 @@ impl ValueFile {
             piece.extend_from_slice(value);
         }
         self.file.write_all_at(&piece, start)?;
+        if failpoint!(ValuesExchanged) {
+            extents.reverse();
+        }
         for (value, extent) in values.iter_mut().zip(extents) {
             **value = Bytes::from_owner(extent);
         }
