@@ -15,8 +15,6 @@ use nix::unistd::{Pid, setsid};
 use crate::files::{self, cannot};
 use crate::{choice, data_dir, wait};
 
-/// Time for a server to load a large store, or to get it from the others.
-pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(180);
 /// Time for a cluster to stop, the grace periods of its pods included.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
 /// The end of a log that an error quotes.
@@ -81,7 +79,7 @@ pub(crate) fn start(
 ) -> anyhow::Result<()> {
     let earlier = fs::metadata(log).map_or(0, |log| log.len());
     let mut child = spawn(command, log)?;
-    let outcome = wait::until("its start", START_TIMEOUT, &mut || match child.try_wait()? {
+    let outcome = wait::for_start("its start", child.id(), &mut || match child.try_wait()? {
         Some(status) => bail!("it ended with {status}"),
         None => Ok(is_ready()),
     });

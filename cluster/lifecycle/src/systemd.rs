@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 
 use crate::command_line::CommandLine;
 use crate::{process, wait};
@@ -46,7 +46,9 @@ pub fn installed_for(data_dir: &Path) -> Option<String> {
 pub(crate) fn restart(unit: &str, is_ready: &dyn Fn() -> bool) -> anyhow::Result<()> {
     systemctl(&["restart", "--", unit])?;
     let hint = format!("see `journalctl -u {unit}`");
-    wait::until(&format!("the start of {unit}; {hint}"), process::START_TIMEOUT, &mut || {
+    let pid: u32 =
+        main_pid(unit)?.parse().with_context(|| format!("{unit} has no process; {hint}"))?;
+    wait::for_start(&format!("the start of {unit}; {hint}"), pid, &mut || {
         ensure!(main_pid(unit)? != "0", "{unit} has ended; {hint}");
         Ok(is_ready())
     })

@@ -47,20 +47,20 @@ impl From<kube::Error> for Failure {
     }
 }
 
-/// `timeout` is for objects that wait for others.
+/// `timeout` is for objects that wait for others, and begins anew whenever one is applied.
 pub async fn apply(
     connector: &Connector,
     all: &[Manifest],
     timeout: Duration,
 ) -> anyhow::Result<()> {
     let client = &connector(Identity::new(USER, &["system:masters", "system:authenticated"]));
-    let started = Instant::now();
-    let (mut pending, mut noticed) = (Vec::from_iter(all), started);
+    let mut progressed = Instant::now();
+    let (mut pending, mut noticed) = (Vec::from_iter(all), progressed);
     loop {
         let mut waiting = Vec::new();
         for manifest in pending {
             match apply_one(client, &manifest.object, all).await {
-                Ok(()) => {}
+                Ok(()) => progressed = Instant::now(),
                 Err(Failure::Passing(reason)) => waiting.push((manifest, reason)),
                 Err(Failure::Final(reason)) => bail!("cannot apply {manifest}: {reason}"),
             }
@@ -69,7 +69,7 @@ pub async fn apply(
             tracing::info!("applied {} objects", all.len());
             return Ok(());
         };
-        if started.elapsed() > timeout {
+        if progressed.elapsed() > timeout {
             bail!("cannot apply {first} within {timeout:?}: {reason}");
         }
         if noticed.elapsed() > NOTICE_INTERVAL {
@@ -77,7 +77,7 @@ pub async fn apply(
             noticed = Instant::now();
         }
         pending = waiting.into_iter().map(|(manifest, _)| manifest).collect();
-        tokio::time::sleep((started.elapsed() / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
+        tokio::time::sleep((progressed.elapsed() / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
     }
 }
 

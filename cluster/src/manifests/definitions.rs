@@ -13,7 +13,7 @@ use super::apply::discover;
 
 const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const CHECK_INTERVAL: Duration = Duration::from_millis(2);
-/// The API server needs milliseconds.
+/// Time without work. The API server needs milliseconds, unless it has many objects to load.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns when the definition is Established, and discovery has the versions that it serves.
@@ -24,8 +24,8 @@ pub async fn until_served(client: &Client, name: &str) -> anyhow::Result<()> {
         }
         anyhow::Ok(())
     };
-    let waited = tokio::time::timeout(TIMEOUT, served).await;
-    waited.with_context(|| format!("{name} was not served within {TIMEOUT:?}"))?
+    let waited = base::stall::unless_stalled(TIMEOUT, served).await;
+    waited.with_context(|| format!("{name} was not served"))?
 }
 
 async fn is_served(client: &Client, name: &str) -> anyhow::Result<bool> {

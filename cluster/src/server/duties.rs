@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use base::stall::StallLimit;
 use controller_manager::LocalVolumes;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -16,7 +17,7 @@ use crate::up::control_plane::ControlPlane;
 use crate::up::leading::Work;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Time for the kubelet to register its Node, and the pause between looks.
+/// Time without work in which the kubelet has to register its Node, and the pause between looks.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 const REGISTRATION_PAUSE: Duration = Duration::from_millis(10);
 
@@ -100,11 +101,12 @@ pub async fn label_node(
     let metadata =
         serde_json::json!({"labels": labels, "annotations": {certs::node::HOST_KEY: null}});
     let patch = kube::api::Patch::Merge(serde_json::json!({"metadata": metadata}));
-    let (nodes, begun) = (kube::api::Request::new("/api/v1/nodes"), std::time::Instant::now());
+    let nodes = kube::api::Request::new("/api/v1/nodes");
+    let mut limit = StallLimit::new(std::process::id(), REGISTRATION_TIMEOUT);
     loop {
         match admin.request_text(nodes.patch(name, &Default::default(), &patch)?).await {
             Err(kube::Error::Api(status))
-                if !matches!(status.code, 422 | 507) && begun.elapsed() < REGISTRATION_TIMEOUT =>
+                if !matches!(status.code, 422 | 507) && limit.check().is_ok() =>
             {
                 tokio::time::sleep(REGISTRATION_PAUSE).await;
             }

@@ -1,8 +1,9 @@
 //! Readiness of the cluster: the default namespace accepts pods and all nodes are Ready.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
+use base::stall::{Stalled, unless_stalled};
 use client::light::{Node, ServiceAccount};
 use kube::Api;
 use tokio_util::sync::CancellationToken;
@@ -11,9 +12,10 @@ use super::Options;
 use super::control_plane::ControlPlane;
 use super::nodes::Nodes;
 
-/// Polling interval. A check reads the cache in this process and takes microseconds.
-const CHECK_INTERVAL: Duration = Duration::from_millis(2);
-/// For each node after the one before it, so that the whole start may take as long as it makes progress.
+/// Pauses between checks. They grow, so that the checks of a long wait do not count as work.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+/// Time without work, for each node after the one before it: a start may take as long as it makes progress.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until the default namespace accepts pods and every node is Ready, or until the store is read-only
@@ -32,26 +34,30 @@ pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> a
     for name in nodes.names() {
         let is_ready =
             || async { api_nodes.get(name).await.is_ok_and(|node| node_is_ready(&node)) };
-        until(cluster, is_ready).await.with_context(|| {
-            format!("node {name} was not ready after {TIMEOUT:?}; see the log for the cause")
-        })?;
+        until(cluster, is_ready)
+            .await
+            .with_context(|| format!("node {name} was not ready; see the log for the cause"))?;
     }
-    until(cluster, has_account).await.with_context(|| {
-        format!("the cluster was not ready after {TIMEOUT:?}; see the log for the cause")
-    })
+    until(cluster, has_account)
+        .await
+        .context("the cluster was not ready; see the log for the cause")
 }
 
-/// `None` if it has not held within [`TIMEOUT`].
 async fn until<F: Future<Output = bool>>(
     cluster: &ControlPlane,
     holds: impl Fn() -> F,
-) -> Option<()> {
+) -> Result<(), Stalled> {
     let wait = async {
+        let begun = Instant::now();
         while !cluster.store.is_read_only() && !holds().await {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            pause(begun).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, wait).await.ok()
+    unless_stalled(TIMEOUT, wait).await
+}
+
+async fn pause(begun: Instant) {
+    tokio::time::sleep((begun.elapsed() / 100).clamp(FIRST_PAUSE, LONGEST_PAUSE)).await;
 }
 
 /// Waits for a node that starts later. `settled` is from its launch.
@@ -63,14 +69,14 @@ pub async fn wait_for_node(
     let api: Api<Node> = Api::all(admin);
     let ready = async {
         settled.cancelled().await;
+        let begun = Instant::now();
         while !api.get(name).await.is_ok_and(|node| node_is_ready(&node)) {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            pause(begun).await;
         }
     };
-    if tokio::time::timeout(TIMEOUT, ready).await.is_err() {
-        bail!("node {name} runs, but was not ready after {TIMEOUT:?}; see the log for the cause");
-    }
-    Ok(())
+    let waited = unless_stalled(TIMEOUT, ready).await;
+    waited
+        .with_context(|| format!("node {name} runs, but was not ready; see the log for the cause"))
 }
 
 fn node_is_ready(node: &Node) -> bool {

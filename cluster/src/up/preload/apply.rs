@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::manifests::{self, Manifest};
 use crate::up::control_plane::ControlPlane;
 
-/// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for all of the start.
+/// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for an idle start.
 const TIMEOUT: Duration = Duration::from_secs(150);
 
 /// Returns a note if the objects have to wait for the next start.
