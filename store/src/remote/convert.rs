@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use store_proto::etcdserverpb as pb;
 use store_proto::mvccpb;
 
@@ -114,10 +115,11 @@ pub(super) fn header(header: Option<pb::ResponseHeader>) -> Result<Header, Error
     })
 }
 
+/// Key and value are copied: as slices, one that a cache keeps would keep its whole response in memory.
 fn key_value(kv: mvccpb::KeyValue) -> KeyValue {
     KeyValue {
-        key: kv.key,
-        value: kv.value,
+        key: Bytes::copy_from_slice(&kv.key),
+        value: Bytes::copy_from_slice(&kv.value),
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,
