@@ -1,5 +1,7 @@
 //! Handlers of GET and LIST.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use bytes::Bytes;
 use http::Response;
@@ -90,7 +92,7 @@ pub(super) fn table_options(call: &Call) -> Result<table::Options, Status> {
     table::Options::parse(call.query.get("includeObject"), sources)
 }
 
-pub async fn list(call: &Call, kind: &Kind) -> Reply {
+pub async fn list(call: &Call, kind: &Arc<Kind>) -> Reply {
     let output = call.accept().output(true)?;
     let filter = Filter::parse(kind, &call.path.namespace, &call.query)?;
     let options = ListOptions::parse(&call.query, filter.single().is_some())?;
@@ -98,27 +100,25 @@ pub async fn list(call: &Call, kind: &Kind) -> Reply {
     page_response(call, kind, page, output).await
 }
 
+/// Objects of another version than the stored one are converted one at a time, while they are sent.
 pub async fn page_response(
     call: &Call,
-    kind: &Kind,
-    mut page: Page,
+    kind: &Arc<Kind>,
+    page: Page,
     (form, media_type): (Form, MediaType),
 ) -> Reply {
-    if !kind.is_stored() {
-        page.entries = page.entries.iter().map(|entry| kind.entry(entry)).collect();
-    }
     let body = match form {
         Form::Objects if media_type == MediaType::Protobuf => {
-            return protobuf_list(&kind.row, page, ItemForm::Object).await;
+            return protobuf_list(kind, page, ItemForm::Object).await;
         }
         Form::Metadata { version } if media_type == MediaType::Protobuf => {
-            return protobuf_list(&kind.row, page, ItemForm::Metadata { version }).await;
+            return protobuf_list(kind, page, ItemForm::Metadata { version }).await;
         }
-        Form::Objects if kind.row.custom.is_some() => list_body(&kind.row, page, ItemForm::Whole),
-        Form::Objects => list_body(&kind.row, page, ItemForm::Object),
-        Form::Metadata { version } => list_body(&kind.row, page, ItemForm::Metadata { version }),
+        Form::Objects if kind.row.custom.is_some() => list_body(kind, page, ItemForm::Whole),
+        Form::Objects => list_body(kind, page, ItemForm::Object),
+        Form::Metadata { version } => list_body(kind, page, ItemForm::Metadata { version }),
         Form::Table { version } => table::list_body(
-            &kind.row,
+            kind,
             &list_metadata(&page),
             page.entries,
             version,

@@ -1,10 +1,13 @@
 //! Body of a LIST, copied from the shared bytes while it is sent.
 
+use std::sync::Arc;
+
 use axum::body::Body;
 use resources::resource::Resource;
 
 use super::read::Page;
 use crate::cache::encoding::{item_into, metadata_into, object_into};
+use crate::registry::Kind;
 use crate::response::array_body;
 
 /// Encoding of one item.
@@ -44,8 +47,8 @@ pub fn list_metadata(page: &Page) -> String {
 }
 
 /// The list as a body.
-pub fn list_body(row: &Resource, page: Page, form: ItemForm) -> Body {
-    let (version, kind) = form.list_kind(row);
+pub fn list_body(served: &Arc<Kind>, page: Page, form: ItemForm) -> Body {
+    let (served, (version, kind)) = (served.clone(), form.list_kind(&served.row));
     let mut metadata = list_metadata(&page);
     if form == ItemForm::Whole && page.next.is_none() {
         // Untyped clients read this field of custom lists without asking whether it is there.
@@ -54,9 +57,14 @@ pub fn list_body(row: &Resource, page: Page, form: ItemForm) -> Body {
     let head = format!(
         "{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{metadata},\"items\":["
     );
-    array_body(head.into_bytes(), page.entries, b"]}\n", move |out, entry| match form {
-        ItemForm::Object => item_into(out, entry),
-        ItemForm::Whole => object_into(out, &entry.spliced()),
-        ItemForm::Metadata { version } => metadata_into(out, entry, version, entry.mod_revision),
+    array_body(head.into_bytes(), page.entries, b"]}\n", move |out, entry| {
+        let entry = &*served.entry(entry);
+        match form {
+            ItemForm::Object => item_into(out, entry),
+            ItemForm::Whole => object_into(out, &entry.spliced()),
+            ItemForm::Metadata { version } => {
+                metadata_into(out, entry, version, entry.mod_revision)
+            }
+        }
     })
 }

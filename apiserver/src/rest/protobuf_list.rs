@@ -11,13 +11,13 @@ use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, Response};
 use objects::protobuf::{EncodeError, List};
-use resources::resource::Resource;
 
 use super::list_response::{ItemForm, list_metadata};
 use super::read::Page;
 use crate::cache::Entry;
 use crate::cache::encoding::{metadata_into, object_into};
 use crate::negotiation::{MediaType, not_encodable};
+use crate::registry::Kind;
 use crate::response::Reply;
 
 /// Size at which a chunk is sent.
@@ -26,10 +26,11 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Maximum size of encoded items that wait for the length of the rest.
 const MAX_HELD_BYTES: usize = 8 << 20;
 
-pub async fn protobuf_list(row: &Resource, page: Page, form: ItemForm) -> Reply {
-    let (api_version, kind) = form.list_kind(row);
-    let list = List::new(&api_version, &kind, &list_metadata(&page)).map_err(not_encodable)?;
-    let mut items = Items { list, form, entries: page.entries, next: 0, json: Vec::new() };
+pub async fn protobuf_list(kind: &Arc<Kind>, page: Page, form: ItemForm) -> Reply {
+    let (api_version, name) = form.list_kind(&kind.row);
+    let list = List::new(&api_version, &name, &list_metadata(&page)).map_err(not_encodable)?;
+    let mut items =
+        Items { kind: kind.clone(), list, form, entries: page.entries, next: 0, json: Vec::new() };
     let mut held = Vec::new();
     let (mut length, mut sent_later) = (0, items.entries.len());
     while let Some(chunk) = items.chunk().map_err(not_encodable)? {
@@ -55,6 +56,7 @@ pub async fn protobuf_list(row: &Resource, page: Page, form: ItemForm) -> Reply 
 }
 
 struct Items {
+    kind: Arc<Kind>,
     list: List,
     form: ItemForm,
     entries: Vec<Arc<Entry>>,
@@ -68,6 +70,7 @@ impl Items {
     fn chunk(&mut self) -> Result<Option<Bytes>, EncodeError> {
         let mut out = Vec::new();
         while let Some(entry) = self.entries.get(self.next) {
+            let entry = &*self.kind.entry(entry);
             self.json.clear();
             match self.form {
                 ItemForm::Object | ItemForm::Whole => object_into(&mut self.json, &entry.spliced()),
@@ -92,8 +95,9 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::cache::ResourceCache;
 
-    fn page(count: usize, bytes: usize) -> (Arc<Resource>, Page) {
+    fn page(count: usize, bytes: usize) -> (Arc<Kind>, Page) {
         let row = resources::resource::builtin().into_iter().find(|row| row.plural == "configmaps");
         let row = row.expect("in the table");
         let entry = |index: usize| {
@@ -106,12 +110,13 @@ mod tests {
             Arc::new(entry.expect("readable"))
         };
         let entries = (0..count).map(entry).collect();
-        (row.clone(), Page { entries, revision: 99, next: None, remaining: None })
+        let kind = Kind::new(row.clone(), Arc::new(ResourceCache::new(row.clone())));
+        (Arc::new(kind), Page { entries, revision: 99, next: None, remaining: None })
     }
 
     async fn sent(count: usize, bytes: usize, form: ItemForm) -> Value {
-        let (row, page) = page(count, bytes);
-        let response = protobuf_list(&row, page, form).await.expect("a list");
+        let (kind, page) = page(count, bytes);
+        let response = protobuf_list(&kind, page, form).await.expect("a list");
         let length = response.headers()[CONTENT_LENGTH].to_str().expect("a number").to_owned();
         let body = response.into_body().collect().await.expect("no error").to_bytes();
         assert_eq!(body.len().to_string(), length);

@@ -11,6 +11,7 @@ use serde_json::Value;
 
 use crate::cache::Entry;
 use crate::clock::SharedSources;
+use crate::registry::Kind;
 use crate::response::array_body;
 use crate::table::{IncludeObject, Renderer};
 
@@ -45,16 +46,16 @@ pub fn value(row: &Resource, object: &Value, version: &str, options: &Options) -
 
 /// The table of a list, encoded while it is sent.
 pub fn list_body(
-    row: &Arc<Resource>,
+    kind: &Arc<Kind>,
     metadata: &str,
     entries: Vec<Arc<Entry>>,
     version: &'static str,
     options: Options,
 ) -> Body {
     let mut out = Vec::new();
-    options.renderer(row, version).begin_into(&mut out, metadata);
-    let row = row.clone();
+    options.renderer(&kind.row, version).begin_into(&mut out, metadata);
+    let kind = kind.clone();
     array_body(out, entries, b"]}", move |out, entry| {
-        options.renderer(&row, version).entry_into(out, entry)
+        options.renderer(&kind.row, version).entry_into(out, &kind.entry(entry))
     })
 }

@@ -42,7 +42,7 @@ async fn get(call: &Call, kind: &Kind) -> Reply {
     object_response(call, kind, 200, (&value, revision), form).await
 }
 
-async fn list(call: &Call, kind: &Kind) -> Reply {
+async fn list(call: &Call, kind: &Arc<Kind>) -> Reply {
     let output = call.accept().output(true)?;
     let mut entries = Vec::new();
     for name in NAMES {
