@@ -95,7 +95,7 @@ impl Kind {
             Self::SlowDisk => "fsync takes long",
             Self::PowerLoss => "one member loses what no fsync covered",
             Self::PowerLossAll => "all members do, at once",
-            Self::DamagedValues => "a killed member's file of values is lost, cut or changed",
+            Self::DamagedValues => "a member's file of values is torn, lost, cut or changed",
             Self::Replace => "a member is lost for good and another takes its place",
             Self::Certificates => "all certificates and their authority are replaced",
             Self::RollingRestart => "SIGTERM and a new start, one member after another",

@@ -17,7 +17,10 @@ pub async fn all(env: &mut Environment) -> Result<String, ClusterError> {
     lose_power(env, slots).await
 }
 
-async fn lose_power(env: &mut Environment, slots: Vec<usize>) -> Result<String, ClusterError> {
+pub(super) async fn lose_power(
+    env: &mut Environment,
+    slots: Vec<usize>,
+) -> Result<String, ClusterError> {
     // All are killed before the first disk is changed.
     for slot in &slots {
         env.cluster.members[*slot].kill()?;
