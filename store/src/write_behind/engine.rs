@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::frames;
+use super::no_sync::without_sync;
 
 /// One change of the map.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +71,10 @@ impl SledEngine {
     /// May panic on a damaged directory: call it where that is caught.
     pub fn open(dir: &Path) -> io::Result<Self> {
         frames::check(dir)?;
+        without_sync(|| Self::open_checked(dir))
+    }
+
+    fn open_checked(dir: &Path) -> io::Result<Self> {
         let config = sled::Config::new()
             .path(dir)
             .cache_capacity_bytes(CACHE_BYTES)

@@ -20,6 +20,7 @@ mod engine;
 mod frames;
 mod layout;
 mod mailbox;
+mod no_sync;
 mod plan;
 mod start;
 mod thread;
