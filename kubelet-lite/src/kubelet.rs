@@ -13,6 +13,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use base::spare::Spare;
 use client::EventRecorder;
 use futures::{FutureExt, StreamExt};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -385,6 +386,7 @@ impl Pods {
             Err(Err(_)) => return, // The process is ending.
         };
         self.registry.lock().remove(&uid);
+        self.registry.lock().release_spare();
         self.sync_static();
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use base::clock::Clock;
+use base::spare::Spare;
 use bytes::Bytes;
 use tokio::sync::{Notify, mpsc};
 
@@ -225,6 +226,7 @@ impl Runtime for Hollow {
         let mut pods = self.pods();
         if let Some((uid, _)) = pods.sandbox(id) {
             pods.by_uid.remove(uid);
+            pods.by_uid.release_spare();
         }
         Ok(())
     }
