@@ -56,7 +56,9 @@ class Store(Server):
     length = VALUE_BYTES // 3 * 4
 
     def __init__(self, lab: Lab, *command: Word) -> None:
-        self._host, self._command = Host(lab, "store", 1, local=True), [*command, f"--data-dir={lab.work}/data"]
+        # By default etcd's gateway asks the DNS for localhost, and in the lab waits for its time-out.
+        urls = [f"--{flag}-client-urls=http://127.0.0.1:2379" for flag in ("listen", "advertise")]
+        self._host, self._command = Host(lab, "store", 1, local=True), [*command, *urls, f"--data-dir={lab.work}/data"]
         self._client = Client("127.0.0.1", None, port=2379)
         self._process: Process
 

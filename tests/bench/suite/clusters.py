@@ -89,6 +89,8 @@ class Stock(Cluster):
         lab.callback(_remove_empty, {*_container_groups()})
         self._flags = {**parts.FLAGS, "kubelet": parts.prepare_runtime(self.host, setup.coracle, STOCK_PARTS)}
         self._flags["kube-controller-manager"] += f" {parts.STOCK_CONTROLLER_MANAGER}"
+        # As in kind: by default it takes no pods where the disk is 85 % full.
+        self._flags["kubelet"] += " --eviction-hard=nodefs.available<0% --image-gc-high-threshold=100"
         self.api, self._granted = Api("super-admin.conf"), False
 
     def start(self, prefix: Sequence[str] = ()) -> None:

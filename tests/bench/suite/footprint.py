@@ -19,6 +19,8 @@ from .setup import Setup, Unavailable, ensure, private_copy
 STARTS = 3
 # Seconds. Work that a start or a burst has left behind ends within the first, and the kernel writes dirty pages.
 SETTLE, IDLE_WINDOW = 15, 60
+# Seconds after which the short-lived processes of a start, such as runc and iptables, have ended.
+HELPERS_END = 5
 SECRETS, PODS, UPDATES, HOLLOW_PODS = 10_000, 10, 113, 5_000
 # History goes with the second compaction after a write, and they are five minutes apart.
 LONG_AFTER = 11 * 60
@@ -115,11 +117,11 @@ def pod_overhead(setup: Setup) -> Outcome:
             cluster, pods = make(lab, lab.work), setup.count(PODS, 2)
             cluster.start()
             cluster.await_node()
-            setup.wait(SETTLE)
+            setup.wait(HELPERS_END)
             node = usage.lab_processes()
             deploy(cluster.api, web_pod(), pods)
             until("the pods", lambda: ready_replicas(cluster.api) == pods)
-            setup.wait(SETTLE)
+            setup.wait(HELPERS_END)
             added = [pid for pid in usage.lab_processes() - node if not usage.runs(pid, "httpd")]
             return {
                 ("processes of a pod beside its container", ""): len(added) / pods,

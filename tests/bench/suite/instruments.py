@@ -1,6 +1,7 @@
 """Rows that run a program which also works alone, such as a command of `bench`, and read the figures that it prints."""
 
 import json
+import math
 import re
 import statistics
 from collections.abc import Iterator
@@ -13,7 +14,7 @@ from lab import Failure, Lab, run
 from lab.commands import Word
 
 from .results import Figure, Outcome, Side
-from .setup import ROOT, Setup, Unavailable
+from .setup import ROOT, Setup
 
 # Seconds for one program, of which the envelope takes longest.
 TIMEOUT = 2 * 3600
@@ -127,9 +128,9 @@ def store(setup: Setup, flags: str) -> Outcome:
         for row in results[name]["rows"]:
             row["cpu_per_1000"] *= 1000
             figures |= {(row["row"], unit): row[field] for field, unit in rates.items()}
-        return figures | {
-            costs[field]: value for field, value in (results[name]["figures"] or {}).items() if field in costs
-        }
+        if totals := results[name]["figures"]:
+            figures |= {key: totals[field] for field, key in costs.items()}
+        return figures
 
     return Outcome.of(side("coracle"), side("etcd"), "etcd")
 
@@ -176,7 +177,9 @@ def nftables(setup: Setup) -> Outcome:
 
 def egress(setup: Setup) -> Outcome:
     setup.need("iperf3", "kubectl", "jq")
-    output = run("env", f"DURATION={setup.count(5)}", ROOT / "tests/bench/egress", setup.coracle, timeout=TIMEOUT)
+    # Its user has no way into the row's directory.
+    settings = ["--unset=TMPDIR", f"DURATION={setup.count(5)}"]
+    output = run("env", *settings, ROOT / "tests/bench/egress", setup.coracle, timeout=TIMEOUT)
     ways = ["one stream out", "one stream in", "16 streams out", "16 streams in"]
     rates = {line[0]: line[1:] for line in matches(r"^(coracle|slirp \d+)" + r" +(\d+\.\d+)" * len(ways), output)}
 
@@ -197,5 +200,39 @@ def pod_network(setup: Setup) -> Outcome:
     )
 
 
+def _phases(setup: Setup, nodes: int, pods: int) -> Side:
+    sizes = f"--nodes={setup.count(nodes, 3)} --pods={setup.count(pods)} --churn={math.ceil(setup.seconds(60))}"
+    with isolated():
+        run(*bench(setup, f"envelope {sizes} --restart --json=figures"), timeout=TIMEOUT)
+        phases = json.loads(Path("figures").read_text())
+    costs = {
+        "seconds": ("time", "s"),
+        "cpu_seconds": ("processor time", "s"),
+        "rss_mib": ("RSS at the end", "MiB"),
+        "own_mib": ("own memory at the end", "MiB"),
+        "peak_mib": ("peak of RSS", "MiB"),
+    }
+    figures: Side = {}
+    for phase in ["start", "load", "churn", "restart"]:
+        figures |= {(f"{phase}: {name}", unit): phases[phase][field] for field, (name, unit) in costs.items()}
+    return figures | {
+        (f"p99 of {kind} in the churn", "ms"): phases["churn"][kind]["p99_ms"] for kind in ["writes", "lists"]
+    }
+
+
+def many_pods(setup: Setup) -> Outcome:
+    return Outcome.of(_phases(setup, 100, 10_000))
+
+
 def envelope(setup: Setup) -> Outcome:
-    raise Unavailable("not yet")
+    """A column for each size, so that the growth can be read from a line."""
+    outcome = Outcome()
+    for nodes, pods in [(500, 15_000), (5000, 150_000)]:
+        size = f"{setup.count(pods):,} pods on {setup.count(nodes, 3):,} nodes"
+        try:
+            figures = _phases(setup, nodes, pods)
+        except Failure as failure:
+            outcome.failures.append(f"{size}: {failure}")
+        else:
+            outcome.figures += [Figure(", ".join(key), size, value) for key, value in figures.items()]
+    return outcome

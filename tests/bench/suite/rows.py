@@ -22,6 +22,7 @@ ROWS: dict[str, Callable[[Setup], Outcome]] = {
     "large-updates": footprint.large_updates,
     "start": instruments.start,
     "hollow-pods": instruments.hollow_pods,
+    "many-pods": instruments.many_pods,
     "capped-store": capped.store,
     "capped-up": capped.up,
     "server-loss": instruments.server_loss,

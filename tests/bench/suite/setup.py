@@ -10,6 +10,8 @@ from pathlib import Path
 from lab import Failure
 
 ROOT = Path(__file__).resolve().parents[3]
+TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+RESULTS = TARGET / "bench/results.json"
 
 
 class Unavailable(Exception):
@@ -21,6 +23,8 @@ class Setup:
     coracle: Path
     # Searched in this order for all other programs, and then PATH.
     folders: list[Path]
+    # On the disk that is measured.
+    directory: Path
     scale: float
     time_scale: float
     minutes: float

@@ -31,6 +31,8 @@ WRITE_INTERVAL, POD_INTERVAL, SAMPLE_INTERVAL, KILL_INTERVAL, DOWN_TIME = 0.1, 1
 MIN_SAMPLES, MIN_KILLS = 40, 4
 REQUEST_TIMEOUT = 5
 GROWTH_ALLOWED = 0.1
+# History grows until its second compaction, after ten minutes, which has to lie in the first half.
+MIN_MINUTES_JUDGED = 20
 CHART_POINTS = 120
 
 
@@ -196,20 +198,23 @@ class Soak:
             self.ledger.check_all(api)
 
     def outcome(self) -> Outcome:
+        minutes = round((time.monotonic() - self._began) / 60)
         out_of_memory = sum(server.cap.kills() for server in self.servers)
+        most = max((value for server in self.servers for value in server.samples[MEMORY]), default=0)
         figures: Side = {
-            ("length", "min"): round((time.monotonic() - self._began) / 60),
+            ("length", "min"): minutes,
             ("servers killed", ""): self.kills,
             ("pods replaced", ""): self.replaced,
             ("writes acknowledged", ""): self.ledger.writes,
             ("writes without an acknowledgement", ""): self.ledger.errors,
             ("acknowledged writes lost", ""): len(self.ledger.lost),
             ("processes killed for memory", ""): out_of_memory,
+            ("own memory under one cap, at most", "MiB"): most,
         }
         failures = self.ledger.lost[:10] + [f"{out_of_memory} processes were killed for memory"] * bool(out_of_memory)
         if self.ledger.errors > self.ledger.writes:
             failures.append("most writes were not acknowledged")
-        series = {}
+        series, is_judged = {}, minutes >= MIN_MINUTES_JUDGED
         for gauge, server in itertools.product((MEMORY, DESCRIPTORS, DISK), self.servers):
             if len(samples := server.samples[gauge]) < 4:
                 continue
@@ -217,17 +222,19 @@ class Soak:
             figures[f"{gauge.name} of {server.name}, third and last quarter", gauge.unit] = (
                 f"{earlier:.0f}; {later:.0f}"
             )
-            if not gauge.is_flat(samples):
+            if is_judged and not gauge.is_flat(samples):
                 failures.append(f"{gauge.name} of {server.name} is not flat: from {earlier:.1f} to {later:.1f}")
             points = [[round(minute, 2), round(value, 1)] for minute, value in zip(self.minutes, samples, strict=True)]
-            series[f"{gauge.name}/{server.name}"] = points[:: -(-len(points) // CHART_POINTS)]
+            series[f"{gauge.name}, {gauge.unit or 'number'}/{server.name}"] = points[:: -(-len(points) // CHART_POINTS)]
         outcome = Outcome.of(figures)
         outcome.failures, outcome.series = failures, series
+        if not is_judged:
+            outcome.missing.append(f"whether the levels are flat, which takes {MIN_MINUTES_JUDGED} minutes")
         return outcome
 
 
 def small_servers(setup: Setup) -> Outcome:
-    with Lab() as lab:
+    with Lab(setup.directory / "small-servers-logs") as lab:
         soak, failures = Soak(lab, setup), []
         try:
             soak.run(setup.minutes * 60)

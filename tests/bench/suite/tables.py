@@ -46,5 +46,6 @@ def markdown(outcome: Outcome) -> str:
     single = [figure for figure in outcome.figures if counts[figure.name] == 1]
     blocks = [form(figures, outcome.peer) for form, figures in [(_wide, several), (_long, single)] if figures]
     blocks += [f"Not measured: {reason}." for reason in outcome.missing]
-    blocks += [f"**Failed:**\n\n```text\n{failure.strip()}\n```" for failure in outcome.failures]
+    if outcome.failures:
+        blocks.append("\n".join(["**Failed:**\n\n```text", *map(str.strip, outcome.failures), "```"]))
     return "\n\n".join(blocks)

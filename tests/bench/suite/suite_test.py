@@ -1,0 +1,129 @@
+"""Tests of the page against its results file, and of the benchmark's own judgements and parsers."""
+
+import json
+import tempfile
+import unittest
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+from xml.etree import ElementTree
+
+from lab import Failure
+from lab.api import Client
+
+from . import instruments, page, soak
+from .results import Figure, Outcome, Results
+from .rows import ROWS
+from .setup import ROOT
+from .tables import markdown, number
+
+
+class Page(unittest.TestCase):
+    def test_the_page_shows_each_row_and_chart_once(self) -> None:
+        self.assertCountEqual(page.names_in((ROOT / page.PAGE).read_text()), [*ROWS, *page.CHARTS, "machine"])
+
+    def test_pages_and_charts_are_those_of_the_committed_results(self) -> None:
+        committed = ROOT / page.RESULTS
+        files = page.render(Results.load(committed), ROOT) if committed.exists() else {}
+        advice = f"run tests/bench/publish {page.RESULTS}"
+        for path, text in files.items():
+            self.assertEqual((ROOT / path).read_text(), text, f"{path}: {advice}")
+        pictures = {path.relative_to(ROOT) for path in (ROOT / page.PICTURES).glob("benchmark-*")}
+        self.assertEqual(pictures - files.keys(), set(), "these charts have no results: remove them")
+
+    def test_blocks_are_replaced_and_prose_stays(self) -> None:
+        rows = {
+            "idle": Outcome([Figure("empty: memory", "MiB", 50.0, 400.0)], "stock"),
+            "dns": Outcome(missing=["there is no dig"]),
+            "small-servers": Outcome(series={"disk, MB/s1": [[0.5, 0], [60, 70]]}),
+        }
+        results = Results("today", {"kernel": "Linux <7>"}, {}, {}, [], rows)
+        block = "before\n<!-- results: {} -->\nstale\n<!-- end of results -->\nafter\n"
+        with tempfile.TemporaryDirectory() as directory:
+            root = Path(directory)
+            results.save(root / page.RESULTS)
+            self.assertEqual(Results.load(root / page.RESULTS), results)
+            (root / page.PAGE).write_text(block.format("cluster.svg api.svg idle") + block.format("dns wal machine"))
+            (root / "README.md").write_text(block.format("cluster.svg"))
+            files = page.render(results, root)
+            for path in page.PAGES:
+                (root / path).write_text(files[path])
+            self.assertEqual(page.render(results, root), files)
+        text = files[page.PAGE]
+        self.assertEqual([text.count(word) for word in ("before", "after", "stale", "![")], [2, 2, 0, 1])
+        for wanted in ["| empty: memory, MiB | 50.0 | 400 | **8.00** |", "there is no dig", "left the row `wal` out"]:
+            self.assertIn(wanted, text)
+        self.assertIn("(docs/pictures/benchmark-cluster.svg)", files[Path("README.md")])
+        charts = [ElementTree.fromstring(text) for path, text in files.items() if path.suffix == ".svg"]
+        self.assertEqual(len(charts), 2)
+        self.assertIn("400 MiB", charts[0].itertext())
+
+
+class Figures(unittest.TestCase):
+    def test_a_ratio_above_one_means_that_coracle_is_better(self) -> None:
+        cases: list[tuple[str, Any, Any, float | None]] = [
+            ("per s", 4, 2, 2),
+            ("Gbit/s", 1, 2, 0.5),
+            ("MiB", 4, 2, 0.5),
+            ("s", 0, 2, None),
+            ("s", 1, "killed for memory", None),
+            ("s", 1, None, None),
+        ]
+        for unit, ours, theirs, ratio in cases:
+            self.assertEqual(Figure("", unit, ours, theirs).ratio(), ratio, unit)
+
+    def test_numbers_have_three_digits(self) -> None:
+        shown = [number(value) for value in (0.0123, 0.5, 9.999, 99.96, 12345.6, 3, None)]
+        self.assertEqual(shown, ["0.012", "0.50", "10.0", "100", "12,346", "3", "–"])
+
+    def test_units_of_one_name_become_columns(self) -> None:
+        outcome = Outcome.of({("put", "per s"): 4, ("put", "ms"): 1}, {("put", "per s"): 2}, "etcd")
+        self.assertEqual(markdown(outcome).splitlines()[-1], "| put | 4 | 2 | **2.00** | 1 | – | – |")
+
+    def test_tables_of_programs_are_read(self) -> None:
+        heading = "\n### Title\n\n| figure | min | median | max | unit |\n|---|---|---|---|---|\n"
+        text = f"{heading}| a | 1 | 2 | 3 | s |\n{heading}| b | | **4** | | MiB |\n"
+        self.assertEqual(instruments.medians(text), {("a", "s"): 2, ("b", "MiB"): 4})
+        self.assertAlmostEqual(instruments.duration("250.00µs", "ms"), 0.25)
+        self.assertRaises(Failure, instruments.table, "an error")
+
+
+class Maps(Client):
+    """ConfigMaps in a dictionary."""
+
+    def __init__(self) -> None:
+        self.stored: dict[str, str] = {}
+
+    def send(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> str:
+        if body:
+            metadata = {**body["metadata"], "resourceVersion": "1"}
+            self.stored[metadata["name"]] = json.dumps({**body, "metadata": metadata})
+            return ""
+        return self.stored[path.rsplit("/", 1)[1]]
+
+
+class Soak(unittest.TestCase):
+    def test_growth_is_told_from_a_level(self) -> None:
+        steps = range(360)
+        cases: list[tuple[str, soak.Gauge, list[float], bool]] = [
+            ("warms up", soak.MEMORY, [min(step, 60) for step in steps], True),
+            ("leaks after a peak", soak.MEMORY, [200, *(40 + step / 10 for step in steps)], False),
+            ("one spike", soak.DESCRIPTORS, [500 if step == 350 else 100 for step in steps], True),
+            ("leaks", soak.DESCRIPTORS, [100 + step // 3 for step in steps], False),
+            ("rare snapshots", soak.DISK, [50 + step % 170 for step in steps], True),
+            ("no snapshot", soak.DISK, [50 + step for step in steps], False),
+        ]
+        for name, gauge, samples, flat in cases:
+            self.assertEqual(gauge.is_flat(samples), flat, name)
+
+    def test_a_lost_write_is_found_before_it_is_overwritten(self) -> None:
+        maps = Maps()
+        ledger = soak.Ledger(maps, 2)
+        former = dict(maps.stored)
+        for _ in range(4):
+            ledger.write(maps)
+        ledger.check_all(maps)
+        self.assertEqual((ledger.writes, ledger.lost), (4, []))
+        maps.stored = former
+        ledger.write(maps)
+        self.assertEqual(ledger.lost, ["m1 has write 0 after 3 was acknowledged"])
