@@ -9,7 +9,8 @@ use arc_swap::ArcSwap;
 use base::memory::Budget;
 use bytes::Bytes;
 use store_contract::{
-    Event, EventType, KeyRange, KeyValue, RangeRequest, WatchItem, WatchRequest, Watcher,
+    Event, EventType, KeyRange, KeyValue, RangeRequest, WATCH_CHANNEL_CAPACITY, WatchItem,
+    WatchRequest, Watcher,
 };
 use tokio::sync::{Mutex, Semaphore, mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -290,25 +291,38 @@ impl Reflector {
                 }
             };
             let Some(item) = item else { return Interrupted::Closed };
-            match item {
-                WatchItem::Events { revision, events } => {
-                    // The change is asked for again, instead of losing the object.
-                    if let Err(error) = self.apply(revision, &events).await {
-                        tracing::warn!(%error, "a change cannot be decrypted yet");
-                        return Interrupted::Closed;
-                    }
-                    self.revision.send_replace(revision);
+            // Waiting for each, it would yield after a few, and fall behind among thousands of tasks.
+            let ready = std::iter::from_fn(|| watcher.items.try_recv().ok());
+            let items: Vec<_> =
+                [item].into_iter().chain(ready).take(WATCH_CHANNEL_CAPACITY).collect();
+            for item in items {
+                if let Err(interrupted) = self.take(item).await {
+                    return interrupted;
                 }
-                WatchItem::Progress { revision } => {
-                    self.revision.send_if_modified(|current| {
-                        let newer = revision > *current;
-                        *current = revision.max(*current);
-                        newer
-                    });
-                }
-                WatchItem::Compacted { .. } => return Interrupted::Compacted,
             }
         }
+    }
+
+    async fn take(&self, item: WatchItem) -> Result<(), Interrupted> {
+        match item {
+            WatchItem::Events { revision, events } => {
+                // The change is asked for again, instead of losing the object.
+                if let Err(error) = self.apply(revision, &events).await {
+                    tracing::warn!(%error, "a change cannot be decrypted yet");
+                    return Err(Interrupted::Closed);
+                }
+                self.revision.send_replace(revision);
+            }
+            WatchItem::Progress { revision } => {
+                self.revision.send_if_modified(|current| {
+                    let newer = revision > *current;
+                    *current = revision.max(*current);
+                    newer
+                });
+            }
+            WatchItem::Compacted { .. } => return Err(Interrupted::Compacted),
+        }
+        Ok(())
     }
 
     async fn apply(&self, revision: i64, events: &[Event]) -> Result<(), store_contract::Error> {
