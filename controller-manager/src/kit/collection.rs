@@ -52,12 +52,21 @@ impl Collection {
 
     /// Calls `visit` for each object of a consistent list.
     pub async fn for_each<T: DeserializeOwned>(&self, visit: impl FnMut(T) + Send) -> Result<()> {
-        self.pages(Request::list, visit).await
+        self.for_each_selected(ListParams::default(), visit).await
+    }
+
+    /// As `for_each`, with the selectors of `params`.
+    pub async fn for_each_selected<T: DeserializeOwned>(
+        &self,
+        params: ListParams,
+        visit: impl FnMut(T) + Send,
+    ) -> Result<()> {
+        self.pages(Request::list, params, visit).await
     }
 
     /// As `for_each`, with only their metadata.
     pub async fn for_each_item(&self, visit: impl FnMut(Item) + Send) -> Result<()> {
-        self.pages(Request::list_metadata, visit).await
+        self.pages(Request::list_metadata, ListParams::default(), visit).await
     }
 
     pub async fn list<T: DeserializeOwned + Send>(&self) -> Result<Vec<T>> {
@@ -81,10 +90,10 @@ impl Collection {
     async fn pages<T: DeserializeOwned>(
         &self,
         form: list::Form,
+        params: ListParams,
         mut visit: impl FnMut(T) + Send,
     ) -> Result<()> {
         let mut parse = |json: &[u8]| serde_json::from_slice::<T>(json).map(&mut visit);
-        let params = ListParams::default();
         let listed = list::for_each(&self.client, &self.requests, form, params, &mut parse).await;
         listed.map(drop).map_err(|error| self.failed("list", "objects", error))
     }

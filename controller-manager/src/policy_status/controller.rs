@@ -68,7 +68,7 @@ async fn schema(api: &Session, kind: &Kind, version: &str) -> Result<Option<Sche
             schema = found
                 .and_then(|found| Schema::from_openapi(&found.schema.open_api_v3_schema, true));
         };
-        Collection::of::<Definition>(&client, "").for_each(named, read).await?;
+        Collection::of::<Definition>(&client, "").for_each_selected(named, read).await?;
     }
     Ok(schema)
 }

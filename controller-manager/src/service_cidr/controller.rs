@@ -92,6 +92,6 @@ async fn is_needed(api: &Session, range: &ServiceCidr) -> Result<bool> {
             covers(range, address) && !staying.iter().any(|other| covers(other, address))
         });
     };
-    api.objects::<Address>("").for_each(allocated, check).await?;
+    api.objects::<Address>("").for_each_selected(allocated, check).await?;
     Ok(is_needed)
 }
