@@ -28,7 +28,7 @@ class Setup:
     scale: float
     time_scale: float
     minutes: float
-    peers: bool
+    with_peers: bool
     # A row calls it when only a long wait is left, during which other rows may run.
     resting: Callable[[], None] = lambda: None
 
@@ -43,7 +43,7 @@ class Setup:
         return [path for path in found.values() if path]
 
     def need_peers(self, *names: str) -> list[Path]:
-        if not self.peers:
+        if not self.with_peers:
             raise Unavailable("--alone was given")
         return self.need(*names)
 

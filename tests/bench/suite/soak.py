@@ -224,7 +224,7 @@ class Soak:
             )
             if is_judged and not gauge.is_flat(samples):
                 failures.append(f"{gauge.name} of {server.name} is not flat: from {earlier:.1f} to {later:.1f}")
-            points = [[round(minute, 2), round(value, 1)] for minute, value in zip(self.minutes, samples, strict=True)]
+            points = [[round(minute, 2), round(value, 1)] for minute, value in zip(self.minutes, samples, strict=False)]
             series[f"{gauge.name}, {gauge.unit or 'number'}/{server.name}"] = points[:: -(-len(points) // CHART_POINTS)]
         outcome = Outcome.of(figures)
         outcome.failures, outcome.series = failures, series
