@@ -40,7 +40,7 @@ async fn shims_share_one_template_and_do_not_depend_on_it() {
     eventually("the template ends", has_ended).await;
     let third = node.sandbox("third").await;
     for (sandbox, name) in [(&first, "old"), (&third, "new")] {
-        assert_eq!(node.output(sandbox, node.container_config(name, &["echo", "a"])).await, "a\n");
+        assert_eq!(node.output(sandbox, node.container_config(name, &["print", "a"])).await, "a\n");
     }
 
     node.runtime.remove_pod_sandbox(&first.id).await.unwrap();
