@@ -130,6 +130,18 @@ mod tests {
         assert!((20..50).contains(&world.oldest("configmaps")), "{}", world.oldest("configmaps"));
     }
 
+    #[test]
+    fn only_the_newest_changes_keep_their_events() {
+        let mut world = World::new();
+        (0..300).for_each(|_| world.write("configmaps", 0));
+        let cache = &world.caches["configmaps".as_bytes()];
+        let is_kept = |revision: i64| {
+            let (cursor, _) = cache.cursor_after(revision - 1).unwrap();
+            !cache.changes(cursor).unwrap().0[0].frame(FRAME, Bytes::new).is_empty()
+        };
+        assert_eq!([1, 44, 45, 300].map(is_kept), [false, false, true, true]);
+    }
+
     #[tokio::test]
     async fn old_changes_go_but_for_the_newest_and_those_lose_their_events() {
         let (mut world, mut aging) = (World::new(), Aging::new());

@@ -14,6 +14,10 @@ use super::Change;
 /// Maximum number of changes, which bounds the time that it takes to revert them for a list.
 const MAX_CHANGES: usize = 8192;
 
+/// Changes after which one loses its encoded events, which are copies of the store's bytes. Watchers that are
+/// further behind encode them again, once for all.
+const FRAMED_CHANGES: usize = 256;
+
 /// Maximum number of changes that a watcher copies from the ring at once.
 pub const BATCH_CHANGES: usize = 64;
 
@@ -83,6 +87,9 @@ impl Ring {
         let sequence = self.end().next;
         self.weight += change.weight();
         self.changes.push_back(change);
+        if let Some(passed) = self.changes.iter().nth_back(FRAMED_CHANGES) {
+            passed.drop_frames();
+        }
         sequence
     }
 
