@@ -32,6 +32,7 @@ use crate::node::machine::Capacity;
 use crate::node::registration::Registration;
 use crate::node::usage::History;
 use crate::pod::handle::Handle;
+use crate::pod::packed::Model;
 use crate::pod::policy::Policy;
 use crate::pod::pull_records::PullRecords;
 use crate::pod::references::ReferenceCache;
@@ -185,6 +186,7 @@ impl Kubelet {
             node_ips: Mutex::new(config.node_ips()),
             allocatable: config.capacity.without(&config.reserved).list(),
             pods: registry.clone(),
+            pod_model: Model::default(),
             mirrors: watch::Sender::default(),
             resizing: tokio::sync::Mutex::default(),
             csi: csi::Csi::default(),
@@ -371,7 +373,7 @@ impl Pods {
         let handle = Arc::new(Handle::new(pod, gone));
         if has_begun {
             // After a restart, all pods of a process wait for their first round at the same time.
-            handle.pack();
+            handle.pack(&self.shared.pod_model);
         }
         self.registry.lock().insert(uid.clone(), handle.clone());
         let scope = Scope { shared: self.shared.clone(), handle };

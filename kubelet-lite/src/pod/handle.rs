@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
 use super::disruption::Disruption;
-use super::packed::Packed;
+use super::packed::{Model, Packed};
 use super::rejection::Held;
 use super::status::PodStatus;
 use super::types::Pod;
@@ -163,13 +163,13 @@ impl Handle {
     /// Keeps only the pod's text, until it changes or is unpacked. Does nothing to a pod without its
     /// [`source`](Pod::source), or with other resources than it has been granted. No status write may be
     /// under way.
-    pub(crate) fn pack(&self) {
+    pub(crate) fn pack(&self, model: &Model) {
         let mut slot = self.slot();
         let Form::Parsed(pod) = &slot.form else { return };
         if slot.allocated.as_ref().is_some_and(|allocated| !Arc::ptr_eq(allocated, pod)) {
             return;
         }
-        let Some(pod) = Packed::of(pod) else { return };
+        let Some(pod) = Packed::of(pod, model) else { return };
         let is_allocated = slot.allocated.take().is_some();
         slot.form = Form::Packed { pod, is_allocated };
         slot.reported = None;
@@ -264,7 +264,7 @@ mod tests {
         let handle = Handle::new(pod(2, "1"), false);
         handle.set_allocated(handle.pod());
         let (parsed, held) = (Arc::downgrade(&handle.pod()), handle.held());
-        handle.pack();
+        handle.pack(&Model::default());
         handle.update(pod(1, "3"));
         assert!(handle.is_named("n", "a") && !handle.is_named("n", "b"));
         assert_eq!((handle.held(), handle.pod().resource_version()), (held, 2));
@@ -276,9 +276,9 @@ mod tests {
     fn the_granted_resources_outlast_packing_and_a_resize() {
         let handle = Handle::new(pod(1, "1"), false);
         handle.set_allocated(handle.pod());
-        handle.pack();
+        handle.pack(&Model::default());
         handle.update(pod(2, "2"));
-        handle.pack();
+        handle.pack(&Model::default());
         assert!(!handle.is_packed());
         let allocated = handle.allocated().expect("it was granted");
         assert_eq!(allocated.spec.containers[0].resources.requests["cpu"], "1");

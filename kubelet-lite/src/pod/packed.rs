@@ -1,16 +1,32 @@
-//! A quiet pod as JSON text, which takes a fraction of the memory of its parsed form.
+//! A quiet pod as the difference of its JSON from that of another, which is a small part of its parsed form.
 
 use std::ops::Range;
+use std::sync::{Arc, OnceLock};
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use super::delta::{self, Delta};
 use super::rejection::Held;
 use super::types::Pod;
 
+/// The text of the first pod that a node has packed. Keys and defaults are most of any pod's text.
+#[derive(Default)]
+pub struct Model(OnceLock<Arc<str>>);
+
+impl Model {
+    fn difference(&self, json: &str) -> Delta {
+        let model = match json.len() <= delta::MAX_BYTES {
+            true => self.0.get_or_init(|| json.into()).clone(),
+            false => Arc::default(),
+        };
+        Delta::new(model, json)
+    }
+}
+
 /// The text, and the few facts that are read of all pods of a node at once.
 pub struct Packed {
-    json: Box<str>,
+    json: Delta,
     pub namespace: Box<str>,
     pub name: Box<str>,
     pub resource_version: u64,
@@ -19,11 +35,13 @@ pub struct Packed {
 
 impl Packed {
     /// `None` for a pod that is not as the API has sent it, and for one that is about to go.
-    pub fn of(pod: &Pod) -> Option<Self> {
+    pub fn of(pod: &Pod, model: &Model) -> Option<Self> {
         let source = pod.source.as_deref().filter(|_| !pod.is_static && !pod.is_deleted())?;
         let json = match managed_fields(source) {
-            Some(Range { start, end }) => [&source[..start], "[]", &source[end..]].concat().into(),
-            None => source.into(),
+            Some(Range { start, end }) => {
+                model.difference(&[&source[..start], "[]", &source[end..]].concat())
+            }
+            None => model.difference(source),
         };
         Some(Self {
             json,
@@ -35,7 +53,7 @@ impl Packed {
     }
 
     pub fn unpack(&self) -> Pod {
-        Pod::with_source(self.json.clone()).expect("the text has been parsed before")
+        Pod::with_source(self.json.text().into()).expect("the text has been parsed before")
     }
 }
 
@@ -68,13 +86,14 @@ mod tests {
             let labels = r#""labels":{"managedFields":"x","lost":null}"#;
             format!(r#"{{"metadata":{{{labels},{managed}"name":"a"}},{rest}}}"#)
         };
+        let model = Model::default();
         for (given, kept) in [
             (r#""managedFields": [{"manager":"]"}] ,"#, r#""managedFields": [] ,"#),
             (r#""managedFields":[],"#, r#""managedFields":[],"#),
             ("", ""),
         ] {
             let pod = Pod::with_source(text(given).into()).expect("a pod");
-            let again = Packed::of(&pod).expect("it has its text").unpack();
+            let again = Packed::of(&pod, &model).expect("it has its text").unpack();
             let wanted = Pod { source: Some(text(kept).into()), ..pod };
             assert_eq!(format!("{again:?}"), format!("{wanted:?}"));
         }

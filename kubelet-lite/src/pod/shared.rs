@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::{Client, Resource};
 
+use super::packed::Model;
 use super::pull_records::PullRecords;
 use super::references::ReferenceCache;
 use super::service_cache::ServiceCache;
@@ -30,6 +31,7 @@ pub struct Shared {
     pub metrics: std::sync::Arc<crate::metrics::Metrics>,
     /// All pods of the node.
     pub pods: Registry,
+    pub(crate) pod_model: Model,
     /// Also marked as changed when the status of a static pod does.
     pub mirrors: tokio::sync::watch::Sender<Mirrors>,
     /// Held by a resize from its check to its end, so that two do not take the same room.

@@ -111,7 +111,7 @@ impl Worker {
             if Box::pin(self.work().instrument(span)).await == Stop::Ended {
                 return;
             }
-            self.scope.handle.pack();
+            self.scope.handle.pack(&self.scope.shared.pod_model);
             self.scope.handle.woken().await;
         }
     }
@@ -162,7 +162,8 @@ impl Worker {
             () = self.stops.finished() => {}
             () = self.status.finished() => {}
         }
-        // One round serves all tasks that have ended.
+        // One round serves a wake-up and all tasks that have ended.
+        handle.woken().now_or_never();
         self.starts.hook_finished().now_or_never();
         while self.stops.finished().now_or_never().is_some() {}
         self.status.finished().now_or_never();
