@@ -11,7 +11,7 @@ use super::conditions::report;
 use super::sweep::sweep;
 use crate::context::Context;
 use crate::error::Result;
-use crate::kit::{Controller, Reconciler, Requeue, Session};
+use crate::kit::{Controller, Reconciler, Requeue, Session, pace};
 use crate::objects::{Light, Namespace};
 
 /// The finalizer in `spec.finalizers` that protects the namespace's content.
@@ -77,6 +77,8 @@ impl Reconciler for Namespaces {
         status.phase = "Terminating".to_owned();
         report(&mut status.conditions, &result, now);
         api.set_status(&namespace, &namespace.status, &status).await?;
+        // Each Pod that goes queues another sweep, which lists all the others.
+        pace(result.remaining.values().sum()).await;
         let sweeping = base::time::until(since, now).saturating_sub(self.delay);
         Ok(Some((sweeping / ELAPSED_DIVISOR).clamp(PAUSE.0, PAUSE.1)))
     }
