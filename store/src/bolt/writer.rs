@@ -72,6 +72,11 @@ impl<'s> Writer<'s> {
         Self { pages, planned, current: None, buckets: Tree::default() }
     }
 
+    /// True if only the lengths of values matter, and not their content.
+    pub(crate) fn is_planning(&self) -> bool {
+        self.planned.is_none()
+    }
+
     /// Begins a bucket; what is put from here on goes there.
     pub(crate) fn bucket(&mut self, name: &[u8]) -> Result<(), WriteError> {
         self.close()?;

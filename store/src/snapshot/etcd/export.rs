@@ -159,7 +159,12 @@ impl Records<'_, '_> {
             }
         };
         self.value.clear();
-        message.encode(&mut self.value).expect("a vector takes any number of bytes");
+        if self.writer.is_planning() {
+            // The value may be on disk only, and is not read for the plan.
+            self.value.resize(message.encoded_len(), 0);
+        } else {
+            message.encode(&mut self.value).expect("a vector takes any number of bytes");
+        }
         let id = ChangeId { revision, place: self.place, tombstone };
         self.writer.put(&id.bytes(), &self.value)
     }
