@@ -4,4 +4,4 @@ mod folder;
 mod suite;
 
 pub use self::folder::run;
-pub(crate) use self::suite::{end_with_suite, level, head_start, prepare};
+pub(crate) use self::suite::{end_with_suite, head_start, level, prepare};

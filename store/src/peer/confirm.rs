@@ -249,7 +249,8 @@ mod tests {
 
     #[test]
     fn a_quorum_is_a_majority_of_each_set_of_voters() {
-        let cases: [(&[&[u64]], &[u64], bool); 10] = [
+        type Ids = &'static [u64];
+        let cases: [(&[Ids], Ids, bool); 10] = [
             (&[&[1]], &[], true),
             (&[&[1, 2]], &[], false),
             (&[&[1, 2, 3]], &[3], true),

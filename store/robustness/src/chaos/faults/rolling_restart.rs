@@ -1,3 +1,13 @@
+//! Fault: a rolling restart with SIGTERM, as in an upgrade.
+
+use std::time::Duration;
+
+use super::Environment;
+use crate::chaos::cluster::{ClusterError, Ended, Member};
+
+/// Timeout of an orderly shutdown.
+const STOP: Duration = Duration::from_secs(30);
+
 pub async fn inject(env: &mut Environment) -> Result<String, ClusterError> {
     for slot in env.cluster.slots() {
         stop(&mut env.cluster.members[slot]).await?;
