@@ -76,7 +76,7 @@ impl Suite {
         let server = format!("https://127.0.0.1:{}", ports[1]);
         let kubeconfig = format!(
             "---\n{{apiVersion: v1, kind: Config, current-context: c, \
-             clusters: [{{name: c, cluster: {{server: '{server}', insecure-skip-tls-verify: true}}}}], \
+             clusters: [{{name: c, cluster: {{server: '{server}', certificate-authority: apiserver.crt}}}}], \
              users: [{{name: c, user: {{token: secret}}}}], \
              contexts: [{{name: c, context: {{cluster: c, user: c}}}}]}}"
         );
