@@ -110,3 +110,20 @@ async fn only_a_leader_keeps_applied_entries_and_damage_to_the_others_is_named()
     assert!(log.try_get_log_entries(19..).await.is_err(), "a follower keeps no applied entry");
     wal.stop().await;
 }
+
+#[tokio::test]
+async fn a_term_that_goes_on_after_a_truncation_is_read_without_the_truncated_entries() {
+    let dir = crate::scratch::in_memory();
+    let (mut log, wal, _) = open(dir.path());
+    append(&log, &[entry(1, 0), entry(2, 1)]).await;
+    log.truncate_after(Some(log_id(1, 0))).await.expect("it is truncated");
+    let model: Vec<Entry> = (0..12).map(|index| entry(1, index)).collect();
+    append(&log, &model[1..]).await;
+    apply(&mut log).await.expect("it is read");
+    assert!(log.try_get_log_entries(..).await.expect("it is read from the WAL") == model);
+    wal.stop().await;
+
+    let (mut log, wal, _) = open(dir.path());
+    assert!(log.try_get_log_entries(..).await.expect("it is read after a restart") == model);
+    wal.stop().await;
+}

@@ -32,11 +32,11 @@ impl Span {
 /// The entries `first..=last` of one term. Their span holds no other entry with one of these indexes.
 #[derive(Clone, Copy, Debug)]
 pub struct Run {
-    term: u64,
+    pub(super) term: u64,
     pub(super) first: u64,
     pub(super) last: u64,
     pub(super) span: Span,
-    /// Set by a truncation, after which the span has entries beyond `last` that are gone.
+    /// Set by a truncation, after which entries that are gone follow `last` in the segment.
     cut: bool,
 }
 
@@ -121,11 +121,15 @@ fn append(runs: &mut VecDeque<Run>, entry: &LogId, at: Span) {
 
 fn truncate_after(runs: &mut VecDeque<Run>, last: Option<u64>) {
     let Some(last) = last else { return runs.clear() };
+    if runs.back().is_none_or(|run| run.last <= last) {
+        return;
+    }
     while runs.back().is_some_and(|run| run.first > last) {
         runs.pop_back();
     }
-    if let Some(run) = runs.back_mut().filter(|run| run.last > last) {
-        run.last = last;
+    // Also a run that keeps all its entries: a later leader can continue its term, behind those that are gone.
+    if let Some(run) = runs.back_mut() {
+        run.last = run.last.min(last);
         run.cut = true;
     }
 }

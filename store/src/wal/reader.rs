@@ -8,7 +8,7 @@ use super::index::Run;
 use super::record::{self, Header, Place, Record};
 use super::recovery::{WalError, io_error};
 use super::segment;
-use crate::raft::types::Entry;
+use crate::raft::types::{Entry, log_id};
 
 /// Reads the entries of `runs` and verifies their checksums. Blocks.
 pub(super) fn read(dir: &Path, runs: &[Run]) -> Result<Vec<Entry>, WalError> {
@@ -35,9 +35,10 @@ pub(super) fn read(dir: &Path, runs: &[Run]) -> Result<Vec<Entry>, WalError> {
     Ok(entries)
 }
 
-/// Appends the entries of `run`, whose span is `bytes`. Fails with the offset of a damaged record.
+/// Appends the entries of `run`, whose span is `bytes`. Fails with the offset of a damaged record, or of
+/// an entry that is not the run's.
 fn decode(run: &Run, bytes: &[u8], entries: &mut Vec<Entry>) -> Result<(), usize> {
-    let mut offset = run.span.start;
+    let (mut offset, mut next) = (run.span.start, run.first);
     loop {
         let place = Place { salt: run.span.salt, offset };
         let rest = bytes.get(offset - run.span.start..).ok_or(offset)?;
@@ -46,11 +47,14 @@ fn decode(run: &Run, bytes: &[u8], entries: &mut Vec<Entry>) -> Result<(), usize
         if let Record::Entry(entry) = record::decode(header.kind, body).ok_or(offset)?
             && entry.log_id.index >= run.first
         {
-            let is_last = entry.log_id.index >= run.last;
+            if entry.log_id != log_id(run.term, next) {
+                return Err(offset);
+            }
             entries.push(entry);
-            if is_last {
+            if next == run.last {
                 return Ok(());
             }
+            next += 1;
         }
         offset += header.size();
     }
