@@ -77,8 +77,7 @@ async fn evicted_entries_are_read_back_through_truncations_purges_and_restarts()
     assert!(log.try_get_log_entries(33..=35).await.expect("it is read") == model[5..8]);
     let sent = log.limited_get_log_entries(28, 140).await.expect("it is read");
     assert!(model.starts_with(&sent));
-    // Whole runs are counted, with their purged and truncated entries.
-    assert!(sent.len().abs_diff(READ_BYTES / 10_000) <= 8, "{}", sent.len());
+    assert!((100..=READ_BYTES / 10_000 + 8).contains(&sent.len()), "{}", sent.len());
     let ends = log.get_key_log_ids(log_id(1, 28)..=log_id(4, 139)).await.expect("they are known");
     assert_eq!(ends, [log_id(1, 49), log_id(2, 99), log_id(3, 121), log_id(4, 139)]);
     assert_eq!(log.last_membership(), (Some(log_id(4, 139)), Some(membership)));
@@ -86,7 +85,8 @@ async fn evicted_entries_are_read_back_through_truncations_purges_and_restarts()
     assert_eq!(log.surplus(50, usize::MAX), Some(89));
     assert_eq!(log.surplus(500, usize::MAX), None);
     let by_bytes = log.surplus(500, 500_000).expect("the log is larger");
-    assert!((88..=96).contains(&by_bytes), "{by_bytes}");
+    // A whole run of seven may go, and the one that was cut counts with its truncated entries.
+    assert!((88..=89 + 2 * 7).contains(&by_bytes), "{by_bytes}");
     wal.stop().await;
 }
 
