@@ -2,6 +2,7 @@
 
 import json
 import ssl
+import time
 from collections.abc import Mapping
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import Any
@@ -10,6 +11,8 @@ from .commands import TIMEOUT, Failure
 
 # The errors of a request during a fault.
 ERRORS = (Failure, OSError, HTTPException)
+# Seconds after which a connection is not used again, since a server may have closed it.
+MAX_IDLE = 20
 
 
 class Refusal(Failure):
@@ -27,10 +30,14 @@ class Client:
             if tls
             else HTTPConnection(address, port, timeout)
         )
+        self._used = time.monotonic()
 
     def open(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> HTTPResponse:
         """A successful response, which the caller reads to its end."""
         media = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        if time.monotonic() - self._used > MAX_IDLE:
+            self.connection.close()
+        self._used = time.monotonic()
         try:
             self.connection.request(method, path, json.dumps(body).encode() if body else None, {"Content-Type": media})
             response = self.connection.getresponse()
