@@ -115,3 +115,21 @@ async fn an_unknown_format_is_refused() {
     let error = Embedded::open(config(dir.path())).await.expect_err("the format is unknown");
     assert!(matches!(&error, OpenError::UnknownFormat { format: 99, .. }), "{error}");
 }
+
+#[tokio::test]
+async fn entries_that_a_checkpoint_covers_count_towards_the_next_snapshot() {
+    let dir = crate::scratch::in_memory();
+    let mut config = config(dir.path());
+    config.maintenance.snapshot_count = 100;
+    // Large enough for a checkpoint at the stop.
+    let value = "x".repeat(50 << 10);
+    for is_due in [false, true] {
+        let store = Embedded::open(config.clone()).await.expect("the store opens");
+        for at in 0..60 {
+            put(&store, &format!("key{at}"), &value).await;
+        }
+        let snapshots = &store.disk.as_ref().expect("it has files").snapshots;
+        crate::peer::testing::until("the snapshot", || (snapshots.bytes() > 0) == is_due).await;
+        store.shutdown().await;
+    }
+}

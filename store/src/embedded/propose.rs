@@ -56,13 +56,13 @@ impl Embedded {
         self.check_running()?;
         self.check_quota(&command).await?;
         let envelope = Envelope::of(command);
-        let encoded = self.encode(&envelope)?;
+        let leads = self.published.leads.load(Ordering::SeqCst);
+        let encoded = leads.then(|| self.encode(&envelope)).transpose()?;
         let start = Instant::now();
         let pending = self.proposals.begin();
-        let written = if self.published.leads.load(Ordering::SeqCst) {
-            self.write(encoded, start).await?
-        } else {
-            Written::NotHere
+        let written = match encoded {
+            Some(encoded) => self.write(encoded, start).await?,
+            None => Written::NotHere,
         };
         let reply = match written {
             Written::Replied(reply) => reply,

@@ -51,6 +51,11 @@ impl LogStore {
         self.lock().surplus(count, bytes)
     }
 
+    /// About the bytes that the entries of `range` take in the WAL.
+    pub fn bytes_on_disk(&self, range: &Range<u64>) -> u64 {
+        self.lock().index.ends(range).iter().map(|(_, bytes)| *bytes as u64).sum()
+    }
+
     /// The entries from `index` on, as far as they can be read.
     #[cfg(feature = "simulation")]
     pub fn entries_since(&self, mut index: u64) -> Vec<Entry> {

@@ -8,6 +8,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
+use base::memory::lasting_if;
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::type_config::alias::SnapshotOf;
@@ -26,6 +27,7 @@ use crate::mvcc::{Applied, Changes, Identity, Machine, State};
 use crate::published::Published;
 use crate::reply::Reply;
 use crate::snapshot::{self, Image, SnapshotDir};
+use crate::types::RequestOp;
 use crate::values::Values;
 use crate::work;
 
@@ -98,6 +100,14 @@ impl Decoded {
             #[cfg(feature = "simulation")]
             checksum,
         })
+    }
+
+    /// Looks only where the API server has its puts.
+    fn puts_with_lease(&self) -> bool {
+        let Content::Command(Envelope { command: Command::Txn(txn), .. }) = &self.content else {
+            return false;
+        };
+        txn.success.iter().any(|op| matches!(op, RequestOp::Put(put) if put.lease != 0))
     }
 
     fn command_mut(&mut self) -> Option<&mut Command> {
@@ -199,7 +209,18 @@ impl StateMachine {
     /// reads 64 entries at a time, whatever their size.
     pub async fn replay(&mut self, log: &LogStore) -> io::Result<()> {
         let first = self.last_applied.map_or(0, |last| last.index + 1);
+        if let Some(snapshots) = &self.snapshots {
+            let covered = self.after_snapshot()..first;
+            let entries = covered.end.saturating_sub(covered.start);
+            self.backlog = Backlog::found(snapshots.bytes(), entries, log.bytes_on_disk(&covered));
+        }
         self.apply(log.committed_from(first).map_ok(|entry| (entry, None))).await
+    }
+
+    /// The index of the first entry that the snapshot does not cover.
+    fn after_snapshot(&self) -> u64 {
+        let kept = self.snapshot.lock().expect("no code panics while it holds the snapshot");
+        kept.as_ref().and_then(|(meta, _)| meta.last_log_id).map_or(0, |last| last.index + 1)
     }
 
     /// Requests a snapshot if one is due.
@@ -221,10 +242,13 @@ impl StateMachine {
             std::mem::swap(first, second);
             std::mem::swap(&mut first.log_id, &mut second.log_id);
         }
-        self.published.values.keep_puts(batch.iter_mut().filter_map(Decoded::command_mut));
+        // A key with a lease, such as an Event, stays when the burst that it came with has gone.
+        lasting_if(batch.iter().any(Decoded::puts_with_lease), || {
+            self.published.values.keep_puts(batch.iter_mut().filter_map(Decoded::command_mut));
+        });
         let mut pending = Pending::default();
         for entry in batch {
-            self.apply_entry(entry, &mut pending);
+            lasting_if(entry.puts_with_lease(), || self.apply_entry(entry, &mut pending));
         }
         self.publish(&mut pending);
     }

@@ -25,6 +25,11 @@ impl Backlog {
         Self { snapshot_bytes, ..Self::default() }
     }
 
+    /// The backlog of a start from a checkpoint, which covers entries that no snapshot does.
+    pub(super) fn found(snapshot_bytes: u64, entries: u64, log_bytes: u64) -> Self {
+        Self { snapshot_bytes, entries, log_bytes }
+    }
+
     /// Counts an applied entry.
     pub(super) fn add(&mut self, command_bytes: usize) {
         self.entries += 1;

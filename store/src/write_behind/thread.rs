@@ -73,6 +73,7 @@ impl Writer {
                     if let Some(view) = self.wait_out_burst() {
                         self.checkpoint(&view);
                     }
+                    base::memory::release();
                 }
                 Mail::Erase(caller) => {
                     // The caller may have gone away.

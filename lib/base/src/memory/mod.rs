@@ -8,6 +8,6 @@ mod allocator;
 mod budget;
 mod limit;
 
-pub use self::allocator::{release, set_release};
+pub use self::allocator::{is_lasting, lasting, lasting_if, release, set_release};
 pub use self::budget::{Budget, Error, Share, parse_size};
 pub use self::limit::{limit_bytes, meminfo};
