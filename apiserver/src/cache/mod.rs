@@ -47,7 +47,7 @@ pub use entry::{Entry, Remake};
 pub use index::{Index, Indexed};
 pub use label_bits::LabelBits;
 pub use reflector::{Caches, Reflector, ReflectorError};
-pub use replay::{Position, Replay, Replayed};
+pub use replay::{PausedReplay, Position, Replay, Replayed};
 pub use resource_cache::{ResourceCache, Snapshot};
 pub use ring::{Cursor, Lagged};
 pub use source::{Clear, Decrypt, Source};

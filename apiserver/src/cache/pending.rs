@@ -6,6 +6,7 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use base::spare::Spare;
 use bytes::Bytes;
 use store_contract::KeyValue;
 
@@ -27,12 +28,18 @@ impl Pending {
 
     /// The entry for a stored value, if it was made of the same bytes.
     pub fn take(&self, kv: &KeyValue) -> Option<Entry> {
-        let mut entry =
-            self.entries().remove(&kv.key).filter(|entry| *entry.value() == kv.value)?;
+        let mut entry = self.remove(&kv.key).filter(|entry| *entry.value() == kv.value)?;
         // The store's copy, so that the bytes are in memory once.
         entry.keep(kv.value.clone());
         entry.mod_revision = kv.mod_revision;
         Some(entry)
+    }
+
+    fn remove(&self, key: &[u8]) -> Option<Entry> {
+        let mut entries = self.entries();
+        let entry = entries.remove(key);
+        entries.release_spare();
+        entry
     }
 
     pub fn clear(&self) {
@@ -56,7 +63,7 @@ impl PendingWrite<'_> {
 impl Drop for PendingWrite<'_> {
     fn drop(&mut self) {
         if let Some(key) = &self.key {
-            self.pending.entries().remove(key);
+            self.pending.remove(key);
         }
     }
 }

@@ -4,13 +4,14 @@
 //! ring has the rest. That always comes: the newest change that the ring has dropped is in the history too.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use store_contract::{Event, EventType, KeyRange, KeyValue, WatchItem, WatchRequest, Watcher};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::contents::node_field;
 use super::ring::{BATCH_BYTES, BATCH_CHANGES};
@@ -21,6 +22,9 @@ pub(super) const MAX_REPLAYS: usize = 64;
 
 /// Time for which a replay waits for its turn, and for each answer of the store.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Time after which a replay whose client does not read gives up its turn.
+const MAX_PAUSE: Duration = Duration::from_secs(2);
 
 /// The place of a watcher in the store's history.
 #[derive(Clone, Debug)]
@@ -51,6 +55,29 @@ pub struct Replay {
     revision: i64,
     events: VecDeque<Event>,
     _turn: OwnedSemaphorePermit,
+}
+
+/// A replay that waits for its client to read a batch. Nobody polls such a watch, so a timer ends it.
+pub struct PausedReplay {
+    replay: Arc<Mutex<Option<Box<Replay>>>>,
+    _timer: AbortOnDropHandle<()>,
+}
+
+impl PausedReplay {
+    pub fn new(replay: Box<Replay>) -> Self {
+        let replay = Arc::new(Mutex::new(Some(replay)));
+        let (shared, pause) = (replay.clone(), tokio::time::sleep(MAX_PAUSE));
+        let timer = tokio::spawn(async move {
+            pause.await;
+            drop(shared.lock().map(|mut replay| replay.take()));
+        });
+        Self { replay, _timer: AbortOnDropHandle::new(timer) }
+    }
+
+    /// `None` if it has to be opened again.
+    pub fn resume(self) -> Option<Box<Replay>> {
+        self.replay.lock().ok()?.take()
+    }
 }
 
 impl Replay {

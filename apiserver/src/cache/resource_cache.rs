@@ -5,6 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use base::memory::lasting_if;
 use bytes::Bytes;
 use objects::object::{decode, encode_with};
 use resources::resource::Resource;
@@ -110,6 +111,10 @@ impl ResourceCache {
     /// Applies one revision's changes of this resource; a missing value is a deletion. A value that
     /// cannot be read changes nothing: watchers must not take it for a deletion.
     pub(super) fn apply(&self, revision: i64, changes: &[KeyChange], shares: &Shares) {
+        lasting_if(self.row.expires, || self.apply_changes(revision, changes, shares));
+    }
+
+    fn apply_changes(&self, revision: i64, changes: &[KeyChange], shares: &Shares) {
         let read = changes.iter().filter_map(|(key, stored)| match stored {
             Some(stored) => self.entry(stored, shares).map(|(key, entry)| (key, Some(entry))),
             None => {
@@ -156,7 +161,9 @@ impl ResourceCache {
         if self.row.custom.is_some() || self.row.selectable_fields.is_empty() {
             return None;
         }
-        Some(self.pending.add(key, Entry::of_written(&self.row, value, object, managed)?))
+        let entry =
+            lasting_if(self.row.expires, || Entry::of_written(&self.row, value, object, managed));
+        Some(self.pending.add(key, entry?))
     }
 
     pub(super) fn suffix(&self, key: &Bytes) -> Bytes {

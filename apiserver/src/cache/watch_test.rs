@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::allowance::Shares;
 use super::contents::Contents;
 use super::history_test::History;
+use super::replay::MAX_REPLAYS;
 use super::ring::BATCH_CHANGES;
 use super::{Caches, Clear, Interest, Reflector, ResourceCache, Source};
 use crate::clock::SystemSources;
@@ -332,6 +333,22 @@ async fn a_watch_that_breaks_between_the_deletions_of_a_revision_loses_none() {
             assert_eq!(versions(*version).len(), expected, "{}: after {at}", selection.1);
         }
     }
+}
+
+#[tokio::test]
+async fn clients_that_stop_reading_keep_no_other_from_the_history() {
+    let (mut world, random) = (World::new(0), &mut StdRng::seed_from_u64(0));
+    tokio::time::pause();
+    world.write(random, LARGEST);
+    world.kind.cache.shorten_ring(|ring| ring.drop_while(|it| it.weight() > 0));
+    let mut stalled = Vec::new();
+    for _ in 0..=MAX_REPLAYS {
+        let mut events = world.watch(random, SELECTIONS[0], Some(1)).events;
+        let first: Value = serde_json::from_slice(&events.next().await.unwrap()).unwrap();
+        assert_eq!(first["type"], "ADDED", "{first}");
+        stalled.push(events);
+    }
+    assert_eq!(world.store.watches(), MAX_REPLAYS + 1);
 }
 
 #[tokio::test]

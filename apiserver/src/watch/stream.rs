@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::render::Renderer;
 use super::tap::Tap;
 use crate::cache::{
-    Change, ChangeType, Cursor, Entry, Lagged, Position, Reflector, Replay, Replayed,
+    Change, ChangeType, Cursor, Entry, Lagged, PausedReplay, Position, Reflector, Replay, Replayed,
     ResourceCache, Subscription,
 };
 use crate::filter::Filter;
@@ -80,6 +80,7 @@ pub fn events(
         has_unread,
         next_bookmark: next_bookmark_at(Instant::now(), watch.deadline),
         bookmark: None,
+        marked: after,
         deletion: None,
         ready: VecDeque::new(),
         stopping: false,
@@ -108,7 +109,7 @@ struct Running {
     /// The cursor's place in the store's history, for the case that the ring overtakes it.
     position: Position,
     /// Set while changes come from the store's history.
-    replay: Option<Box<Replay>>,
+    replay: Option<PausedReplay>,
     after: i64,
     /// Revision of the last change that was read. More changes may have it: a batch can end within one.
     reached: i64,
@@ -117,6 +118,8 @@ struct Running {
     next_bookmark: Option<Instant>,
     /// Version of a bookmark that is due once all changes up to it were sent.
     bookmark: Option<i64>,
+    /// Version of the last bookmark that was sent.
+    marked: i64,
     /// The last deletion, until it is known whether another event has its revision.
     deletion: Option<Arc<Change>>,
     ready: VecDeque<Bytes>,
@@ -143,6 +146,8 @@ impl Running {
                 self.send(|renderer| renderer.initial(&entry));
                 continue;
             }
+            // Frees the list's buffer.
+            self.initial = Default::default();
             if let Some(revision) = self.initial_end.take() {
                 return Some(self.watch.renderer.bookmark(revision, true));
             }
@@ -150,10 +155,15 @@ impl Running {
                 continue;
             }
             match self.bookmark.take().filter(|revision| *revision >= self.reached) {
-                Some(revision) => return Some(self.watch.renderer.bookmark(revision, false)),
+                Some(revision) => self.send_bookmark(revision),
                 None => self.wait().await,
             }
         }
+    }
+
+    fn send_bookmark(&mut self, revision: i64) {
+        self.marked = revision;
+        self.ready.push_back(self.watch.renderer.bookmark(revision, false));
     }
 
     /// Moves the cursor to the changes that can concern this watch.
@@ -190,7 +200,14 @@ impl Running {
     /// Reads on to the end of the revision that was begun, and then ends the stream. The client resumes after
     /// the last revision that it saw, and would never get the rest.
     async fn finish_revision(&mut self) {
+        // The version is read before the marks of the changes up to it.
+        let newest = self.watch.reflector.revision();
         self.note_mark();
+        let has_all = !self.has_unread && self.initial.len() == 0 && self.initial_end.is_none();
+        // In a busy cluster, the ring no longer has the version of an earlier bookmark when the client returns.
+        if has_all && self.watch.bookmarks && newest > self.reached.max(self.marked) {
+            self.send_bookmark(newest);
+        }
         if !self.has_unread || self.reached == self.after {
             self.ended = true;
             return;
@@ -303,7 +320,7 @@ impl Running {
     /// The cursor stays overtaken until the replay replaces it.
     async fn read_history(&mut self) -> Option<Vec<Arc<Change>>> {
         loop {
-            let mut replay = match self.replay.take() {
+            let mut replay = match self.replay.take().and_then(PausedReplay::resume) {
                 Some(replay) => replay,
                 None => {
                     let (reflector, cache) =
@@ -316,7 +333,7 @@ impl Running {
             };
             match replay.next().await? {
                 Replayed::Changes(changes) => {
-                    self.replay = Some(replay);
+                    self.replay = Some(PausedReplay::new(replay));
                     return Some(changes);
                 }
                 Replayed::Rejoined(cursor) => self.cursor = cursor,
