@@ -1,6 +1,6 @@
 //! The wait until a CustomResourceDefinition is in effect.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use kube::Client;
@@ -12,15 +12,15 @@ use serde_json::Value;
 use super::apply::discover;
 
 const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 /// Time without work. The API server needs milliseconds, unless it has many objects to load.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns when the definition is Established, and discovery has the versions that it serves.
 pub async fn until_served(client: &Client, name: &str) -> anyhow::Result<()> {
     let served = async {
+        let begun = Instant::now();
         while !is_served(client, name).await? {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+            base::stall::pause(begun).await;
         }
         anyhow::Ok(())
     };

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use base::stall::StallLimit;
@@ -17,9 +17,8 @@ use crate::up::control_plane::ControlPlane;
 use crate::up::leading::Work;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Time without work in which the kubelet has to register its Node, and the pause between looks.
+/// Time without work in which the kubelet has to register its Node.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
-const REGISTRATION_PAUSE: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Default)]
 pub struct Duties {
@@ -103,12 +102,13 @@ pub async fn label_node(
     let patch = kube::api::Patch::Merge(serde_json::json!({"metadata": metadata}));
     let nodes = kube::api::Request::new("/api/v1/nodes");
     let mut limit = StallLimit::new(std::process::id(), REGISTRATION_TIMEOUT);
+    let begun = Instant::now();
     loop {
         match admin.request_text(nodes.patch(name, &Default::default(), &patch)?).await {
             Err(kube::Error::Api(status))
                 if !matches!(status.code, 422 | 507) && limit.check().is_ok() =>
             {
-                tokio::time::sleep(REGISTRATION_PAUSE).await;
+                base::stall::pause(begun).await;
             }
             patched => {
                 return patched

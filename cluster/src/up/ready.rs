@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use base::stall::{Stalled, unless_stalled};
+use base::stall::{Stalled, pause, unless_stalled};
 use client::light::{Node, ServiceAccount};
 use kube::Api;
 use tokio_util::sync::CancellationToken;
@@ -12,9 +12,6 @@ use super::Options;
 use super::control_plane::ControlPlane;
 use super::nodes::Nodes;
 
-/// Pauses between checks. They grow, so that the checks of a long wait do not count as work.
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
-const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 /// Time without work, for each node after the one before it: a start may take as long as it makes progress.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -54,10 +51,6 @@ async fn until<F: Future<Output = bool>>(
         }
     };
     unless_stalled(TIMEOUT, wait).await
-}
-
-async fn pause(begun: Instant) {
-    tokio::time::sleep((begun.elapsed() / 100).clamp(FIRST_PAUSE, LONGEST_PAUSE)).await;
 }
 
 /// Waits for a node that starts later. `settled` is from its launch.

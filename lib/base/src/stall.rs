@@ -16,6 +16,10 @@ const BUSY_BYTES_PER_SECOND: f64 = 256.0 * 1024.0;
 /// The end also for a process that works, which may be one that spins.
 const LONGEST_WAIT: Duration = Duration::from_secs(3600);
 
+/// Least and greatest pause between two checks.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const LONGEST_PAUSE: Duration = Duration::from_millis(200);
+
 #[derive(Clone, Copy, Debug)]
 struct Sample {
     at: Instant,
@@ -88,6 +92,12 @@ pub async fn unless_stalled<T>(
             Err(_) => limit.end_period(Sample::of(limit.pid))?,
         }
     }
+}
+
+/// The pause between checks of a wait that has `begun`. It grows, so that the checks of a long wait do not
+/// count as work.
+pub async fn pause(begun: Instant) {
+    tokio::time::sleep((begun.elapsed() / 100).clamp(FIRST_PAUSE, LONGEST_PAUSE)).await;
 }
 
 #[cfg(test)]
