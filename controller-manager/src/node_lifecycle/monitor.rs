@@ -147,7 +147,9 @@ impl Monitor {
             // Again, because a worker may have been faster than this handler.
             api.queue("", name);
         }
-        if !matches!(delta, Delta::Updated { old, new } if old.is_ready() == new.is_ready()) {
+        let is_same =
+            |old: &Node| old.is_ready() == node.is_ready() && Zone::of(old) == Zone::of(node);
+        if !matches!(delta, Delta::Updated { old, .. } if is_same(old)) {
             let zone = Zone::of(node);
             let rate = eviction_rate(&api.cache(), &zone, &api.context.timings);
             if self.state().note_rate(zone, rate) {
