@@ -205,6 +205,8 @@ impl Feed {
                 "" => {}
                 line => *version = self.sink.apply(line)?,
             }
+            // In process a backlog is always ready, and the store's tasks share the threads.
+            tokio::task::coop::consume_budget().await;
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use std::any::TypeId;
 use std::fmt::Debug;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use base::task::Panic;
 use kube::{Api, Resource};
@@ -14,6 +14,7 @@ use tracing::Span;
 
 use super::feed::{Config, Event, follow};
 use super::index::{Delta, Index};
+use super::long_work::LongWork;
 use super::lookup::Indexer;
 use super::terms::Postings;
 use crate::ObjectKey;
@@ -45,6 +46,7 @@ struct Shared<K> {
     /// Locked while a change is applied and passed on, so that every handler gets every change once
     /// and in order. Locked before `index`, never after it.
     handlers: Mutex<Vec<Handler<K>>>,
+    long_work: LongWork,
     synced: watch::Sender<bool>,
     position: watch::Sender<u64>,
 }
@@ -60,6 +62,7 @@ impl<K: Resource> Default for Cache<K> {
         Self(Arc::new(Shared {
             index: RwLock::default(),
             handlers: Mutex::default(),
+            long_work: LongWork::default(),
             synced: watch::Sender::new(false),
             position: watch::Sender::new(0),
         }))
@@ -175,17 +178,20 @@ impl<K: Resource> Cache<K> {
     /// read caches, including this one, which then contains at least the reported change. They must
     /// not register handlers on this cache. One that panics misses that change; the others get it.
     pub fn on_change(&self, handler: impl Fn(&Delta<K>) + Send + Sync + 'static) {
-        let mut handlers = self.0.handlers.lock().unwrap_or_else(PoisonError::into_inner);
-        let handler = Handler::<K> { callback: Box::new(handler), span: Span::current() };
-        for object in self.list() {
-            handler.call(&Delta::Added(object));
-        }
+        self.add_handler(Handler { callback: Box::new(handler), span: Span::current() });
+    }
+
+    fn add_handler(&self, handler: Handler<K>) {
+        let mut handlers = self.lock_handlers();
+        self.0.long_work.run(self.len(), || {
+            self.list().into_iter().for_each(|object| handler.call(&Delta::Added(object)));
+        });
         handlers.push(handler);
     }
 
     /// Stores the result of a complete list; from then on the cache is synced.
     fn replace(&self, all: Vec<Arc<K>>) {
-        self.change(|index| index.replace(all));
+        self.0.long_work.run(all.len(), || self.change(|index| index.replace(all)));
         self.0.synced.send_replace(true);
     }
 
@@ -193,8 +199,8 @@ impl<K: Resource> Cache<K> {
     where
         D: IntoIterator<Item = Delta<K>>,
     {
-        let handlers = self.0.handlers.lock().unwrap_or_else(PoisonError::into_inner);
-        let deltas = apply(&mut self.0.index.write().unwrap_or_else(PoisonError::into_inner));
+        let handlers = self.lock_handlers();
+        let deltas = apply(&mut self.write());
         for delta in deltas {
             handlers.iter().for_each(|handler| handler.call(&delta));
         }
@@ -209,12 +215,24 @@ impl<K: Resource> Cache<K> {
         const { assert!(size_of::<F>() == 0, "an index is known by the type of its function") };
         let id = TypeId::of::<F>();
         if self.read(|index| index.postings(id).is_none()) {
-            self.0.index.write().unwrap_or_else(PoisonError::into_inner).build(terms);
+            self.0.long_work.run(self.len(), || self.write().build(terms));
         }
         self.read(|index| read(index.postings(id).expect("an index stays once it is built")))
     }
 
     fn read<T>(&self, read: impl FnOnce(&Index<K>) -> T) -> T {
-        read(&self.0.index.read().unwrap_or_else(PoisonError::into_inner))
+        read(&self.read_index())
+    }
+
+    fn read_index(&self) -> RwLockReadGuard<'_, Index<K>> {
+        self.0.long_work.lock(self.0.index.try_read(), || self.0.index.read())
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Index<K>> {
+        self.0.long_work.lock(self.0.index.try_write(), || self.0.index.write())
+    }
+
+    fn lock_handlers(&self) -> MutexGuard<'_, Vec<Handler<K>>> {
+        self.0.long_work.lock(self.0.handlers.try_lock(), || self.0.handlers.lock())
     }
 }

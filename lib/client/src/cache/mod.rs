@@ -14,6 +14,7 @@
 mod feed;
 mod handle;
 mod index;
+mod long_work;
 mod lookup;
 mod terms;
 
