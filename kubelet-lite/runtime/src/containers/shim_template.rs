@@ -5,8 +5,9 @@ use std::io::{self, Read};
 use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -26,14 +27,31 @@ pub(crate) struct ShimTemplate {
     name: PathBuf,
     program: SealedProgram,
     /// `None` before the first pod, and after a failure.
-    socket: Mutex<Option<UnixStream>>,
+    process: Mutex<Option<Process>>,
+}
+
+#[derive(Debug)]
+struct Process {
+    socket: UnixStream,
+    child: Child,
+}
+
+/// Waits for the end, because a node without root removes its cgroup next, in which the template is.
+impl Drop for Process {
+    fn drop(&mut self) {
+        if matches!(self.child.try_wait(), Ok(None))
+            && let Err(error) = self.child.kill().and_then(|()| self.child.wait())
+        {
+            tracing::debug!(%error, "the shims' template was not stopped");
+        }
+    }
 }
 
 impl ShimTemplate {
     /// Blocking.
     pub(crate) fn open(program: &Path) -> io::Result<Self> {
         let (name, program) = (program.to_owned(), SealedProgram::open(program)?);
-        Ok(Self { name, program, socket: Mutex::default() })
+        Ok(Self { name, program, process: Mutex::default() })
     }
 
     /// Starts the shim of a sandbox with its first connection, and a task that reaps it. The directories of
@@ -53,28 +71,28 @@ impl ShimTemplate {
     /// A template that has been killed is replaced. A request that was sent is never repeated, so that no
     /// sandbox gets two shims.
     fn exchange(&self, request: &[u8], ends: &Ends) -> io::Result<i32> {
-        let mut kept = self.socket.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut socket = match kept.take() {
-            Some(socket) if descriptors::send(&socket, request, ends).is_ok() => socket,
+        let mut kept = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut process = match kept.take() {
+            Some(process) if descriptors::send(&process.socket, request, ends).is_ok() => process,
             Some(_) | None => {
-                let socket = self.start(request.len())?;
-                descriptors::send(&socket, request, ends)?;
-                socket
+                let process = self.start(request.len())?;
+                descriptors::send(&process.socket, request, ends)?;
+                process
             }
         };
         let mut reply = [0; 4];
-        let read = socket.read_exact(&mut reply);
+        let read = process.socket.read_exact(&mut reply);
         read.map_err(|error| {
             io::Error::other(format!("no reply of the shims' template: {error}"))
         })?;
-        *kept = Some(socket);
+        *kept = Some(process);
         Ok(i32::from_ne_bytes(reply))
     }
 
-    fn start(&self, argument_bytes: usize) -> io::Result<UnixStream> {
+    fn start(&self, argument_bytes: usize) -> io::Result<Process> {
         let (ours, theirs) = UnixStream::pair()?;
         ours.set_read_timeout(Some(TIMEOUT))?;
-        let mut command = tokio::process::Command::new(self.program.path()?);
+        let mut command = Command::new(self.program.path()?);
         command
             .arg0(&self.name)
             .args(["shim".to_owned(), format!("{TEMPLATE:argument_bytes$}")])
@@ -85,9 +103,7 @@ impl ShimTemplate {
             .stderr(Stdio::null())
             // Ctrl-C on a terminal must not reach it.
             .process_group(0);
-        // The handle is dropped without a kill; tokio reaps the process when it exits.
-        command.spawn()?;
-        Ok(ours)
+        Ok(Process { socket: ours, child: command.spawn()? })
     }
 }
 
