@@ -256,7 +256,7 @@ impl Pods {
     async fn run(mut self) {
         let api: Api<Pod> = Api::all(self.shared.client.clone());
         let selector = format!("spec.nodeName={}", self.shared.config.node_name);
-        let stream = watcher(api, watcher::Config::default().fields(&selector)).default_backoff();
+        let stream = watcher(api, crate::rest::watch_of(&selector)).default_backoff();
         let mut stream = std::pin::pin!(stream);
         let mut events = self.shared.config.runtime.subscribe();
         let first_relist = tokio::time::Instant::now() + RELIST_EVERY;

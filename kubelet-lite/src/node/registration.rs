@@ -105,7 +105,7 @@ impl Registration {
         let nodes: Api<DynamicObject> =
             Api::all_with(self.client.clone(), &ApiResource::erase::<Node>(&()));
         let name = format!("metadata.name={}", self.config.node_name);
-        let watch = watcher(nodes, watcher::Config::default().fields(&name));
+        let watch = watcher(nodes, rest::watch_of(&name));
         let mut watch = std::pin::pin!(kube::runtime::WatchStreamExt::default_backoff(watch));
         let mut renew = tokio::time::interval_at(self.first_renewal(), RENEW_EVERY);
         renew.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
