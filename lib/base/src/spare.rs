@@ -3,19 +3,21 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::hash::{BuildHasher, Hash};
 
-/// Capacity that is always kept, so that a collection with few items does not allocate again and again.
+/// Capacity that is kept, so that a collection with few items does not allocate again and again.
 const KEPT: usize = 16;
 
 pub trait Spare {
     /// Shrinks a collection that is less than a quarter full. Called after each removal, it costs
-    /// constant time on average.
+    /// constant time on average. One that was large keeps nothing once it is empty.
     fn release_spare(&mut self);
 }
 
 macro_rules! release_spare {
     () => {
         fn release_spare(&mut self) {
-            if self.capacity() > 4 * self.len().max(KEPT) {
+            if self.is_empty() && self.capacity() > KEPT {
+                self.shrink_to_fit();
+            } else if self.capacity() > 4 * self.len().max(KEPT) {
                 self.shrink_to(2 * self.len().max(KEPT));
             }
         }
@@ -50,5 +52,6 @@ mod tests {
             set.release_spare();
             assert!(set.capacity() <= 4 * set.len().max(KEPT));
         }
+        assert_eq!(set.capacity(), 0);
     }
 }

@@ -44,6 +44,10 @@ impl<V> Bounded<V> {
         self.order.shrink_to_fit();
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
     #[cfg(test)]
     pub fn count(&self) -> usize {
         self.entries.len().max(self.order.len())

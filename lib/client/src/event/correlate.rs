@@ -2,6 +2,7 @@
 //! or drops it. No clock, no IO. The rules and limits are client-go's.
 
 use std::hash::{BuildHasher, RandomState};
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::jiff::Timestamp;
@@ -126,6 +127,18 @@ impl Correlator {
         self.count(subject, key, message, now)
     }
 
+    /// The time after which [`Correlator::rest`] is due if nothing happens; `None` if it holds nothing.
+    pub fn next_sweep(&self) -> Option<Duration> {
+        let is_empty =
+            self.counted.is_empty() && self.similar.is_empty() && self.buckets.is_empty();
+        (!is_empty).then(|| Duration::from_secs_f64(SWEEP_SECONDS))
+    }
+
+    /// Forgets what is outdated after so much time without an event.
+    pub fn rest(&mut self, time: Duration) {
+        self.sweep(self.swept.checked_add(time).unwrap_or(self.swept));
+    }
+
     fn sweep(&mut self, now: Timestamp) {
         if seconds_between(self.swept, now) < SWEEP_SECONDS {
             return;
@@ -207,6 +220,16 @@ mod tests {
 
     fn at(seconds: i64) -> Timestamp {
         Timestamp::from_second(1_700_000_000 + seconds).expect("a time within range")
+    }
+
+    #[test]
+    fn a_correlator_without_events_forgets_all() {
+        let mut correlator = Correlator::default();
+        correlator.observe(&subject("A"), "m", at(0)).expect("written");
+        let rests =
+            std::iter::from_fn(|| correlator.next_sweep().inspect(|time| correlator.rest(*time)));
+        let rested: Duration = rests.take(100).sum();
+        assert_eq!(rested.as_secs_f64(), COUNTED_SECONDS + SWEEP_SECONDS);
     }
 
     #[test]

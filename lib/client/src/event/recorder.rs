@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::clock::Clock;
+use base::memory::lasting;
 use http::Request;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -138,7 +139,7 @@ struct Writer {
 
 impl Writer {
     async fn run(mut self, mut occurrences: mpsc::Receiver<Box<Occurrence>>) {
-        while let Some(occurrence) = occurrences.recv().await {
+        while let Some(occurrence) = self.next(&mut occurrences).await {
             if let Err(error) = Box::pin(self.write(&occurrence)).await {
                 let object = occurrence.regarding.name.as_deref().unwrap_or_default();
                 tracing::debug!(object, reason = occurrence.reason, %error, "event not written");
@@ -146,10 +147,24 @@ impl Writer {
         }
     }
 
+    async fn next(
+        &mut self,
+        occurrences: &mut mpsc::Receiver<Box<Occurrence>>,
+    ) -> Option<Box<Occurrence>> {
+        while let Some(time) = self.correlator.next_sweep() {
+            match tokio::time::timeout(time, occurrences.recv()).await {
+                Ok(occurrence) => return occurrence,
+                Err(_) => lasting(|| self.correlator.rest(time)),
+            }
+        }
+        occurrences.recv().await
+    }
+
     async fn write(&mut self, occurrence: &Occurrence) -> kube::Result<()> {
         let Occurrence { regarding, kind, reason, message, at } = occurrence;
         let subject = Subject::new(regarding, kind.as_str(), reason);
-        let Some((key, series)) = self.correlator.observe(&subject, message, *at) else {
+        let Some((key, series)) = lasting(|| self.correlator.observe(&subject, message, *at))
+        else {
             return Ok(()); // The object is over its rate limit.
         };
         if let Some(bucket) = &mut self.bucket {
