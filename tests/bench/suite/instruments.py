@@ -227,7 +227,7 @@ def many_pods(setup: Setup) -> Outcome:
 def envelope(setup: Setup) -> Outcome:
     """A column for each size, so that the growth can be read from a line."""
     outcome = Outcome()
-    for nodes, pods in [(500, 15_000), (5000, 150_000)]:
+    for nodes, pods in [(500, 15_000), (5000, 15_000), (5000, 150_000)]:
         size = f"{setup.count(pods):,} pods on {setup.count(nodes, 3):,} nodes"
         try:
             figures = _phases(setup, nodes, pods)
