@@ -57,6 +57,8 @@ async fn count_periods() {
         tokio::time::sleep(RELEASE_PERIOD).await;
         PERIODS.fetch_add(1, Ordering::Relaxed);
         release_once_a_period();
+        // The threads of the blocking pool take such work in turn. A former worker among them has many pages.
+        tokio::task::spawn_blocking(release_once_a_period);
     }
 }
 
