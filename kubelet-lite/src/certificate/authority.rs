@@ -38,7 +38,7 @@ async fn watch(api: &Api<ConfigMap>, path: &Path) {
     if is_forbidden(api).await {
         return;
     }
-    let selected = watcher::Config::default().fields(&format!("metadata.name={NAME}"));
+    let selected = rest::watch_of(&format!("metadata.name={NAME}"));
     let mut events = std::pin::pin!(watcher(api.clone(), selected).default_backoff());
     while let Some(event) = events.next().await {
         let map = match event {

@@ -54,7 +54,7 @@ pub async fn keep(
 ) {
     let own = fingerprint(key.public_key_der());
     let api: Api<Node> = Api::all(client.clone());
-    let selected = watcher::Config::default().fields(&format!("metadata.name={node}"));
+    let selected = rest::watch_of(&format!("metadata.name={node}"));
     let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
     let (mut was_bound, mut has_warned) = (false, false);
     while let Some(event) = events.next().await {

@@ -122,7 +122,7 @@ fn checked(pem: String, key: PrivateKey) -> Result<(String, PrivateKey), Error> 
 
 async fn wait_for_answer(client: &Client, name: &str) -> Result<String, Error> {
     let api: Api<SigningRequest> = Api::all(client.clone());
-    let selected = watcher::Config::default().fields(&format!("metadata.name={name}"));
+    let selected = rest::watch_of(&format!("metadata.name={name}"));
     let mut events = std::pin::pin!(watcher(api, selected).default_backoff());
     let mut listed = false;
     while let Some(event) = events.next().await {

@@ -141,7 +141,7 @@ impl ReferenceCache {
         let users = Arc::new(Mutex::new(Vec::new()));
         let cancel = CancellationToken::new();
         let feed = Feed { sender, users: users.clone() };
-        let config = watcher::Config::default().fields(&format!("metadata.name={name}"));
+        let config = crate::rest::watch_of(&format!("metadata.name={name}"));
         let client = self.client.clone();
         match kind {
             Kind::ConfigMap => {
