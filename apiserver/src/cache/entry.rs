@@ -36,6 +36,7 @@ pub enum EntryError {
 /// Makes a value again from the store's bytes. It has done so once, and gives the same each time.
 pub type Remake = Arc<dyn Fn() -> Option<Bytes> + Send + Sync>;
 
+#[derive(Clone)]
 enum Content {
     Kept(Bytes),
     Remade { remake: Remake, size: usize },
@@ -104,6 +105,18 @@ impl Entry {
             label_count: indexed.labels.len(),
             table_row: OnceLock::new(),
             parsed: OnceLock::new(),
+        }
+    }
+
+    /// The same value and index, without what readers have derived from them.
+    pub(super) fn copied(&self) -> Self {
+        Self {
+            content: self.content.clone(),
+            metadata: self.metadata.clone(),
+            texts: self.texts.clone(),
+            table_row: OnceLock::new(),
+            parsed: OnceLock::new(),
+            ..*self
         }
     }
 

@@ -9,7 +9,12 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use base::memory::lasting;
+
 use super::Change;
+
+/// Dropped changes after which those that stay count as the end of a burst.
+const BURST_CHANGES: u64 = 1024;
 
 /// Maximum number of changes, which bounds the time that it takes to revert them for a list.
 const MAX_CHANGES: usize = 8192;
@@ -60,6 +65,8 @@ pub(super) struct Ring {
     weight: usize,
     /// Sequence number of `changes[0]`.
     first: u64,
+    /// The same, when aged changes were last moved.
+    first_moved: u64,
     /// Every change with a greater revision is in the ring.
     oldest: i64,
     /// Revision at which the cache was loaded. No watch begins before it, as upstream.
@@ -71,7 +78,15 @@ pub(super) struct Ring {
 impl Ring {
     pub fn starting_at(revision: i64) -> Self {
         let (oldest, loaded) = (revision, revision);
-        Self { changes: VecDeque::new(), weight: 0, first: 0, oldest, loaded, epoch: 0 }
+        Self {
+            changes: VecDeque::new(),
+            weight: 0,
+            first: 0,
+            first_moved: 0,
+            oldest,
+            loaded,
+            epoch: 0,
+        }
     }
 
     /// Drops all changes, after the reflector loaded the cache at `revision`.
@@ -122,6 +137,14 @@ impl Ring {
         self.drop_while(|ring| ring.changes.front().is_some_and(|front| front.revision <= last));
         let aged = self.changes.iter().take_while(|change| change.revision <= revision);
         aged.for_each(|change| change.drop_frames());
+        // The end of a burst would keep a page of the allocator for each of its blocks.
+        if self.first - self.first_moved >= BURST_CHANGES
+            && self.changes.front().is_some_and(|front| front.revision <= revision)
+        {
+            self.first_moved = self.first;
+            let move_on = |change: &mut Arc<Change>| *change = Arc::new(change.moved());
+            lasting(|| self.changes.iter_mut().take(kept).for_each(move_on));
+        }
         self.changes.shrink_to_fit();
     }
 

@@ -45,6 +45,14 @@ impl Addresses {
 
     pub fn give_back(&mut self, address: Option<Ipv4Addr>) {
         self.returned.extend(address.map(|address| u32::from(address).wrapping_sub(self.base)));
+        // Free addresses at the end need no list.
+        while self.returned.last().is_some_and(|last| last.wrapping_add(1) == self.next) {
+            self.returned.pop_last();
+            self.next -= 1;
+        }
+        if self.returned.is_empty() {
+            self.returned.clear(); // An emptied tree keeps its root.
+        }
     }
 
     pub fn give_all_back(&mut self) {

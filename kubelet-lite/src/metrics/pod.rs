@@ -52,7 +52,7 @@ impl PodProgress {
                 } else {
                     "container"
                 };
-                metrics.terminated(kind, container.exit_code, container.reason.clone());
+                metrics.terminated(kind, container.exit_code, &container.reason);
             }
         }
         self.ended = Some(ended().map(|one| one.id.clone()).collect());

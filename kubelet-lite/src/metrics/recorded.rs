@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use base::memory::lasting;
 use base::metrics::{Histogram, MetricType, Page, Slis};
 
 use super::volumes::Claims;
@@ -54,6 +55,11 @@ impl Metrics {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Changes the counts. A new series stays for good.
+    fn record(&self, change: impl FnOnce(&mut Counts)) {
+        lasting(|| change(&mut self.counts()));
+    }
+
     /// Awaits a call of the runtime, and counts it under upstream's name of the operation.
     pub(crate) async fn call<T, E>(
         &self,
@@ -72,34 +78,40 @@ impl Metrics {
         took: Duration,
         result: &Result<T, E>,
     ) {
-        let mut counts = self.counts();
-        let (durations, failures) =
-            counts.runtime.entry(operation).or_insert_with(|| (runtime_histogram(), 0));
-        durations.record(took);
-        *failures += u64::from(result.is_err());
+        self.record(|counts| {
+            let (durations, failures) =
+                counts.runtime.entry(operation).or_insert_with(|| (runtime_histogram(), 0));
+            durations.record(took);
+            *failures += u64::from(result.is_err());
+        });
     }
 
     pub(crate) fn mounted<T, E>(&self, plugin: String, took: Duration, result: &Result<T, E>) {
         let new = || Histogram::with_bounds(&STORAGE_BUCKETS);
-        self.counts().mounts.entry((plugin, result.is_ok())).or_insert_with(new).record(took);
+        let key = (plugin, result.is_ok());
+        self.record(|counts| counts.mounts.entry(key).or_insert_with(new).record(took));
     }
 
     /// `signal` is one of [`SIGNALS`].
     pub(crate) fn evicted(&self, signal: &'static str) {
-        *self.counts().evictions.entry(signal).or_default() += 1;
+        self.record(|counts| *counts.evictions.entry(signal).or_default() += 1);
     }
 
     pub(super) fn pod_started(&self, took: Duration) {
-        self.counts().pod_starts.get_or_insert_with(pod_start_histogram).record(took);
+        self.record(|counts| {
+            counts.pod_starts.get_or_insert_with(pod_start_histogram).record(took)
+        });
     }
 
     pub(super) fn round_ended(&self, operation: &'static str, took: Duration) {
         let new = || Histogram::with_bounds(&DEFAULT_BUCKETS);
-        self.counts().rounds.entry(operation).or_insert_with(new).record(took);
+        self.record(|counts| counts.rounds.entry(operation).or_insert_with(new).record(took));
     }
 
-    pub(super) fn terminated(&self, kind: &'static str, exit_code: i32, reason: String) {
-        *self.counts().terminations.entry((kind, exit_code, reason)).or_default() += 1;
+    pub(super) fn terminated(&self, kind: &'static str, exit_code: i32, reason: &str) {
+        self.record(|counts| {
+            *counts.terminations.entry((kind, exit_code, reason.to_owned())).or_default() += 1
+        });
     }
 
     pub(crate) fn add_to(&self, page: &mut Page) {

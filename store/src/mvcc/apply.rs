@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use base::memory::lasting_if;
 use bytes::Bytes;
 
 use super::compare;
@@ -122,6 +123,15 @@ impl<'a> Batch<'a> {
     }
 
     fn put_checked(&mut self, request: PutRequest) -> PutResponse {
+        let wants_previous = request.prev_kv;
+        // A key with a lease, such as an Event, stays when the burst that it came with has gone.
+        let change = lasting_if(request.lease != 0, || self.replace(request));
+        let prev_kv = change.event.prev_kv.as_deref().filter(|_| wants_previous).cloned();
+        self.changes.push(change);
+        PutResponse { header: self.header(), prev_kv }
+    }
+
+    fn replace(&mut self, request: PutRequest) -> Change {
         let revision = self.next_revision();
         let previous = self.state.get(&request.key).cloned();
         let previous_revision = match &previous {
@@ -149,10 +159,8 @@ impl<'a> Batch<'a> {
         });
         self.move_lease(&kv.key, old_lease, kv.lease);
         self.state.replace_live(Arc::clone(&kv));
-        let prev_kv = previous.as_deref().filter(|_| request.prev_kv).cloned();
         let event = Event { event_type: EventType::Put, kv, prev_kv: previous };
-        self.changes.push(Change { event, previous_revision });
-        PutResponse { header: self.header(), prev_kv }
+        Change { event, previous_revision }
     }
 
     pub(super) fn delete_range(&mut self, request: &DeleteRangeRequest) -> DeleteRangeResponse {

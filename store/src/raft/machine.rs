@@ -8,7 +8,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
-use base::memory::lasting_if;
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::type_config::alias::SnapshotOf;
@@ -27,7 +26,6 @@ use crate::mvcc::{Applied, Changes, Identity, Machine, State};
 use crate::published::Published;
 use crate::reply::Reply;
 use crate::snapshot::{self, Image, SnapshotDir};
-use crate::types::RequestOp;
 use crate::values::Values;
 use crate::work;
 
@@ -100,14 +98,6 @@ impl Decoded {
             #[cfg(feature = "simulation")]
             checksum,
         })
-    }
-
-    /// Looks only where the API server has its puts.
-    fn puts_with_lease(&self) -> bool {
-        let Content::Command(Envelope { command: Command::Txn(txn), .. }) = &self.content else {
-            return false;
-        };
-        txn.success.iter().any(|op| matches!(op, RequestOp::Put(put) if put.lease != 0))
     }
 
     fn command_mut(&mut self) -> Option<&mut Command> {
@@ -242,13 +232,10 @@ impl StateMachine {
             std::mem::swap(first, second);
             std::mem::swap(&mut first.log_id, &mut second.log_id);
         }
-        // A key with a lease, such as an Event, stays when the burst that it came with has gone.
-        lasting_if(batch.iter().any(Decoded::puts_with_lease), || {
-            self.published.values.keep_puts(batch.iter_mut().filter_map(Decoded::command_mut));
-        });
+        self.published.values.keep_puts(batch.iter_mut().filter_map(Decoded::command_mut));
         let mut pending = Pending::default();
         for entry in batch {
-            lasting_if(entry.puts_with_lease(), || self.apply_entry(entry, &mut pending));
+            self.apply_entry(entry, &mut pending);
         }
         self.publish(&mut pending);
     }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use base::file::{PRIVATE, optional};
+use base::memory::lasting;
 use base::system::punch_hole;
 use bytes::Bytes;
 use rustix::fs::{FlockOperation, flock};
@@ -111,7 +112,8 @@ impl ValueFile {
         choose: impl FnOnce(&mut Extents) -> io::Result<Place>,
     ) -> io::Result<Extent> {
         let mut layout = self.layout();
-        let place = choose(&mut layout.extents)?;
+        // A node of the map lives as long as the oldest of its values.
+        let place = lasting(|| choose(&mut layout.extents))?;
         let number = (place.offset / WINDOW) as usize;
         while layout.windows.len() <= number {
             let mapped = Window::map(&self.file, layout.windows.len());
@@ -161,7 +163,7 @@ impl ValueFile {
             extents.reverse();
         }
         for (value, extent) in values.iter_mut().zip(extents) {
-            **value = Bytes::from_owner(extent);
+            **value = lasting(|| Bytes::from_owner(extent));
         }
         Ok(())
     }

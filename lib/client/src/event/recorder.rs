@@ -117,7 +117,9 @@ impl EventRecorder {
             message: message.into(),
             at: self.clock.now(),
         };
-        if self.queue.try_send(Box::new(occurrence)).is_err() {
+        // The channel keeps the slots that it allocates.
+        let occurrence = Box::new(occurrence);
+        if lasting(|| self.queue.try_send(occurrence).is_err()) {
             let dropped = self.dropped.fetch_add(1, Ordering::Relaxed) + 1;
             tracing::debug!(dropped, "event dropped");
         }
