@@ -22,6 +22,7 @@ SETTLE, IDLE_WINDOW = 15, 60
 # Seconds after which the short-lived processes of a start, such as runc and iptables, have ended.
 HELPERS_END = 5
 SECRETS, PODS, UPDATES, HOLLOW_PODS = 10_000, 10, 113, 5_000
+PODS_OF_A_NODE = 110
 # History goes with the second compaction after a write, and they are five minutes apart.
 LONG_AFTER = 11 * 60
 # Seconds for an answer in the lab. A packet that comes before the rules of its Service gets none.
@@ -164,17 +165,18 @@ def large_updates(setup: Setup) -> Outcome:
     return beside_stock(setup, measure)
 
 
-def after_churn(setup: Setup) -> Outcome:
+def after_churn(setup: Setup, nodes: int) -> Outcome:
     setup.need("busybox")
     with Lab() as lab:
         binary, pods = private_copy(setup.coracle, lab.work / "bin"), setup.count(HOLLOW_PODS)
-        cluster = Coracle(lab, lab.work, binary, f"--runtime=hollow --nodes={setup.count(100)}")
+        cluster = Coracle(lab, lab.work, binary, f"--runtime=hollow --nodes={nodes}")
         cluster.start()
         setup.wait(SETTLE)
         pids, api = usage.lab_processes(), cluster.api
         figures: Side = {("own memory before", "MiB"): usage.own_memory(pids)}
         deploy(api, web_pod(), pods)
-        until("the pods", lambda: ready_replicas(api) == pods)
+        until("the pods", lambda: api.get(f"{DEPLOYMENTS}/web")["status"].get("replicas") == pods)
+        until("the pods that fit", lambda: ready_replicas(api) == min(pods, nodes * PODS_OF_A_NODE))
         figures[f"with {pods:,} simulated pods", "MiB"] = usage.own_memory(pids)
         api.send("DELETE", f"{DEPLOYMENTS}/web")
         until("the end of the pods", lambda: not api.get(f"{DEFAULT}/pods?limit=1")["items"])

@@ -14,8 +14,9 @@ from .results import Outcome
 from .setup import Setup, Unavailable
 
 ROWS: dict[str, Callable[[Setup], Outcome]] = {
-    # It is first because the next rows run during its long wait.
-    "after-churn": footprint.after_churn,
+    # These are first because the next rows run during their long wait.
+    "after-churn": lambda setup: footprint.after_churn(setup, setup.count(100)),
+    "after-churn-one-node": lambda setup: footprint.after_churn(setup, 1),
     "first-answer": footprint.first_answer,
     "idle": footprint.idle,
     "pod-overhead": footprint.pod_overhead,
