@@ -31,7 +31,7 @@ use serde_json::Value;
 
 use crate::cache::ResourceCache;
 use crate::clock::Sources;
-use service::ServiceNetwork;
+use service::{Holdings, ServiceNetwork};
 
 pub use certificate_signing_request::parse as certificate_request;
 
@@ -114,10 +114,10 @@ pub trait Hooks: Send + Sync {
 pub struct Pool<'a> {
     /// Finds the cache of another resource by group and plural.
     pub cache_of: &'a dyn Fn(&str, &str) -> Option<Arc<ResourceCache>>,
-    pub row: &'a Resource,
     /// The other objects of the kind. The transaction decides; the cache only avoids choosing what
     /// is surely taken.
-    pub cache: &'a ResourceCache,
+    pub cache: &'a Arc<ResourceCache>,
+    pub holdings: &'a Holdings,
     /// Claims that an earlier transaction of this write found taken.
     pub taken: &'a [Bytes],
     pub dry_run: bool,

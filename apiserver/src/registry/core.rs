@@ -19,7 +19,7 @@ use crate::admission::Plugins;
 use crate::api_service::Remote;
 use crate::cache::{Caches, Reflector, ReflectorError, ResourceCache};
 use crate::clock::SharedSources;
-use crate::kinds::service::ServiceNetwork;
+use crate::kinds::service::{Holdings, ServiceNetwork};
 use crate::permission::Authorizer;
 
 /// Maximum time that a request waits for the caches to reach a revision, as upstream.
@@ -39,6 +39,7 @@ pub struct Registry {
     pub authorizer: Arc<dyn Authorizer>,
     pub(super) admission: Admission,
     pub network: ServiceNetwork,
+    pub(super) holdings: Holdings,
     pub(super) event_leases: EventLeases,
     pub head_start: Duration,
     /// The latest revision after which a list has waited for `head_start`.
@@ -73,6 +74,7 @@ impl Registry {
             storage: Storage::new(store.clone()),
             reflector: Arc::new(reflector(caches)),
             event_leases: EventLeases::new(store, sources.clone()),
+            holdings: Holdings::default(),
             head_start: Duration::ZERO,
             paused_after: AtomicI64::new(0),
             sources,

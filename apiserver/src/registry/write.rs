@@ -370,8 +370,8 @@ impl Registry {
     ) -> Result<Allocation, Status> {
         let pool = Pool {
             cache_of: &|group, plural| Some(self.resource(group, plural)?.cache.clone()),
-            row: &scope.kind.row,
             cache: &scope.kind.cache,
+            holdings: &self.holdings,
             taken,
             dry_run: scope.options.dry_run,
             network: &self.network,

@@ -1,7 +1,6 @@
 //! Allocation and release of clusterIPs and node ports by a write of a Service.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use bytes::Bytes;
 use ipnet::IpNet;
@@ -12,50 +11,18 @@ use serde_json::{Value, json};
 
 use super::ServiceNetwork;
 use super::cluster_ips::{self, held_addresses};
+use super::in_use::InUse;
 use crate::clock::Sources;
 
 /// Keys of IPAddresses.
 pub const ADDRESS_PREFIX: &str = "/registry/ipaddresses/";
-const PORT_PREFIX: &str = "/registry/allocations/servicenodeports/";
+pub const PORT_PREFIX: &str = "/registry/allocations/servicenodeports/";
 
 /// Keys that a write claims and releases.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Keys {
     pub claims: Vec<Bytes>,
     pub releases: Vec<Bytes>,
-}
-
-/// Addresses and ports of other Services, as far as known before the transaction.
-#[derive(Clone, Debug, Default)]
-pub struct InUse {
-    pub addresses: BTreeSet<IpAddr>,
-    pub ports: BTreeSet<u16>,
-    /// True if nothing will be stored. As upstream, a dry run then accepts what is taken, and node
-    /// ports outside of their range.
-    pub dry_run: bool,
-}
-
-impl InUse {
-    /// Adds a claim that a transaction found taken.
-    pub fn note(&mut self, key: &[u8]) {
-        let Ok(key) = std::str::from_utf8(key) else { return };
-        if let Some(address) = key.strip_prefix(ADDRESS_PREFIX) {
-            self.addresses.extend(address.parse::<IpAddr>());
-        } else if let Some(port) = key.strip_prefix(PORT_PREFIX) {
-            self.ports.extend(port.parse::<u16>());
-        }
-    }
-
-    /// Adds a clusterIP; `None` and the empty string are no address.
-    pub fn note_address(&mut self, address: &str) {
-        self.addresses.extend(address.parse::<IpAddr>());
-    }
-
-    /// Adds the address and ports of a stored Service.
-    pub fn note_service(&mut self, service: &Value) {
-        self.addresses.extend(held_addresses(service));
-        self.ports.extend(held_ports(service));
-    }
 }
 
 /// Chooses addresses and ports and sets them in `new`, which keeps those that it has. `new` is `None`
@@ -99,7 +66,7 @@ fn allocates_ports(service: &Value) -> bool {
         || service["spec"]["allocateLoadBalancerNodePorts"].as_bool().unwrap_or(true)
 }
 
-fn held_ports(service: &Value) -> BTreeSet<u16> {
+pub fn held_ports(service: &Value) -> BTreeSet<u16> {
     if !has_node_ports(service) {
         return BTreeSet::new();
     }
@@ -130,7 +97,7 @@ fn port_fault(
     match u16::try_from(asked) {
         Ok(port) if port == 0 || own.contains(&port) || in_use.dry_run => None,
         Ok(port) if range.contains(&port) => {
-            in_use.ports.contains(&port).then(|| "provided port is already allocated".to_owned())
+            in_use.has_port(port).then(|| "provided port is already allocated".to_owned())
         }
         _ => Some(format!(
             "provided port is not in the valid range. The range of valid ports is {}-{}",
@@ -171,7 +138,7 @@ fn fill_ports(
     let mut chosen = held_ports(new);
     let mut pick = || -> Result<i64, Status> {
         let port = network
-            .pick_port(sources, |port| in_use.ports.contains(&port) || chosen.contains(&port))
+            .pick_port(sources, |port| in_use.has_port(port) || chosen.contains(&port))
             .ok_or_else(|| {
                 Status::internal("failed to allocate a nodePort: range is full".to_owned())
             })?;
@@ -288,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_dry_run_does_not_look_at_what_is_taken() {
-        let in_use = InUse { dry_run: true, ..InUse::default() };
+        let in_use = InUse::for_dry_run();
         let mut service = json!({"metadata": {"name": "a"}, "spec": {
             "type": "NodePort", "ports": [{"port": 80, "nodePort": 8080}],
         }});
@@ -301,7 +268,7 @@ mod tests {
     #[test]
     fn node_ports_are_checked_and_shared_between_protocols() {
         let mut in_use = InUse::default();
-        in_use.ports.insert(30001);
+        in_use.note(b"/registry/allocations/servicenodeports/30001");
         let mut service = json!({"metadata": {"name": "a"}, "spec": {"type": "NodePort", "ports": [
             {"port": 53, "protocol": "TCP"}, {"port": 53, "protocol": "UDP"}, {"port": 80},
         ]}});

@@ -8,7 +8,7 @@ use objects::validation::FieldError;
 use resources::Status;
 use serde_json::Value;
 
-use super::allocate::InUse;
+use super::in_use::InUse;
 use super::network::{family, is_usable, pick_address};
 use crate::clock::Sources;
 
@@ -47,7 +47,7 @@ pub fn fill(
     let missing = families.get(ips.len().max(asked.len())..).unwrap_or_default();
     for wanted in missing {
         let mut ranges = ranges.iter().filter(|range| wanted == family(range.addr()));
-        let is_taken = |address| in_use.addresses.contains(&address);
+        let is_taken = |address| in_use.has_address(address);
         let chosen = ranges.find_map(|range| pick_address(*range, sources, is_taken));
         let full =
             || format!("failed to allocate a serviceIP for Service \"{name}\": range is full");
@@ -62,10 +62,7 @@ pub fn fill(
 
 fn fault(ranges: &[IpNet], in_use: &InUse, address: IpAddr) -> Option<String> {
     if ranges.iter().any(|range| is_usable(*range, address)) {
-        return in_use
-            .addresses
-            .contains(&address)
-            .then(|| "provided IP is already allocated".into());
+        return in_use.has_address(address).then(|| "provided IP is already allocated".into());
     }
     // Upstream's two texts for one fault.
     Some(match ranges.iter().find(|range| family(range.addr()) == family(address)) {

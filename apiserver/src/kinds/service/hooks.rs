@@ -13,7 +13,8 @@ use resources::resource::settle_families;
 use serde_json::Value;
 
 use super::address::{NETWORKING, ip_address};
-use super::allocate::{ADDRESS_PREFIX, InUse, plan};
+use super::allocate::{ADDRESS_PREFIX, plan};
+use super::in_use::InUse;
 use super::network::family;
 use crate::kinds::{Allocation, Context, Hooks, Pool};
 
@@ -40,7 +41,7 @@ impl Hooks for ServiceHooks {
         old: Option<&Value>,
         mut new: Option<&mut Value>,
     ) -> Result<Allocation, Status> {
-        let in_use = if new.is_some() { in_use(pool) } else { InUse::default() };
+        let in_use = if new.is_some() { pool.holdings.in_use(pool) } else { InUse::default() };
         let keys =
             plan(pool.network, &open_ranges(pool), pool.sources, &in_use, old, new.as_deref_mut())?;
         let service = new.as_deref().unwrap_or(&Value::Null);
@@ -70,31 +71,6 @@ fn address_of(key: &Bytes) -> Option<IpAddr> {
 fn holder(service: &Value) -> Bytes {
     let (namespace, name) = (text(service, "metadata.namespace"), text(service, "metadata.name"));
     Bytes::from(format!("{namespace}/{name}"))
-}
-
-/// Addresses and ports of the other Services.
-fn in_use(pool: &Pool<'_>) -> InUse {
-    let mut in_use = InUse { dry_run: pool.dry_run, ..InUse::default() };
-    if in_use.dry_run {
-        return in_use;
-    }
-    pool.taken.iter().for_each(|claim| in_use.note(claim));
-    for entry in pool.cache.snapshot(0).objects.values() {
-        // Only Services with node ports need to be parsed; for the others the index is enough.
-        let has_ports =
-            !matches!(entry.field(pool.row, "spec.type"), Some("ClusterIP" | "ExternalName"));
-        match entry.field(pool.row, "spec.clusterIP") {
-            Some(address) if !has_ports => in_use.note_address(address),
-            _ => in_use.note_service(&entry.object().unwrap_or_default()),
-        }
-    }
-    // The index of Services has only their first address.
-    let is_dual = pool.network.ranges.iter().count() > 1;
-    if is_dual && let Some(addresses) = (pool.cache_of)(NETWORKING, "ipaddresses") {
-        let addresses = addresses.snapshot(0).objects;
-        addresses.values().for_each(|entry| in_use.note_address(entry.name()));
-    }
-    in_use
 }
 
 /// The configured ranges, then those of the ServiceCIDRs that are not on their way out.

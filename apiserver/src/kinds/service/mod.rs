@@ -9,11 +9,13 @@ mod address;
 mod allocate;
 mod cluster_ips;
 mod hooks;
+mod in_use;
 mod network;
 mod ranges;
 
 pub use address::{NETWORKING, ip_address};
 pub use cluster_ips::held_addresses;
 pub use hooks::ServiceHooks;
+pub use in_use::Holdings;
 pub use network::ServiceNetwork;
 pub use ranges::{BadRanges, ServiceRanges};
