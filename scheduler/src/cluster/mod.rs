@@ -20,7 +20,7 @@ pub use budget::Budget;
 pub use client::placement::{NodeAffinity, Term};
 pub use images::Images;
 pub use labels::Labels;
-pub use node::{NodeId, NodeInfo};
+pub use node::{HOSTNAME, NodeId, NodeInfo, ZONE};
 pub use nominations::Nominations;
 pub use on_demand::{Csi, Devices, Objects, OnDemand, Owners};
 pub use peer_rules::PeerRules;

@@ -11,6 +11,13 @@ use super::pod::PodInfo;
 use super::ports::HostPort;
 use super::resources::Resources;
 
+/// The label whose value is different on every node.
+pub const HOSTNAME: &str = "kubernetes.io/hostname";
+pub const ZONE: &str = "topology.kubernetes.io/zone";
+
+/// The default spreading reads these of hundreds of nodes for each pod.
+const TOPOLOGY_KEYS: [&str; 2] = [HOSTNAME, ZONE];
+
 /// Index into the cluster's list of nodes. Reused for another node once its node is deleted and no
 /// pod is placed there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -32,6 +39,8 @@ pub struct NodeInfo {
     pub allowed_pods: i64,
     pub requested: Resources,
     pub scoring_requested: Resources,
+    /// The values of [`TOPOLOGY_KEYS`], since a search in the node's labels misses the processor's cache.
+    topology: [Option<Box<str>>; 2],
     ports: Vec<HostPort>,
     pods: Vec<Arc<PodInfo>>,
     /// The pods among `pods` with affinity or anti-affinity terms.
@@ -48,6 +57,7 @@ impl NodeInfo {
         self.allocatable = Resources::of(allocatable);
         let pods = allocatable.get("pods").and_then(|text| Quantity::parse(text).ok());
         self.allowed_pods = pods.map_or(0, |quantity| quantity.value());
+        self.topology = TOPOLOGY_KEYS.map(|key| label(&node, key).map(Box::from));
         self.node = Some(node);
     }
 
@@ -62,7 +72,11 @@ impl NodeInfo {
 
     /// A label of the node.
     pub fn label(&self, key: &str) -> Option<&str> {
-        label(self.node.as_ref()?, key)
+        let node = self.node.as_ref()?;
+        match TOPOLOGY_KEYS.iter().position(|known| *known == key) {
+            Some(at) => self.topology[at].as_deref(),
+            None => label(node, key),
+        }
     }
 
     pub fn add_pod(&mut self, pod: Arc<PodInfo>) {

@@ -1,12 +1,11 @@
 //! The VolumeZone plug-in, for volumes that tell their zone by labels instead of node affinity.
 
 use super::Storage;
-use crate::cluster::{Cluster, NodeInfo, PodInfo};
+use crate::cluster::{Cluster, NodeInfo, PodInfo, ZONE};
 use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
 
-const ZONE: &str = "topology.kubernetes.io/zone";
 const REGION: &str = "topology.kubernetes.io/region";
 
 /// Labels with their present names.

@@ -5,8 +5,8 @@ use client::light::TopologySpreadConstraint;
 use client::placement::label_selector;
 use objects::selector::{LabelSelector, Operator, Requirement};
 
-use super::score::{HOSTNAME, MissingLabels, prepare};
-use crate::cluster::{Cluster, Labels, NodeId, Owners, PodInfo, SpreadRule};
+use super::score::{MissingLabels, prepare};
+use crate::cluster::{Cluster, HOSTNAME, Labels, NodeId, Owners, PodInfo, SpreadRule, ZONE};
 use crate::framework::{CycleState, Plugin, PreScore, Relevance};
 use crate::views::{ByLabels, BySelector, Service};
 
@@ -19,13 +19,11 @@ pub struct SpreadDefaults {
 impl SpreadDefaults {
     /// Upstream's `defaultingType: System`.
     pub fn system() -> Self {
-        let constraints = [(HOSTNAME, 3), ("topology.kubernetes.io/zone", 5)].map(|(key, skew)| {
-            TopologySpreadConstraint {
-                topology_key: key.into(),
-                max_skew: skew,
-                when_unsatisfiable: "ScheduleAnyway".into(),
-                ..Default::default()
-            }
+        let constraints = [(HOSTNAME, 3), (ZONE, 5)].map(|(key, skew)| TopologySpreadConstraint {
+            topology_key: key.into(),
+            max_skew: skew,
+            when_unsatisfiable: "ScheduleAnyway".into(),
+            ..Default::default()
         });
         let listed = Self::list(&constraints).expect("the system's constraints are valid");
         Self { missing_labels: MissingLabels::Tolerated, ..listed }

@@ -5,12 +5,9 @@ use std::sync::Arc;
 
 use super::PodTopologySpread;
 use super::eligible_nodes::{has_topology_keys, is_included};
-use crate::cluster::{Cluster, NodeId, NodeInfo, PodInfo, SpreadRule, Tally};
+use crate::cluster::{Cluster, HOSTNAME, NodeId, NodeInfo, PodInfo, SpreadRule, Tally};
 use crate::framework::{CycleState, MAX_SCORE, Relevance, Score};
 use crate::plugins::topology_counts::TopologyCounts;
-
-/// The label whose value is different on every node.
-pub(super) const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Score of a node that lacks one of the labels, until it is normalized to 0.
 const UNLABELLED: i64 = -1;
