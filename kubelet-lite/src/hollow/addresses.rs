@@ -60,3 +60,23 @@ impl Addresses {
         self.next = FIRST;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_free_address_comes_first_and_those_at_the_end_take_no_memory() {
+        let address = |last| Some(Ipv4Addr::new(10, 0, 0, last));
+        let mut all = Addresses::new(Ipv4Addr::new(10, 0, 0, 0), 29);
+        assert_eq!([(); 5].map(|()| all.take()), [2, 3, 4, 5, 6].map(address));
+        assert_eq!(all.take(), None);
+        for last in [5, 3, 6] {
+            all.give_back(address(last));
+        }
+        assert_eq!(all.returned, [3].into());
+        assert_eq!([(); 3].map(|()| all.take()), [3, 5, 6].map(address));
+        (2..=6).for_each(|last| all.give_back(address(last)));
+        assert_eq!((all.next, all.returned.len()), (FIRST, 0));
+    }
+}
