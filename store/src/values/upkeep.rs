@@ -17,17 +17,13 @@ use base::process::mapped_bytes;
 use super::file::ValueFile;
 use crate::work;
 
-/// Time between measurements while the store is used.
+/// Time between measurements while the store is used. A fault maps up to 64 KiB, so a reader of scattered
+/// values maps about a MiB in each millisecond: a longer pause after a release would let it map the whole file.
 const INTERVAL: Duration = Duration::from_millis(20);
 
 /// After a measurement that finds no change, the next one comes this many times later, up to a limit.
 const BACKOFF: u32 = 4;
 const MAX_INTERVAL: Duration = Duration::from_secs(6);
-
-/// Pause after a release, for each MiB of it and at most. Readers that need more than the share then
-/// spend a small part of their time on mapping pages again.
-const PAUSE_PER_MIB: Duration = Duration::from_millis(2);
-const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// The thread's reference to the file. It is locked during a step.
 type Slot = Mutex<Weak<ValueFile>>;
@@ -123,9 +119,9 @@ impl Drop for Upkeep {
 
 /// The result of one step.
 struct Step {
-    was_used: bool,
+    /// True if the store was used, or pages were released.
+    is_busy: bool,
     resident: u64,
-    released: u64,
 }
 
 fn run(slot: &Slot) {
@@ -136,9 +132,8 @@ fn run(slot: &Slot) {
             None => thread::park(),
         }
         let Some(step) = step(slot) else { return };
-        if step.was_used || step.released > 0 || step.resident > resident {
-            let pause = PAUSE_PER_MIB * u32::try_from(step.released >> 20).unwrap_or(u32::MAX);
-            thread::sleep(pause.clamp(INTERVAL, MAX_PAUSE));
+        if step.is_busy || step.resident > resident {
+            thread::sleep(INTERVAL);
             interval = Some(Duration::ZERO);
         } else {
             let longer = interval.map(|interval| interval.max(INTERVAL) * BACKOFF);
@@ -157,7 +152,7 @@ fn step(slot: &Slot) -> Option<Step> {
     let was_used = upkeep.is_used.swap(false, Ordering::Relaxed);
     let resident = if upkeep.may_exceed_share() { upkeep.resident_bytes() } else { 0 };
     if resident <= upkeep.share {
-        return Some(Step { was_used, resident, released: 0 });
+        return Some(Step { is_busy: was_used, resident });
     }
     if let Err(error) = file.release_pages() {
         tracing::debug!(%error, "values stay resident");
@@ -165,5 +160,5 @@ fn step(slot: &Slot) -> Option<Step> {
     // The rest is the program, and values that were read again meanwhile: so it may only rise slowly.
     let most = upkeep.others.load(Ordering::Relaxed) + upkeep.share / 2;
     upkeep.others.store(mapped_bytes().min(most), Ordering::Relaxed);
-    Some(Step { was_used, resident: 0, released: resident })
+    Some(Step { is_busy: true, resident: 0 })
 }
