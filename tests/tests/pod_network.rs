@@ -301,6 +301,20 @@ fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
 }
 
 #[test]
+fn simulated_nodes_say_that_they_do_not_use_the_range_of_the_flag() {
+    let says_so = |up: Up| {
+        let data = directory();
+        let cluster = Follow::start(up.command(data.path()));
+        let lines = std::iter::repeat_with(|| cluster.next_line().expect("a running cluster"));
+        let mut greeting = lines.take_while(|line| !line.starts_with("Ctrl-C"));
+        greeting.any(|line| line.starts_with("note: --cluster-cidr"))
+    };
+    let range = "--cluster-cidr=10.5.0.0/16";
+    let clusters = [Up::hollow().arg(range), Up::hollow(), Up::bare().arg(range)];
+    assert_eq!(clusters.map(says_so), [true, false, false]);
+}
+
+#[test]
 fn a_node_and_a_stock_bird_learn_routes_from_each_other() {
     let (router, files) = (Namespace::host(2), directory());
     let cluster = Up::bare().arg("--cluster-cidr=10.5.0.0/16").start();

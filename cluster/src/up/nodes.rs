@@ -126,7 +126,7 @@ impl Nodes {
             server: cluster.supervisor.stage(),
             runtimes: plans.iter().map(|plan| plan.runtime.clone()).collect(),
             are_real,
-            notes: Vec::from_iter(note),
+            notes: note.into_iter().chain(unused_range_note(options, plans)).collect(),
         }
     }
 
@@ -242,6 +242,17 @@ impl Nodes {
             }
         }
     }
+}
+
+/// A note and no refusal, because the range still serves the nodes that join.
+fn unused_range_note(options: &Options, plans: &[NodePlan]) -> Option<String> {
+    let has_own_ranges = options.host.ranges.is_none() && plans.iter().any(|plan| !plan.is_real);
+    (has_own_ranges && options.cluster_cidr.is_some()).then(|| {
+        format!(
+            "--cluster-cidr and --node-cidr-mask-size have no effect on these simulated nodes: each \
+             has a /24 of {HOLLOW_NETWORK}; for more pods than that holds, raise --nodes"
+        )
+    })
 }
 
 /// The API's listener in the network of pods without root, to which the Service `kubernetes` leads there.
