@@ -118,7 +118,8 @@ async fn the_log_is_purged_as_it_grows() {
     });
     futures::future::join_all(writers).await;
     let purged = |metrics: &openraft::RaftMetrics<crate::raft::types::TypeConfig>| {
-        metrics.purged.as_ref().is_some_and(|purged| purged.index >= 20_000)
+        // The snapshot is due with the 20,000th entry, and indexes begin at 0.
+        metrics.purged.as_ref().is_some_and(|purged| purged.index >= 19_999)
     };
     let wait = store.raft.wait(Some(std::time::Duration::from_secs(30)));
     wait.metrics(purged, "the log is purged").await.expect("a snapshot was taken unasked");
