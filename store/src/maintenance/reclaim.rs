@@ -74,13 +74,17 @@ struct DiskUse {
     in_use: u64,
     snapshot: u64,
     log: u64,
+    /// Bytes of the entries after the last snapshot.
+    uncovered: u64,
     /// Usage to get below, if the quota is exceeded.
     wanted: Option<u64>,
 }
 
 /// True if a snapshot taken now frees enough: half of the disk usage, or what the quota needs.
 fn worth_a_snapshot(disk: &DiskUse) -> bool {
-    let halves = disk.snapshot + disk.log >= 2 * (disk.in_use + DISK_FLOOR);
+    // The log before the last snapshot needs no further one, though it may not be purged yet.
+    let log = disk.log.min(disk.uncovered + DISK_FLOOR);
+    let halves = disk.snapshot + log >= 2 * (disk.in_use + DISK_FLOOR);
     let relieves =
         disk.wanted.is_some_and(|wanted| disk.in_use <= wanted && disk.snapshot > wanted);
     halves || relieves
@@ -121,10 +125,12 @@ impl Embedded {
         let space = &self.published.space;
         let alarmed = !self.published.state.load().side.alarms.is_empty();
         let wanted = self.config.maintenance.quota().filter(|_| alarmed);
+        let first = self.raft.watch_snapshot_progress().get().map_or(0, |last| last.index + 1);
         DiskUse {
             in_use: space.in_use(),
             snapshot: space.snapshot_bytes(),
             log: self.disk.as_ref().map_or(0, |disk| disk.wal.bytes()),
+            uncovered: self.log.bytes_on_disk(&(first..u64::MAX)),
             wanted: wanted.map(quota::clear_below),
         }
     }
@@ -156,9 +162,18 @@ impl Embedded {
 mod tests {
     use super::*;
 
+    const MIB: u64 = 1 << 20;
+
+    #[test]
+    fn a_snapshot_is_not_repeated_while_its_log_awaits_the_purge() {
+        let (in_use, log) = (100 * MIB, 400 * MIB);
+        let disk = DiskUse { in_use, snapshot: in_use, log, uncovered: MIB, wanted: None };
+        assert!(!worth_a_snapshot(&disk));
+        assert!(worth_a_snapshot(&DiskUse { uncovered: log, ..disk }));
+    }
+
     #[test]
     fn a_snapshot_is_taken_when_it_halves_what_is_on_disk() {
-        const MIB: u64 = 1 << 20;
         let cases = [
             // in use, snapshot, log, wanted
             (0, 0, 16, None, false),
@@ -176,6 +191,7 @@ mod tests {
                 in_use: in_use * MIB,
                 snapshot: snapshot * MIB,
                 log: log * MIB,
+                uncovered: log * MIB,
                 wanted: wanted.map(|wanted: u64| wanted * MIB),
             };
             assert_eq!(worth_a_snapshot(&disk), expected, "{disk:?}");

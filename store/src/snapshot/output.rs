@@ -12,7 +12,7 @@ const WRITE_BYTES: usize = 1 << 20;
 
 /// A file is synced after every so many bytes. Dirty pages count against a limit on memory, and a sync
 /// of the log may have to wait for all of them.
-const UNSYNCED_BYTES: u64 = 8 << 20;
+const UNSYNCED_BYTES: u64 = 2 << 20;
 
 /// Writes to a temporary file and renames it to `path`: the file is complete, and durable when this
 /// returns. After an error nothing is left.

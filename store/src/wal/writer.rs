@@ -9,6 +9,7 @@ use std::thread::JoinHandle;
 use base::metrics::Histogram;
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::disposal::Disposal;
 use super::index::{Index, Run, Span};
 use super::mark::{Mark, SyncedPosition};
 use super::position::Position;
@@ -153,6 +154,7 @@ impl Wal {
             bytes: Arc::clone(&bytes),
             sync_times: sync_times.clone(),
             disk_watch: disk_watch.clone(),
+            disposal: Disposal::default(),
             failure: None,
         };
         writer.count_bytes();
@@ -285,6 +287,7 @@ struct Writer {
     bytes: Arc<AtomicU64>,
     sync_times: Arc<Histogram>,
     disk_watch: DiskWatch,
+    disposal: Disposal,
     failure: Option<String>,
 }
 
@@ -380,6 +383,7 @@ impl Writer {
         if result.is_ok() && (purges || !reports.is_empty()) {
             self.remove_purged();
             for report in reports {
+                self.disposal.wait();
                 // The caller may have gone away.
                 let _ = report.send(self.extent());
             }
@@ -515,6 +519,7 @@ impl Writer {
             && self.segments[0].last_index.is_none_or(|last| last <= purged)
         {
             let path = segment::path(&self.dir, self.segments[0].sequence);
+            self.disposal.hold(&path);
             let disk = &self.options.disk;
             let removed =
                 disk.remove(&path).and_then(|()| match failpoint!(SegmentsRemovedTogether) {
@@ -527,6 +532,7 @@ impl Writer {
             }
             self.segments.remove(0);
         }
+        self.disposal.start();
         self.count_bytes();
     }
 
