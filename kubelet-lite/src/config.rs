@@ -67,6 +67,8 @@ pub struct KubeletConfig {
     /// Those of all nodes that share their images. Without, the node has its own.
     pub pull_records: Option<Arc<crate::pod::pull_records::PullRecords>>,
     pub mounts: crate::volume::node_mounts::NodeMounts,
+    /// While this is true, only the same process judges the node's health, and the Lease is renewed half as often.
+    pub is_alone: Option<client::leader::IsAlone>,
 }
 
 #[derive(Clone, Debug)]
@@ -151,6 +153,7 @@ impl KubeletConfig {
             is_neighbour: false,
             pull_records: None,
             mounts: Default::default(),
+            is_alone: None,
         }
     }
 }

@@ -42,7 +42,7 @@ pub fn lead(
 
 /// A joining server is a member before it votes, so the Lease is short again by the time that it could lead.
 /// An external store does not tell who shares it.
-fn is_only_server(store: &ClusterStore) -> IsAlone {
+pub fn is_only_server(store: &ClusterStore) -> IsAlone {
     let member = store.member();
     Arc::new(move || member.upgrade().is_some_and(|member| member.known_members().len() == 1))
 }

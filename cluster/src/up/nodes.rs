@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::control_plane::ControlPlane;
 use super::directory::DataDir;
 use super::kubelets::{Launcher, MAX_STARTING};
+use super::leading::is_only_server;
 use super::neighbours::{self, Neighbourhood, Neighbours};
 use super::published::PublishedPorts;
 use super::tls::Tls;
@@ -165,6 +166,7 @@ impl Nodes {
             config.local_volumes = options.local_volumes(data_dir).map(|own| own.directory);
             if plan.is_real {
                 config.built_in = Some(Arc::new(cluster.board.clone()));
+                config.is_alone = has_usual_grace(options).then(|| is_only_server(&cluster.store));
                 // Without the first node's records, a private image would pass for an imported one on others.
                 config.pull_records = Some(Arc::new(PullRecords::new(&config.root_dir)));
             }
@@ -242,6 +244,11 @@ impl Nodes {
             }
         }
     }
+}
+
+/// Another grace period, or that of a separate controller manager, may count on upstream's heartbeat.
+fn has_usual_grace(options: &Options) -> bool {
+    !options.workloads.no_controller_manager && options.parts.node_monitor_grace_period.is_none()
 }
 
 /// A note and no refusal, because the range still serves the nodes that join.

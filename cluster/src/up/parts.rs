@@ -41,7 +41,7 @@ pub struct PartOptions {
     controllers: Vec<String>,
     /// Time without a heartbeat after which a node is unreachable [default: 50s]
     #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "no_controller_manager")]
-    node_monitor_grace_period: Option<Duration>,
+    pub node_monitor_grace_period: Option<Duration>,
     /// Interval between two rounds of an autoscaler [default: 15s]
     #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "no_controller_manager")]
     horizontal_pod_autoscaler_sync_period: Option<Duration>,

@@ -163,7 +163,9 @@ impl Registration {
 
     /// Renews the lease and writes the status if it is due. True if the Node is gone.
     async fn heartbeat(&mut self, report: &mut tokio::time::Instant) -> bool {
-        if let Err(error) = self.renew().await {
+        if !self.skips_renewal()
+            && let Err(error) = self.renew().await
+        {
             tracing::warn!(node = self.config.node_name, %error, "lease not renewed");
             self.has_failed = true;
         }
@@ -292,6 +294,12 @@ impl Registration {
         Ok(())
     }
 
+    /// The renewals are nearly all that an idle cluster writes to its disk.
+    fn skips_renewal(&self) -> bool {
+        is_fresh(self.renewed, now_nanos(&Clock::default()))
+            && self.config.is_alone.as_ref().is_some_and(|is_alone| is_alone())
+    }
+
     /// A Lease that had run out makes the status due: the watch may be down, and not tell what the
     /// controller has written meanwhile.
     async fn renew(&mut self) -> kube::Result<()> {
@@ -319,6 +327,12 @@ impl Registration {
     }
 }
 
+/// True if a Lease can wait for the next heartbeat. A clock that was set back tells nothing.
+fn is_fresh(renewed: i64, now: i64) -> bool {
+    u64::try_from(now.saturating_sub(renewed))
+        .is_ok_and(|age| Duration::from_nanos(age) < RENEW_EVERY * 11 / 10)
+}
+
 /// As upstream, the Node's name stands in for its uid in the kubelet's own events.
 pub fn reference(name: &str) -> ObjectReference {
     ObjectReference {
@@ -326,5 +340,17 @@ pub fn reference(name: &str) -> ObjectReference {
         name: Some(name.to_owned()),
         uid: Some(name.to_owned()),
         ..ObjectReference::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lease_is_fresh_for_one_heartbeat() {
+        for (age, expected) in [(-3600, false), (0, true), (10, true), (12, false), (20, false)] {
+            assert_eq!(is_fresh(1, 1 + age * NANOS_PER_SECOND), expected, "{age} s");
+        }
     }
 }
