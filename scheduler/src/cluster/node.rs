@@ -41,6 +41,8 @@ pub struct NodeInfo {
     pub scoring_requested: Resources,
     /// The values of [`TOPOLOGY_KEYS`], since a search in the node's labels misses the processor's cache.
     topology: [Option<Box<str>>; 2],
+    /// True with taints or a cordon. It spares most nodes such a miss too.
+    is_restricted: bool,
     ports: Vec<HostPort>,
     pods: Vec<Arc<PodInfo>>,
     /// The pods among `pods` with affinity or anti-affinity terms.
@@ -58,7 +60,13 @@ impl NodeInfo {
         let pods = allocatable.get("pods").and_then(|text| Quantity::parse(text).ok());
         self.allowed_pods = pods.map_or(0, |quantity| quantity.value());
         self.topology = TOPOLOGY_KEYS.map(|key| label(&node, key).map(Box::from));
+        self.is_restricted = node.spec.unschedulable || !node.spec.taints.is_empty();
         self.node = Some(node);
+    }
+
+    /// The node, if it has taints or is cordoned.
+    pub fn restricted(&self) -> Option<&Node> {
+        self.node.as_deref().filter(|_| self.is_restricted)
     }
 
     pub fn pods(&self) -> &[Arc<PodInfo>] {

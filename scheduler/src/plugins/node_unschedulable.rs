@@ -23,7 +23,7 @@ impl Plugin for NodeUnschedulable {
 
 impl Filter for NodeUnschedulable {
     fn filter(&self, _: &CycleState, pod: &PodInfo, info: &NodeInfo) -> Result<(), Rejection> {
-        if !info.node.as_ref().is_some_and(|node| node.spec.unschedulable) {
+        if !info.restricted().is_some_and(|node| node.spec.unschedulable) {
             return Ok(());
         }
         let taint = Taint { key: TAINT.into(), effect: "NoSchedule".into(), ..Taint::default() };

@@ -67,7 +67,7 @@ impl Score for TaintToleration {
 }
 
 fn taints(info: &NodeInfo) -> &[Taint] {
-    info.node.as_ref().map_or(&[], |node| &node.spec.taints)
+    info.restricted().map_or(&[], |node| &node.spec.taints)
 }
 
 /// True if the node has a strict taint that the pod does not tolerate.
