@@ -1,12 +1,13 @@
 //! The global allocator: mimalloc, by its plain entry points where they align well enough.
 //!
-//! The `mimalloc` crate always calls the aligned ones, which take more instructions. Blocks that are
-//! [lasting](base::memory::lasting) come from a heap of their own.
+//! The `mimalloc` crate always calls the aligned ones, which take more instructions. Each [`Lifetime`] has
+//! a heap of its own.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::ffi::c_void;
 use std::sync::OnceLock;
 
+use base::memory::Lifetime;
 use libmimalloc_sys as mi;
 
 pub struct Mimalloc;
@@ -26,6 +27,7 @@ unsafe extern "C" {
     safe fn mi_collect(force: bool);
     safe fn mi_heap_new() -> Option<Heap>;
     safe fn mi_heap_collect(heap: Heap, force: bool);
+    fn mi_heap_malloc(heap: Heap, size: usize) -> *mut u8;
     fn mi_heap_malloc_aligned(heap: Heap, size: usize, alignment: usize) -> *mut u8;
     fn mi_heap_realloc_aligned(
         heap: Heap,
@@ -35,17 +37,23 @@ unsafe extern "C" {
     ) -> *mut u8;
 }
 
+static HISTORY: OnceLock<Option<Heap>> = OnceLock::new();
 static LASTING: OnceLock<Option<Heap>> = OnceLock::new();
 
 /// The heap for the next block, unless that is the usual one.
-fn lasting_heap() -> Option<Heap> {
-    base::memory::is_lasting().then(|| *LASTING.get_or_init(|| mi_heap_new()))?
+fn special_heap() -> Option<Heap> {
+    let heap = match Lifetime::current() {
+        Lifetime::Usual => return None,
+        Lifetime::History => &HISTORY,
+        Lifetime::Lasting => &LASTING,
+    };
+    *heap.get_or_init(|| mi_heap_new())
 }
 
 /// Gives empty pages back to the system at once. By itself mimalloc does so only in the course of further
 /// allocations, which an idle process does not make.
 pub fn release() {
-    if let Some(Some(heap)) = LASTING.get() {
+    for heap in [HISTORY.get(), LASTING.get()].into_iter().flatten().flatten() {
         mi_heap_collect(*heap, true);
     }
     mi_collect(true);
@@ -62,7 +70,8 @@ unsafe impl GlobalAlloc for Mimalloc {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         // SAFETY: no preconditions but a valid alignment, which a layout has.
         unsafe {
-            match lasting_heap() {
+            match special_heap() {
+                Some(heap) if is_word_aligned(layout) => mi_heap_malloc(heap, layout.size()),
                 Some(heap) => mi_heap_malloc_aligned(heap, layout.size(), layout.align()),
                 None if is_word_aligned(layout) => mi::mi_malloc(layout.size()).cast(),
                 None => mi::mi_malloc_aligned(layout.size(), layout.align()).cast(),
@@ -83,7 +92,7 @@ unsafe impl GlobalAlloc for Mimalloc {
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         // SAFETY: as in `dealloc`.
         unsafe {
-            match lasting_heap() {
+            match special_heap() {
                 Some(heap) => mi_heap_realloc_aligned(heap, block, size, layout.align()),
                 None if is_word_aligned(layout) => mi::mi_realloc(block.cast(), size).cast(),
                 None => mi::mi_realloc_aligned(block.cast(), size, layout.align()).cast(),
@@ -96,24 +105,26 @@ unsafe impl GlobalAlloc for Mimalloc {
 mod tests {
     use super::*;
 
+    const LIFETIMES: [Lifetime; 3] = [Lifetime::Usual, Lifetime::History, Lifetime::Lasting];
+
     #[test]
-    fn lasting_blocks_share_no_page_with_others_and_outlive_their_thread() {
+    fn blocks_share_no_page_with_other_lifetimes_and_outlive_their_thread() {
         const PAGE_BYTES: usize = 64 << 10;
-        let pairs = || {
-            let make = |lasts| base::memory::lasting_if(lasts, || Box::new([7_u8; 48]));
-            (0..5000).map(|_| (make(true), make(false))).unzip()
-        };
-        let (lasting, others): (Vec<_>, Vec<_>) = std::thread::spawn(pairs).join().unwrap();
+        let make = |lifetime: Lifetime| (lifetime, lifetime.scope(|| Box::new([7_u8; 48])));
+        let all = move || (0..5000).flat_map(|_| LIFETIMES.map(make)).collect();
+        let blocks: Vec<_> = std::thread::spawn(all).join().unwrap();
         release();
-        let page = |block: &[u8; 48]| block.as_ptr().addr() / PAGE_BYTES;
-        let pages: std::collections::HashSet<_> = others.iter().map(|block| page(block)).collect();
-        assert!(lasting.iter().all(|block| **block == [7; 48] && !pages.contains(&page(block))));
+        let mut pages = std::collections::HashMap::new();
+        for (lifetime, block) in &blocks {
+            assert_eq!(**block, [7; 48]);
+            let page = block.as_ptr().addr() / PAGE_BYTES;
+            assert_eq!(*pages.entry(page).or_insert(lifetime), lifetime);
+        }
     }
 
     #[test]
     fn blocks_keep_their_alignment_and_content_when_they_grow() {
-        grow_blocks();
-        base::memory::lasting(grow_blocks);
+        LIFETIMES.iter().for_each(|lifetime| lifetime.scope(grow_blocks));
     }
 
     fn grow_blocks() {

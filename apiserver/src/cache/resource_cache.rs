@@ -5,7 +5,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use base::memory::lasting_if;
+use base::memory::{Lifetime, lasting_if};
 use bytes::Bytes;
 use objects::object::{decode, encode_with};
 use resources::resource::Resource;
@@ -131,7 +131,8 @@ impl ResourceCache {
             for (key, current) in read {
                 let previous = state.objects.set(&key, current.as_ref());
                 if current.is_some() || previous.is_some() {
-                    let change = Arc::new(Change::new(revision, key, current, previous));
+                    let change = Change::new(revision, key, current, previous);
+                    let change = Lifetime::Usual.scope(|| Arc::new(change));
                     change.charge(&shares.changes);
                     applied.push((state.ring.push(change.clone()), change));
                 }

@@ -1,19 +1,15 @@
 //! The async runtimes of commands.
 
-use std::cell::Cell;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
+use base::memory::{release_if_requested, request_release};
 use tokio::runtime::Builder;
 
 /// Time for remaining tasks to end at exit.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which freed memory goes back to the system.
 const RELEASE_PERIOD: Duration = Duration::from_secs(10);
-
-/// The number of those periods that have passed.
-static PERIODS: AtomicU64 = AtomicU64::new(0);
 
 /// Runs a server on all processors.
 pub fn serve<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
@@ -44,31 +40,20 @@ fn run_on<T>(
     mut builder: Builder,
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
-    builder.on_thread_park(release_once_a_period);
+    builder.on_thread_park(release_if_requested);
     let runtime = builder.enable_all().build().context("cannot start the async runtime")?;
-    runtime.spawn(count_periods());
+    runtime.spawn(request_releases());
     let result = runtime.block_on(work);
     runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
     result
 }
 
-async fn count_periods() {
+async fn request_releases() {
     loop {
         tokio::time::sleep(RELEASE_PERIOD).await;
-        PERIODS.fetch_add(1, Ordering::Relaxed);
-        release_once_a_period();
+        request_release();
+        release_if_requested();
         // The threads of the blocking pool take such work in turn. A former worker among them has many pages.
-        tokio::task::spawn_blocking(release_once_a_period);
-    }
-}
-
-/// Each thread has pages that only it can give back.
-fn release_once_a_period() {
-    thread_local! {
-        static RELEASED_IN: Cell<u64> = const { Cell::new(0) };
-    }
-    let period = PERIODS.load(Ordering::Relaxed);
-    if RELEASED_IN.replace(period) != period {
-        base::memory::release();
+        tokio::task::spawn_blocking(release_if_requested);
     }
 }

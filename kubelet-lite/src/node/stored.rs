@@ -10,14 +10,14 @@ use super::observed::Observed;
 /// is a status that is not known, and agrees with nothing.
 #[derive(Default)]
 pub struct Stored {
-    status: String,
+    status: Box<str>,
     /// The node's addresses and state for which the status is known to agree.
     pub agreed_for: Option<(String, Observed)>,
 }
 
 impl Stored {
     pub fn of(node: &Value) -> Self {
-        Self { status: node["status"].to_string(), agreed_for: None }
+        Self { status: node["status"].to_string().as_str().into(), agreed_for: None }
     }
 
     /// True if writing `wanted` would change only times. What others have added is no difference:

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use base::file::{PRIVATE, optional};
-use base::memory::lasting;
+use base::memory::{Lifetime, lasting};
 use base::system::punch_hole;
 use bytes::Bytes;
 use rustix::fs::{FlockOperation, flock};
@@ -20,6 +20,9 @@ use super::window::Window;
 
 /// Neighbours are written, and checked, in pieces of up to this size.
 const PIECE_BYTES: usize = 128 << 10;
+
+/// A value to be written, and the lifetime of its owner.
+pub(super) type Incoming<'v> = (Lifetime, &'v mut Bytes);
 
 /// The open file. It lives as long as any of its values.
 #[derive(Debug)]
@@ -136,16 +139,16 @@ impl ValueFile {
 
     /// Writes values that are no longer than a window, and replaces them by their mapped bytes: all
     /// of them, or none.
-    pub(super) fn write(self: &Arc<Self>, values: &mut [&mut Bytes]) -> io::Result<()> {
+    pub(super) fn write(self: &Arc<Self>, values: &mut [Incoming<'_>]) -> io::Result<()> {
         let mut extents = Vec::with_capacity(values.len());
-        for value in values.iter() {
+        for (_, value) in values.iter() {
             let (length, checksum) = (value.len() as u32, crc32c::crc32c(value));
             let full = || io::Error::from(io::ErrorKind::FileTooLarge);
             extents.push(self.own(|extents| extents.allocate(length, checksum).ok_or_else(full))?);
         }
-        let total: usize = values.iter().map(|value| value.len()).sum();
+        let total: usize = values.iter().map(|(_, value)| value.len()).sum();
         let (mut start, mut piece) = (0, Vec::with_capacity(total.min(PIECE_BYTES)));
-        for (value, extent) in values.iter().zip(&extents) {
+        for ((_, value), extent) in values.iter().zip(&extents) {
             if value.len() > PIECE_BYTES {
                 self.file.write_all_at(value, extent.offset)?;
                 continue;
@@ -162,8 +165,8 @@ impl ValueFile {
         if failpoint!(ValuesExchanged) {
             extents.reverse();
         }
-        for (value, extent) in values.iter_mut().zip(extents) {
-            **value = lasting(|| Bytes::from_owner(extent));
+        for ((lifetime, value), extent) in values.iter_mut().zip(extents) {
+            **value = lifetime.scope(|| Bytes::from_owner(extent));
         }
         Ok(())
     }

@@ -23,6 +23,7 @@ mod upkeep;
 mod window;
 
 pub use extents::Place;
+pub(crate) use keep::lifetime_of;
 pub use keep::{Usage, Values};
 
 #[cfg(test)]

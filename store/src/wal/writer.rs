@@ -308,6 +308,9 @@ impl Writer {
         while running {
             let Some(Message::Write(job)) = queue.blocking_recv() else { break };
             running = self.write_with(job, &mut queue);
+            if queue.is_empty() {
+                base::memory::release_if_requested();
+            }
         }
         self.close();
     }

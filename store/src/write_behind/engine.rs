@@ -111,7 +111,9 @@ impl Drop for SledEngine {
             }
         }
         // SAFETY: this is the last use.
-        unsafe { ManuallyDrop::drop(&mut self.db) }
+        unsafe { ManuallyDrop::drop(&mut self.db) };
+        // sled has worked on a thread for each processor, and these sleep until its next opening.
+        rayon_core::spawn_broadcast(|_| base::memory::release());
     }
 }
 

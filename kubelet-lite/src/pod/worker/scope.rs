@@ -22,7 +22,8 @@ impl Scope {
     /// line is, so that warnings name their pod too.
     pub(super) fn span(&self) -> tracing::Span {
         let (pod, node) = (self.handle.unpack(), &self.shared.config.node_name);
-        tracing::error_span!(parent: None, "pod", pod = %pod.key(), %node)
+        // The subscriber keeps a span's slot for later ones.
+        base::memory::lasting(|| tracing::error_span!(parent: None, "pod", pod = %pod.key(), %node))
     }
 
     /// The time so many seconds from now, in nanoseconds.
