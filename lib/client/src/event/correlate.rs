@@ -21,8 +21,8 @@ const BURST: f64 = 25.0;
 const SECONDS_PER_EVENT: f64 = 300.0;
 /// Time without an occurrence after which an Event is forgotten. The server keeps it as long by default.
 const COUNTED_SECONDS: f64 = 3600.0;
-/// Least time between two searches for what can be forgotten.
-const SWEEP_SECONDS: f64 = 300.0;
+/// Least time between two searches for what can be forgotten. Most entries are of use for five or ten minutes.
+const SWEEP_SECONDS: f64 = 60.0;
 
 /// An object with the type and reason of an event.
 pub(super) struct Subject<'a> {
