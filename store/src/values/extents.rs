@@ -21,6 +21,9 @@ const MAX_LENGTH: u64 = 4096 * WINDOW;
 const MIN_RUN: u64 = 4 * BLOCK;
 const MAX_RUN: u64 = 4 << 20;
 
+/// A map that never had so many values is not worth [`Extents::repack`].
+const MIN_REPACKED: usize = 4096;
+
 /// The position and checksum of a value in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
@@ -54,6 +57,8 @@ impl Used {
 #[derive(Debug)]
 pub(super) struct Extents {
     used: BTreeMap<u64, Used>,
+    /// The most values since the map was last built.
+    most_used: usize,
     /// The rest of the present run.
     run: Range<u64>,
     run_bytes: u64,
@@ -72,6 +77,7 @@ impl Extents {
     pub(super) fn new(run_bytes: u64) -> Self {
         Self {
             used: BTreeMap::new(),
+            most_used: 0,
             run: 0..0,
             run_bytes: run_bytes.clamp(MIN_RUN, MAX_RUN),
             freed_in_lap: 0,
@@ -158,6 +164,7 @@ impl Extents {
 
     /// Ends one ownership of the value at `offset`.
     pub(super) fn free(&mut self, offset: u64) {
+        self.most_used = self.most_used.max(self.used.len());
         let Some(used) = self.used.get_mut(&offset) else { return };
         used.owners -= 1;
         if used.owners == 0 {
@@ -165,6 +172,17 @@ impl Extents {
             self.used.remove(&offset);
             self.note_dead(offset..place.end());
         }
+    }
+
+    /// Builds the map anew if half of its values have gone, and returns true then. The nodes of the others
+    /// are half empty, and keep most pages of the allocator that the map ever had.
+    pub(super) fn repack(&mut self) -> bool {
+        let is_sparse = self.most_used >= MIN_REPACKED.max(2 * self.used.len());
+        if is_sparse {
+            self.used = std::mem::take(&mut self.used).into_iter().collect();
+            self.most_used = 0;
+        }
+        is_sparse
     }
 
     /// Records that the gaps in `range` may take space on disk.
@@ -249,6 +267,22 @@ mod tests {
         let places: Vec<_> = extents.places().collect();
         assert_eq!(places.len(), 250);
         assert!(places.windows(2).all(|pair| pair[0].end() <= pair[1].offset));
+    }
+
+    #[test]
+    fn the_map_is_repacked_once_for_each_halving_and_keeps_its_values() {
+        let mut extents = Extents::new(MAX_RUN);
+        let places: Vec<_> = (0..2 * MIN_REPACKED).map(|_| allocate(&mut extents, 300)).collect();
+        let (kept, gone) = places.split_at(100);
+        let mut repacked_at = Vec::new();
+        for place in gone {
+            extents.free(place.offset);
+            if extents.repack() {
+                repacked_at.push(extents.used.len());
+            }
+        }
+        assert_eq!(repacked_at, [MIN_REPACKED, MIN_REPACKED / 2]);
+        assert_eq!(extents.places().collect::<Vec<_>>(), kept);
     }
 
     #[test]

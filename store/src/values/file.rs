@@ -263,6 +263,7 @@ impl ValueFile {
         if let Err(error) = self.truncate().and(punched) {
             tracing::debug!(%error, "free space stays in {}", self.path.display());
         }
+        lasting(|| self.layout().extents.repack());
     }
 
     /// Leaves nothing in the file but the values that are held, durably.
