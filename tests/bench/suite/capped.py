@@ -11,7 +11,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from lab import Host, Lab, until
-from lab.api import ERRORS, Client
+from lab.api import ERRORS, Client, Refusal
 from lab.commands import Process, Word
 
 from . import usage
@@ -150,6 +150,15 @@ def _steps(server: Server, cap: usage.Cap, count: int) -> dict[str, Callable[[],
     }
 
 
+def _cause(error: Exception) -> str:
+    """A few words for the table."""
+    if isinstance(error, Refusal):
+        return f"answers {error.code}"
+    if isinstance(error, TimeoutError):
+        return "times out"
+    return "drops the connection" if isinstance(error, ConnectionError) else "fails"
+
+
 def _measure(setup: Setup, make: Callable[[Lab], Server], failures: list[str]) -> Side:
     """The seconds of each step, up to the first that fails."""
     figures: Side = {}
@@ -165,7 +174,7 @@ def _measure(setup: Setup, make: Callable[[Lab], Server], failures: list[str]) -
                 step()
                 ensure(not cap.kills(), "a process was killed")
             except ERRORS as error:
-                figures[name, "s"] = "killed for memory" if cap.kills() else "fails"
+                figures[name, "s"] = "killed for memory" if cap.kills() else _cause(error)
                 failures.append(f"{name}: {figures[name, 's']}: {error}")
                 return figures
             figures[name, "s"] = time.monotonic() - began
