@@ -7,13 +7,19 @@ use bytes::Bytes;
 use prost::Message;
 use store_proto::{etcdserverpb as pb, mvccpb};
 
+use super::range_encoding::write_range;
+
 /// Responses up to this size are encoded at once.
 pub(super) const WHOLE_BYTES: usize = 1 << 20;
 /// Bytes of keys and values after which a piece is closed.
 const PIECE_BYTES: usize = 256 << 10;
 
 /// A response of the fast path.
-pub(super) trait Divisible: Message {
+pub(super) trait Divisible: Message + Sized {
+    fn write(&self, out: &mut Vec<u8>) {
+        self.encode_raw(out);
+    }
+
     /// Takes out all that can be encoded later.
     fn take_rest(&mut self) -> Option<pb::RangeResponse> {
         None
@@ -21,6 +27,10 @@ pub(super) trait Divisible: Message {
 }
 
 impl Divisible for pb::RangeResponse {
+    fn write(&self, out: &mut Vec<u8>) {
+        write_range(self, out);
+    }
+
     fn take_rest(&mut self) -> Option<pb::RangeResponse> {
         let head = Self { header: self.header.take(), ..Self::default() };
         Some(std::mem::replace(self, head))
@@ -73,6 +83,8 @@ impl Iterator for Pieces {
             _ => pb::RangeResponse::default(),
         };
         piece.kvs = kvs;
-        Some(Bytes::from_owner(Piece { bytes: piece.encode_to_vec(), _first: self.first.clone() }))
+        let mut bytes = Vec::with_capacity(piece.encoded_len());
+        piece.write(&mut bytes);
+        Some(Bytes::from_owner(Piece { bytes, _first: self.first.clone() }))
     }
 }

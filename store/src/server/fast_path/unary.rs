@@ -141,10 +141,10 @@ fn length(message: &[u8]) -> Option<usize> {
 }
 
 /// The header of a frame of `length` bytes, and `message`, which makes the first `now` of them.
-fn frame(message: &impl prost::Message, now: usize, length: usize) -> Bytes {
-    let mut frame = BytesMut::with_capacity(PREFIX + now);
+fn frame(message: &impl Divisible, now: usize, length: usize) -> Bytes {
+    let mut frame = Vec::with_capacity(PREFIX + now);
     frame.put_u8(0);
     frame.put_u32(length as u32);
-    message.encode_raw(&mut frame);
-    frame.freeze()
+    message.write(&mut frame);
+    frame.into()
 }
