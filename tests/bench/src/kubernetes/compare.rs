@@ -7,6 +7,7 @@ use super::rows::{self, Better, Figures};
 use super::stock::Stock;
 use crate::api::tls;
 use crate::cluster::Cluster;
+use crate::existing;
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -27,7 +28,7 @@ pub async fn run(binary: &Path, options: &Options) -> anyhow::Result<()> {
     // Meanwhile ours is idle.
     let (peer, theirs) = match &options.against {
         Some(other) => {
-            let other = Cluster::start(other, "none", &[])?;
+            let other = Cluster::start(&existing(other)?, "none", &[])?;
             let figures = measure(&other, pods).await?;
             other.stop()?;
             ("the other build", figures)
