@@ -116,7 +116,7 @@ pub struct Config {
     pub max_request_bytes: usize,
     /// Greatest number of compares or operations in a transaction.
     pub max_txn_ops: usize,
-    /// Size of a WAL segment, in bytes.
+    /// Size of the WAL's segments in bytes. Those of a short log are smaller.
     pub wal_segment_bytes: usize,
     /// Sync each write to disk before it is acknowledged. If off, a crash of the machine (not of
     /// the process alone) loses recent writes.

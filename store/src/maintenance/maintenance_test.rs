@@ -126,7 +126,7 @@ async fn disk_is_given_back_without_being_asked_for() {
     let delete = DeleteRangeRequest { range: KeyRange::prefix("key"), prev_kv: false };
     store.delete_range(delete).await.expect("keys are deleted");
     store.compact(store.current_revision()).await.expect("the store compacts");
-    until("a smaller disk", || disk() < 64 << 20).await;
+    until("a smaller disk", || disk() < 32 << 20).await;
     until("an empty state", || store.published.state.load().size() < 1 << 20).await;
     store.shutdown().await;
 }

@@ -19,12 +19,13 @@ use super::quota;
 use crate::Error;
 use crate::command::Command;
 use crate::embedded::Embedded;
+use crate::wal::SMALL_SEGMENT_BYTES;
 
 /// Revisions freed in one step: a fraction of a millisecond.
 const SWEEP_STEP: usize = 512;
 
-/// Approximate minimum disk usage of a member: two log segments.
-const DISK_FLOOR: u64 = 32 << 20;
+/// Approximate minimum disk usage of a member: two segments of a short log.
+const DISK_FLOOR: u64 = 2 * SMALL_SEGMENT_BYTES as u64;
 
 /// Starts the reclamation task.
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
@@ -176,15 +177,15 @@ mod tests {
     fn a_snapshot_is_taken_when_it_halves_what_is_on_disk() {
         let cases = [
             // in use, snapshot, log, wanted
-            (0, 0, 16, None, false),
-            (0, 0, 63, None, false),
-            (0, 0, 64, None, true),
-            (0, 48, 16, None, true),
+            (0, 0, 4, None, false),
+            (0, 0, 15, None, false),
+            (0, 0, 16, None, true),
+            (0, 12, 4, None, true),
             (100, 100, 100, None, false),
-            (100, 200, 64, None, true),
-            (8, 20, 16, Some(18), true),
-            (19, 20, 16, Some(18), false),
-            (8, 17, 16, Some(18), false),
+            (100, 200, 16, None, true),
+            (8, 20, 4, Some(18), true),
+            (19, 20, 4, Some(18), false),
+            (8, 17, 4, Some(18), false),
         ];
         for (in_use, snapshot, log, wanted, expected) in cases {
             let disk = DiskUse {

@@ -1,8 +1,8 @@
 //! Disk space that is set aside for the log, and the decision that a disk is full.
 //!
 //! A failed write of the log is final, so the log must not be the one that finds the disk full. It writes
-//! into preallocated segments, and needs space only to create the next one. The reserve is two files of a
-//! segment's size each, without content:
+//! into preallocated segments, and needs space only to create the next one. The reserve is two files of the
+//! largest segment's size, without content:
 //!
 //! ```text
 //!  room = available + reserve

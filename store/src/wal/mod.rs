@@ -41,7 +41,8 @@ pub use index::{Index, Run};
 pub use probe::WalProbe;
 pub use record::Record;
 pub use recovery::{WalError, recover};
-pub use writer::{Done, FlushedCallback, Options, SEGMENT_BYTES, Wal};
+pub use segment::{SEGMENT_BYTES, SMALL_SEGMENT_BYTES};
+pub use writer::{Done, FlushedCallback, Options, Wal};
 
 #[cfg(test)]
 mod damage_test;

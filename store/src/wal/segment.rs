@@ -1,8 +1,17 @@
-//! Segment files: names and headers.
+//! Segment files: names, lengths and headers.
 
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf, BufMut};
+
+/// Default size of the segments of a long log, which fills them quickly or is large beside them.
+pub const SEGMENT_BYTES: usize = 16 << 20;
+
+/// Size of the segments of a short log.
+pub const SMALL_SEGMENT_BYTES: usize = 4 << 20;
+
+/// Between those sizes, a segment is this fraction of the log.
+const LOG_FRACTION: u64 = 8;
 
 /// Bytes before the first record.
 pub(super) const HEADER: usize = 64;
@@ -59,6 +68,13 @@ impl Header {
     }
 }
 
+/// The length of the next segment of a log that takes `log_bytes`, at most `largest`. Space is taken and
+/// freed by the segment, so a small member needs small ones; and each costs syncs, so a busy one large ones.
+pub(super) fn length(log_bytes: u64, largest: usize) -> usize {
+    let fraction = usize::try_from(log_bytes / LOG_FRACTION).unwrap_or(usize::MAX);
+    (fraction - fraction % (1 << 20)).max(SMALL_SEGMENT_BYTES).min(largest)
+}
+
 /// The file of segment `sequence`.
 pub(super) fn path(dir: &Path, sequence: u64) -> PathBuf {
     dir.join(format!("{sequence:016x}.wal"))
@@ -68,4 +84,18 @@ pub(super) fn path(dir: &Path, sequence: u64) -> PathBuf {
 pub(super) fn sequence_of(path: &Path) -> Option<u64> {
     let name = path.file_name()?.to_str()?.strip_suffix(".wal")?;
     (name.len() == 16).then(|| u64::from_str_radix(name, 16).ok()).flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn segments_grow_with_the_log_in_whole_mebibytes() {
+        let cases = [(0, 4), (39, 4), (40, 5), (100, 12), (128, 16), (1 << 20, 16)];
+        for (log, expected) in cases {
+            assert_eq!(length(log << 20, SEGMENT_BYTES), expected << 20, "a log of {log} MiB");
+        }
+        assert_eq!(length(1 << 30, 4096), 4096);
+    }
 }

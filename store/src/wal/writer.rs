@@ -32,13 +32,11 @@ const GROUP_BYTES: usize = 4 << 20;
 /// The encoding buffer is kept for the next group up to this size.
 const KEPT_BUFFER_BYTES: usize = 2 << 20;
 
-/// Default size of a segment. Small enough that purging gives space back soon on a small machine.
-pub const SEGMENT_BYTES: usize = 16 << 20;
-
 /// Settings of a WAL.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub disk: Arc<dyn Disk>,
+    /// Size of the segments of a long log.
     pub segment_bytes: usize,
     /// Bytes of entries that the recovered log keeps in memory.
     pub memory_bytes: usize,
@@ -498,7 +496,8 @@ impl Writer {
         let follows = previous.map(|last| Record::Follows(last.salt));
         let first: Vec<Record> = follows.into_iter().chain(self.checkpoint.records()).collect();
         let needed = segment::HEADER + first.iter().map(record::size).sum::<usize>() + room;
-        let length = needed.max(self.options.segment_bytes);
+        let log_bytes = self.bytes.load(Ordering::Relaxed);
+        let length = needed.max(segment::length(log_bytes, self.options.segment_bytes));
         let file = self.options.disk.create(&segment::path(&self.dir, sequence), length as u64)?;
         self.buffer = header.encode();
         for record in &first {
