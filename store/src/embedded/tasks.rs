@@ -17,6 +17,9 @@ use crate::raft::types::{MemberNode, StoredMembership};
 /// Limit in bytes on log entries that are kept behind a snapshot.
 const KEPT_BYTES: usize = 16 << 20;
 
+/// Interval of the checks whether the entries that were kept behind a snapshot can go.
+const PURGE_INTERVAL: Duration = Duration::from_secs(5);
+
 /// How long a removed member keeps running, so that the others get its last messages. As in etcd.
 const REMOVED_STAY: Duration = Duration::from_secs(1);
 
@@ -25,6 +28,15 @@ const PUBLISH_PAUSE: Duration = Duration::from_millis(500);
 
 /// The initial members of a cluster.
 pub(super) type InitialMembers = BTreeMap<u64, MemberNode>;
+
+/// What the task of snapshots does next.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Step {
+    Snapshot,
+    Purge,
+    /// Purges the entries that were kept behind the snapshot, if all of them can go.
+    PurgeRest,
+}
 
 impl Embedded {
     /// Bootstraps the cluster after `delay`, unless another initial member has made contact by
@@ -50,7 +62,8 @@ impl Embedded {
     }
 
     /// Starts the task that takes a snapshot whenever the state machine asks for one, and purges
-    /// the log afterwards.
+    /// the log afterwards: at once, but for the entries that lagging members may need, and those
+    /// when enough newer ones have come.
     pub(super) fn start_snapshots(self: &Arc<Self>) {
         let store = Arc::downgrade(self);
         let raft = self.raft.clone();
@@ -58,21 +71,26 @@ impl Embedded {
         let stop = self.stop.clone();
         let mut taken = self.raft.watch_snapshot_progress();
         self.tasks.spawn(async move {
+            let mut keeps_entries = false;
             loop {
-                let wants = tokio::select! {
+                let step = tokio::select! {
                     () = stop.cancelled() => return,
-                    () = published.snapshot_due.notified() => true,
+                    () = published.snapshot_due.notified() => Step::Snapshot,
                     changed = taken.changed() => match changed {
-                        Ok(()) => false,
+                        Ok(()) => Step::Purge,
                         Err(_) => return, // The core has ended, and has logged why.
                     },
+                    () = tokio::time::sleep(PURGE_INTERVAL), if keeps_entries => Step::PurgeRest,
                 };
                 let Some(store) = store.upgrade() else { return };
-                let done = if wants {
+                let done = if step == Step::Snapshot {
                     raft.trigger().snapshot().await
                 } else {
                     let snapshot = taken.get().map(|log_id| log_id.index);
-                    match snapshot.and_then(|snapshot| store.purgeable(snapshot)) {
+                    let upto = snapshot.and_then(|snapshot| store.purgeable(snapshot));
+                    keeps_entries = upto != snapshot;
+                    // The rest goes in one piece, because each purge is a write.
+                    match upto.filter(|_| step == Step::Purge || !keeps_entries) {
                         Some(upto) => raft.trigger().purge_log(upto).await,
                         None => Ok(()),
                     }

@@ -90,8 +90,8 @@ pub struct Settings {
     /// etcd's `--snapshot-count`: at most so many entries are applied between two snapshots. With 0
     /// the store decides by the number and size of entries relative to the state.
     pub snapshot_count: u64,
-    /// etcd's `--snapshot-catchup-entries`: in a cluster, up to so many entries are kept behind the
-    /// last snapshot for members that were briefly away.
+    /// etcd's `--snapshot-catchup-entries`: in a cluster, up to so many of the newest entries outlast
+    /// a snapshot, for members that were briefly away.
     pub snapshot_catchup_entries: u64,
     /// Requests that take longer are logged.
     pub warning_apply_duration: Duration,

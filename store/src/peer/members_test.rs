@@ -136,6 +136,33 @@ async fn leadership_is_transferred_to_the_named_member() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn entries_kept_for_lagging_members_go_without_a_further_snapshot() {
+    const KEPT: u64 = 20;
+    let mut cluster = TestCluster::prepare(3, memory(), true).await;
+    for member in &mut cluster.members {
+        member.config.maintenance.snapshot_catchup_entries = KEPT;
+    }
+    cluster.open_all().await;
+    let store = cluster.store(cluster.leader().await).clone();
+    let write = async |count| {
+        for _ in 0..count {
+            store.put(put("key", "value")).await.expect("the put is taken");
+        }
+    };
+    write(2 * KEPT).await;
+    let snapshot = store.published.applied_index();
+    store.raft.trigger().snapshot().await.expect("the core runs");
+    assert_eq!(eventually("the purge", || store.log.purged_index()).await, snapshot - KEPT);
+
+    write(KEPT - 1).await;
+    tokio::time::sleep(TIMEOUT).await;
+    assert_eq!(store.log.purged_index(), Some(snapshot - KEPT));
+    write(1).await;
+    until("the purge of the rest", || store.log.purged_index() == Some(snapshot)).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_lagging_member_gets_a_snapshot_during_writes() {
     catch_up_by_snapshot(memory()).await;
 }

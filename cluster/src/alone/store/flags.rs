@@ -360,7 +360,7 @@ pub static SECTIONS: &[Section] = &[
             value(
                 "snapshot-catchup-entries",
                 "5000",
-                "Log entries kept before a snapshot, for members that lag",
+                "Newest log entries that stay after a snapshot, for members that lag",
             ),
             switch("txn-mode-write-with-shared-buffer", "true", "Use bbolt's shared buffer")
                 .idle(NO_BBOLT),
