@@ -29,6 +29,35 @@ pub(crate) async fn blocking_io<T: Send + 'static>(
     blocking(work).await?
 }
 
+/// Like [`blocking_io`], for long work that no request waits for. It gets a smaller share of busy
+/// processors.
+pub(crate) async fn in_background<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    if is_in_line() {
+        return blocking_io(work).await;
+    }
+    // A thread of the pool could not take its priority back. It waits, so that the runtime does.
+    blocking_io(|| {
+        let thread = std::thread::Builder::new().name("store-snapshot".into()).spawn(|| {
+            lower_priority();
+            work()
+        })?;
+        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
+    .await
+}
+
+/// Gives the calling thread a third of the usual weight. With less, a snapshot under lasting load would
+/// hold its state and the log for long. Only Linux has a priority for each thread.
+fn lower_priority() {
+    if cfg!(target_os = "linux")
+        && let Err(error) = rustix::process::nice(5)
+    {
+        tracing::debug!(%error, "background work keeps the usual priority");
+    }
+}
+
 /// Consumer of produced pieces. Fails once the receiver is gone.
 pub(crate) type TakePiece<'t> = dyn FnMut(Bytes) -> io::Result<()> + 't;
 
@@ -120,5 +149,18 @@ pub(crate) mod in_line {
             sender.try_send(piece).expect("the channel was made to hold all");
         }
         pieces
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_background_work_has_a_lower_priority() {
+        let niceness = || Ok(rustix::process::getpriority_process(None)?);
+        let usual = niceness().expect("a thread knows its priority");
+        assert_eq!(in_background(niceness).await.ok(), Some((usual + 5).min(19)));
+        assert_eq!(blocking_io(niceness).await.ok(), Some(usual));
     }
 }

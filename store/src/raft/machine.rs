@@ -473,7 +473,7 @@ impl Builder {
                     values.verify(state.values())?;
                     snapshots.write(&meta, &state)
                 };
-                Image::File(work::blocking_io(write).await?)
+                Image::File(work::in_background(write).await?)
             }
         };
         keep(&self.kept, self.meta.clone(), image.clone());
