@@ -250,10 +250,21 @@ impl ValueFile {
         Ok(length.min(end))
     }
 
+    /// True if [`ValueFile::give_back`] has work.
+    pub(super) fn has_dead(&self) -> bool {
+        self.layout().extents.has_dead()
+    }
+
+    /// Stalls all clearing until the guard is dropped, as a slow disk does.
+    #[cfg(all(test, target_os = "linux"))]
+    pub(super) fn stall_clearing(&self) -> std::sync::MutexGuard<'_, ()> {
+        self.clearing.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Gives free blocks back to the file system, if enough were freed. Where that has no holes, they
     /// wait for reuse.
     pub(super) fn give_back(&self) {
-        if !self.layout().extents.has_dead() {
+        if !self.has_dead() {
             return;
         }
         let _clearing = self.clearing.lock().unwrap_or_else(PoisonError::into_inner);

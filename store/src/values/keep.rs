@@ -20,7 +20,7 @@ pub const SMALL_BYTES: usize = 256;
 /// A member's values. Clones are handles to the same ones. The default keeps them on the heap.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    file: Option<Arc<ValueFile>>,
+    pub(super) file: Option<Arc<ValueFile>>,
     reserve: Option<Arc<Reserve>>,
     /// True if the last write failed, so that a full disk is logged once.
     is_failing: Arc<AtomicBool>,

@@ -8,6 +8,7 @@
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::thread::{self, Thread};
 use std::time::Duration;
@@ -147,12 +148,40 @@ fn run(slot: &Slot) {
 fn step(slot: &Slot) -> Option<Step> {
     let slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
     let file = slot.upgrade()?;
-    file.give_back();
+    if file.has_dead() {
+        give_back(&file);
+    }
+    Some(keep_share(&file))
+}
+
+/// Gives free blocks back. After a compaction that can take many seconds, most of all on a disk that
+/// discards each hole, so another thread keeps the share meanwhile.
+fn give_back(file: &ValueFile) {
+    let (working, ended) = mpsc::channel::<()>();
+    let stand_in = move || {
+        while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            keep_share(file);
+        }
+    };
+    thread::scope(|scope| {
+        if file.upkeep.may_exceed_share()
+            && let Err(error) =
+                thread::Builder::new().name("store-share".into()).spawn_scoped(scope, stand_in)
+        {
+            tracing::debug!(%error, "values stay resident while blocks are given back");
+        }
+        file.give_back();
+        drop(working);
+    });
+}
+
+/// Releases all pages if more than the share is resident.
+fn keep_share(file: &ValueFile) -> Step {
     let upkeep = &file.upkeep;
     let was_used = upkeep.is_used.swap(false, Ordering::Relaxed);
     let resident = if upkeep.may_exceed_share() { upkeep.resident_bytes() } else { 0 };
     if resident <= upkeep.share {
-        return Some(Step { is_busy: was_used, resident });
+        return Step { is_busy: was_used, resident };
     }
     if let Err(error) = file.release_pages() {
         tracing::debug!(%error, "values stay resident");
@@ -160,5 +189,5 @@ fn step(slot: &Slot) -> Option<Step> {
     // The rest is the program, and values that were read again meanwhile: so it may only rise slowly.
     let most = upkeep.others.load(Ordering::Relaxed) + upkeep.share / 2;
     upkeep.others.store(mapped_bytes().min(most), Ordering::Relaxed);
-    Some(Step { is_busy: true, resident: 0 })
+    Step { is_busy: true, resident: 0 }
 }

@@ -65,17 +65,37 @@ async fn freed_space_is_given_back_and_reused_around_values_that_stay() {
     assert!(staying.iter().all(|(number, held)| *held == value(*number, 1000)));
 }
 
+/// Resident bytes of the files in `dir`.
+#[cfg(target_os = "linux")]
+fn resident_in(dir: &Path) -> u64 {
+    let maps = std::fs::read_to_string("/proc/self/smaps").expect("mappings are listed");
+    let ours = maps.split(dir.to_str().expect("it is text")).skip(1);
+    ours.filter_map(|rest| base::memory::meminfo(rest, "Rss")).sum()
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+#[expect(clippy::await_holding_lock, reason = "only a thread of the store waits for it")]
+async fn the_share_holds_while_blocks_are_given_back() {
+    let dir = in_memory();
+    let values = open(dir.path());
+    let all = kept(&values, 64, 1 << 20);
+    let _stalled = values.file.as_ref().expect("the file is open").stall_clearing();
+    drop(kept(&values, 8, 1 << 20));
+    for _ in 0..3 {
+        assert!(all.iter().enumerate().all(|(number, held)| *held == value(number, 1 << 20)));
+        values.note_use();
+        until("fewer resident pages", || resident_in(dir.path()) < 32 << 20).await;
+    }
+}
+
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn pages_beyond_the_share_leave_the_resident_set() {
     let dir = in_memory();
     let values = open(dir.path());
     let all = kept(&values, 64, 1 << 20);
-    let resident = || {
-        let maps = std::fs::read_to_string("/proc/self/smaps").expect("mappings are listed");
-        let ours = maps.split(dir.path().to_str().expect("it is text")).skip(1);
-        ours.filter_map(|rest| base::memory::meminfo(rest, "Rss")).sum::<u64>()
-    };
+    let resident = || resident_in(dir.path());
     assert_eq!(resident(), 0, "writing maps nothing");
     values.verify(all.iter()).expect("they are whole");
     assert_eq!(resident(), 0, "checking maps nothing");
