@@ -1,5 +1,4 @@
-//! Fast failover: replaces a leader whose process has ended, without waiting for the election
-//! timeout.
+//! Fast failover: the replacement of a leader without Raft's random wait.
 //!
 //! When a process ends, its kernel closes its connections and refuses new ones. Followers notice
 //! the first and probe for the second:
@@ -14,8 +13,10 @@
 //! keeps members from voting while their leader is healthy; no read relies on it. A pre-vote
 //! changes no state, and is granted only by members whose own lease has ended: a single mistaken
 //! member disturbs nobody, and a majority that cannot reach its leader is right to elect another.
-//! An unreachable or paused leader refuses no connections, and is replaced after the usual time
-//! ([`tuning`](crate::raft::tuning)).
+//!
+//! An unreachable or paused leader refuses no connections. Its followers ask after the shortest
+//! election timeout ([`tuning`](crate::raft::tuning)). Raft's own timer is mostly near the longest:
+//! a member keeps its random time until it stands, so the short ones are used up.
 //!
 //! Members take turns in the order of their ids, so that they do not split the vote.
 
@@ -27,6 +28,7 @@ use openraft::raft::TransferLeaderRequest;
 
 use super::Embedded;
 use crate::maintenance;
+use crate::raft::tuning::shortest_election_timeout;
 use crate::raft::types::Vote;
 
 /// Attempts to connect, and the pause between them: an ending process may close its connections
@@ -38,21 +40,58 @@ const PROBE_PAUSE: Duration = Duration::from_millis(10);
 /// may notice later, and a member with a shorter log gets no votes.
 const ROUNDS: u32 = 3;
 
-/// The time at which member `me` asks in `round`, in turns since it gave up its lease. Starts after
-/// half a turn, in which the other members notice the same.
+/// Turns before the first member asks, in which the other members notice the same.
+const FIRST_TURN: f64 = 0.5;
+
+/// The time at which member `me` asks in `round`, in turns since it began to doubt its leader.
 fn turn(me: u64, others: &[u64], round: u32) -> f64 {
     let rank = others.iter().filter(|other| **other < me).count();
     let total = others.len() + 1;
-    0.5 + rank as f64 + f64::from(round) * total as f64
+    FIRST_TURN + rank as f64 + f64::from(round) * total as f64
 }
 
 impl Embedded {
-    /// Starts the task that detects the end of the leader's process.
+    /// Starts the tasks that watch the leader.
     pub(super) fn start_fast_failover(self: &Arc<Self>) {
-        if !self.config.cluster.pre_vote {
-            // Without pre-votes, an election would disturb a running leader.
-            return;
+        // Without pre-votes, an election would disturb a running leader.
+        if self.config.cluster.pre_vote {
+            self.watch_for_end();
+            self.watch_for_silence();
         }
+    }
+
+    /// Starts the task that detects a leader that sends nothing.
+    fn watch_for_silence(self: &Arc<Self>) {
+        let cluster = &self.config.cluster;
+        let patience = shortest_election_timeout(cluster)
+            .saturating_sub(cluster.heartbeat_interval.mul_f64(FIRST_TURN));
+        let (mut leadership, contact) = (self.leadership.subscribe(), self.contact());
+        let store = Arc::downgrade(self);
+        let watching = async move {
+            loop {
+                let following = leadership.wait_for(|now| now.leader.is_some() && !now.leads);
+                let Ok(Some(leader)) = following.await.map(|now| now.leader) else { return };
+                let heard = contact.last_append(leader);
+                let silence = heard.map_or(Duration::ZERO, |at| at.elapsed());
+                tokio::time::sleep(patience.saturating_sub(silence)).await;
+                let is_silent = || contact.last_append(leader) == heard;
+                if !is_silent() {
+                    continue;
+                }
+                if let Some(store) = store.upgrade()
+                    && let Some(vote) = store.follows(leader)
+                {
+                    store.take_turns(leader, vote, is_silent).await;
+                }
+                // Raft's own timer goes on with this leader, and the next is not due sooner.
+                tokio::time::sleep(patience).await;
+            }
+        };
+        self.tasks.spawn(self.stop.clone().run_until_cancelled_owned(watching));
+    }
+
+    /// Starts the task that detects the end of the leader's process.
+    fn watch_for_end(self: &Arc<Self>) {
         let mut stream_ends = self.contact.stream_ends();
         let store = Arc::downgrade(self);
         let stop = self.stop.clone();
@@ -112,6 +151,11 @@ impl Embedded {
         if self.raft.handle_transfer_leader(transfer).await.is_err() {
             return; // The core has ended, and has logged why.
         }
+        self.take_turns(leader, vote, || true).await;
+    }
+
+    /// Asks for pre-votes at this member's turns, while it follows `leader` by `vote` and that `is_gone`.
+    async fn take_turns(&self, leader: u64, vote: Vote, is_gone: impl Fn() -> bool) {
         let me = self.published.identity.member_id;
         let others: Vec<u64> = {
             let membership =
@@ -123,7 +167,8 @@ impl Embedded {
         let began = tokio::time::Instant::now();
         for round in 0..ROUNDS {
             tokio::time::sleep_until(began + length.mul_f64(turn(me, &others, round))).await;
-            if self.follows(leader).as_ref() != Some(&vote) || maintenance::disk_stalls(self) {
+            let is_wanted = is_gone() && self.follows(leader).as_ref() == Some(&vote);
+            if !is_wanted || maintenance::disk_stalls(self) {
                 return;
             }
             if self.raft.trigger().elect(true).await.is_err() {

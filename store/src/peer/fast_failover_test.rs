@@ -1,11 +1,13 @@
-//! Tests of fast failover: leaders whose process has ended, and followers that wrongly think so.
+//! Tests of fast failover: leaders that have ended or are silent, and followers that wrongly think so.
+
+use std::time::Duration;
 
 use super::memory::Memory;
-use super::testing::{TestCluster, Transport, eventually};
+use super::testing::{TIMEOUT, TestCluster, Transport, eventually};
 use crate::testing::put;
 use crate::{Embedded, Store};
 
-/// Turns off elections by timeout.
+/// Turns off the elections by Raft's own timer.
 fn stop_the_clocks(cluster: &TestCluster) {
     for member in &cluster.members {
         let store = member.store.as_ref().expect("the member is up");
@@ -15,9 +17,12 @@ fn stop_the_clocks(cluster: &TestCluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_process_has_ended_is_replaced_at_once() {
-    let mut cluster = TestCluster::start(3, Transport::Sockets, false).await;
+    let mut cluster = TestCluster::prepare(3, Transport::Sockets, false).await;
+    for member in &mut cluster.members {
+        member.config.cluster.election_timeout = 10 * TIMEOUT;
+    }
+    cluster.open_all().await;
     let leader = cluster.leader().await;
-    stop_the_clocks(&cluster);
     cluster.kill(leader).await;
     let follower = cluster.follower().await;
     cluster.store(follower).put(put("after", "1")).await.expect("the put is taken");
@@ -59,4 +64,23 @@ async fn an_unreachable_leader_is_replaced_after_the_election_timeout() {
     .await;
     memory.heal(&cluster.members[leader].url);
     cluster.stop_all().await;
+}
+
+/// The clock is simulated, and Raft's own timer is off.
+#[tokio::test(start_paused = true)]
+async fn a_silent_leader_is_replaced_after_the_shortest_timeout_and_not_before() {
+    for (silence, is_replaced) in [(1100, false), (1200, true)] {
+        let mut cluster = TestCluster::with_default_timing(3).await;
+        let Transport::Memory(memory) = cluster.wires.clone() else { unreachable!("in memory") };
+        stop_the_clocks(&cluster);
+        let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+        let term = || cluster.store(follower).leadership().borrow().term;
+        let before = term();
+        cluster.store(leader).put(put("heard", "1")).await.expect("the put is taken");
+        memory.cut(&cluster.members[leader].url);
+        tokio::time::sleep(Duration::from_millis(silence)).await;
+        assert_eq!(term() > before, is_replaced, "after {silence} ms");
+        memory.heal(&cluster.members[leader].url);
+        cluster.stop_all().await;
+    }
 }

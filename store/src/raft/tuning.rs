@@ -13,8 +13,8 @@
 //! T and a failover 3 T to 4 T; drawing from much less than T/2, which is also the time that a
 //! voter has to sync its vote.
 //!
-//! Followers that detect the end of their leader's process wait for neither:
-//! [`fast_failover`](crate::embedded).
+//! With pre-votes, the random time is only the fallback. Followers take turns from the earliest end of
+//! that time, or at once if their leader's process has ended: [`fast_failover`](crate::embedded).
 
 use std::time::Duration;
 
@@ -32,6 +32,11 @@ fn millis(duration: Duration) -> u64 {
 /// The longest time without a message of the leader after which a follower starts an election.
 pub fn longest_election_timeout(cluster: &Cluster) -> Duration {
     2 * leader_lease(cluster)
+}
+
+/// The shortest time without a message of the leader after which a follower starts an election.
+pub fn shortest_election_timeout(cluster: &Cluster) -> Duration {
+    leader_lease(cluster) * 3 / 2
 }
 
 /// The leader lease: how long a leader accepts writes after the last answer of a quorum, and how
