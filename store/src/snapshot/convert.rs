@@ -37,6 +37,6 @@ pub fn convert(
     if meta.version.is_empty() {
         meta.version = crate::ETCD_VERSION.to_owned();
     }
-    let write = || write_file(&OsDisk, to, &Encoding::new(format, meta, state)?, on_progress);
+    let write = || write_file(&OsDisk, to, &Encoding::new(format, meta, state)?, Some(on_progress));
     write().map_err(|source| ConvertError::Io { path: to.to_owned(), source })
 }

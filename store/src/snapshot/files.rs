@@ -70,7 +70,7 @@ impl SnapshotDir {
 
     /// Writes a snapshot; it is durable when this returns. Older ones are removed.
     pub(crate) fn write(&self, meta: &Meta, state: &State) -> io::Result<PathBuf> {
-        self.write_telling(meta, state, &|_| {})
+        self.write_telling(meta, state, None)
     }
 
     /// Like [`SnapshotDir::write`], and reports progress.
@@ -78,7 +78,7 @@ impl SnapshotDir {
         &self,
         meta: &Meta,
         state: &State,
-        on_progress: OnProgress<'_>,
+        on_progress: Option<OnProgress<'_>>,
     ) -> io::Result<PathBuf> {
         let index = meta.log_index();
         let path = self.dir.join(format!("{index:016x}.snap"));

@@ -7,8 +7,8 @@ use super::encoding::Encoding;
 use super::progress::{OnProgress, Phase, Progress};
 use crate::disk::{Disk, DiskFile};
 
-/// Size of writes to the file.
-const WRITE_BYTES: usize = 1 << 20;
+/// Size of writes to the file. The buffer fits into a processor's cache.
+const WRITE_BYTES: usize = 256 << 10;
 
 /// A file is synced after every so many bytes. Dirty pages count against a limit on memory, and a sync
 /// of the log may have to wait for all of them.
@@ -20,7 +20,7 @@ pub(super) fn write_file(
     disk: &dyn Disk,
     path: &Path,
     encoding: &Encoding,
-    on_progress: OnProgress<'_>,
+    on_progress: Option<OnProgress<'_>>,
 ) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
     let outcome = write(disk, &temporary, encoding, on_progress)
@@ -40,17 +40,20 @@ fn write(
     disk: &dyn Disk,
     path: &Path,
     encoding: &Encoding,
-    on_progress: OnProgress<'_>,
+    on_progress: Option<OnProgress<'_>>,
 ) -> io::Result<()> {
     // A snapshot holds everything, secrets among it: see `Disk::create_growing`.
     let end = Appender::new(disk.create_growing(path)?);
     let mut file = io::BufWriter::with_capacity(WRITE_BYTES, end);
-    let total = encoding.size();
+    // The size takes a walk of the whole state.
+    let watched = on_progress.map(|on_progress| (on_progress, encoding.size()));
     let mut done = 0;
     encoding.encode(&mut |bytes: &[u8]| {
         file.write_all(bytes)?;
         done += bytes.len() as u64;
-        on_progress(Progress { phase: Phase::Writing, done, total });
+        if let Some((on_progress, total)) = watched {
+            on_progress(Progress { phase: Phase::Writing, done, total });
+        }
         Ok(())
     })?;
     let end = file.into_inner()?;

@@ -21,6 +21,9 @@ use super::window::Window;
 /// Neighbours are written, and checked, in pieces of up to this size.
 const PIECE_BYTES: usize = 128 << 10;
 
+/// Places that are looked up while writes wait: some microseconds.
+const LOOKUPS_PER_LOCK: usize = 128;
+
 /// A value to be written, and the lifetime of its owner.
 pub(super) type Incoming<'v> = (Lifetime, &'v mut Bytes);
 
@@ -40,6 +43,15 @@ pub(super) struct ValueFile {
 struct Layout {
     extents: Extents,
     windows: Vec<Window>,
+}
+
+impl Layout {
+    fn place_of(&self, value: &[u8]) -> Option<Place> {
+        let offset = self.windows.iter().zip(0..).find_map(|(window, number): (_, u64)| {
+            Some(number * WINDOW + window.position(value.as_ptr())?)
+        })?;
+        self.extents.get(offset).filter(|place| place.length as usize == value.len())
+    }
 }
 
 /// The owner of a value's `Bytes`.
@@ -133,7 +145,7 @@ impl ValueFile {
         let was_due = layout.extents.has_dead();
         change(&mut layout.extents);
         if !was_due && layout.extents.has_dead() {
-            self.upkeep.wake();
+            self.upkeep.note_dead();
         }
     }
 
@@ -182,11 +194,22 @@ impl ValueFile {
 
     /// The place of a whole value in this file. Does not read it.
     pub(super) fn place_of(&self, value: &[u8]) -> Option<Place> {
-        let layout = self.layout();
-        let offset = layout.windows.iter().zip(0..).find_map(|(window, number): (_, u64)| {
-            Some(number * WINDOW + window.position(value.as_ptr())?)
-        })?;
-        layout.extents.get(offset).filter(|place| place.length as usize == value.len())
+        self.layout().place_of(value)
+    }
+
+    /// The places of those of `values` that are whole values in this file, in order and once each.
+    pub(super) fn places_of(&self, mut values: Vec<&[u8]>) -> Vec<Place> {
+        // Neighbours share the nodes of the map, and a state names most values twice.
+        values.sort_unstable_by_key(|value| (value.as_ptr(), value.len()));
+        values.dedup_by_key(|value| (value.as_ptr(), value.len()));
+        let mut places = Vec::with_capacity(values.len());
+        for some in values.chunks(LOOKUPS_PER_LOCK) {
+            let layout = self.layout();
+            places.extend(some.iter().filter_map(|value| layout.place_of(value)));
+        }
+        // The windows are mapped in any order.
+        places.sort_unstable();
+        places
     }
 
     /// The places of all values that anybody holds, and of a gap that is being cleared, in order.
@@ -250,11 +273,6 @@ impl ValueFile {
         Ok(length.min(end))
     }
 
-    /// True if [`ValueFile::give_back`] has work.
-    pub(super) fn has_dead(&self) -> bool {
-        self.layout().extents.has_dead()
-    }
-
     /// Stalls all clearing until the guard is dropped, as a slow disk does.
     #[cfg(all(test, target_os = "linux"))]
     pub(super) fn stall_clearing(&self) -> std::sync::MutexGuard<'_, ()> {
@@ -264,7 +282,7 @@ impl ValueFile {
     /// Gives free blocks back to the file system, if enough were freed. Where that has no holes, they
     /// wait for reuse.
     pub(super) fn give_back(&self) {
-        if !self.has_dead() {
+        if !self.layout().extents.has_dead() {
             return;
         }
         let _clearing = self.clearing.lock().unwrap_or_else(PoisonError::into_inner);

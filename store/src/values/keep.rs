@@ -119,10 +119,9 @@ impl Values {
 
     /// The places of those of `values` that are in the file, in order and once each.
     pub fn places_of<'v>(&self, values: impl Iterator<Item = &'v Bytes>) -> Vec<Place> {
-        let mut places: Vec<_> = values.filter_map(|value| self.place_of(value)).collect();
-        places.sort_unstable();
-        places.dedup();
-        places
+        let Some(file) = &self.file else { return Vec::new() };
+        let large = values.filter(|value| value.len() >= SMALL_BYTES);
+        file.places_of(large.map(Bytes::as_ref).collect())
     }
 
     /// The places of all values that anybody holds, in order.

@@ -1,15 +1,14 @@
-//! The thread that keeps the resident part of the value file within its share, and gives free
+//! The threads of the value file: one keeps its resident part within its share, the other gives free
 //! blocks back.
 //!
 //! Holders read values without a call, and a fault maps more than the page that was read. So the
-//! thread asks the kernel how much is mapped: often while the store is used or the amount grows, then
+//! first asks the kernel how much is mapped: often while the store is used or the amount grows, then
 //! ever less often, and not at all while the store is idle or fits into its share. Above the share it
 //! releases all pages. They stay in the page cache, and the hot ones come back without a read.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, Weak};
 use std::thread::{self, Thread};
 use std::time::Duration;
 
@@ -26,10 +25,10 @@ const INTERVAL: Duration = Duration::from_millis(20);
 const BACKOFF: u32 = 4;
 const MAX_INTERVAL: Duration = Duration::from_secs(6);
 
-/// The thread's reference to the file. It is locked during a step.
-type Slot = Mutex<Weak<ValueFile>>;
+/// The threads' reference to the file. It is locked while they use the file.
+type Slot = RwLock<Weak<ValueFile>>;
 
-/// The file's side of the thread.
+/// The file's side of the threads.
 #[derive(Debug)]
 pub(super) struct Upkeep {
     share: u64,
@@ -39,8 +38,9 @@ pub(super) struct Upkeep {
     others: AtomicU64,
     is_used: AtomicBool,
     slot: Arc<Slot>,
-    /// Unset if work is done in line.
-    thread: OnceLock<Thread>,
+    /// Both are unset if work is done in line.
+    measuring: OnceLock<Thread>,
+    clearing: OnceLock<Thread>,
 }
 
 impl Upkeep {
@@ -51,39 +51,49 @@ impl Upkeep {
             others: AtomicU64::new(mapped_bytes()),
             is_used: AtomicBool::new(false),
             slot: Arc::default(),
-            thread: OnceLock::new(),
+            measuring: OnceLock::new(),
+            clearing: OnceLock::new(),
         }
     }
 
     pub(super) fn start(&self, file: Weak<ValueFile>) -> io::Result<()> {
         if !work::is_in_line() {
             self.point_at(file);
-            let slot = Arc::clone(&self.slot);
-            let handle =
-                thread::Builder::new().name("store-values".into()).spawn(move || run(&slot))?;
-            self.thread.get_or_init(|| handle.thread().clone());
+            self.spawn("store-values", measure, &self.measuring)?;
+            self.spawn("store-holes", clear, &self.clearing)?;
         }
         Ok(())
     }
 
-    /// Ends the thread. It does not touch the file after this returns.
+    fn spawn(&self, name: &str, run: fn(&Slot), handle: &OnceLock<Thread>) -> io::Result<()> {
+        let slot = Arc::clone(&self.slot);
+        let spawned = thread::Builder::new().name(name.into()).spawn(move || run(&slot))?;
+        handle.get_or_init(|| spawned.thread().clone());
+        Ok(())
+    }
+
+    /// Ends the threads. They do not touch the file after this returns.
     pub(super) fn stop(&self) {
         self.point_at(Weak::new());
-        self.wake();
+        self.wake_both();
     }
 
     fn point_at(&self, file: Weak<ValueFile>) {
-        *self.slot.lock().unwrap_or_else(PoisonError::into_inner) = file;
+        *self.slot.write().unwrap_or_else(PoisonError::into_inner) = file;
     }
 
     pub(super) fn is_in_line(&self) -> bool {
-        self.thread.get().is_none()
+        self.clearing.get().is_none()
     }
 
-    pub(super) fn wake(&self) {
-        if let Some(thread) = self.thread.get() {
-            thread.unpark();
-        }
+    fn wake_both(&self) {
+        wake(&self.measuring);
+        wake(&self.clearing);
+    }
+
+    /// Tells that enough blocks are free to be given back.
+    pub(super) fn note_dead(&self) {
+        wake(&self.clearing);
     }
 
     pub(super) fn note_end(&self, end: u64) {
@@ -101,7 +111,7 @@ impl Upkeep {
     pub(super) fn note_use(&self) {
         if !self.is_used.load(Ordering::Relaxed) && self.may_exceed_share() {
             self.is_used.store(true, Ordering::Relaxed);
-            self.wake();
+            wake(&self.measuring);
         }
     }
 
@@ -114,7 +124,13 @@ impl Upkeep {
 
 impl Drop for Upkeep {
     fn drop(&mut self) {
-        self.wake();
+        self.wake_both();
+    }
+}
+
+fn wake(thread: &OnceLock<Thread>) {
+    if let Some(thread) = thread.get() {
+        thread.unpark();
     }
 }
 
@@ -125,14 +141,14 @@ struct Step {
     resident: u64,
 }
 
-fn run(slot: &Slot) {
+fn measure(slot: &Slot) {
     let (mut interval, mut resident) = (None, 0);
     loop {
         match interval {
             Some(interval) => thread::park_timeout(interval),
             None => thread::park(),
         }
-        let Some(step) = step(slot) else { return };
+        let Some(step) = with_file(slot, keep_share) else { return };
         if step.is_busy || step.resident > resident {
             thread::sleep(INTERVAL);
             interval = Some(Duration::ZERO);
@@ -144,35 +160,22 @@ fn run(slot: &Slot) {
     }
 }
 
-/// `None` once the file is closed.
-fn step(slot: &Slot) -> Option<Step> {
-    let slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
-    let file = slot.upgrade()?;
-    if file.has_dead() {
-        give_back(&file);
+/// Gives free blocks back whenever it is woken. After a compaction that can take many seconds, most of
+/// all on a disk that discards each hole.
+fn clear(slot: &Slot) {
+    loop {
+        thread::park();
+        if with_file(slot, ValueFile::give_back).is_none() {
+            return;
+        }
+        thread::sleep(INTERVAL);
     }
-    Some(keep_share(&file))
 }
 
-/// Gives free blocks back. After a compaction that can take many seconds, most of all on a disk that
-/// discards each hole, so another thread keeps the share meanwhile.
-fn give_back(file: &ValueFile) {
-    let (working, ended) = mpsc::channel::<()>();
-    let stand_in = move || {
-        while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            keep_share(file);
-        }
-    };
-    thread::scope(|scope| {
-        if file.upkeep.may_exceed_share()
-            && let Err(error) =
-                thread::Builder::new().name("store-share".into()).spawn_scoped(scope, stand_in)
-        {
-            tracing::debug!(%error, "values stay resident while blocks are given back");
-        }
-        file.give_back();
-        drop(working);
-    });
+/// `None` once the file is closed.
+fn with_file<T>(slot: &Slot, work: impl FnOnce(&ValueFile) -> T) -> Option<T> {
+    let slot = slot.read().unwrap_or_else(PoisonError::into_inner);
+    slot.upgrade().map(|file| work(&file))
 }
 
 /// Releases all pages if more than the share is resident.
