@@ -21,6 +21,7 @@ mod frames;
 mod layout;
 mod mailbox;
 mod no_sync;
+mod patience;
 mod plan;
 mod start;
 mod thread;

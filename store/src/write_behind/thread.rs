@@ -9,16 +9,7 @@ use tokio::sync::watch;
 
 use super::checkpoint::Database;
 use super::mailbox::{Mail, Mailbox, View};
-
-/// The store is busy while it applies at least this many entries per interval.
-const BURST_ENTRIES: u64 = 500;
-const BURST_INTERVAL: Duration = Duration::from_millis(200);
-
-/// A checkpoint waits for a pause so many times as long as the last one took, within these limits. Each
-/// walks the whole state, so at fixed intervals their cost would grow with the square of a long load.
-const WAIT_FACTOR: u32 = 20;
-const MIN_WAIT: Duration = Duration::from_secs(30);
-const MAX_WAIT: Duration = Duration::from_secs(120);
+use super::patience::{INTERVAL, wait_for_pause};
 
 /// Failed checkpoints after which none is tried. Each leaks an engine with its descriptors.
 const MAX_FAILURES: usize = 3;
@@ -37,8 +28,13 @@ impl BackgroundWriter {
         mailbox: Arc<Mailbox>,
         failed: watch::Sender<Option<String>>,
     ) -> io::Result<Self> {
-        let writer =
-            Writer { database, mailbox: Arc::clone(&mailbox), failed, failures: 0, wait: MIN_WAIT };
+        let writer = Writer {
+            database,
+            mailbox: Arc::clone(&mailbox),
+            failed,
+            failures: 0,
+            last: Duration::ZERO,
+        };
         let thread =
             std::thread::Builder::new().name("store-behind".into()).spawn(move || writer.run())?;
         Ok(Self { mailbox, thread: Mutex::new(Some(thread)) })
@@ -68,8 +64,8 @@ struct Writer {
     mailbox: Arc<Mailbox>,
     failed: watch::Sender<Option<String>>,
     failures: usize,
-    /// The longest wait for a pause.
-    wait: Duration,
+    /// The duration of the last checkpoint.
+    last: Duration,
 }
 
 impl Writer {
@@ -101,11 +97,7 @@ impl Writer {
     /// Takes the latest view when the store is not busy, or has been for long. `None` if other mail
     /// comes first.
     fn wait_out_burst(&self) -> Option<View> {
-        for _ in 0..self.wait.as_millis() / BURST_INTERVAL.as_millis() {
-            if self.mailbox.count_entries(BURST_INTERVAL)? < BURST_ENTRIES {
-                break;
-            }
-        }
+        wait_for_pause(self.last, || self.mailbox.count_entries(INTERVAL))?;
         self.mailbox.take()
     }
 
@@ -135,6 +127,6 @@ impl Writer {
                 self.database.discard();
             }
         }
-        self.wait = (begun.elapsed() * WAIT_FACTOR).clamp(MIN_WAIT, MAX_WAIT);
+        self.last = begun.elapsed();
     }
 }
