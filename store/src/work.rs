@@ -29,8 +29,8 @@ pub(crate) async fn blocking_io<T: Send + 'static>(
     blocking(work).await?
 }
 
-/// Like [`blocking_io`], for long work that no request waits for. It gets a smaller share of busy
-/// processors.
+/// Like [`blocking_io`], for long work that reads and writes of keys do not wait for. It gets a smaller
+/// share of busy processors.
 pub(crate) async fn in_background<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

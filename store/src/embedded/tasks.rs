@@ -29,7 +29,7 @@ const PUBLISH_PAUSE: Duration = Duration::from_millis(500);
 /// The initial members of a cluster.
 pub(super) type InitialMembers = BTreeMap<u64, MemberNode>;
 
-/// What the task of snapshots does next.
+/// The next action of the task of snapshots.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Step {
     Snapshot,

@@ -36,7 +36,13 @@ pub fn longest_election_timeout(cluster: &Cluster) -> Duration {
 
 /// The shortest time without a message of the leader after which a follower starts an election.
 pub fn shortest_election_timeout(cluster: &Cluster) -> Duration {
-    leader_lease(cluster) * 3 / 2
+    leader_lease(cluster) + least_drawn(cluster)
+}
+
+/// The least random time after the lease. openraft requires more than a heartbeat, which matters for
+/// the shortest times that etcd allows.
+fn least_drawn(cluster: &Cluster) -> Duration {
+    (leader_lease(cluster) / 2).max(cluster.heartbeat_interval + Duration::from_millis(1))
 }
 
 /// The leader lease: how long a leader accepts writes after the last answer of a quorum, and how
@@ -49,14 +55,11 @@ pub fn leader_lease(cluster: &Cluster) -> Duration {
 /// are other members: a single voter needs no elections or heartbeats, so an idle one is never
 /// woken.
 pub fn config(cluster_name: &str, cluster: &Cluster) -> Config {
-    let longest = millis(leader_lease(cluster));
     Config {
         cluster_name: cluster_name.to_owned(),
         heartbeat_interval: millis(cluster.heartbeat_interval),
-        // openraft requires more than a heartbeat, which matters for the shortest times that etcd
-        // allows.
-        election_timeout_min: (longest / 2).max(millis(cluster.heartbeat_interval) + 1),
-        election_timeout_max: longest,
+        election_timeout_min: millis(least_drawn(cluster)),
+        election_timeout_max: millis(leader_lease(cluster)),
         // The lease, and the longest random time after it.
         quorum_loss_probe_interval: Some(millis(longest_election_timeout(cluster))),
         enable_pre_vote: Some(cluster.pre_vote),
