@@ -11,13 +11,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::metrics::{RaftMetrics, RaftServerMetrics};
 use openraft::{Instant as _, ServerState};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::Embedded;
 use crate::raft::tuning::{leader_lease, longest_election_timeout};
-use crate::raft::types::StoredMembership;
+use crate::raft::types::{StoredMembership, TypeConfig};
 
 /// Leader checks per election timeout, in a cluster of several members.
 const CHECKS_PER_ELECTION_TIMEOUT: u32 = 4;
@@ -69,6 +70,14 @@ pub(super) fn is_alone(membership: &StoredMembership, me: u64) -> bool {
 /// True if this is the only voter. There may be learners.
 fn has_the_only_vote(membership: &StoredMembership, me: u64) -> bool {
     membership.voter_ids().eq([me])
+}
+
+/// True if `all` lacks a change of `server`. Raft sends the full metrics last, so a task that the
+/// server metrics wake can still find the old ones.
+fn lags(all: &RaftMetrics<TypeConfig>, server: &RaftServerMetrics<TypeConfig>) -> bool {
+    (all.vote, all.state, all.current_leader) != (server.vote, server.state, server.current_leader)
+        || all.membership_config != server.membership_config
+        || all.committed_membership_config != server.committed_membership_config
 }
 
 impl Embedded {
@@ -145,13 +154,14 @@ impl Embedded {
     pub(super) fn start_leader_tracking(self: &Arc<Self>) {
         let pause = self.config.cluster.election_timeout / CHECKS_PER_ELECTION_TIMEOUT;
         let mut changes = self.raft.server_metrics();
-        let mut signs = self.raft.data_metrics();
+        let mut all = self.raft.metrics();
         let store = Arc::downgrade(self);
         let stop = self.stop.clone();
         self.tasks.spawn(async move {
             loop {
+                let is_behind = lags(&all.borrow_watched(), &changes.borrow_watched());
                 let Some((alone, soon, pause)) = store.upgrade().map(|store| {
-                    let soon = store.look();
+                    let soon = store.look() || is_behind;
                     store.promote_joined_members();
                     let alone = !store.ticking.load(Ordering::Relaxed);
                     let heartbeat = store.config.cluster.heartbeat_interval;
@@ -162,8 +172,8 @@ impl Embedded {
                 tokio::select! {
                     () = stop.cancelled() => return,
                     changed = changes.changed() => if changed.is_err() { return },
-                    // A quorum is about to answer a leader that was just elected.
-                    changed = signs.changed(), if soon => if changed.is_err() { return },
+                    // They are about to catch up, or a quorum to answer a leader that was just elected.
+                    changed = all.changed(), if soon => if changed.is_err() { return },
                     () = tokio::time::sleep(pause), if !alone => {}
                 }
             }
@@ -183,6 +193,17 @@ impl Embedded {
     /// True if this member leads, as far as it knows.
     pub fn is_leader(&self) -> bool {
         self.published.leads.load(Ordering::SeqCst)
+    }
+
+    /// The other voter with the longest log, as far as this leader knows.
+    pub(crate) fn successor(&self) -> Option<u64> {
+        let me = self.published.identity.member_id;
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
+        let replicas = metrics.replication.iter().flatten();
+        let others = replicas.filter(|(id, _)| **id != me && voters.contains(id));
+        others.max_by_key(|(_, matched)| **matched).map(|(id, _)| *id)
     }
 
     /// True if this member is a learner: it has the data, but no vote. It serves callers in this

@@ -267,15 +267,7 @@ impl Embedded {
         if !self.is_leader() || !self.ticking.load(Ordering::Relaxed) {
             return;
         }
-        let successor = {
-            let metrics = self.raft.metrics();
-            let metrics = metrics.borrow_watched();
-            let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
-            let replicas = metrics.replication.iter().flatten();
-            let others = replicas.filter(|(id, _)| **id != me && voters.contains(id));
-            others.max_by_key(|(_, matched)| **matched).map(|(id, _)| *id)
-        };
-        let Some(successor) = successor else { return };
+        let Some(successor) = self.successor() else { return };
         if self.raft.trigger().transfer_leader(successor).await.is_err() {
             return;
         }

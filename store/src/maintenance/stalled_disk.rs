@@ -134,17 +134,6 @@ impl Embedded {
         let membership = Arc::clone(&metrics.borrow_watched().membership_config);
         membership.voter_ids().all(|id| id == self.published.identity.member_id)
     }
-
-    /// The other voter with the longest log, as far as this leader knows.
-    fn successor(&self) -> Option<u64> {
-        let me = self.published.identity.member_id;
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
-        let replicas = metrics.replication.iter().flatten();
-        let others = replicas.filter(|(id, _)| **id != me && voters.contains(id));
-        others.max_by_key(|(_, matched)| **matched).map(|(id, _)| *id)
-    }
 }
 
 #[cfg(test)]

@@ -25,8 +25,12 @@ async fn a_leader_whose_process_has_ended_is_replaced_at_once() {
     let leader = cluster.leader().await;
     cluster.kill(leader).await;
     let follower = cluster.follower().await;
-    cluster.store(follower).put(put("after", "1")).await.expect("the put is taken");
-    cluster.stop_all().await;
+    let putting = tokio::time::timeout(TIMEOUT, cluster.store(follower).put(put("after", "1")));
+    putting.await.expect("the put is answered").expect("the put is taken");
+    // A leader that stops in order waits an election timeout for a successor, and the last has none.
+    for number in 0..3 {
+        cluster.kill(number).await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
