@@ -34,7 +34,8 @@ impl Sources for SystemSources {
     }
 
     fn uid(&self) -> String {
-        uuid::Uuid::new_v4().to_string()
+        // Each request gets one, and `new_v4` would ask the kernel.
+        uuid::Builder::from_random_bytes(rand::rng().random()).into_uuid().to_string()
     }
 
     fn below(&self, bound: u64) -> u64 {

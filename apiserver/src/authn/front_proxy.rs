@@ -28,6 +28,12 @@ impl FrontProxy {
     /// Removes the headers, which must reach no other server, and returns the user that they name.
     pub(crate) fn take_user(&self, headers: &mut HeaderMap) -> Option<Identity> {
         let mut all = |names: &[String]| -> Vec<String> {
+            // Nearly no request has them, and a look-up by text has to parse the name.
+            let is_named =
+                |key: &HeaderName| names.iter().any(|name| key.as_str().eq_ignore_ascii_case(name));
+            if !headers.keys().any(is_named) {
+                return Vec::new();
+            }
             names.iter().flat_map(|name| take(headers, name)).collect()
         };
         let mut identity = Identity {

@@ -162,7 +162,7 @@ async fn answer(
                     query,
                     headers: parts.headers,
                     body,
-                    identity: identity.clone(),
+                    identity,
                     upgrade: parts.extensions.remove(),
                 };
                 if state.interception.get().is_some() {

@@ -23,7 +23,6 @@ use crate::request::ClientAddress;
 use crate::response::status_response;
 
 /// The other end of a connection.
-#[derive(Clone)]
 struct Peer {
     address: Option<ClientAddress>,
     identity: Option<Identity>,
@@ -74,7 +73,7 @@ pub async fn serve_refusing(
 ) {
     let tls = if settings.accepts_proxies { accepting_proxies(tls, settings.clone()) } else { tls };
     let service = move |client: &Client| {
-        let peer = Peer::of(client, &settings);
+        let peer = Arc::new(Peer::of(client, &settings));
         let (router, expired, settings) = (router.clone(), expired.clone(), settings.clone());
         tower::service_fn(move |request| {
             answer(router.clone(), expired.clone(), settings.clone(), request, peer.clone())
@@ -89,7 +88,7 @@ async fn answer(
     expired: Router,
     settings: Arc<Authentication>,
     request: Request<Incoming>,
-    peer: Peer,
+    peer: Arc<Peer>,
 ) -> Result<Response<Body>, Infallible> {
     let mut request = request.map(Body::new);
     if let Some(address) = peer.address {
@@ -100,7 +99,7 @@ async fn answer(
     }
     let proxy = settings.front_proxy.as_ref();
     let named = proxy.and_then(|proxy| proxy.take_user(request.headers_mut()));
-    if let Some(mut identity) = named.filter(|_| peer.is_proxy).or(peer.identity) {
+    if let Some(mut identity) = named.filter(|_| peer.is_proxy).or_else(|| peer.identity.clone()) {
         // The request records it, and the approver of serving certificates believes no other address.
         // A front proxy's address is not the node's, nor is one that it passes on.
         identity.extra.remove(certs::node::SOURCE_ADDRESS);

@@ -24,6 +24,7 @@ pub struct Kind {
     /// `None` only for kinds without a schema in the table; they are stored as sent. Custom resources
     /// have a schema of their own, in the row.
     pub schema: Option<&'static Schema>,
+    has_protobuf: bool,
     pub cache: Arc<ResourceCache>,
     pub hooks: &'static dyn Hooks,
     /// The kind in its stored version, if that is another one.
@@ -37,11 +38,12 @@ pub struct Kind {
 impl Kind {
     pub fn new(row: Arc<Resource>, cache: Arc<ResourceCache>) -> Self {
         let schema = objects::schema::lookup(&row.group, &row.version, &row.kind);
+        let has_protobuf = objects::protobuf::has_form(&row.group, &row.version, &row.kind);
         let schema = schema.filter(|_| row.custom.is_none());
         let hooks = hooks(&row);
         let converter = Converter::of(&row).map(Arc::new);
         let (unset, rules) = Default::default();
-        Self { row, schema, cache, hooks, stored: None, unset, converter, rules }
+        Self { row, schema, has_protobuf, cache, hooks, stored: None, unset, converter, rules }
     }
 
     /// A version of a kind that is stored in another one.
@@ -151,7 +153,7 @@ impl Kind {
 
     /// True if clients may ask for the objects in protobuf.
     pub fn has_protobuf(&self) -> bool {
-        objects::protobuf::has_form(&self.row.group, &self.row.version, &self.row.kind)
+        self.has_protobuf
     }
 
     /// The same for a cached object.

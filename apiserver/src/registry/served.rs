@@ -15,8 +15,8 @@ use crate::{discovery, openapi};
 
 #[derive(Default)]
 pub struct Served {
-    /// By group, version and plural.
-    kinds: HashMap<(String, String, String), Arc<Kind>>,
+    /// By group.
+    kinds: HashMap<String, Vec<Arc<Kind>>>,
     /// The kinds that are no views, by plural: admission looks up several for each write.
     resources: OnceLock<HashMap<String, Vec<Arc<Kind>>>>,
     rows: Vec<Arc<Resource>>,
@@ -30,6 +30,10 @@ pub struct Served {
     openapi: OnceLock<openapi::Documents>,
 }
 
+fn is_at(kind: &Kind, version: &str, plural: &str) -> bool {
+    kind.row.plural == plural && kind.row.version == version
+}
+
 impl Served {
     /// An empty set.
     pub fn at(address: String) -> Self {
@@ -39,7 +43,7 @@ impl Served {
     /// The set with other resources. `caches` has one for the storage prefix of every row. Unchanged kinds
     /// are kept, with their compiled rules and their connections.
     pub fn with_rows(&self, rows: Vec<Arc<Resource>>, caches: &Caches) -> Self {
-        let mut kinds = HashMap::new();
+        let mut kinds = HashMap::<String, Vec<Arc<Kind>>>::new();
         let mut by_prefix = HashMap::new();
         // Stored versions first: the others are views of them.
         let (views, stored): (Vec<_>, Vec<_>) =
@@ -47,17 +51,19 @@ impl Served {
         for row in stored.into_iter().chain(views) {
             let prefix = ResourceCache::prefix_of(row);
             let Some(cache) = caches.get(&prefix) else { continue };
-            let key = (row.group.to_string(), row.version.to_string(), row.plural.to_string());
+            let old = self.kind(&row.group, &row.version, &row.plural);
             let is_same =
                 |old: &&Arc<Kind>| Arc::ptr_eq(&old.row, row) && Arc::ptr_eq(&old.cache, cache);
             let stored = by_prefix.get(&prefix).filter(|_| row.conversion.is_some());
-            let kind = match (stored, self.kinds.get(&key).filter(is_same)) {
+            let kind = match (stored, old.filter(is_same)) {
                 (Some(stored), _) => Arc::new(Kind::view_of(Arc::clone(stored), row.clone())),
                 (None, Some(same)) => same.clone(),
                 (None, None) => Arc::new(Kind::new(row.clone(), cache.clone())),
             };
             by_prefix.entry(prefix).or_insert_with(|| kind.clone());
-            kinds.insert(key, kind);
+            let group = kinds.entry(row.group.to_string()).or_default();
+            group.retain(|other| !is_at(other, &row.version, &row.plural));
+            group.push(kind);
         }
         Self { kinds, rows, ..self.copied() }
     }
@@ -92,9 +98,7 @@ impl Served {
     }
 
     pub fn kind(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<Kind>> {
-        // A tuple of Strings cannot be looked up by borrowed parts; three allocations per request
-        // are fine.
-        self.kinds.get(&(group.to_owned(), version.to_owned(), plural.to_owned()))
+        self.kinds.get(group)?.iter().find(|kind| is_at(kind, version, plural))
     }
 
     /// A resource by the `apiVersion` and `kind` of its objects.
@@ -106,7 +110,7 @@ impl Served {
     pub fn resource(&self, group: &str, plural: &str) -> Option<&Arc<Kind>> {
         let resources = self.resources.get_or_init(|| {
             let mut resources = HashMap::<String, Vec<Arc<Kind>>>::new();
-            for kind in self.kinds.values().filter(|kind| kind.row.conversion.is_none()) {
+            for kind in self.kinds().filter(|kind| kind.row.conversion.is_none()) {
                 resources.entry(kind.row.plural.to_string()).or_default().push(kind.clone());
             }
             resources
@@ -115,7 +119,7 @@ impl Served {
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = &Arc<Kind>> {
-        self.kinds.values()
+        self.kinds.values().flatten()
     }
 
     pub fn discovery(&self) -> &discovery::Documents {

@@ -1,6 +1,8 @@
 //! Request info: resource, name, subresource and verb, parsed from method and path. Used by
 //! authorization, routing and metrics.
 
+use std::borrow::Cow;
+
 use http::Method;
 use percent_encoding::percent_decode_str;
 
@@ -49,14 +51,14 @@ impl Path {
     /// Parses a URI path. Segments are percent-decoded one by one, so an encoded slash stays part
     /// of its segment.
     pub fn parse(path: &str) -> Self {
-        let segments: Vec<String> = path
+        let segments: Vec<Cow<str>> = path
             .split('/')
             .filter(|segment| !segment.is_empty())
-            .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned())
+            .map(|segment| percent_decode_str(segment).decode_utf8_lossy())
             .collect();
-        let (group, rest) = match segments.first().map(String::as_str) {
+        let (group, rest) = match segments.first().map(|first| &**first) {
             Some("api") => ("", &segments[1..]),
-            Some("apis") if segments.len() > 1 => (segments[1].as_str(), &segments[2..]),
+            Some("apis") if segments.len() > 1 => (&*segments[1], &segments[2..]),
             _ => return Self::Other,
         };
         let Some((version, rest)) = rest.split_first() else { return Self::Other };
@@ -69,19 +71,19 @@ impl Path {
             [first, _, sub, ..]
                 if first == "namespaces" && sub != "status" && sub != "finalize" =>
             {
-                (rest[1].clone(), &rest[2..])
+                (&*rest[1], &rest[2..])
             }
-            [first, name, ..] if first == "namespaces" => (name.clone(), rest),
-            _ => (String::new(), rest),
+            [first, name, ..] if first == "namespaces" => (&**name, rest),
+            _ => ("", rest),
         };
         let Some((plural, rest)) = rest.split_first() else { return Self::Other };
-        let mut rest = rest.iter().cloned();
+        let mut rest = rest.iter().map(|segment| String::from(&**segment));
         Self::Resource(ResourcePath {
             group: group.to_owned(),
-            version: version.clone(),
+            version: String::from(&**version),
             watch,
-            namespace,
-            plural: plural.clone(),
+            namespace: namespace.to_owned(),
+            plural: String::from(&**plural),
             name: rest.next().unwrap_or_default(),
             subresource: rest.next().unwrap_or_default(),
             rest: rest.collect(),
