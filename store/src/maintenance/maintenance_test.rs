@@ -131,6 +131,26 @@ async fn disk_is_given_back_without_being_asked_for() {
     store.shutdown().await;
 }
 
+/// The sizes make the log's own rule due, and not that of reclamation.
+#[tokio::test]
+async fn a_snapshot_that_a_compaction_makes_due_waits_for_no_write() {
+    const KEYS: u64 = 18;
+    let dir = crate::scratch::in_memory();
+    let store = open(Settings::default(), Some(dir.path())).await;
+    // The compaction itself frees the first revisions.
+    for _ in 0..100 {
+        store.put(put("small", 1)).await.expect("a put is accepted");
+    }
+    for at in 0..40 {
+        store.put(put(&format!("key{}", at % KEYS), 1 << 20)).await.expect("a put is accepted");
+    }
+    let snapshot = || store.disk.as_ref().expect("the store is on disk").snapshots.bytes();
+    assert!(snapshot() < 1 << 20, "{} bytes", snapshot());
+    store.compact(store.current_revision()).await.expect("the store compacts");
+    until("a snapshot", || snapshot() >= KEYS << 20).await;
+    store.shutdown().await;
+}
+
 /// The snapshot of defragmentation hangs, and requests are served all the same.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn defragmentation_blocks_neither_reads_nor_writes() {

@@ -192,7 +192,12 @@ impl StateMachine {
     pub fn sweep(&mut self, limit: usize) -> bool {
         self.machine.sweep(limit);
         self.publish(&mut Pending::default());
-        !self.machine.state().is_swept()
+        let is_swept = self.machine.state().is_swept();
+        if is_swept {
+            // The state has shrunk, and the next write may be far off.
+            self.request_snapshot();
+        }
+        !is_swept
     }
 
     /// Applies what `log` knows to be committed, before Raft starts. openraft would do so too, but it
