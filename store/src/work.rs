@@ -48,9 +48,9 @@ pub(crate) async fn in_background<T: Send + 'static>(
     .await
 }
 
-/// Gives the calling thread a third of the usual weight. With less, a snapshot under lasting load would
-/// hold its state and the log for long. Only Linux has a priority for each thread.
-fn lower_priority() {
+/// Gives the calling thread a third of the usual weight. With less, a snapshot or a checkpoint under
+/// lasting load would hold its state for long. Only Linux has a priority for each thread.
+pub(crate) fn lower_priority() {
     if cfg!(target_os = "linux")
         && let Err(error) = rustix::process::nice(5)
     {

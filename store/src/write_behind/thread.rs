@@ -70,6 +70,8 @@ struct Writer {
 
 impl Writer {
     fn run(mut self) {
+        // A pause in the writes may be full of reads.
+        crate::work::lower_priority();
         loop {
             match self.mailbox.wait() {
                 Mail::Due => {
