@@ -172,7 +172,7 @@ impl Embedded {
                 tokio::select! {
                     () = stop.cancelled() => return,
                     changed = changes.changed() => if changed.is_err() { return },
-                    // They are about to catch up, or a quorum to answer a leader that was just elected.
+                    // The full metrics are about to catch up, or a new leader to hear from its quorum.
                     changed = all.changed(), if soon => if changed.is_err() { return },
                     () = tokio::time::sleep(pause), if !alone => {}
                 }

@@ -168,6 +168,7 @@ fn clear(slot: &Slot) {
         if with_file(slot, ValueFile::give_back).is_none() {
             return;
         }
+        // Neighbours that are freed meanwhile make one hole.
         thread::sleep(INTERVAL);
     }
 }
