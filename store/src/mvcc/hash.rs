@@ -31,7 +31,7 @@ impl State {
     /// over restarts. It is not comparable with etcd's.
     pub fn hash(&self, revision: i64) -> u32 {
         let mut hash = Hasher(0);
-        self.at(&KeyRange::prefix(""), revision).for_each(|kv| hash.key_value(&kv));
+        self.at(&KeyRange::prefix(""), revision).for_each(|kv| hash.key_value(kv));
         let since = self.changes_from(self.compacted.max(0) + 1);
         for (at, changes) in since.take_while(|(at, _)| *at <= revision) {
             hash.number(at);

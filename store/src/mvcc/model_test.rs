@@ -320,7 +320,7 @@ fn rebuilt(state: &State) -> State {
     for (id, lease) in state.leases() {
         rebuild.lease_with_remaining(id, lease.ttl, lease.remaining_ttl);
     }
-    state.base().for_each(|kv| rebuild.base(kv));
+    state.base().for_each(|kv| rebuild.base(kv.clone()));
     for (revision, changes) in state.changes_from(state.compacted.max(0)) {
         let events = changes.events.iter();
         rebuild.changes(

@@ -47,7 +47,7 @@ pub(super) fn evaluate(state: &State, header: Header, request: &RangeRequest) ->
     let historical = request.revision > 0 && request.revision < state.revision;
     let mut collector = Collector::new(request);
     if historical {
-        state.at(&request.range, request.revision).for_each(|kv| collector.offer(&kv));
+        state.at(&request.range, request.revision).for_each(|kv| collector.offer(kv));
     } else if request.range.is_single() {
         // A look-up is quicker than an iterator over one key.
         state.get(&request.range.key).into_iter().for_each(|kv| collector.offer(kv));

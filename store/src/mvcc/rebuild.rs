@@ -17,7 +17,7 @@ impl State {
     }
 
     /// Every key as it was at the compact revision.
-    pub fn base(&self) -> impl Iterator<Item = KeyValue> {
+    pub fn base(&self) -> impl Iterator<Item = &KeyValue> {
         // Revision 1 has no keys, so the live keys need not be searched.
         let base = self.base_revision();
         (base > 1).then(|| self.at(&EVERYTHING, base)).into_iter().flatten()

@@ -234,7 +234,7 @@ impl State {
 
     /// The keys of `range` as they were at `revision`, in key order. The caller has checked the
     /// revision.
-    pub fn at(&self, range: &KeyRange, revision: i64) -> impl Iterator<Item = KeyValue> {
+    pub fn at(&self, range: &KeyRange, revision: i64) -> impl Iterator<Item = &KeyValue> {
         let mut live = self.live(range).peekable();
         let mut dead = bounds(range)
             .into_iter()
@@ -251,7 +251,7 @@ impl State {
                 let found = if take_live {
                     let kv = live.next()?;
                     if kv.mod_revision <= revision {
-                        return Some(KeyValue::clone(kv));
+                        return Some(&**kv);
                     }
                     self.walk_back(&kv.key, back_to(kv, revision), revision)
                 } else {
@@ -268,11 +268,11 @@ impl State {
     }
 
     /// The value of `key` at `revision`, given that its change at `changed` is newer.
-    fn walk_back(&self, key: &[u8], mut changed: i64, revision: i64) -> Option<KeyValue> {
+    fn walk_back(&self, key: &[u8], mut changed: i64, revision: i64) -> Option<&KeyValue> {
         loop {
             let (event, previous) = self.history.get(&changed)?.of(key)?;
             if previous <= revision {
-                return event.prev_kv.as_deref().cloned();
+                return event.prev_kv.as_deref();
             }
             changed = event.prev_kv.as_ref().map_or(previous, |kv| back_to(kv, revision));
         }

@@ -473,11 +473,7 @@ impl Builder {
             Some(snapshots) => {
                 let meta = snapshot::Meta::new(self.identity, &self.meta, &self.state);
                 let (state, values) = (self.state.clone(), self.values.clone());
-                let write = move || {
-                    // The log that has a damaged value whole must not be purged.
-                    values.verify(state.values())?;
-                    snapshots.write(&meta, &state)
-                };
+                let write = move || snapshots.write(&meta, &state, &values);
                 Image::File(work::in_background(write).await?)
             }
         };

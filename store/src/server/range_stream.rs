@@ -178,7 +178,7 @@ impl Iterator for KeyChunks {
         let sent = self.count;
         let state = Arc::clone(&self.state);
         let (chunk, left) = match self.revision {
-            Some(revision) => self.fill(state.at(&range, revision)),
+            Some(revision) => self.fill(state.at(&range, revision).cloned()),
             None => self.fill(state.live(&range).map(|kv| KeyValue::clone(kv))),
         };
         let mut response = pb::RangeResponse::default();

@@ -8,6 +8,7 @@ use bytes::BufMut;
 use super::format::*;
 use crate::mvcc::State;
 use crate::types::{Event, KeyValue};
+use crate::values::{Reader, Values};
 
 /// Length and checksum before the items of a frame.
 const FRAME_HEADER: usize = 8;
@@ -30,20 +31,21 @@ impl<F: FnMut(&[u8]) -> io::Result<()>> Sink for F {
 enum Part<'s> {
     Meta(&'s Meta),
     Lease { id: i64, ttl: i64, remaining: i64 },
-    Base(KeyValue),
+    Base(&'s KeyValue),
     Changes(i64, &'s [Event]),
     End(u64),
 }
 
 impl Part<'_> {
-    fn put(&self, out: &mut Vec<u8>) {
+    fn put(&self, out: &mut Vec<u8>, values: &mut Reader) -> io::Result<()> {
         match self {
             Self::Meta(meta) => put_meta(out, meta),
             Self::Lease { id, ttl, remaining } => put_lease(out, *id, *ttl, *remaining),
-            Self::Base(kv) => put_base(out, kv),
-            Self::Changes(revision, events) => put_changes(out, *revision, events),
+            Self::Base(kv) => put_base(out, kv, values)?,
+            Self::Changes(revision, events) => put_changes(out, *revision, events, values)?,
             Self::End(items) => put_end(out, *items),
         }
+        Ok(())
     }
 
     /// Reads no value, since that may be on disk only.
@@ -53,7 +55,7 @@ impl Part<'_> {
             Self::Changes(_, events) => changes_size(events),
             Self::Meta(_) | Self::Lease { .. } | Self::End(_) => {
                 let mut out = Vec::new();
-                self.put(&mut out);
+                self.put(&mut out, &mut Reader::default()).expect("only the read of a value fails");
                 out.len()
             }
         }
@@ -98,8 +100,13 @@ pub(super) fn size(meta: &Meta, state: &State) -> u64 {
     size.next_multiple_of(BLOCK as u64) + HASH as u64
 }
 
-/// Writes the whole file.
-pub(super) fn encode(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
+/// Writes the whole file. Values that are in the file of `values` are checked on the way.
+pub(super) fn encode(
+    meta: &Meta,
+    state: &State,
+    values: &Values,
+    sink: &mut dyn Sink,
+) -> io::Result<()> {
     // Twice as quick as sha2 on processors without SHA instructions.
     let mut hash = Context::new(&SHA256);
     let mut written = 0;
@@ -108,21 +115,22 @@ pub(super) fn encode(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Res
         written += bytes.len();
         sink.take(bytes)
     };
-    frames(meta, state, &mut hashing)?;
+    frames(meta, state, values, &mut hashing)?;
     let padding = vec![0; written.next_multiple_of(BLOCK) - written];
     hash.update(&padding);
     sink.take(&padding)?;
     sink.take(hash.finish().as_ref())
 }
 
-fn frames(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
+fn frames(meta: &Meta, state: &State, values: &Values, sink: &mut dyn Sink) -> io::Result<()> {
     let mut header = Vec::with_capacity(HEADER);
     header.put_slice(MAGIC);
     header.put_u32_le(FORMAT);
     header.put_u32_le(0);
     sink.take(&header)?;
     let mut frame = Frame { sink, bytes: Vec::with_capacity(2 * FRAME_BYTES) };
-    parts(meta, state, |part| frame.add(&part))?;
+    let mut values = values.reader();
+    parts(meta, state, |part| frame.add(&part, &mut values))?;
     frame.flush()?;
     sink.take(&LAST_FRAME)
 }
@@ -134,8 +142,8 @@ struct Frame<'s> {
 }
 
 impl Frame<'_> {
-    fn add(&mut self, part: &Part<'_>) -> io::Result<()> {
-        part.put(&mut self.bytes);
+    fn add(&mut self, part: &Part<'_>, values: &mut Reader) -> io::Result<()> {
+        part.put(&mut self.bytes, values)?;
         if self.bytes.len() >= FRAME_BYTES { self.flush() } else { Ok(()) }
     }
 

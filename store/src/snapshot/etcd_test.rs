@@ -64,7 +64,8 @@ struct Everything {
 fn everything(state: &State) -> Everything {
     let all = KeyRange::prefix("");
     let first = state.compacted.max(1);
-    let keys = (first..=state.revision).map(|at| (at, state.at(&all, at).collect())).collect();
+    let keys =
+        (first..=state.revision).map(|at| (at, state.at(&all, at).cloned().collect())).collect();
     let changes = state
         .changes_from(state.compacted.max(0))
         .map(|(at, changes)| (at, changes.events.iter().map(Event::clone).collect()));

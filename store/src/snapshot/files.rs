@@ -12,6 +12,7 @@ use super::output::write_file;
 use super::progress::OnProgress;
 use crate::disk::{Disk, OsDisk};
 use crate::mvcc::State;
+use crate::values::Values;
 
 /// The directory that keeps the member's snapshots: normally one.
 #[derive(Clone, Debug)]
@@ -68,9 +69,10 @@ impl SnapshotDir {
         Ok(Some((path, meta)))
     }
 
-    /// Writes a snapshot; it is durable when this returns. Older ones are removed.
-    pub(crate) fn write(&self, meta: &Meta, state: &State) -> io::Result<PathBuf> {
-        self.write_telling(meta, state, None)
+    /// Writes a snapshot; it is durable when this returns. Older ones are removed. Fails if a value
+    /// is damaged in the file of `values`, so that the log that has it whole is not purged.
+    pub(crate) fn write(&self, meta: &Meta, state: &State, values: &Values) -> io::Result<PathBuf> {
+        self.write_telling(meta, state, values, None)
     }
 
     /// Like [`SnapshotDir::write`], and reports progress.
@@ -78,11 +80,12 @@ impl SnapshotDir {
         &self,
         meta: &Meta,
         state: &State,
+        values: &Values,
         on_progress: Option<OnProgress<'_>>,
     ) -> io::Result<PathBuf> {
         let index = meta.log_index();
         let path = self.dir.join(format!("{index:016x}.snap"));
-        let encoding = Encoding::own(meta.clone(), state.clone());
+        let encoding = Encoding::own(meta.clone(), state.clone(), values.clone());
         write_file(&*self.disk, &path, &encoding, on_progress)?;
         self.remove_older(index)?;
         Ok(path)

@@ -1,11 +1,14 @@
 //! Items of the store's own snapshot format, and their encoding.
 
+use std::io;
+
 use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 
 use crate::mvcc::{Identity, Side, State};
 use crate::raft::types::{SnapshotMeta, StoredMembership, log_id, term_of};
 use crate::types::*;
+use crate::values::Reader;
 
 pub(crate) const MAGIC: &[u8; 8] = b"CORSNAP\n";
 pub(crate) const FORMAT: u32 = 1;
@@ -120,12 +123,17 @@ pub(crate) fn put_lease(out: &mut Vec<u8>, id: i64, ttl: i64, remaining_ttl: i64
     }
 }
 
-pub(crate) fn put_base(out: &mut Vec<u8>, kv: &KeyValue) {
+pub(crate) fn put_base(out: &mut Vec<u8>, kv: &KeyValue, values: &mut Reader) -> io::Result<()> {
     out.put_u8(tag::BASE);
-    put_kv(out, kv);
+    put_kv(out, kv, values)
 }
 
-pub(crate) fn put_changes(out: &mut Vec<u8>, revision: i64, events: &[Event]) {
+pub(crate) fn put_changes(
+    out: &mut Vec<u8>,
+    revision: i64,
+    events: &[Event],
+    values: &mut Reader,
+) -> io::Result<()> {
     out.put_u8(tag::CHANGES);
     out.put_i64_le(revision);
     out.put_u32_le(u32::try_from(events.len()).expect("one revision changes fewer than 2^32 keys"));
@@ -134,8 +142,9 @@ pub(crate) fn put_changes(out: &mut Vec<u8>, revision: i64, events: &[Event]) {
             EventType::Put => EVENT_PUT,
             EventType::Delete => EVENT_DELETE,
         });
-        put_kv(out, &event.kv);
+        put_kv(out, &event.kv, values)?;
     }
+    Ok(())
 }
 
 /// Bytes that [`put_base`] writes.
@@ -154,17 +163,23 @@ pub(crate) fn put_end(out: &mut Vec<u8>, items: u64) {
     out.put_u64_le(items);
 }
 
-fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+fn put_length(out: &mut Vec<u8>, bytes: &[u8]) {
     out.put_u32_le(u32::try_from(bytes.len()).expect("keys and values are far below 4 GiB"));
+}
+
+fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    put_length(out, bytes);
     out.put_slice(bytes);
 }
 
-fn put_kv(out: &mut Vec<u8>, kv: &KeyValue) {
+fn put_kv(out: &mut Vec<u8>, kv: &KeyValue, values: &mut Reader) -> io::Result<()> {
     put_bytes(out, &kv.key);
-    put_bytes(out, &kv.value);
+    put_length(out, &kv.value);
+    values.append(out, &kv.value)?;
     for number in [kv.create_revision, kv.mod_revision, kv.version, kv.lease] {
         out.put_i64_le(number);
     }
+    Ok(())
 }
 
 /// No event is shorter: its type, two lengths, four numbers.

@@ -31,7 +31,8 @@ fn written(loaded: &Loaded) -> Vec<u8> {
         bytes.extend_from_slice(piece);
         Ok(())
     };
-    encode::encode(&loaded.meta, &loaded.state, &mut sink).expect("memory takes it");
+    encode::encode(&loaded.meta, &loaded.state, &Values::default(), &mut sink)
+        .expect("memory takes it");
     assert_eq!(bytes.len() as u64, encode::size(&loaded.meta, &loaded.state));
     bytes
 }

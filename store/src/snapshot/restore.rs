@@ -148,7 +148,7 @@ pub fn restore(
         sync_above(data_dir).map_err(io_error("sync the directories above", data_dir))?;
         let snapshots = restoring.snapshots();
         let home = SnapshotDir::new(snapshots.clone());
-        let written = home.write_telling(&loaded.meta, &loaded.state, Some(on_progress));
+        let written = home.write_telling(&loaded.meta, &loaded.state, &values, Some(on_progress));
         written.map_err(io_error("write a snapshot into", &snapshots))?;
         restoring.finish(identity)
     });

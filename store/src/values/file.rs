@@ -18,8 +18,8 @@ use super::extents::{BLOCK, Extents, Place, WINDOW};
 use super::upkeep::Upkeep;
 use super::window::Window;
 
-/// Neighbours are written, and checked, in pieces of up to this size.
-const PIECE_BYTES: usize = 128 << 10;
+/// Neighbours are written, and read, in pieces of up to this size.
+pub(super) const PIECE_BYTES: usize = 128 << 10;
 
 /// Places that are looked up while writes wait: some microseconds.
 const LOOKUPS_PER_LOCK: usize = 128;
@@ -183,7 +183,7 @@ impl ValueFile {
         Ok(())
     }
 
-    /// The bytes at `place`, which must not be read before [`ValueFile::verify`] has accepted them.
+    /// The bytes at `place`, which must not be read before they are verified.
     pub(super) fn adopt(self: &Arc<Self>, place: Place) -> io::Result<Bytes> {
         let choose = |extents: &mut Extents| match extents.adopt(place) {
             true => Ok(place),
@@ -217,26 +217,23 @@ impl ValueFile {
         self.layout().extents.places().collect()
     }
 
-    /// Checks ordered places against their checksums, without making them resident.
-    pub(super) fn verify(&self, places: &[Place]) -> io::Result<()> {
-        let end = places.last().map_or(0, |place| place.end());
-        let (mut start, mut piece) = (0, Vec::new());
-        for place in places {
-            if place.end() > start + piece.len() as u64 {
-                start = place.offset;
-                let ahead = (end - start).min(PIECE_BYTES as u64);
-                piece.resize(ahead.max(place.length.into()) as usize, 0);
-                self.file.read_exact_at(&mut piece, start).map_err(self.failed("read"))?;
-            }
-            let value = &piece[(place.offset - start) as usize..][..place.length as usize];
-            if crc32c::crc32c(value) != place.checksum {
-                return Err(self.damaged(*place));
+    /// Reads `least` bytes into `buffer`, and the rest of it if the file has that. Returns their number.
+    pub(super) fn read_at_least(
+        &self,
+        least: usize,
+        buffer: &mut [u8],
+        offset: u64,
+    ) -> io::Result<usize> {
+        match self.file.read_at(buffer, offset) {
+            Ok(read) if read >= least => Ok(read),
+            _ => {
+                let read = self.file.read_exact_at(&mut buffer[..least], offset);
+                read.map(|()| least).map_err(self.failed("read"))
             }
         }
-        Ok(())
     }
 
-    fn damaged(&self, place: Place) -> io::Error {
+    pub(super) fn damaged(&self, place: Place) -> io::Error {
         let told = format!("{} is damaged at offset {}", self.path.display(), place.offset);
         io::Error::new(io::ErrorKind::InvalidData, told)
     }

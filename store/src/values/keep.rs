@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::extents::{Place, WINDOW};
 use super::file::{Incoming, ValueFile};
+use super::reader::Reader;
 use crate::command::Command;
 use crate::maintenance::Reserve;
 use crate::types::*;
@@ -137,9 +138,14 @@ impl Values {
     /// Checks `values` in the file against their checksums. Blocks, and makes nothing resident.
     pub fn verify<'v>(&self, values: impl Iterator<Item = &'v Bytes>) -> io::Result<()> {
         let Some(file) = &self.file else { return Ok(()) };
-        file.verify(&self.places_of(values))?;
+        self.reader().verify(&self.places_of(values))?;
         file.upkeep.note_use();
         Ok(())
+    }
+
+    /// A reader for values that are kept already. It blocks, and makes nothing resident.
+    pub fn reader(&self) -> Reader<'_> {
+        Reader::new(self.file.as_deref())
     }
 
     /// Ends the adoption: the rest of the file is free.

@@ -19,12 +19,14 @@
 mod extents;
 mod file;
 mod keep;
+mod reader;
 mod upkeep;
 mod window;
 
 pub use extents::Place;
 pub(crate) use keep::lifetime_of;
 pub use keep::{Usage, Values};
+pub use reader::Reader;
 
 #[cfg(test)]
 mod values_test;

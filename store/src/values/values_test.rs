@@ -108,6 +108,31 @@ async fn pages_beyond_the_share_leave_the_resident_set() {
 }
 
 #[test]
+fn a_reader_copies_values_in_any_order_and_refuses_only_the_damaged() {
+    let dir = in_memory();
+    let values = open(dir.path());
+    let length = |number: usize| [10, 256, 1000, 5000, 300_000, 700][number % 6];
+    let mut all: Vec<_> = (0..60).map(|number| value(number, length(number))).collect();
+    values.keep(&mut all);
+    let damaged = 32;
+    let place = values.place_of(&all[damaged]).expect("it is in the file");
+    damage(&dir.path().join("values"), place.end() - 1);
+    for step in [1, 7, 59] {
+        let mut reader = values.reader();
+        for number in (0..120).map(|turn| turn * step % 60) {
+            let mut out = b"before".to_vec();
+            let outcome = reader.append(&mut out, &all[number]);
+            assert_eq!(outcome.is_err(), number == damaged, "{number} by {step}");
+            if outcome.is_ok() {
+                assert!(out == [&b"before"[..], &value(number, length(number))].concat());
+            }
+        }
+    }
+    #[cfg(target_os = "linux")]
+    assert_eq!(resident_in(dir.path()), 0, "reading maps nothing");
+}
+
+#[test]
 fn a_file_is_left_to_the_holders_of_its_values() {
     let dir = in_memory();
     let earlier = kept(&open(dir.path()), 10, 1000);

@@ -20,7 +20,7 @@ use crate::mvcc::Changes;
 use crate::snapshot::Meta;
 use crate::snapshot::format::{Item, put_base, put_changes, put_lease, take_item};
 use crate::types::*;
-use crate::values::{Place, Values};
+use crate::values::{Place, Reader, Values};
 
 pub(super) const META: &[u8] = b"m";
 
@@ -46,7 +46,8 @@ pub(super) fn lease_key(id: i64) -> Vec<u8> {
 pub(super) fn base_record(kv: &KeyValue, values: &Values) -> Vec<u8> {
     let mut out = Vec::new();
     // The record's key has it.
-    put_base(&mut out, &KeyValue { key: Bytes::new(), ..with_reference(kv, values) });
+    let kv = KeyValue { key: Bytes::new(), ..with_reference(kv, values) };
+    put_base(&mut out, &kv, &mut Reader::default()).expect("no file is read");
     out
 }
 
@@ -57,7 +58,8 @@ pub(super) fn changes_record(revision: i64, changes: &Changes, values: &Values) 
         prev_kv: None,
     };
     let mut out = Vec::new();
-    put_changes(&mut out, revision, &changes.events.iter().map(refer).collect::<Vec<_>>());
+    let events: Vec<_> = changes.events.iter().map(refer).collect();
+    put_changes(&mut out, revision, &events, &mut Reader::default()).expect("no file is read");
     out
 }
 

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use super::engine::Op;
 use super::layout::*;
 use crate::mvcc::State;
-use crate::types::*;
 use crate::values::Values;
 
 /// Takes a change, and the number of unchanged records between it and the change before.
@@ -23,9 +22,8 @@ pub(super) fn difference(
     values: &Values,
     emit: &mut Emit<'_>,
 ) -> io::Result<u64> {
-    let keyed = |kv: KeyValue| (kv.key.clone(), kv);
     let base = merge(
-        [old, new].map(|state| state.base().map(keyed)),
+        [old, new].map(|state| state.base().map(|kv| (&kv.key, kv))),
         // After a snapshot was installed, an equal value has another place.
         |old, new| old.mod_revision == new.mod_revision && old.value.as_ptr() == new.value.as_ptr(),
         |key, kv| op(base_key(key), kv.map(|kv| base_record(kv, values))),

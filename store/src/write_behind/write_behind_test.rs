@@ -89,7 +89,7 @@ pub(super) fn contents(state: &State) -> impl PartialEq + std::fmt::Debug + use<
     let everything = KeyRange::prefix("");
     let first = state.compacted.max(1);
     let ranges: Vec<Vec<KeyValue>> = (first..=state.revision)
-        .map(|revision| state.at(&everything, revision).collect())
+        .map(|revision| state.at(&everything, revision).cloned().collect())
         .collect();
     let changes: Vec<(i64, Vec<Event>)> = state
         .changes_from(first)

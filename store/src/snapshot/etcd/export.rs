@@ -32,7 +32,7 @@ impl Export {
     /// Computes the size of the file.
     pub(in crate::snapshot) fn new(meta: Meta, state: State) -> Result<Self, WriteError> {
         let base = state.base().filter(|kv| kv.mod_revision < state.compacted);
-        let mut base: Vec<_> = base.map(|kv| (kv.mod_revision, kv.key)).collect();
+        let mut base: Vec<_> = base.map(|kv| (kv.mod_revision, kv.key.clone())).collect();
         base.sort_unstable();
         let mut writer = Writer::planning();
         fill(&meta, &state, &base, &mut writer)?;
@@ -112,7 +112,7 @@ fn put_keys(
     for (_, key) in base {
         let range = KeyRange::single(key.clone());
         for kv in state.at(&range, state.compacted) {
-            records.put(kv.mod_revision, EventType::Put, &kv)?;
+            records.put(kv.mod_revision, EventType::Put, kv)?;
         }
     }
     let mut at_compaction = HashSet::new();
@@ -127,7 +127,7 @@ fn put_keys(
     // The changes of the compact revision are written from history, if that still has them.
     for kv in state.base().filter(|kv| kv.mod_revision == first) {
         if !at_compaction.contains(&kv.key) {
-            records.put(first, EventType::Put, &kv)?;
+            records.put(first, EventType::Put, kv)?;
         }
     }
     for (revision, changes) in changes {
