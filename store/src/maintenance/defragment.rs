@@ -12,9 +12,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use openraft::RaftMetrics;
+
 use crate::Error;
 use crate::embedded::{Embedded, OnDisk};
 use crate::published::Published;
+use crate::raft::types::TypeConfig;
 use crate::values::Place;
 use crate::work;
 
@@ -111,17 +114,20 @@ impl Embedded {
     }
 
     async fn snapshot_up_to(&self, index: u64) -> Result<(), Error> {
-        if self.raft.watch_snapshot_progress().get().is_some_and(|at| at.index >= index) {
+        let mut newest = self.raft.watch_snapshot_progress().get().map(|at| at.index);
+        if newest >= Some(index) {
             return Ok(());
         }
+        let _waiting = Arc::clone(&self.published.space.snapshot_waiters);
+        let index_of = |metrics: &RaftMetrics<TypeConfig>| metrics.snapshot.map(|at| at.index);
         for _ in 0..SNAPSHOT_ATTEMPTS {
+            // Raft ignores this while it builds one, so the end of any snapshot ends the wait.
             self.raft.trigger().snapshot().await.map_err(failed)?;
             let wait = self.raft.wait(Some(SNAPSHOT_TIMEOUT));
-            let taken = wait.metrics(
-                |metrics| metrics.snapshot.as_ref().is_some_and(|at| at.index >= index),
-                "the snapshot is taken",
-            );
-            if taken.await.is_ok() {
+            let taken =
+                wait.metrics(move |metrics| index_of(metrics) > newest, "a snapshot is taken");
+            newest = taken.await.map_or(newest, |metrics| index_of(&metrics));
+            if newest >= Some(index) {
                 return Ok(());
             }
         }
@@ -148,5 +154,37 @@ async fn remove_replaced(disk: &OnDisk, open: u64, index: u64) -> io::Result<()>
     match disk.write_behind.get() {
         Some(write_behind) => write_behind.erase().await,
         None => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::put;
+    use crate::work::in_line::{self, InLine};
+    use crate::{Config, Store};
+
+    #[tokio::test(start_paused = true)]
+    async fn an_older_snapshot_that_is_under_way_is_hurried_and_followed_at_once() {
+        let (quick, slow) = (Duration::from_millis(1), SNAPSHOT_TIMEOUT / 6);
+        let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(quick));
+        let config = Config { data_dir: Some(dir.path().to_owned()), ..Config::default() };
+        let store = Embedded::open(config).await.expect("the store opens");
+        store.put(put("a", "old")).await.expect("a put is accepted");
+        tokio::time::sleep(slow).await;
+        in_line::begin(Box::new(move || slow));
+        store.raft.trigger().snapshot().await.expect("Raft runs");
+        tokio::time::sleep(quick).await;
+        in_line::begin(Box::new(move || quick));
+        store.put(put("a", "new")).await.expect("a put is accepted");
+        {
+            let is_urgent = || store.published.space.is_snapshot_urgent();
+            assert!(!is_urgent());
+            let mut taken = std::pin::pin!(store.snapshot_up_to(store.published.applied_index()));
+            assert!(tokio::time::timeout(slow / 2, &mut taken).await.is_err() && is_urgent());
+            assert_eq!(tokio::time::timeout(slow, taken).await, Ok(Ok(())));
+            assert!(!is_urgent());
+        }
+        store.shutdown().await;
     }
 }

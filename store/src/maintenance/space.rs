@@ -38,6 +38,8 @@ pub struct Space {
     stalls: AtomicU64,
     /// Held while the alarm is raised, so that a thousand refused writes propose it once.
     pub(super) raising: Mutex<()>,
+    /// Each caller that waits for a snapshot holds a clone.
+    pub(super) snapshot_waiters: Arc<()>,
 }
 
 impl Space {
@@ -61,6 +63,11 @@ impl Space {
 
     pub(super) fn is_disk_full(&self) -> bool {
         self.reserve().is_some_and(|reserve| reserve.is_full())
+    }
+
+    /// True if a caller waits for a snapshot, or writes wait for the space that it frees.
+    pub(crate) fn is_snapshot_urgent(&self) -> bool {
+        Arc::strong_count(&self.snapshot_waiters) > 1 || *self.alarmed.borrow()
     }
 
     /// `--snapshot-count`, if set.

@@ -249,7 +249,8 @@ mod tests {
         let home = snapshot::SnapshotDir::new(dir.path().to_owned());
         let state = crate::mvcc::State::default();
         let written = snapshot::Meta::new(Identity::default(), &meta(), &state);
-        let file = home.write(&written, &state, &Default::default()).expect("it is written");
+        let file =
+            home.write(&written, &state, &Default::default(), &mut |_| {}).expect("it is written");
         let pieces = sent(Image::File(file.clone()), &meta()).await.expect("it is whole");
         received(pieces).await.expect("it is whole");
         let mut bytes = std::fs::read(&file).expect("it is readable");

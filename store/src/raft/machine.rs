@@ -26,7 +26,6 @@ use crate::mvcc::{Applied, Changes, Identity, Machine, State};
 use crate::published::Published;
 use crate::reply::Reply;
 use crate::snapshot::{self, Image, SnapshotDir};
-use crate::values::Values;
 use crate::work;
 
 /// Entries applied before their effect is published. Bounds the latency of the first one in a long
@@ -392,10 +391,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn get_snapshot_builder(&mut self) -> Builder {
         self.backlog = Backlog::after(self.machine.state().size());
         Builder {
-            identity: self.published.identity,
+            published: Arc::clone(&self.published),
             meta: self.meta(),
             state: self.machine.state().clone(),
-            values: self.published.values.clone(),
             snapshots: self.snapshots.clone(),
             kept: Arc::clone(&self.snapshot),
             may_wait_for: None,
@@ -436,10 +434,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 /// Builds a snapshot of the state at the time of the request.
 #[derive(Debug)]
 pub struct Builder {
-    identity: Identity,
+    published: Arc<Published>,
     meta: SnapshotMeta,
     state: State,
-    values: Values,
     snapshots: Option<SnapshotDir>,
     kept: Arc<Mutex<Option<Kept>>>,
     /// The disk's reserve, if the snapshot may be put off for lack of space.
@@ -471,9 +468,16 @@ impl Builder {
         let image = match self.snapshots.clone() {
             None => Image::Memory(Box::new(self.state.clone())),
             Some(snapshots) => {
-                let meta = snapshot::Meta::new(self.identity, &self.meta, &self.state);
-                let (state, values) = (self.state.clone(), self.values.clone());
-                let write = move || snapshots.write(&meta, &state, &values);
+                let meta = snapshot::Meta::new(self.published.identity, &self.meta, &self.state);
+                let (state, published) = (self.state.clone(), Arc::clone(&self.published));
+                let write = move || {
+                    let mut rest = snapshot::resting(|| published.state.load().added_bytes());
+                    snapshots.write(&meta, &state, &published.values, &mut |written| {
+                        if !published.space.is_snapshot_urgent() {
+                            rest(written);
+                        }
+                    })
+                };
                 Image::File(work::in_background(write).await?)
             }
         };

@@ -8,7 +8,7 @@ use super::decode::Loaded;
 use super::encoding::Encoding;
 use super::error::SnapshotError;
 use super::output::write_file;
-use super::progress::OnProgress;
+use super::progress::{OnProgress, writing};
 use crate::disk::OsDisk;
 use crate::values::Values;
 
@@ -37,6 +37,9 @@ pub fn convert(
     if meta.version.is_empty() {
         meta.version = crate::ETCD_VERSION.to_owned();
     }
-    let write = || write_file(&OsDisk, to, &Encoding::new(format, meta, state)?, Some(on_progress));
+    let write = || {
+        let encoding = Encoding::new(format, meta, state)?;
+        write_file(&OsDisk, to, &encoding, &mut writing(encoding.size(), on_progress))
+    };
     write().map_err(|source| ConvertError::Io { path: to.to_owned(), source })
 }

@@ -9,7 +9,6 @@ use super::encoding::Encoding;
 use super::error::SnapshotError;
 use super::format::Meta;
 use super::output::write_file;
-use super::progress::OnProgress;
 use crate::disk::{Disk, OsDisk};
 use crate::mvcc::State;
 use crate::values::Values;
@@ -71,22 +70,18 @@ impl SnapshotDir {
 
     /// Writes a snapshot; it is durable when this returns. Older ones are removed. Fails if a value
     /// is damaged in the file of `values`, so that the log that has it whole is not purged.
-    pub(crate) fn write(&self, meta: &Meta, state: &State, values: &Values) -> io::Result<PathBuf> {
-        self.write_telling(meta, state, values, None)
-    }
-
-    /// Like [`SnapshotDir::write`], and reports progress.
-    pub(super) fn write_telling(
+    /// `on_written` is often told the bytes so far.
+    pub(crate) fn write(
         &self,
         meta: &Meta,
         state: &State,
         values: &Values,
-        on_progress: Option<OnProgress<'_>>,
+        on_written: &mut dyn FnMut(u64),
     ) -> io::Result<PathBuf> {
         let index = meta.log_index();
         let path = self.dir.join(format!("{index:016x}.snap"));
         let encoding = Encoding::own(meta.clone(), state.clone(), values.clone());
-        write_file(&*self.disk, &path, &encoding, on_progress)?;
+        write_file(&*self.disk, &path, &encoding, on_written)?;
         self.remove_older(index)?;
         Ok(path)
     }

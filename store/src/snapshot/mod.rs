@@ -35,6 +35,7 @@ pub(crate) mod fuzz_targets;
 mod hash;
 mod image;
 mod output;
+mod pace;
 mod progress;
 mod restore;
 mod restoring;
@@ -55,6 +56,7 @@ pub(crate) use files::SnapshotDir;
 pub(crate) use format::Meta;
 pub(crate) use image::Image;
 pub(crate) use output::Appender;
+pub(crate) use pace::resting;
 pub(crate) use stream::start as stream;
 
 #[cfg(test)]

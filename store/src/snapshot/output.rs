@@ -4,7 +4,6 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use super::encoding::Encoding;
-use super::progress::{OnProgress, Phase, Progress};
 use crate::disk::{Disk, DiskFile};
 
 /// Size of writes to the file. The buffer fits into a processor's cache.
@@ -12,18 +11,18 @@ const WRITE_BYTES: usize = 256 << 10;
 
 /// A file is synced after every so many bytes. Dirty pages count against a limit on memory, and a sync
 /// of the log may have to wait for all of them.
-const UNSYNCED_BYTES: u64 = 2 << 20;
+pub(super) const UNSYNCED_BYTES: u64 = 2 << 20;
 
 /// Writes to a temporary file and renames it to `path`: the file is complete, and durable when this
-/// returns. After an error nothing is left.
+/// returns. After an error nothing is left. `on_written` is often told the bytes so far.
 pub(super) fn write_file(
     disk: &dyn Disk,
     path: &Path,
     encoding: &Encoding,
-    on_progress: Option<OnProgress<'_>>,
+    on_written: &mut dyn FnMut(u64),
 ) -> io::Result<()> {
     let temporary = path.with_extension("tmp");
-    let outcome = write(disk, &temporary, encoding, on_progress)
+    let outcome = write(disk, &temporary, encoding, on_written)
         .and_then(|()| disk.rename(&temporary, path))
         .and_then(|()| match failpoint!(SnapshotNameNotSynced) {
             true => Ok(()),
@@ -40,20 +39,16 @@ fn write(
     disk: &dyn Disk,
     path: &Path,
     encoding: &Encoding,
-    on_progress: Option<OnProgress<'_>>,
+    on_written: &mut dyn FnMut(u64),
 ) -> io::Result<()> {
     // A snapshot holds everything, secrets among it: see `Disk::create_growing`.
     let end = Appender::new(disk.create_growing(path)?);
     let mut file = io::BufWriter::with_capacity(WRITE_BYTES, end);
-    // The size takes a walk of the whole state.
-    let watched = on_progress.map(|on_progress| (on_progress, encoding.size()));
     let mut done = 0;
     encoding.encode(&mut |bytes: &[u8]| {
         file.write_all(bytes)?;
         done += bytes.len() as u64;
-        if let Some((on_progress, total)) = watched {
-            on_progress(Progress { phase: Phase::Writing, done, total });
-        }
+        on_written(done);
         Ok(())
     })?;
     let end = file.into_inner()?;

@@ -19,3 +19,8 @@ pub struct Progress {
 
 /// The progress callback. Called often.
 pub type OnProgress<'a> = &'a dyn Fn(Progress);
+
+/// Reports the bytes that are written of a file of `total` bytes.
+pub(super) fn writing(total: u64, on_progress: OnProgress<'_>) -> impl FnMut(u64) {
+    move |done| on_progress(Progress { phase: Phase::Writing, done, total })
+}

@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use super::any::load_any;
 use super::bootstrap::{self, BootstrapError};
+use super::encode;
 use super::error::SnapshotError;
 use super::files::SnapshotDir;
-use super::progress::OnProgress;
+use super::progress::{OnProgress, writing};
 use super::restoring::{self, Restoring, TargetState};
 use crate::alarm::Alarms;
 use crate::config::InitialMember;
@@ -148,7 +149,8 @@ pub fn restore(
         sync_above(data_dir).map_err(io_error("sync the directories above", data_dir))?;
         let snapshots = restoring.snapshots();
         let home = SnapshotDir::new(snapshots.clone());
-        let written = home.write_telling(&loaded.meta, &loaded.state, &values, Some(on_progress));
+        let mut on_written = writing(encode::size(&loaded.meta, &loaded.state), on_progress);
+        let written = home.write(&loaded.meta, &loaded.state, &values, &mut on_written);
         written.map_err(io_error("write a snapshot into", &snapshots))?;
         restoring.finish(identity)
     });
