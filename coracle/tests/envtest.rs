@@ -81,7 +81,10 @@ impl Suite {
              contexts: [{{name: c, context: {{cluster: c, user: c}}}}]}}"
         );
         fs::write(path.join("kubeconfig"), kubeconfig).expect("written");
-        Self { shells, ports, directory }
+        let suite = Self { shells, ports, directory };
+        // The port is bound before the certificate is written. envtest waits for this path too.
+        eventually("the API is healthy", || suite.kubectl("get --raw /healthz").succeeded());
+        suite
     }
 
     fn kubectl(&self, line: &str) -> Answer {
