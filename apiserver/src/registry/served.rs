@@ -15,10 +15,8 @@ use crate::{discovery, openapi};
 
 #[derive(Default)]
 pub struct Served {
-    /// By group.
+    /// By plural, which few groups and versions share.
     kinds: HashMap<String, Vec<Arc<Kind>>>,
-    /// The kinds that are no views, by plural: admission looks up several for each write.
-    resources: OnceLock<HashMap<String, Vec<Arc<Kind>>>>,
     rows: Vec<Arc<Resource>>,
     remotes: Remotes,
     /// True if the apiserver answers for `metrics.k8s.io` itself.
@@ -30,8 +28,8 @@ pub struct Served {
     openapi: OnceLock<openapi::Documents>,
 }
 
-fn is_at(kind: &Kind, version: &str, plural: &str) -> bool {
-    kind.row.plural == plural && kind.row.version == version
+fn is_at(kind: &Kind, group: &str, version: &str) -> bool {
+    kind.row.group == group && kind.row.version == version
 }
 
 impl Served {
@@ -61,9 +59,9 @@ impl Served {
                 (None, None) => Arc::new(Kind::new(row.clone(), cache.clone())),
             };
             by_prefix.entry(prefix).or_insert_with(|| kind.clone());
-            let group = kinds.entry(row.group.to_string()).or_default();
-            group.retain(|other| !is_at(other, &row.version, &row.plural));
-            group.push(kind);
+            let namesakes = kinds.entry(row.plural.to_string()).or_default();
+            namesakes.retain(|other| !is_at(other, &row.group, &row.version));
+            namesakes.push(kind);
         }
         Self { kinds, rows, ..self.copied() }
     }
@@ -98,7 +96,7 @@ impl Served {
     }
 
     pub fn kind(&self, group: &str, version: &str, plural: &str) -> Option<&Arc<Kind>> {
-        self.kinds.get(group)?.iter().find(|kind| is_at(kind, version, plural))
+        self.kinds.get(plural)?.iter().find(|kind| is_at(kind, group, version))
     }
 
     /// A resource by the `apiVersion` and `kind` of its objects.
@@ -108,14 +106,9 @@ impl Served {
 
     /// A resource by group and plural, in its stored version.
     pub fn resource(&self, group: &str, plural: &str) -> Option<&Arc<Kind>> {
-        let resources = self.resources.get_or_init(|| {
-            let mut resources = HashMap::<String, Vec<Arc<Kind>>>::new();
-            for kind in self.kinds().filter(|kind| kind.row.conversion.is_none()) {
-                resources.entry(kind.row.plural.to_string()).or_default().push(kind.clone());
-            }
-            resources
-        });
-        resources.get(plural)?.iter().find(|kind| kind.row.group == group)
+        let is_stored =
+            |kind: &&Arc<Kind>| kind.row.group == group && kind.row.conversion.is_none();
+        self.kinds.get(plural)?.iter().find(is_stored)
     }
 
     pub fn kinds(&self) -> impl Iterator<Item = &Arc<Kind>> {
