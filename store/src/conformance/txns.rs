@@ -90,6 +90,15 @@ pub async fn ranges_see_earlier_writes_of_the_transaction(store: &dyn Store) {
     assert_eq!(range(3), (before + 1, "1".into()));
     let ResponseOp::DeleteRange(none) = &response.responses[4] else { panic!("{response:?}") };
     assert_eq!((none.header.revision, none.deleted), (before + 1, 0));
+
+    // The only range at a revision is in a nested transaction.
+    let old = RangeRequest { range: single("a"), revision: before + 1, ..RangeRequest::default() };
+    let nested = Txn { success: vec![RequestOp::Range(old)], ..Txn::default() };
+    let txn = Txn { success: vec![put_op("a", "3"), RequestOp::Txn(nested)], ..Txn::default() };
+    let response = store.txn(txn).await.expect("the transaction is accepted");
+    let ResponseOp::Txn(nested) = &response.responses[1] else { panic!("{response:?}") };
+    let ResponseOp::Range(old) = &nested.responses[0] else { panic!("{response:?}") };
+    assert_eq!(old.kvs[0].value, "2");
 }
 
 pub async fn a_refused_transaction_changes_nothing(store: &dyn Store) {

@@ -5,7 +5,6 @@
 //! for ever. Here a leader counts only while its messages arrive, and this member counts as the
 //! leader only while a quorum answers it.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -213,7 +212,7 @@ impl Embedded {
         let me = self.published.identity.member_id;
         let node = membership.membership().get_node(&me);
         node.is_some_and(|node| !node.joining)
-            && !membership.voter_ids().collect::<BTreeSet<_>>().contains(&me)
+            && !membership.get_joint_config().iter().any(|voters| voters.contains(&me))
     }
 }
 

@@ -66,7 +66,8 @@ impl Embedded {
         };
         let reply = match written {
             Written::Replied(reply) => reply,
-            Written::NotHere => self.forward_proposal(envelope, start).await?,
+            // Boxed, because it would make the future of every write larger.
+            Written::NotHere => Box::pin(self.forward_proposal(envelope, start)).await?,
             Written::Discarded => return Err(Error::TimedOutLeaderFailed),
         };
         pending.answered();

@@ -89,10 +89,11 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Runs the branches that [`Batch::prepare`] chose. `before` is the state without this batch.
+    /// Runs the branches that [`Batch::prepare`] chose. `before` is the state without this batch,
+    /// if a range names a revision.
     pub(super) fn txn(
         &mut self,
-        before: &State,
+        before: Option<&State>,
         txn: &Txn,
         path: &mut impl Iterator<Item = bool>,
     ) -> TxnResponse {
@@ -111,8 +112,8 @@ impl<'a> Batch<'a> {
         TxnResponse { header: self.header(), succeeded, responses }
     }
 
-    fn range(&self, before: &State, request: &RangeRequest) -> RangeResponse {
-        let state = if request.revision > 0 { before } else { &*self.state };
+    fn range(&self, before: Option<&State>, request: &RangeRequest) -> RangeResponse {
+        let state = before.filter(|_| request.revision > 0).unwrap_or(&*self.state);
         evaluate(state, self.header(), request)
     }
 

@@ -34,8 +34,11 @@ pub fn check_delete(request: &DeleteRangeRequest) -> Result<(), Error> {
 /// revision.
 pub fn check_txn(txn: &Txn, max_ops: usize) -> Result<(), Error> {
     check_shape(txn, max_ops)?;
-    Writes::of_branch(&txn.success)?;
-    Writes::of_branch(&txn.failure)?;
+    for branch in [&txn.success, &txn.failure] {
+        if branch.len() > 1 || matches!(branch[..], [RequestOp::Txn(_)]) {
+            Writes::of_branch(branch)?;
+        }
+    }
     Ok(())
 }
 

@@ -111,10 +111,18 @@ fn perform(batch: &mut Batch<'_>, command: Command) -> Result<Reply, Error> {
 
 fn apply_txn(batch: &mut Batch<'_>, txn: &Txn) -> Result<TxnResponse, Error> {
     let path = batch.prepare(txn)?;
-    // A snapshot for ranges at older revisions, which must not see this transaction's partial
-    // writes in history.
-    let before = batch.state().clone();
-    Ok(batch.txn(&before, txn, &mut path.into_iter()))
+    // Ranges at a revision must not see this transaction's partial writes. Others go without the
+    // copy, beside which each write would copy its path through the map.
+    let before = reads_at_a_revision(txn).then(|| batch.state().clone());
+    Ok(batch.txn(before.as_ref(), txn, &mut path.into_iter()))
+}
+
+fn reads_at_a_revision(txn: &Txn) -> bool {
+    txn.success.iter().chain(&txn.failure).any(|op| match op {
+        RequestOp::Range(request) => request.revision > 0,
+        RequestOp::Txn(nested) => reads_at_a_revision(nested),
+        RequestOp::Put(_) | RequestOp::DeleteRange(_) => false,
+    })
 }
 
 impl Batch<'_> {

@@ -226,10 +226,13 @@ impl State {
 
     /// Live keys of `range` in key order.
     pub fn live(&self, range: &KeyRange) -> impl Iterator<Item = &Arc<KeyValue>> {
-        bounds(range)
-            .into_iter()
-            .flat_map(|bounds| self.live.range::<_, [u8]>(bounds))
-            .map(|(_, kv)| kv)
+        // A look-up is quicker than an iterator over one key.
+        let (one, several) = match range.is_single() {
+            true => (self.get(&range.key), None),
+            false => (None, bounds(range)),
+        };
+        let several = several.into_iter().flat_map(|bounds| self.live.range::<_, [u8]>(bounds));
+        one.into_iter().chain(several.map(|(_, kv)| kv))
     }
 
     /// The keys of `range` as they were at `revision`, in key order. The caller has checked the

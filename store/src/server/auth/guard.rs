@@ -83,7 +83,7 @@ impl Guard {
             }
         }
         for _ in 0..ATTEMPTS {
-            let permit = self.permit(caller, freshness, &check).await?;
+            let permit = Box::pin(self.permit(caller, freshness, &check)).await?;
             let answer = run().await?;
             let present = self.store.published.state.load().side.auth.revision;
             if permit.auth_revision == present {
@@ -106,7 +106,7 @@ impl Guard {
     {
         for _ in 0..ATTEMPTS {
             let permit = match self.enabled() {
-                true => self.permit(caller, Freshness::Latest, &check).await?,
+                true => Box::pin(self.permit(caller, Freshness::Latest, &check)).await?,
                 false => Permit::anonymous(),
             };
             match permit.scope(run()).await {
@@ -140,7 +140,8 @@ impl Guard {
         self.permit(caller, freshness, &check).await.map(drop)
     }
 
-    /// Runs `check` for the caller; the permit holds the auth revision it was checked at.
+    /// Runs `check` for the caller; the permit holds the auth revision it was checked at. Reads and
+    /// writes box this future, so that they are not as large while authentication is off.
     async fn permit(
         &self,
         caller: &Caller,
