@@ -43,7 +43,8 @@ pub(crate) async fn send(
         }
         Image::Memory(state) => {
             let meta = snapshot::Meta::new(identity, meta, &state);
-            let reader = snapshot::stream(SnapshotFormat::Coracle, meta, *state).await?;
+            let reader =
+                snapshot::stream(SnapshotFormat::Coracle, meta, *state, Values::default()).await?;
             (reader.total_size, reader.boxed())
         }
     };

@@ -17,18 +17,21 @@ pub(super) enum Encoding {
 }
 
 impl Encoding {
-    pub(super) fn new(format: SnapshotFormat, meta: Meta, state: State) -> io::Result<Self> {
-        match format {
-            SnapshotFormat::Coracle => Ok(Self::own(meta, state, Values::default())),
-            SnapshotFormat::Etcd => {
-                let export = Export::new(meta, state).map_err(io::Error::other)?;
-                Ok(Self::Etcd(Box::new(export)))
+    /// The values that are in the file of `values` are read beside its mapping, and checked.
+    pub(super) fn new(
+        format: SnapshotFormat,
+        meta: Meta,
+        state: State,
+        values: Values,
+    ) -> io::Result<Self> {
+        Ok(match format {
+            SnapshotFormat::Coracle => {
+                Self::Coracle { meta: Box::new(meta), state: Box::new(state), values }
             }
-        }
-    }
-
-    pub(super) fn own(meta: Meta, state: State, values: Values) -> Self {
-        Self::Coracle { meta: Box::new(meta), state: Box::new(state), values }
+            SnapshotFormat::Etcd => {
+                Self::Etcd(Box::new(Export::new(meta, state, values).map_err(io::Error::other)?))
+            }
+        })
     }
 
     /// Size of the whole file in bytes.

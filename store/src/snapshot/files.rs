@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::any::SnapshotFormat;
 use super::decode::peek;
 use super::encoding::Encoding;
 use super::error::SnapshotError;
@@ -80,7 +81,8 @@ impl SnapshotDir {
     ) -> io::Result<PathBuf> {
         let index = meta.log_index();
         let path = self.dir.join(format!("{index:016x}.snap"));
-        let encoding = Encoding::own(meta.clone(), state.clone(), values.clone());
+        let encoding =
+            Encoding::new(SnapshotFormat::Coracle, meta.clone(), state.clone(), values.clone())?;
         write_file(&*self.disk, &path, &encoding, on_written)?;
         self.remove_older(index)?;
         Ok(path)

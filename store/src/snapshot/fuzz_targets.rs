@@ -140,7 +140,7 @@ pub(crate) fn frames() -> Vec<Vec<u8>> {
 /// Undamaged database files, without the hash at their end.
 pub(crate) fn databases() -> Vec<Vec<u8>> {
     let Loaded { meta, state } = example();
-    let export = etcd::Export::new(meta, state).expect("etcd can keep it");
+    let export = etcd::Export::new(meta, state, Default::default()).expect("etcd can keep it");
     let mut bytes = Vec::new();
     let mut sink = |piece: &[u8]| {
         bytes.extend_from_slice(piece);

@@ -16,12 +16,14 @@ use crate::mvcc::State;
 use crate::snapshot::encode::Sink;
 use crate::snapshot::format::{HASH, Meta};
 use crate::types::*;
+use crate::values::{Reader, Values};
 
 /// A state that is ready to be exported.
 #[derive(Debug)]
 pub(in crate::snapshot) struct Export {
     meta: Meta,
     state: State,
+    values: Values,
     /// Revisions and keys from before the compaction, oldest first: etcd orders by revision, the
     /// state by key. Values are not copied.
     base: Vec<(i64, Bytes)>,
@@ -30,14 +32,18 @@ pub(in crate::snapshot) struct Export {
 
 impl Export {
     /// Computes the size of the file.
-    pub(in crate::snapshot) fn new(meta: Meta, state: State) -> Result<Self, WriteError> {
+    pub(in crate::snapshot) fn new(
+        meta: Meta,
+        state: State,
+        values: Values,
+    ) -> Result<Self, WriteError> {
         let base = state.base().filter(|kv| kv.mod_revision < state.compacted);
         let mut base: Vec<_> = base.map(|kv| (kv.mod_revision, kv.key.clone())).collect();
         base.sort_unstable();
         let mut writer = Writer::planning();
-        fill(&meta, &state, &base, &mut writer)?;
+        fill(&meta, &state, &base, values.reader(), &mut writer)?;
         let plan = writer.finish()?;
-        Ok(Self { meta, state, base, plan })
+        Ok(Self { meta, state, values, base, plan })
     }
 
     /// Size of the file in bytes.
@@ -61,7 +67,7 @@ impl Export {
 
     fn write(&self, output: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> Result<(), WriteError> {
         let mut writer = Writer::writing(self.plan, output)?;
-        fill(&self.meta, &self.state, &self.base, &mut writer)?;
+        fill(&self.meta, &self.state, &self.base, self.values.reader(), &mut writer)?;
         writer.finish().map(drop)
     }
 }
@@ -71,13 +77,14 @@ fn fill(
     meta: &Meta,
     state: &State,
     base: &[(i64, Bytes)],
+    values: Reader<'_>,
     writer: &mut Writer<'_>,
 ) -> Result<(), WriteError> {
     put_alarms(state, writer)?;
     super::auth::put(&state.side.auth, writer)?;
     // Without a cluster version etcd 3.5 takes the file too; the first leader writes its own.
     writer.bucket(b"cluster")?;
-    put_keys(state, base, writer)?;
+    put_keys(state, base, values, writer)?;
     put_leases(state, writer)?;
     put_members(meta, writer)?;
     writer.bucket(b"members_removed")?;
@@ -105,10 +112,11 @@ fn put_alarms(state: &State, writer: &mut Writer<'_>) -> Result<(), WriteError> 
 fn put_keys(
     state: &State,
     base: &[(i64, Bytes)],
+    values: Reader<'_>,
     writer: &mut Writer<'_>,
 ) -> Result<(), WriteError> {
     writer.bucket(b"key")?;
-    let mut records = Records { writer, revision: 0, place: 0, value: Vec::new() };
+    let mut records = Records { writer, values, revision: 0, place: 0, value: Vec::new() };
     for (_, key) in base {
         let range = KeyRange::single(key.clone());
         for kv in state.at(&range, state.compacted) {
@@ -139,19 +147,20 @@ fn put_keys(
 }
 
 /// Numbers the records of each revision.
-struct Records<'w, 's> {
+struct Records<'w, 's, 'v> {
     writer: &'w mut Writer<'s>,
+    values: Reader<'v>,
     revision: i64,
     place: i64,
     value: Vec<u8>,
 }
 
-impl Records<'_, '_> {
+impl Records<'_, '_, '_> {
     fn put(&mut self, revision: i64, kind: EventType, kv: &KeyValue) -> Result<(), WriteError> {
         self.place = if revision == self.revision { self.place + 1 } else { 0 };
         self.revision = revision;
         let tombstone = kind == EventType::Delete;
-        let message = match kind {
+        let mut message = match kind {
             EventType::Put => to_message(kv),
             EventType::Delete => {
                 let key = kv.key.clone();
@@ -163,6 +172,9 @@ impl Records<'_, '_> {
             // The value may be on disk only, and is not read for the plan.
             self.value.resize(message.encoded_len(), 0);
         } else {
+            let mut value = Vec::new();
+            self.values.append(&mut value, &message.value).map_err(WriteError::Io)?;
+            message.value = value.into();
             message.encode(&mut self.value).expect("a vector takes any number of bytes");
         }
         let id = ChangeId { revision, place: self.place, tombstone };
