@@ -231,14 +231,3 @@ pub(super) fn member(member: Member) -> pb::Member {
         is_learner: member.is_learner,
     }
 }
-
-/// An event as a client receives it. `prev_kv` is left out unless requested.
-pub(super) fn event(event: &Event, with_prev_kv: bool) -> mvccpb::Event {
-    let event_type = match event.event_type {
-        EventType::Put => mvccpb::event::EventType::Put,
-        EventType::Delete => mvccpb::event::EventType::Delete,
-    };
-    let prev_kv = event.prev_kv.as_deref().filter(|_| with_prev_kv).cloned().map(key_value);
-    let kv = Some(key_value(KeyValue::clone(&event.kv)));
-    mvccpb::Event { r#type: event_type.into(), kv, prev_kv }
-}

@@ -13,6 +13,7 @@ mod cluster;
 mod concurrency;
 mod convert;
 mod downgrade;
+mod encoding;
 #[cfg(test)]
 mod etcdctl_test;
 mod fair_queue;

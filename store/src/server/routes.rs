@@ -9,7 +9,6 @@ use store_proto::etcdserverpb::cluster_server::ClusterServer;
 use store_proto::etcdserverpb::kv_server::KvServer;
 use store_proto::etcdserverpb::lease_server::LeaseServer;
 use store_proto::etcdserverpb::maintenance_server::MaintenanceServer;
-use store_proto::etcdserverpb::watch_server::WatchServer;
 use store_proto::health::health_server::HealthServer;
 use store_proto::v3electionpb::election_server::ElectionServer;
 use store_proto::v3lockpb::lock_server::LockServer;
@@ -29,7 +28,7 @@ use super::kv::KvService;
 use super::lease::LeaseService;
 use super::maintenance::MaintenanceService;
 use super::metrics::Meters;
-use super::watch::WatchService;
+use super::watch;
 use crate::Embedded;
 
 /// The routes of the client port, by kind of traffic.
@@ -51,9 +50,6 @@ impl ClientRoutes {
         let unlimited = usize::MAX;
         let routes = Routes::new(
             KvServer::new(KvService(access.clone())).max_decoding_message_size(unlimited),
-        )
-        .add_service(
-            WatchServer::new(WatchService(access.clone())).max_decoding_message_size(unlimited),
         )
         .add_service(
             LeaseServer::new(LeaseService(access.clone())).max_decoding_message_size(unlimited),
@@ -79,7 +75,8 @@ impl ClientRoutes {
         };
         let layer = CallLayer::new(store.clone(), meters.calls.clone(), message_bytes, shutdown);
         let fast_path = FastPath::new(KvService(access.clone()), layer.clone());
-        let grpc = routes.into_axum_router().layer(layer).fallback(unknown);
+        let services = routes.into_axum_router().merge(watch::router(access.clone()));
+        let grpc = services.layer(layer).fallback(unknown);
         Self {
             gateway: gateway::router(grpc.clone(), access),
             health: http::health_router(store, meters),

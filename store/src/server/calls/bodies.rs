@@ -141,7 +141,7 @@ impl ResponseBody {
 }
 
 /// A status as HTTP/2 trailers.
-fn trailers(status: &Status) -> HeaderMap {
+pub(in crate::server) fn trailers(status: &Status) -> HeaderMap {
     let mut trailers = HeaderMap::new();
     // The text is ASCII, which a header takes.
     let _ = status.add_header(&mut trailers);

@@ -12,7 +12,7 @@ mod leader_monitor;
 #[cfg(test)]
 mod leader_monitor_test;
 
-pub(super) use bodies::Call;
+pub(super) use bodies::{Call, trailers};
 pub(super) use counts::{CallCounts, MethodCounts};
 #[cfg(any(test, feature = "fuzzing"))]
 pub(super) use frames::Frames;

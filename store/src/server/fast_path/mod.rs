@@ -10,7 +10,6 @@ mod front;
 #[cfg(test)]
 mod front_test;
 mod pieces;
-mod range_encoding;
 mod unary;
 
 pub use front::Front;

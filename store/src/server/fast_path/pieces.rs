@@ -7,7 +7,7 @@ use bytes::Bytes;
 use prost::Message;
 use store_proto::{etcdserverpb as pb, mvccpb};
 
-use super::range_encoding::write_range;
+use crate::server::encoding::write_range;
 
 /// Responses up to this size are encoded at once.
 pub(super) const WHOLE_BYTES: usize = 1 << 20;

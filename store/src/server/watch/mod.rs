@@ -1,48 +1,62 @@
-//! The `etcdserverpb.Watch` service: one actor per stream owns all watches of that stream.
+//! The `etcdserverpb.Watch` service, whose response body owns all watches of its stream.
+//!
+//! The body does its work when the connection asks for more. So a client that does not read stops its
+//! stream, the store's channels fill, and the store feeds it from history later: no write waits for it.
+//! tonic only decodes the requests, because its messages would be copies of the events for each watch.
 
+mod answers;
+mod items;
 mod open;
 mod stream;
 #[cfg(test)]
 mod stream_test;
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::response::{IntoResponse, Response};
+use futures::StreamExt;
+use http_body::Frame;
+use http_body_util::StreamBody;
 use store_proto::etcdserverpb as pb;
-use store_proto::etcdserverpb::watch_server::Watch;
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Streaming};
+use tonic::codec::Codec;
+use tonic::metadata::MetadataMap;
+use tonic::{Status, Streaming};
 
 use self::stream::WatchStream;
-use super::access::{Access, Answer, Caller, Messages};
+use super::access::{Access, Caller};
+use super::calls::trailers;
 use crate::Embedded;
 
-/// Responses queued for a slow client. Beyond that its stream stops, the store's channels fill, and
-/// the store feeds it from history: no write waits for a reader.
-const ANSWERS_IN_FLIGHT: usize = 64;
+pub(super) fn router(access: Access) -> Router {
+    Router::new().route("/etcdserverpb.Watch/Watch", axum::routing::any(watch)).with_state(access)
+}
 
-pub(super) struct WatchService(pub Access);
-
-#[tonic::async_trait]
-impl Watch for WatchService {
-    type WatchStream = Messages<pb::WatchResponse>;
-
-    async fn watch(
-        &self,
-        request: Request<Streaming<pb::WatchRequest>>,
-    ) -> Answer<Self::WatchStream> {
-        self.0.store.check_running()?;
-        let (answers, stream) = mpsc::channel(ANSWERS_IN_FLIGHT);
-        let (caller, requests) = Caller::of(request);
-        let actor = WatchStream::new(self.0.clone(), caller, answers);
-        let open = OpenStream::of(self.0.store.clone());
-        tokio::spawn(async move {
-            let _open = open;
-            actor.run(requests).await;
-        });
-        Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
+async fn watch(State(access): State<Access>, request: Request) -> Response {
+    if let Err(error) = access.store.check_running() {
+        return Status::from(error).into_http();
     }
+    let (parts, body) = request.into_parts();
+    let metadata = MetadataMap::from_headers(parts.headers);
+    let caller = Caller { metadata, extensions: parts.extensions };
+    let decoder = store_proto::Codec::<pb::WatchResponse, pb::WatchRequest>::default().decoder();
+    // The layer of all calls limits their size.
+    let requests = Streaming::new_request(decoder, body, None, Some(usize::MAX));
+    let open = OpenStream::of(Arc::clone(&access.store));
+    let stream = Box::new(WatchStream::new(access, caller, requests));
+    let frames = futures::stream::unfold(Some((stream, open)), |running| async {
+        let (mut stream, open) = running?;
+        Some(match stream.next().await {
+            Ok(responses) => (Frame::data(responses), Some((stream, open))),
+            Err(status) => (Frame::trailers(trailers(&status)), None),
+        })
+    });
+    let body = Body::new(StreamBody::new(frames.fuse().map(Ok::<_, Infallible>)));
+    ([(http::header::CONTENT_TYPE, "application/grpc")], body).into_response()
 }
 
 /// Counts an open stream for the metrics.

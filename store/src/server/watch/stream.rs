@@ -1,47 +1,67 @@
-//! The actor of one watch stream.
+//! The state of one watch stream.
 //!
 //! It owns the stream's watches: requests, store items and progress ticks arrive in one loop, so
 //! that `created` precedes events, events precede `canceled`, and progress never overtakes events.
 //! Manual progress (id -1) is a round: every synced watch is asked, and the response is sent when
 //! the last of them has delivered everything up to the revision.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::stream::{Abortable, BoxStream, SelectAll};
-use futures::{StreamExt, stream};
-use prost::Message;
+use futures::FutureExt;
 use rand::Rng;
 use store_proto::etcdserverpb as pb;
-use tokio::sync::mpsc;
+use tokio::time::Interval;
 use tonic::{Code, Status, Streaming};
 
+use super::answers::Answers;
+use super::items::{Items, Turn};
 use super::open::{EventFilter, OpenWatch};
 use crate::Error;
 use crate::Store as _;
 use crate::server::access::{Access, Caller};
 use crate::server::auth::cancel_reason;
 use crate::server::convert;
+use crate::server::encoding::ShownEvent;
 use crate::types::*;
 
 /// Shortest interval of progress notifications, as in etcd.
 const LEAST_PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// Watch id of responses for no watch: refused requests and manual progress.
 const NO_WATCH: i64 = -1;
+/// Protobuf overhead of a response beside its events: tags, lengths and a header at their longest.
+const ANSWER_OVERHEAD_BYTES: usize = 64;
 
-type Answer = Result<pb::WatchResponse, Status>;
+/// An error ends the whole stream. Clients resume their watches on another member, or here after a
+/// restart; a `canceled` response would end them for good.
+type Outcome = Result<(), Status>;
 
-/// The stream is over: its client is gone, or it was ended with an error.
-struct Ended;
+enum Input {
+    Request(Result<Option<pb::WatchRequest>, Status>),
+    Turn(Turn),
+    Tick,
+}
 
 pub(super) struct WatchStream {
     access: Access,
     /// The caller, whose permissions apply to every watch of this stream.
     caller: Caller,
-    answers: mpsc::Sender<Answer>,
+    requests: Streaming<pb::WatchRequest>,
+    /// False once the client has closed its side. It still gets events.
+    asks: bool,
+    ticks: Interval,
     open: HashMap<i64, OpenWatch>,
-    items: SelectAll<BoxStream<'static, (i64, Option<WatchItem>)>>,
+    items: Items,
+    /// What is left of a turn. It comes before any other input, so its id is not given anew meanwhile.
+    turn: Turn,
+    /// Events of the turn's first item that earlier fragments have dealt with.
+    fragmented: usize,
+    answers: Answers,
+    /// The end of the stream, which follows the answers.
+    failure: Option<Status>,
     next_id: i64,
     /// Watches that the current manual progress round waits for, and the least revision reported so
     /// far.
@@ -51,55 +71,84 @@ pub(super) struct WatchStream {
 }
 
 impl WatchStream {
-    pub(super) fn new(access: Access, caller: Caller, answers: mpsc::Sender<Answer>) -> Self {
-        let items = SelectAll::new();
-        let open = HashMap::new();
-        Self { access, caller, answers, open, items, next_id: 0, round: None, told: 0 }
-    }
-
-    /// Runs until the client disconnects. A client that closes its request side still gets events.
-    pub(super) async fn run(mut self, mut requests: Streaming<pb::WatchRequest>) {
-        let interval = self.access.store.config.watch_progress_notify_interval;
+    pub(super) fn new(
+        access: Access,
+        caller: Caller,
+        requests: Streaming<pb::WatchRequest>,
+    ) -> Self {
+        let interval = access.store.config.watch_progress_notify_interval;
         let interval = interval.max(LEAST_PROGRESS_INTERVAL);
         // Spreads the notifications of clients that connected together.
         let jitter = interval.mul_f64(rand::rng().random_range(0.0..0.1));
         let mut ticks = tokio::time::interval(interval + jitter);
         ticks.reset();
-        let mut asks = true;
-        loop {
-            let outcome = tokio::select! {
-                request = requests.message(), if asks => match request {
-                    Ok(Some(request)) => self.request(request).await,
-                    Ok(None) => {
-                        asks = false;
-                        Ok(())
-                    }
-                    Err(refusal) => self.end(refusal).await,
-                },
-                Some((id, item)) = self.items.next(), if !self.items.is_empty() => {
-                    self.item(id, item).await
-                }
-                _ = ticks.tick() => { self.tick(); Ok(()) }
-                () = self.answers.closed() => return,
-            };
-            if let Err(Ended) = outcome {
-                return;
-            }
+        Self {
+            access,
+            caller,
+            requests,
+            asks: true,
+            ticks,
+            open: HashMap::new(),
+            items: Items::default(),
+            turn: (NO_WATCH, VecDeque::new()),
+            fragmented: 0,
+            answers: Answers::default(),
+            failure: None,
+            next_id: 0,
+            round: None,
+            told: 0,
         }
     }
 
-    async fn send(&mut self, response: pb::WatchResponse) -> Result<(), Ended> {
-        let revision = response.header.as_ref().map_or(0, |header| header.revision);
-        self.told = self.told.max(revision);
-        self.answers.send(Ok(response)).await.map_err(|_| Ended)
+    /// Waits for a response, and returns it with those that are ready too.
+    pub(super) async fn next(&mut self) -> Result<Bytes, Status> {
+        while self.failure.is_none() && !self.answers.is_full() {
+            let outcome = if let Some(item) = self.turn.1.pop_front() {
+                self.item(self.turn.0, item)
+            } else if self.answers.is_empty() {
+                let input = self.input().await;
+                self.handle(input).await
+            } else {
+                let Some(input) = self.input().now_or_never() else { break };
+                self.handle(input).await
+            };
+            self.failure = outcome.err();
+        }
+        match self.failure.take_if(|_| self.answers.is_empty()) {
+            Some(failure) => Err(failure),
+            None => Ok(self.answers.take()),
+        }
     }
 
-    /// Ends the whole stream. Clients resume their watches on another member, or here after a
-    /// restart; a `canceled` response would end them for good.
-    async fn end(&mut self, status: Status) -> Result<(), Ended> {
-        // The client may be gone already.
-        let _ = self.answers.send(Err(status)).await;
-        Err(Ended)
+    async fn input(&mut self) -> Input {
+        tokio::select! {
+            request = self.requests.message(), if self.asks => Input::Request(request),
+            Some(turn) = self.items.next() => Input::Turn(turn),
+            _ = self.ticks.tick() => Input::Tick,
+        }
+    }
+
+    async fn handle(&mut self, input: Input) -> Outcome {
+        match input {
+            Input::Request(request) => match request? {
+                Some(request) => return self.request(request).await,
+                None => self.asks = false,
+            },
+            Input::Turn((_, items)) if items.is_empty() => return Err(Error::Stopped.into()),
+            Input::Turn(turn) => self.turn = turn,
+            Input::Tick => self.tick(),
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, response: pb::WatchResponse) -> Outcome {
+        self.send_with(&response, &[])
+    }
+
+    fn send_with(&mut self, response: &pb::WatchResponse, events: &[ShownEvent<'_>]) -> Outcome {
+        let revision = response.header.as_ref().map_or(0, |header| header.revision);
+        self.told = self.told.max(revision);
+        self.answers.add(response, events)
     }
 
     /// A response that has only a watch id and a header.
@@ -108,11 +157,11 @@ impl WatchStream {
         pb::WatchResponse { header, watch_id, ..Default::default() }
     }
 
-    async fn request(&mut self, request: pb::WatchRequest) -> Result<(), Ended> {
+    async fn request(&mut self, request: pb::WatchRequest) -> Outcome {
         use pb::watch_request::RequestUnion;
         match request.request_union {
             Some(RequestUnion::CreateRequest(create)) => self.create(create).await,
-            Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id).await,
+            Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id),
             Some(RequestUnion::ProgressRequest(_)) => {
                 self.start_progress_round();
                 Ok(())
@@ -121,37 +170,28 @@ impl WatchStream {
         }
     }
 
-    async fn create(&mut self, create: pb::WatchCreateRequest) -> Result<(), Ended> {
+    async fn create(&mut self, create: pb::WatchCreateRequest) -> Outcome {
         let Some(range) = watched_range(&create.key, &create.range_end) else {
-            return self.refuse("mvcc: watcher range is empty").await;
+            return self.refuse("mvcc: watcher range is empty");
         };
         if create.start_revision < 0 {
-            return self.refuse(&Error::Compacted { compact_revision: 0 }.to_string()).await;
+            return self.refuse(&Error::Compacted { compact_revision: 0 }.to_string());
         }
         let request = WatchRequest { range, start_revision: create.start_revision };
         let watcher = match self.access.watch(&self.caller, request).await {
             Ok(watcher) => watcher,
             Err(status) if matches!(status.code(), Code::Unavailable | Code::Internal) => {
-                return self.end(status).await;
+                return Err(status);
             }
-            Err(status) => return self.refuse(&cancel_reason(&status)).await,
+            Err(status) => return self.refuse(&cancel_reason(&status)),
         };
         // As in etcd, a watch that is not permitted takes no id.
         let Some(id) = self.choose_id(create.watch_id) else {
             let reason = "mvcc: duplicate watch ID provided on the WatchStream";
-            return self.refuse(reason).await;
+            return self.refuse(reason);
         };
         let (created_revision, progress) = (watcher.created_revision, watcher.progress());
-        let items = stream::unfold(watcher.items, |mut items| async move {
-            let item = items.recv().await?;
-            Some((item, items))
-        });
-        let items = items
-            .map(move |item| (id, Some(item)))
-            // `None`: the store has ended the watch.
-            .chain(stream::once(async move { (id, None) }));
-        let (abort, registration) = stream::AbortHandle::new_pair();
-        self.items.push(Abortable::new(items, registration).boxed());
+        let abort = self.items.add(id, watcher.items);
         let start_revision = match create.start_revision {
             0 => created_revision + 1,
             revision => revision,
@@ -167,7 +207,7 @@ impl WatchStream {
             owes_periodic: false,
         };
         self.open.insert(id, watch);
-        self.send(pb::WatchResponse { created: true, ..self.response(id, created_revision) }).await
+        self.send(pb::WatchResponse { created: true, ..self.response(id, created_revision) })
     }
 
     /// As in etcd, 0 takes the next free id; any other id is used unless it is taken.
@@ -182,21 +222,20 @@ impl WatchStream {
         Some(self.next_id - 1)
     }
 
-    async fn refuse(&mut self, reason: &str) -> Result<(), Ended> {
+    fn refuse(&mut self, reason: &str) -> Outcome {
         let response = self.response(NO_WATCH, self.access.store.current_revision());
         let cancel_reason = reason.to_owned();
         self.send(pb::WatchResponse { created: true, canceled: true, cancel_reason, ..response })
-            .await
     }
 
     /// An unknown id is ignored, as in etcd.
-    async fn cancel(&mut self, id: i64) -> Result<(), Ended> {
+    fn cancel(&mut self, id: i64) -> Outcome {
         if !self.forget(id) {
             return Ok(());
         }
         let response = self.response(id, self.access.store.current_revision());
-        self.send(pb::WatchResponse { canceled: true, ..response }).await?;
-        self.passed(id, i64::MAX).await
+        self.send(pb::WatchResponse { canceled: true, ..response })?;
+        self.passed(id, i64::MAX)
     }
 
     fn forget(&mut self, id: i64) -> bool {
@@ -205,56 +244,48 @@ impl WatchStream {
         true
     }
 
-    async fn item(&mut self, id: i64, item: Option<WatchItem>) -> Result<(), Ended> {
-        // Items of a watch that was cancelled meanwhile are dropped.
-        let Some(watch) = self.open.get_mut(&id) else { return Ok(()) };
+    /// Items of a watch that has ended meanwhile are dropped.
+    fn item(&mut self, id: i64, item: WatchItem) -> Outcome {
         match item {
-            Some(WatchItem::Events { revision, events }) => {
-                watch.quiet = false;
-                let (filter, fragment) = (watch.filter, watch.fragment);
-                let events = events.iter().filter_map(|event| filter.apply(event)).collect();
-                self.send_events(id, revision, events, fragment).await
-            }
-            Some(WatchItem::Progress { revision }) => {
-                if std::mem::take(&mut watch.owes_periodic) {
-                    self.send(self.response(id, revision)).await?;
+            WatchItem::Events { revision, events } => self.send_events(id, revision, &events),
+            WatchItem::Progress { revision } => {
+                let watch = self.open.get_mut(&id);
+                if watch.is_some_and(|watch| std::mem::take(&mut watch.owes_periodic)) {
+                    self.send(self.response(id, revision))?;
                 }
-                self.passed(id, revision).await
+                self.passed(id, revision)
             }
-            Some(WatchItem::Compacted { compact_revision }) => {
-                self.forget(id);
+            WatchItem::Compacted { compact_revision } => {
+                if !self.forget(id) {
+                    return Ok(());
+                }
                 let response = self.response(id, 0);
-                self.send(pb::WatchResponse { canceled: true, compact_revision, ..response })
-                    .await?;
-                self.passed(id, i64::MAX).await
+                self.send(pb::WatchResponse { canceled: true, compact_revision, ..response })?;
+                self.passed(id, i64::MAX)
             }
-            None => self.end(Error::Stopped.into()).await,
         }
     }
 
-    async fn send_events(
-        &mut self,
-        watch_id: i64,
-        revision: i64,
-        events: Vec<store_proto::mvccpb::Event>,
-        fragment: bool,
-    ) -> Result<(), Ended> {
-        if events.is_empty() {
+    /// Sends one response. What is left for further fragments goes back to the turn.
+    fn send_events(&mut self, id: i64, revision: i64, events: &Arc<[Event]>) -> Outcome {
+        let first = std::mem::take(&mut self.fragmented);
+        let Some(watch) = self.open.get_mut(&id) else { return Ok(()) };
+        watch.quiet = false;
+        let room = match watch.fragment {
+            true => self.access.message_bytes().saturating_sub(ANSWER_OVERHEAD_BYTES),
+            false => usize::MAX,
+        };
+        let (shown, dealt_with) = watch.filter.select(&events[first..], room);
+        if shown.is_empty() {
             return Ok(()); // All events were filtered out.
         }
-        let meters = &self.access.store.published.meters;
-        meters.events.fetch_add(events.len() as u64, std::sync::atomic::Ordering::Relaxed);
-        let response = self.response(watch_id, revision);
-        let mut pieces = match fragment {
-            true => cut_fragments(events, self.access.message_bytes()),
-            false => vec![events],
-        };
-        let last = pieces.pop();
-        for events in pieces {
-            self.send(pb::WatchResponse { events, fragment: true, ..response.clone() }).await?;
+        let fragment = first + dealt_with < events.len();
+        if fragment {
+            self.fragmented = first + dealt_with;
+            self.turn.1.push_front(WatchItem::Events { revision, events: Arc::clone(events) });
         }
-        let events = last.unwrap_or_default();
-        self.send(pb::WatchResponse { events, ..response }).await
+        self.access.store.published.meters.events.fetch_add(shown.len() as u64, Ordering::Relaxed);
+        self.send_with(&pb::WatchResponse { fragment, ..self.response(id, revision) }, &shown)
     }
 
     fn tick(&mut self) {
@@ -291,16 +322,16 @@ impl WatchStream {
     }
 
     /// Records that watch `id` has delivered everything up to `revision`.
-    async fn passed(&mut self, id: i64, revision: i64) -> Result<(), Ended> {
+    fn passed(&mut self, id: i64, revision: i64) -> Outcome {
         if let Some((waiting, least)) = &mut self.round
             && waiting.remove(&id)
         {
             *least = revision.min(*least);
         }
-        self.finish_round().await
+        self.finish_round()
     }
 
-    async fn finish_round(&mut self) -> Result<(), Ended> {
+    fn finish_round(&mut self) -> Outcome {
         let Some((waiting, revision)) = &self.round else { return Ok(()) };
         if !waiting.is_empty() {
             return Ok(());
@@ -315,7 +346,7 @@ impl WatchStream {
         if revision == i64::MAX {
             return Ok(()); // Every watch has ended.
         }
-        self.send(self.response(NO_WATCH, revision)).await
+        self.send(self.response(NO_WATCH, revision))
     }
 }
 
@@ -325,33 +356,6 @@ fn watched_range(key: &Bytes, end: &Bytes) -> Option<KeyRange> {
     let key = if key.is_empty() { Bytes::from_static(b"\0") } else { key.clone() };
     let reversed = !end.is_empty() && end.as_ref() != b"\0" && end <= &key;
     (!reversed).then(|| KeyRange { key, end: end.clone() })
-}
-
-/// Protobuf overhead of an event in a response, and of a response beside its events: tags, lengths
-/// and a header at their longest.
-const EVENT_OVERHEAD_BYTES: usize = 6;
-const ANSWER_OVERHEAD_BYTES: usize = 64;
-
-/// Splits one revision's events into fragments of less than `limit` bytes. As in etcd, a larger
-/// event gets a fragment of its own.
-fn cut_fragments(
-    events: Vec<store_proto::mvccpb::Event>,
-    limit: usize,
-) -> Vec<Vec<store_proto::mvccpb::Event>> {
-    let limit = limit.saturating_sub(ANSWER_OVERHEAD_BYTES);
-    let mut pieces = Vec::new();
-    let (mut piece, mut size) = (Vec::new(), 0);
-    for event in events {
-        let bytes = event.encoded_len() + EVENT_OVERHEAD_BYTES;
-        if !piece.is_empty() && size + bytes > limit {
-            pieces.push(std::mem::take(&mut piece));
-            size = 0;
-        }
-        size += bytes;
-        piece.push(event);
-    }
-    pieces.push(piece);
-    pieces
 }
 
 #[cfg(test)]
@@ -369,25 +373,5 @@ mod tests {
             watched_range(&bytes(b""), &bytes(b"\0")).map(|range| range.key),
             Some(bytes(b"\0"))
         );
-    }
-
-    #[test]
-    fn fragments_keep_every_event_in_order() {
-        let event = |key: &'static str, size: usize| store_proto::mvccpb::Event {
-            kv: Some(store_proto::mvccpb::KeyValue {
-                key: key.into(),
-                value: vec![0; size].into(),
-                ..Default::default()
-            }),
-            ..Default::default()
-        };
-        let events = vec![event("a", 1 << 20), event("b", 1 << 20), event("c", 10), event("d", 10)];
-        for (limit, lengths) in
-            [(2 << 20, vec![1, 3]), (1 << 20, vec![1, 1, 2]), (4 << 20, vec![4])]
-        {
-            let pieces = cut_fragments(events.clone(), limit);
-            assert_eq!(pieces.iter().map(Vec::len).collect::<Vec<_>>(), lengths);
-            assert_eq!(pieces.concat(), events);
-        }
     }
 }

@@ -1,0 +1,53 @@
+//! The responses of a watch stream that are ready together, framed for gRPC.
+
+use bytes::{BufMut, Bytes};
+use prost::Message;
+use store_proto::etcdserverpb as pb;
+use tonic::Status;
+
+use crate::server::encoding::ShownEvent;
+
+/// Bytes after which no further response is added.
+const FULL_BYTES: usize = 32 << 10;
+
+/// Length of a frame header: compressed flag and message length.
+const HEAD_BYTES: usize = 5;
+
+/// Holds no memory while it is empty.
+#[derive(Default)]
+pub(super) struct Answers(Vec<u8>);
+
+impl Answers {
+    /// Adds `response` with `events` as its own.
+    pub(super) fn add(
+        &mut self,
+        response: &pb::WatchResponse,
+        events: &[ShownEvent<'_>],
+    ) -> Result<(), Status> {
+        let length = response.encoded_len() + events.iter().map(ShownEvent::bytes).sum::<usize>();
+        let Ok(framed) = u32::try_from(length) else {
+            return Err(Status::resource_exhausted(format!(
+                "grpc: trying to send message larger than max ({length} vs. {}); watch with fragments",
+                u32::MAX
+            )));
+        };
+        self.0.reserve(HEAD_BYTES + length);
+        self.0.put_u8(0);
+        self.0.put_u32(framed);
+        response.encode_raw(&mut self.0);
+        events.iter().for_each(|event| event.write(&mut self.0));
+        Ok(())
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.0.len() >= FULL_BYTES
+    }
+
+    pub(super) fn take(&mut self) -> Bytes {
+        std::mem::take(&mut self.0).into()
+    }
+}
