@@ -3,6 +3,7 @@
 //! A command is encoded once, when it is proposed. The same bytes go to the WAL, to other members,
 //! and to the state machine, whose keys and values are slices of them.
 
+use std::borrow::Borrow;
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -67,9 +68,9 @@ pub struct LeaseCheckpoint {
     pub remaining_ttl: i64,
 }
 
-/// A command with its metadata: request id and permission.
+/// A command with its metadata: request id and permission. To be encoded it may borrow the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Envelope {
+pub struct Envelope<C = Command> {
     /// Identifies the request for its proposer, which waits until it has applied the command; 0 if
     /// nobody waits.
     pub request_id: u64,
@@ -81,7 +82,7 @@ pub struct Envelope {
     /// The user whose permission on a lease's keys is checked again at apply; empty if no such
     /// check is needed.
     pub user: Arc<str>,
-    pub command: Command,
+    pub command: C,
 }
 
 impl From<Command> for Envelope {
@@ -90,21 +91,22 @@ impl From<Command> for Envelope {
     }
 }
 
-impl Envelope {
+impl<C: Borrow<Command>> Envelope<C> {
     /// Wraps a command with the permit of the current task's scope.
-    pub fn of(command: Command) -> Self {
+    pub fn of(command: C) -> Self {
         let auth::Permit { auth_revision, user } = auth::Permit::current();
         Self { request_id: 0, auth_revision, user, command }
     }
 
     pub fn encode(&self) -> Bytes {
+        let command: &Command = self.command.borrow();
         if self.request_id == 0 && self.auth_revision == 0 {
-            return self.command.encode();
+            return command.encode();
         }
-        let mut out = BytesMut::with_capacity(self.command.size_hint() + 16 + self.user.len());
+        let mut out = BytesMut::with_capacity(command.size_hint() + 16 + self.user.len());
         if self.request_id == 0 && self.auth_revision == auth::ANONYMOUS {
             out.put_u8(FORMAT_CLIENT);
-            self.command.put(&mut out);
+            command.put(&mut out);
             return out.freeze();
         }
         out.put_u8(if self.user.is_empty() { FORMAT_ENVELOPE } else { FORMAT_USER });
@@ -113,10 +115,12 @@ impl Envelope {
         if !self.user.is_empty() {
             bytes(&mut out, self.user.as_bytes());
         }
-        self.command.put(&mut out);
+        command.put(&mut out);
         out.freeze()
     }
+}
 
+impl Envelope {
     /// Reads a command, with or without an envelope. Its keys and values share `encoded`'s memory,
     /// unless it holds several puts: then one surviving value would keep the others alive, so they
     /// are copied.

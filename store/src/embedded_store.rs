@@ -11,22 +11,12 @@ use crate::lease::min_ttl;
 use crate::mvcc::{
     State, check_delete, check_put, check_txn, is_read_only, read_only_txn, read_range,
 };
-use crate::reply::Reply;
+use crate::reply::{Reply, reply};
 use crate::types::*;
 use crate::{Store, Watcher};
 
 /// The etcd version whose behaviour is served. kube-apiserver asks for progress from 3.6 on.
 pub const ETCD_VERSION: &str = "3.6.0";
-
-/// Unwraps the kind of reply that a command has.
-macro_rules! reply {
-    ($reply:expr, $kind:path) => {
-        match $reply {
-            $kind(response) => Ok(response),
-            other => unreachable!("a command was answered by {other:?}"),
-        }
-    };
-}
 
 impl Embedded {
     fn header(&self) -> Header {
@@ -49,6 +39,17 @@ impl Embedded {
         Ok((state, header))
     }
 
+    /// Checks and proposes a write of keys. The caller keeps it, for another attempt.
+    pub(crate) async fn write_keys(&self, command: &Command) -> Result<Reply, Error> {
+        match command {
+            Command::Put(request) => check_put(request)?,
+            Command::DeleteRange(request) => check_delete(request)?,
+            Command::Txn(txn) => check_txn(txn, self.config.max_txn_ops)?,
+            other => unreachable!("a {} writes no keys", other.name()),
+        }
+        self.propose(command).await
+    }
+
     /// A random lease id; positive, as etcd's are.
     fn choose_lease_id() -> i64 {
         (rand::random::<u64>() >> 1).max(1) as i64
@@ -63,25 +64,23 @@ impl Store for Embedded {
     }
 
     async fn txn(&self, txn: Txn) -> Result<TxnResponse, Error> {
-        check_txn(&txn, self.config.max_txn_ops)?;
-        if is_read_only(&txn) {
-            let (state, header) = self.state_to_read(txn.is_serializable()).await?;
-            return read_only_txn(&state, header, &txn);
+        if !is_read_only(&txn) {
+            return reply!(self.write_keys(&Command::Txn(txn)).await?, Reply::Txn);
         }
-        reply!(self.propose(Command::Txn(txn)).await?, Reply::Txn)
+        check_txn(&txn, self.config.max_txn_ops)?;
+        let (state, header) = self.state_to_read(txn.is_serializable()).await?;
+        read_only_txn(&state, header, &txn)
     }
 
     async fn put(&self, request: PutRequest) -> Result<PutResponse, Error> {
-        check_put(&request)?;
-        reply!(self.propose(Command::Put(request)).await?, Reply::Put)
+        reply!(self.write_keys(&Command::Put(request)).await?, Reply::Put)
     }
 
     async fn delete_range(
         &self,
         request: DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Error> {
-        check_delete(&request)?;
-        reply!(self.propose(Command::DeleteRange(request)).await?, Reply::DeleteRange)
+        reply!(self.write_keys(&Command::DeleteRange(request)).await?, Reply::DeleteRange)
     }
 
     async fn compact(&self, revision: i64) -> Result<Header, Error> {

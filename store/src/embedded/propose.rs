@@ -14,12 +14,13 @@
 //! The third is sound because a member proposes what is forwarded to it only in the term that the
 //! sender meant, and terms never fall along the log.
 
+use std::borrow::Borrow;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use openraft::errors::{ClientWriteError, RaftError};
+use openraft::errors::{ClientWriteError, Fatal};
 use openraft::impls::ProgressResponder;
 use openraft::vote::RaftLeaderId;
 use tokio::time::Instant;
@@ -28,12 +29,15 @@ use super::{Embedded, Leadership};
 use crate::Error;
 use crate::command::{Command, Envelope};
 use crate::peer::Outcome;
-use crate::raft::types::{Answer, LeaderId, Proposal};
+use crate::raft::types::{Answer, LeaderId, Proposal, TypeConfig};
 use crate::reply::Reply;
 
 /// Pause before the next attempt after a supposed leader refused: one of the two members has
 /// outdated information.
 const REFUSED_PAUSE: Duration = Duration::from_millis(20);
+
+/// Time for Raft to end once it has dropped a proposal, as in openraft.
+const END_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Result of a proposal on this member.
 enum Written {
@@ -52,9 +56,10 @@ impl Embedded {
 
     /// Replicates a command, from any member, and returns its answer. A client's command runs in
     /// the scope of the [`auth::Permit`](crate::auth::Permit) that allowed it.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Error> {
+    pub(crate) async fn propose(&self, command: impl Borrow<Command>) -> Result<Reply, Error> {
+        let command: &Command = command.borrow();
         self.check_running()?;
-        self.check_quota(&command).await?;
+        self.check_quota(command).await?;
         let envelope = Envelope::of(command);
         let leads = self.published.leads.load(Ordering::SeqCst);
         let encoded = leads.then(|| self.encode(&envelope)).transpose()?;
@@ -89,7 +94,7 @@ impl Embedded {
         }
     }
 
-    fn encode(&self, envelope: &Envelope) -> Result<Bytes, Error> {
+    fn encode(&self, envelope: &Envelope<impl Borrow<Command>>) -> Result<Bytes, Error> {
         let encoded = envelope.encode();
         if encoded.len() > self.config.max_request_bytes {
             return Err(Error::RequestTooLarge);
@@ -99,24 +104,41 @@ impl Embedded {
 
     /// Proposes on this member. The request timeout counts from `start`.
     async fn write(&self, encoded: Bytes, start: Instant) -> Result<Written, Error> {
-        let write = self.raft.client_write(Proposal(encoded));
+        // Not `client_write`, whose future of 2 KB each waiting write would hold.
+        let write = async {
+            let (responder, written) = ProgressResponder::complete_only();
+            let queued = self.raft.write(Proposal(encoded)).responder(responder).into_future();
+            queued.await?;
+            match written.await {
+                Ok(written) => Ok(written),
+                Err(_) => Err(Box::pin(self.cause_of_end()).await),
+            }
+        };
         let outcome = tokio::time::timeout_at(start + self.request_timeout(), write).await;
         match outcome.map_err(|_| self.timed_out(start))? {
-            Ok(response) => match response.data {
+            Ok(Ok(response)) => match response.data {
                 Answer::Command(reply) => Ok(Written::Replied(reply)),
                 Answer::None => unreachable!("a command is answered as one"),
             },
-            Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Ok(Written::NotHere),
-            Err(RaftError::APIError(_)) => Ok(Written::Discarded),
-            Err(RaftError::Fatal(_)) if self.stop.is_cancelled() => Err(Error::Stopped),
-            Err(RaftError::Fatal(fatal)) => Err(self.fail(fatal.to_string())),
+            Ok(Err(ClientWriteError::ForwardToLeader(_))) => Ok(Written::NotHere),
+            Ok(Err(_)) => Ok(Written::Discarded),
+            Err(_) if self.stop.is_cancelled() => Err(Error::Stopped),
+            Err(fatal) => Err(self.fail(fatal.to_string())),
         }
+    }
+
+    /// Why Raft has dropped a proposal without an answer. It does so when it is about to end.
+    async fn cause_of_end(&self) -> Fatal<TypeConfig> {
+        let wait = self.raft.wait(Some(END_TIMEOUT));
+        // Fails if the metrics have ended with Raft.
+        drop(wait.metrics(|metrics| metrics.running_state.is_err(), "the end of Raft").await);
+        self.raft.with_raft_state(|_| ()).await.err().unwrap_or(Fatal::Stopped)
     }
 
     /// Forwards a command to the current or next leader. The inner result is the command's answer.
     async fn forward_proposal(
         &self,
-        mut envelope: Envelope,
+        mut envelope: Envelope<&Command>,
         start: Instant,
     ) -> Result<Result<Reply, Error>, Error> {
         envelope.request_id = rand::random::<u64>().max(1); // 0 means "nobody waits".

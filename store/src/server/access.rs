@@ -16,8 +16,10 @@ use super::auth::{Freshness, Guard};
 use super::fair_queue::{ClientId, ConnectionId, Gate, Limits, Permit};
 use super::range_stream::Chunks;
 use crate::auth::Rights;
+use crate::command::Command;
 use crate::membership::Refusal;
 use crate::meters::count;
+use crate::reply::{Reply, reply};
 use crate::types::*;
 use crate::{Embedded, Store, Watcher};
 
@@ -118,14 +120,30 @@ impl Access {
         Ok(self.guard.read(caller, freshness(&request), check, run).await?)
     }
 
+    /// Runs a put, a delete or a transaction that writes `bytes`.
+    async fn write_keys(
+        &self,
+        caller: &Caller,
+        command: &Command,
+        bytes: usize,
+    ) -> Result<Reply, Status> {
+        let _turn = self.turn(caller, bytes).await?;
+        let check = |rights: &Rights<'_>| match command {
+            Command::Put(request) => rights.put(request),
+            Command::DeleteRange(request) => rights.delete(request),
+            Command::Txn(txn) => rights.txn(txn),
+            _ => rights.root(),
+        };
+        Ok(self.guard.write(caller, check, || self.store.write_keys(command)).await?)
+    }
+
     pub(super) async fn put(
         &self,
         caller: &Caller,
         request: PutRequest,
     ) -> Result<PutResponse, Status> {
-        let _turn = self.turn(caller, request.key.len() + request.value.len()).await?;
-        let check = |rights: &Rights<'_>| rights.put(&request);
-        Ok(self.guard.write(caller, check, || self.store.put(request.clone())).await?)
+        let bytes = request.key.len() + request.value.len();
+        reply!(self.write_keys(caller, &Command::Put(request), bytes).await?, Reply::Put)
     }
 
     pub(super) async fn delete_range(
@@ -133,21 +151,19 @@ impl Access {
         caller: &Caller,
         request: DeleteRangeRequest,
     ) -> Result<DeleteRangeResponse, Status> {
-        let _turn = self.turn(caller, request.range.key.len() + request.range.end.len()).await?;
-        let check = |rights: &Rights<'_>| rights.delete(&request);
-        Ok(self.guard.write(caller, check, || self.store.delete_range(request.clone())).await?)
+        let bytes = request.range.key.len() + request.range.end.len();
+        let command = Command::DeleteRange(request);
+        reply!(self.write_keys(caller, &command, bytes).await?, Reply::DeleteRange)
     }
 
     pub(super) async fn txn(&self, caller: &Caller, txn: Txn) -> Result<TxnResponse, Status> {
+        if let Some(bytes) = written_bytes(&txn) {
+            return reply!(self.write_keys(caller, &Command::Txn(txn), bytes).await?, Reply::Txn);
+        }
         let check = |rights: &Rights<'_>| rights.txn(&txn);
         let run = || self.store.txn(txn.clone());
-        let Some(bytes) = written_bytes(&txn) else {
-            let freshness =
-                if txn.is_serializable() { Freshness::Local } else { Freshness::Latest };
-            return Ok(self.guard.read(caller, freshness, check, run).await?);
-        };
-        let _turn = self.turn(caller, bytes).await?;
-        Ok(self.guard.write(caller, check, run).await?)
+        let freshness = if txn.is_serializable() { Freshness::Local } else { Freshness::Latest };
+        Ok(self.guard.read(caller, freshness, check, run).await?)
     }
 
     pub(super) async fn compact(&self, caller: &Caller, revision: i64) -> Result<Header, Status> {
