@@ -209,10 +209,7 @@ impl Embedded {
     /// process as a follower does; only etcd's services refuse theirs.
     pub fn is_learner(&self) -> bool {
         let membership = self.published.membership.load();
-        let me = self.published.identity.member_id;
-        let node = membership.membership().get_node(&me);
-        node.is_some_and(|node| !node.joining)
-            && !membership.get_joint_config().iter().any(|voters| voters.contains(&me))
+        crate::membership::is_learner(membership.membership(), self.published.identity.member_id)
     }
 }
 

@@ -127,7 +127,7 @@ impl Embedded {
         }
     }
 
-    /// Why Raft has dropped a proposal without an answer. It does so when it is about to end.
+    /// The reason why Raft has dropped a proposal without an answer. It does so when it is about to end.
     async fn cause_of_end(&self) -> Fatal<TypeConfig> {
         let wait = self.raft.wait(Some(END_TIMEOUT));
         // Fails if the metrics have ended with Raft.

@@ -22,3 +22,4 @@ pub use store_contract::membership::Refusal;
 
 pub(crate) use bootstrap::{Plan, bootstrap_members_again, plan};
 pub(crate) use force::keep_only;
+pub(crate) use rules::is_learner;

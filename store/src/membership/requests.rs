@@ -19,13 +19,12 @@ use crate::{Embedded, Leadership, Member};
 const NOT_LEADER_PAUSE: Duration = Duration::from_millis(50);
 
 fn members_of(membership: &Membership) -> Vec<Member> {
-    let voters: Vec<u64> = membership.voter_ids().collect();
     let member = |(id, node): (&u64, &MemberNode)| Member {
         id: *id,
         name: node.name.clone(),
         peer_urls: node.peer_urls.clone(),
         client_urls: node.client_urls.clone(),
-        is_learner: !voters.contains(id) && !node.joining,
+        is_learner: super::is_learner(membership, *id),
     };
     membership.nodes().map(member).collect()
 }

@@ -11,6 +11,12 @@ const READY_PERCENT: u64 = 90;
 /// A joining member becomes a voter when it lacks at most this many entries.
 const JOINED_LAG: u64 = 500;
 
+/// True for a learner as clients see it: a joining member counts as a voter.
+pub(crate) fn is_learner(membership: &Membership, id: u64) -> bool {
+    membership.get_node(&id).is_some_and(|node| !node.joining)
+        && !membership.get_joint_config().iter().any(|voters| voters.contains(&id))
+}
+
 /// The cluster as its leader sees it.
 #[derive(Debug)]
 pub(super) struct View<'a> {
@@ -34,10 +40,8 @@ impl View<'_> {
         self.membership.get_node(&id)
     }
 
-    /// Learners as clients see them: a joining member counts as a voter.
     pub fn is_learner(&self, id: u64) -> bool {
-        self.node(id).is_some_and(|node| !node.joining)
-            && !self.membership.voter_ids().any(|voter| voter == id)
+        is_learner(self.membership, id)
     }
 
     fn voters(&self) -> impl Iterator<Item = (u64, &MemberNode)> {

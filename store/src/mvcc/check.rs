@@ -35,9 +35,7 @@ pub fn check_delete(request: &DeleteRangeRequest) -> Result<(), Error> {
 pub fn check_txn(txn: &Txn, max_ops: usize) -> Result<(), Error> {
     check_shape(txn, max_ops)?;
     for branch in [&txn.success, &txn.failure] {
-        if branch.len() > 1 || matches!(branch[..], [RequestOp::Txn(_)]) {
-            Writes::of_branch(branch)?;
-        }
+        Writes::of_branch(branch)?;
     }
     Ok(())
 }
@@ -76,13 +74,13 @@ fn check_shape(txn: &Txn, max_ops: usize) -> Result<(), Error> {
 
 /// The keys that one branch may write, including nested transactions.
 #[derive(Default)]
-struct Writes {
-    puts: BTreeSet<Bytes>,
+struct Writes<'a> {
+    puts: BTreeSet<&'a [u8]>,
     deletes: Vec<KeyRange>,
 }
 
-impl Writes {
-    fn of_branch(ops: &[RequestOp]) -> Result<Self, Error> {
+impl<'a> Writes<'a> {
+    fn of_branch(ops: &'a [RequestOp]) -> Result<Self, Error> {
         let mut all = Self::default();
         all.deletes.extend(ops.iter().filter_map(|op| match op {
             RequestOp::DeleteRange(request) => Some(checked_range(&request.range)),
@@ -100,16 +98,16 @@ impl Writes {
             }
         }
         for op in ops {
-            if let RequestOp::Put(request) = op {
-                let put = BTreeSet::from([request.key.clone()]);
-                all.check_puts(&put)?;
-                all.puts.extend(put);
+            if let RequestOp::Put(PutRequest { key, .. }) = op
+                && (all.deletes.iter().any(|range| range.contains(key)) || !all.puts.insert(key))
+            {
+                return Err(Error::DuplicateKey);
             }
         }
         Ok(all)
     }
 
-    fn check_puts(&self, puts: &BTreeSet<Bytes>) -> Result<(), Error> {
+    fn check_puts(&self, puts: &BTreeSet<&'a [u8]>) -> Result<(), Error> {
         let twice = !self.puts.is_disjoint(puts) || deletes_any(&self.deletes, puts);
         if twice { Err(Error::DuplicateKey) } else { Ok(()) }
     }
@@ -126,7 +124,7 @@ fn checked_range(range: &KeyRange) -> KeyRange {
     if range.end.as_ref() == b"\0" { KeyRange::single(range.key.clone()) } else { range.clone() }
 }
 
-fn deletes_any(deletes: &[KeyRange], puts: &BTreeSet<Bytes>) -> bool {
+fn deletes_any(deletes: &[KeyRange], puts: &BTreeSet<&[u8]>) -> bool {
     deletes.iter().any(|range| {
         super::state::bounds(range)
             .is_some_and(|bounds| puts.range::<[u8], _>(bounds).next().is_some())

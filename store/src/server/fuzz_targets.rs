@@ -10,7 +10,8 @@ use futures::{FutureExt, stream};
 use prost::Message;
 use store_proto::{etcdserverpb as pb, reflect, v3electionpb, v3lockpb};
 
-use super::calls::{Call, CallCounts, Frames};
+use super::calls::frames::Frames;
+use super::calls::{Call, CallCounts};
 use super::{convert, fast_path};
 use crate::command::{Command, Envelope};
 use crate::mvcc::{Identity, Machine, State};

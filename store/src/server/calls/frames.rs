@@ -1,9 +1,21 @@
-//! Parser of gRPC message boundaries in a body. It keeps none of the content.
+//! The frames of gRPC: the header of a message, and the boundaries of messages in a body.
 
-/// A message's frame header: compressed flag and length.
-const HEAD_BYTES: usize = 5;
+/// Length of a frame header: compressed flag and message length.
+pub(in crate::server) const HEAD_BYTES: usize = 5;
 
-/// Tracks message boundaries across the chunks of a body.
+/// The header of an uncompressed message of `length` bytes.
+pub(in crate::server) fn head(length: u32) -> [u8; HEAD_BYTES] {
+    let [a, b, c, d] = length.to_be_bytes();
+    [0, a, b, c, d]
+}
+
+/// The length of the message in `frame`, once its header has arrived whole.
+pub(in crate::server) fn length(frame: &[u8]) -> Option<usize> {
+    let [_, a, b, c, d] = *frame.first_chunk::<HEAD_BYTES>()?;
+    Some(u32::from_be_bytes([a, b, c, d]) as usize)
+}
+
+/// Tracks message boundaries across the chunks of a body. It keeps none of the content.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::server) struct Frames {
     head: [u8; HEAD_BYTES],
@@ -29,9 +41,8 @@ impl Frames {
             self.head[self.known..self.known + missing].copy_from_slice(&chunk[..missing]);
             self.known += missing;
             chunk = &chunk[missing..];
-            if self.known == HEAD_BYTES {
-                let [_, a, b, c, d] = self.head;
-                self.rest = u32::from_be_bytes([a, b, c, d]) as usize;
+            if let Some(length) = length(&self.head[..self.known]) {
+                self.rest = length;
                 self.known = 0;
                 begun += 1;
                 largest = largest.max(self.rest);

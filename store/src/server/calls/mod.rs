@@ -6,7 +6,7 @@
 mod bodies;
 mod counts;
 mod ending;
-mod frames;
+pub(super) mod frames;
 mod layer;
 mod leader_monitor;
 #[cfg(test)]
@@ -14,6 +14,4 @@ mod leader_monitor_test;
 
 pub(super) use bodies::{Call, trailers};
 pub(super) use counts::{CallCounts, MethodCounts};
-#[cfg(any(test, feature = "fuzzing"))]
-pub(super) use frames::Frames;
 pub(super) use layer::{CallLayer, unknown};

@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::future::{Future, poll_fn};
 use std::pin::{Pin, pin};
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use http::{HeaderValue, Request, Response};
 use http_body::Body;
 use tonic::metadata::MetadataMap;
@@ -12,12 +12,11 @@ use tonic::{Code, Status};
 
 use super::body::{FrontBody, Message};
 use super::pieces::{Divisible, Pieces, WHOLE_BYTES};
+use crate::server::calls::frames::{self, HEAD_BYTES};
 use crate::server::calls::{Call, CallLayer};
 use crate::server::gateway::too_large;
 use crate::server::unsent::{LongRange, Unsent};
 
-/// Length of a gRPC frame header: compressed flag and message length.
-const PREFIX: usize = 5;
 /// The largest response, as in etcd.
 const MAX_RESPONSE_BYTES: usize = i32::MAX as usize;
 
@@ -67,7 +66,7 @@ where
             };
             let rest = rest.map(|rest| Box::new(Pieces::after(frame.clone(), rest)));
             let message =
-                Message { frame: Some(frame), rest, length: PREFIX + length, call: Some(call) };
+                Message { frame: Some(frame), rest, length: HEAD_BYTES + length, call: Some(call) };
             let mut response = Response::new(FrontBody::Message(message));
             let headers = response.headers_mut();
             headers
@@ -109,7 +108,7 @@ where
             more.extend_from_slice(&data);
         }
         let so_far = if more.is_empty() { &message[..] } else { &more[..] };
-        if let Some(length) = length(so_far)
+        if let Some(length) = frames::length(so_far)
             && length > limit
         {
             return Err(too_large(length, limit));
@@ -118,7 +117,7 @@ where
     if !more.is_empty() {
         message = more.freeze();
     }
-    let Some(length) = length(&message) else {
+    let Some(length) = frames::length(&message) else {
         return Err(Status::internal("Missing request message."));
     };
     if message[0] != 0 {
@@ -127,24 +126,17 @@ where
         return Err(Status::internal(message));
     }
     call.received_message();
-    message.advance(PREFIX);
+    message.advance(HEAD_BYTES);
     if message.len() != length {
         return Err(Status::new(Code::Internal, "Unexpected EOF decoding stream."));
     }
     Ok(message)
 }
 
-/// The length in a frame header, once it has arrived whole.
-fn length(message: &[u8]) -> Option<usize> {
-    let [_, a, b, c, d] = *message.first_chunk::<PREFIX>()?;
-    Some(u32::from_be_bytes([a, b, c, d]) as usize)
-}
-
 /// The header of a frame of `length` bytes, and `message`, which makes the first `now` of them.
 fn frame(message: &impl Divisible, now: usize, length: usize) -> Bytes {
-    let mut frame = Vec::with_capacity(PREFIX + now);
-    frame.put_u8(0);
-    frame.put_u32(length as u32);
+    let mut frame = Vec::with_capacity(HEAD_BYTES + now);
+    frame.extend(frames::head(length as u32));
     message.write(&mut frame);
     frame.into()
 }

@@ -10,12 +10,10 @@ use tonic::{Code, Status};
 use tower::ServiceExt;
 
 use crate::server::ConnectionId;
+use crate::server::calls::frames::{self, HEAD_BYTES};
 
 /// HTTP headers with this prefix become metadata of the call.
 const METADATA_PREFIX: &str = "grpc-metadata-";
-
-/// Length of a frame header: compressed flag and message length.
-const HEAD_BYTES: usize = 5;
 
 /// Builds the gRPC request from HTTP headers and the connection's id. As in etcd, the connection's
 /// certificate is not passed on, so it does not identify a user here.
@@ -109,8 +107,7 @@ impl Answers {
 
     /// Takes a complete message from the buffer.
     fn take(&mut self) -> Option<Bytes> {
-        let head = self.buffer.get(..HEAD_BYTES)?;
-        let length = u32::from_be_bytes([head[1], head[2], head[3], head[4]]) as usize;
+        let length = frames::length(&self.buffer)?;
         if self.buffer.len() < HEAD_BYTES + length {
             return None;
         }

@@ -1,13 +1,14 @@
 //! Conversion of a request body from JSON to gRPC frames.
 
 use axum::body::Body;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use futures::{Stream, StreamExt, stream};
 use store_proto::reflect::Message;
 use tonic::Status;
 
 use super::parse::parse;
 use super::scan::{Scan, UNFINISHED, scan};
+use crate::server::calls::frames;
 
 /// Bound on the JSON size of a message as a multiple of its protobuf size: base64 adds a third,
 /// names and escapes the rest.
@@ -15,12 +16,9 @@ const JSON_PER_PROTOBUF: usize = 2;
 
 /// A gRPC frame: header (uncompressed, length) and message.
 fn frame(wire: &[u8]) -> Bytes {
-    let mut frame = BytesMut::with_capacity(wire.len() + 5);
-    frame.put_u8(0);
     // Bodies are bounded far below 4 GiB.
-    frame.put_u32(u32::try_from(wire.len()).unwrap_or(u32::MAX));
-    frame.put_slice(wire);
-    frame.freeze()
+    let head = frames::head(u32::try_from(wire.len()).unwrap_or(u32::MAX));
+    [&head, wire].concat().into()
 }
 
 /// grpc-go's error for a message over the size limit.

@@ -1,17 +1,15 @@
 //! The responses of a watch stream that are ready together, framed for gRPC.
 
-use bytes::{BufMut, Bytes};
+use bytes::Bytes;
 use prost::Message;
 use store_proto::etcdserverpb as pb;
 use tonic::Status;
 
+use crate::server::calls::frames::{self, HEAD_BYTES};
 use crate::server::encoding::ShownEvent;
 
 /// Bytes after which no further response is added.
 const FULL_BYTES: usize = 32 << 10;
-
-/// Length of a frame header: compressed flag and message length.
-const HEAD_BYTES: usize = 5;
 
 /// Holds no memory while it is empty.
 #[derive(Default)]
@@ -32,8 +30,7 @@ impl Answers {
             )));
         };
         self.0.reserve(HEAD_BYTES + length);
-        self.0.put_u8(0);
-        self.0.put_u32(framed);
+        self.0.extend(frames::head(framed));
         response.encode_raw(&mut self.0);
         events.iter().for_each(|event| event.write(&mut self.0));
         Ok(())

@@ -55,7 +55,7 @@ pub(super) struct WatchStream {
     ticks: Interval,
     open: HashMap<i64, OpenWatch>,
     items: Items,
-    /// What is left of a turn. It comes before any other input, so its id is not given anew meanwhile.
+    /// The rest of a turn. It comes before any other input, so its id is not given anew meanwhile.
     turn: Turn,
     /// Events of the turn's first item that earlier fragments have dealt with.
     fragmented: usize,
