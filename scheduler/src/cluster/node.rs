@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use base::spare::Spare;
+use client::cache::Term;
 use client::light::Node;
 use client::placement::label;
 use objects::quantity::Quantity;
@@ -39,8 +40,8 @@ pub struct NodeInfo {
     pub allowed_pods: i64,
     pub requested: Resources,
     pub scoring_requested: Resources,
-    /// The values of [`TOPOLOGY_KEYS`], since a search in the node's labels misses the processor's cache.
-    topology: [Option<Box<str>>; 2],
+    /// The domains for [`TOPOLOGY_KEYS`], since a search in the node's labels misses the processor's cache.
+    domains: [Option<Term>; 2],
     /// True with taints or a cordon. It spares most nodes such a miss too.
     is_restricted: bool,
     ports: Vec<HostPort>,
@@ -59,7 +60,7 @@ impl NodeInfo {
         self.allocatable = Resources::of(allocatable);
         let pods = allocatable.get("pods").and_then(|text| Quantity::parse(text).ok());
         self.allowed_pods = pods.map_or(0, |quantity| quantity.value());
-        self.topology = TOPOLOGY_KEYS.map(|key| label(&node, key).map(Box::from));
+        self.domains = TOPOLOGY_KEYS.map(|key| label(&node, key).map(Term::of));
         self.is_restricted = node.spec.unschedulable || !node.spec.taints.is_empty();
         self.node = Some(node);
     }
@@ -80,10 +81,15 @@ impl NodeInfo {
 
     /// A label of the node.
     pub fn label(&self, key: &str) -> Option<&str> {
+        label(self.node.as_ref()?, key)
+    }
+
+    /// The node's topology domain, which is the value of its label `key`.
+    pub fn domain(&self, key: &str) -> Option<Term> {
         let node = self.node.as_ref()?;
         match TOPOLOGY_KEYS.iter().position(|known| *known == key) {
-            Some(at) => self.topology[at].as_deref(),
-            None => label(node, key),
+            Some(at) => self.domains[at],
+            None => label(node, key).map(Term::of),
         }
     }
 
@@ -97,10 +103,14 @@ impl NodeInfo {
         self.pods.push(pod);
     }
 
-    /// Removes the pod and subtracts exactly what was added for it.
-    pub fn remove_pod(&mut self, uid: &str) -> Option<Arc<PodInfo>> {
-        let index = self.pods.iter().position(|pod| *pod.uid == *uid)?;
-        let pod = self.pods.swap_remove(index);
+    /// Removes the pod and subtracts exactly what was added for it. It is known by its address, so that
+    /// the other pods are not read.
+    ///
+    /// # Panics
+    /// If it is not one of [`pods`](Self::pods).
+    pub fn remove_pod(&mut self, pod: &Arc<PodInfo>) {
+        let position = |pods: &[Arc<PodInfo>]| pods.iter().position(|one| Arc::ptr_eq(one, pod));
+        self.pods.swap_remove(position(&self.pods).expect("a pod of this node"));
         self.pods.release_spare();
         self.requested.subtract(&pod.requests);
         self.scoring_requested.subtract(&pod.scoring_requests);
@@ -109,10 +119,9 @@ impl NodeInfo {
                 self.ports.swap_remove(index);
             }
         }
-        if let Some(index) = self.with_affinity.iter().position(|pod| *pod.uid == *uid) {
+        if let Some(index) = position(&self.with_affinity) {
             self.with_affinity.swap_remove(index);
         }
-        Some(pod)
     }
 
     pub fn has_port_conflict(&self, wanted: &[HostPort]) -> bool {

@@ -17,9 +17,10 @@ use super::on_demand::{OnDemand, Owners};
 use super::pod::PodInfo;
 use super::tally::{Tallies, Tally};
 
-/// The node on which a pod is placed.
+/// A pod and the node on which it is placed.
 #[derive(Clone, Debug)]
 pub struct Placed {
+    pub pod: Arc<PodInfo>,
     pub node: NodeId,
     /// True if decided here and not yet observed as bound.
     pub assumed: bool,
@@ -183,20 +184,20 @@ impl Cluster {
     }
 
     pub fn remove_pod(&mut self, uid: &str) -> Option<Removed> {
-        let placed = self.placed.remove(uid)?;
-        let info = self.node_mut(placed.node);
-        let pod = info.remove_pod(uid).expect("a placed pod is on its node");
+        let Placed { pod, node, .. } = self.placed.remove(uid)?;
+        let info = self.node_mut(node);
+        info.remove_pod(&pod);
         let (exists, with_affinity) = (info.node.is_some(), !info.with_affinity().is_empty());
         self.placed.release_spare();
         self.by_label.remove(&pod.labels.terms(&pod.key.namespace), &pod);
         if !with_affinity {
-            self.with_affinity.remove(&placed.node);
+            self.with_affinity.remove(&node);
         }
         if exists {
-            self.tallies.record(&pod, placed.node, -1);
+            self.tallies.record(&pod, node, -1);
         }
-        self.release_if_empty(placed.node);
-        Some(Removed { pod, node: exists.then_some(placed.node) })
+        self.release_if_empty(node);
+        Some(Removed { pod, node: exists.then_some(node) })
     }
 
     fn place(&mut self, pod: Arc<PodInfo>, node: NodeId, assumed: bool) {
@@ -206,7 +207,7 @@ impl Cluster {
         if self.node(node).node.is_some() {
             self.tallies.record(&pod, node, 1);
         }
-        self.placed.insert(pod.uid.clone(), Placed { node, assumed });
+        self.placed.insert(pod.uid.clone(), Placed { pod: pod.clone(), node, assumed });
         self.by_label.insert(&pod.labels.terms(&pod.key.namespace), &pod);
         self.node_mut(node).add_pod(pod);
     }

@@ -117,7 +117,7 @@ fn is_evicting(
     }
     let mut later = node.clone();
     for other in node.pods().iter().filter(leaving) {
-        later.remove_pod(&other.uid);
+        later.remove_pod(other);
     }
     fits(&later).is_ok()
 }
@@ -136,7 +136,7 @@ fn victims(
     }
     let mut without = node.clone();
     for victim in &lower {
-        without.remove_pod(&victim.uid);
+        without.remove_pod(victim);
     }
     fits(&without)?;
     lower.sort_by(|a, b| b.priority.cmp(&a.priority).then_with(|| started(a).cmp(&started(b))));

@@ -2,37 +2,36 @@
 
 use std::collections::HashMap;
 
+use client::cache::Term;
+
 use crate::cluster::NodeInfo;
 
-type Values = HashMap<Box<str>, i64>;
+/// Counters of the domains of one key. A term is a keyed hash already, so a quick one is safe here.
+pub(super) type Domains = HashMap<Term, i64, foldhash::fast::FixedState>;
 
 /// There are few keys and up to as many values as nodes. An empty instance allocates nothing.
 #[derive(Clone, Debug, Default)]
-pub(super) struct TopologyCounts(Vec<(Box<str>, Values)>);
+pub(super) struct TopologyCounts(Vec<(Box<str>, Domains)>);
 
 impl TopologyCounts {
     /// Adds to the count of the node's domain. A node without the label is in none.
     pub fn add(&mut self, node: &NodeInfo, key: &str, amount: i64) {
-        let Some(value) = node.label(key) else { return };
+        let Some(domain) = node.domain(key) else { return };
         let index = self.0.iter().position(|(known, _)| **known == *key).unwrap_or_else(|| {
-            self.0.push((key.into(), HashMap::new()));
+            self.0.push((key.into(), Domains::default()));
             self.0.len() - 1
         });
-        let values = &mut self.0[index].1;
-        match values.get_mut(value) {
-            Some(count) => *count += amount,
-            None => drop(values.insert(value.into(), amount)),
-        }
+        *self.0[index].1.entry(domain).or_default() += amount;
     }
 
     /// The count of the node's domain; 0 if it is in none.
     pub fn at(&self, node: &NodeInfo, key: &str) -> i64 {
-        node.label(key).map_or(0, |value| self.in_domain(key, value))
+        node.domain(key).map_or(0, |domain| self.in_domain(key, domain))
     }
 
-    pub fn in_domain(&self, key: &str, value: &str) -> i64 {
+    pub fn in_domain(&self, key: &str, domain: Term) -> i64 {
         let found = self.0.iter().find(|(known, _)| **known == *key);
-        found.and_then(|(_, values)| values.get(value)).copied().unwrap_or(0)
+        found.and_then(|(_, domains)| domains.get(&domain)).copied().unwrap_or(0)
     }
 
     /// The sum over all keys for the node's domains.
@@ -45,7 +44,7 @@ impl TopologyCounts {
     }
 
     pub fn total(&self) -> i64 {
-        self.0.iter().flat_map(|(_, values)| values.values()).sum()
+        self.0.iter().flat_map(|(_, domains)| domains.values()).sum()
     }
 
     pub fn is_empty(&self) -> bool {

@@ -63,10 +63,8 @@ impl Core {
         self.end_nomination(profile, uid);
         profile.waiting.forget(uid);
         if let Some(placed) = self.cluster.placed(uid).filter(|placed| placed.assumed) {
-            let node = self.cluster.node(placed.node);
-            if let Some(pod) = node.pods().iter().find(|pod| *pod.uid == *uid) {
-                profile.of(pod).reserve.iter().for_each(|plugin| plugin.unreserve(pod, &node.name));
-            }
+            let (pod, node) = (&placed.pod, self.cluster.node(placed.node));
+            profile.of(pod).reserve.iter().for_each(|plugin| plugin.unreserve(pod, &node.name));
         }
         let Some(removed) = self.cluster.remove_pod(uid) else { return };
         if let Some(node) = removed.node {
@@ -81,19 +79,16 @@ impl Core {
         self.queue.remove(&pod.uid);
         self.end_nomination(profile, &pod.uid);
         let before = self.cluster.placed(&pod.uid).cloned();
-        let mut known = None;
-        if let Some(placed) = &before {
-            let info = self.cluster.node(placed.node);
-            known = info.pods().iter().find(|other| other.uid == pod.uid).cloned();
-            if !placed.assumed && *info.name == *node && known.as_ref() == Some(&pod) {
-                return;
-            }
+        if before.as_ref().is_some_and(|placed| {
+            !placed.assumed && *self.cluster.node(placed.node).name == *node && placed.pod == pod
+        }) {
+            return;
         }
         let id = self.cluster.set_pod(pod.clone(), node);
         let elsewhere = before.as_ref().is_some_and(|placed| placed.node != id);
         let assumed = before.as_ref().is_some_and(|placed| placed.assumed);
         // A pod that was resized, or is on another node than assumed, may have released resources.
-        if let Some(placed) = before
+        if let Some(placed) = &before
             && self.cluster.find_existing(placed.node).is_some()
             && (!assumed || elsewhere)
         {
@@ -103,6 +98,7 @@ impl Core {
         let same = |old: &Arc<PodInfo>| {
             old.labels == pod.labels && old.rules == pod.rules && old.deleting == pod.deleting
         };
+        let known = before.map(|placed| placed.pod);
         if assumed || elsewhere || !known.as_ref().is_some_and(same) {
             self.pods_changed(profile, &pod);
             if let Some(old) = known {

@@ -181,14 +181,15 @@ fn counts_follow_a_hypothetical_node() {
     };
     let (mut a, mut c) = (node("a"), node("c"));
     assert!(!fits(&a) && fits(&c));
-    a.remove_pod("a-0");
+    a.remove_pod(&world.cluster.placed("a-0").expect("it is placed").pod);
     assert!(fits(&a), "one each");
     c.add_pod(info(web("more")));
     assert!(fits(&c), "two each");
-    c.add_pod(info(web("most")));
+    let most = info(web("most"));
+    c.add_pod(most.clone());
     assert!(!fits(&c), "c would be two ahead");
     c.add_pod(info(labelled(crate::world::pod("db", json!({})), json!({"app": "db"}))));
-    c.remove_pod("most");
+    c.remove_pod(&most);
     assert!(fits(&c), "the db does not count");
 }
 

@@ -11,7 +11,7 @@ use objects::selector::{LabelSelector, Operator, Requirement};
 pub(crate) static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 /// The hash of a value by which objects are looked up. An index keeps no strings.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Term(u64);
 
 impl Term {

@@ -89,7 +89,7 @@ impl DomainCounts {
         let near = |key: &str| self.near.at(node, key) + change.near.at(node, key) > 0;
         let mut found = true;
         for term in pod.required_affinity() {
-            if node.label(&term.topology_key).is_none() {
+            if node.domain(&term.topology_key).is_none() {
                 return Err(Rejection::final_(AFFINITY_MISMATCH));
             }
             found &= near(&term.topology_key);

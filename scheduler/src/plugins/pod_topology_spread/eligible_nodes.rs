@@ -8,7 +8,7 @@ pub(super) fn has_topology_keys<'a>(
     node: &NodeInfo,
     mut rules: impl Iterator<Item = &'a SpreadRule>,
 ) -> bool {
-    rules.all(|rule| node.label(&rule.topology_key).is_some())
+    rules.all(|rule| node.domain(&rule.topology_key).is_some())
 }
 
 /// True if the constraint's inclusion policies (`nodeAffinityPolicy`, `nodeTaintsPolicy`) count the

@@ -1,7 +1,8 @@
 //! Topology spread constraints with `DoNotSchedule`.
 
-use std::collections::HashMap;
 use std::sync::Arc;
+
+use client::cache::Term;
 
 use super::PodTopologySpread;
 use super::eligible_nodes::{has_topology_keys, is_included};
@@ -10,6 +11,7 @@ use crate::framework::{
     CycleState, Events, Filter, Nodes, Plugin, PreFilter, Rejection, Relevance,
 };
 use crate::plugins::malformed::check_rules;
+use crate::plugins::topology_counts::Domains;
 
 const SKEW_EXCEEDED: &str = "node(s) didn't match pod topology spread constraints";
 const UNLABELLED: &str =
@@ -29,10 +31,10 @@ impl StrictCounts {
             return;
         }
         for (rule, domains) in strict(pod).zip(&mut self.0) {
-            if let Some(value) = node.label(&rule.topology_key)
+            if let Some(domain) = node.domain(&rule.topology_key)
                 && is_included(rule, pod, node)
             {
-                domains.add(value, amount(rule));
+                *domains.counts.entry(domain).or_default() += amount(rule);
             }
         }
     }
@@ -41,7 +43,7 @@ impl StrictCounts {
 impl Tally for StrictCounts {
     fn of(pod: &PodInfo, cluster: &Cluster) -> Self {
         let empty = |rule: &SpreadRule| DomainCounts {
-            counts: HashMap::new(),
+            counts: Domains::default(),
             self_match: i64::from(rule.counts(pod, pod)),
         };
         let mut all = Self(strict(pod).map(empty).collect());
@@ -62,39 +64,36 @@ impl Tally for StrictCounts {
 
 #[derive(Clone)]
 struct DomainCounts {
-    /// Number of matching pods by the label's value.
-    counts: HashMap<Box<str>, i64>,
+    /// Number of matching pods in each domain.
+    counts: Domains,
     /// 1 if the constraint counts the pod itself.
     self_match: i64,
 }
 
 /// Difference to the counted pods in one topology domain.
 #[derive(Clone, Copy, Default)]
-struct CountChange<'a> {
-    value: &'a str,
+struct CountChange {
+    domain: Option<Term>,
     amount: i64,
 }
 
-impl DomainCounts {
-    fn add(&mut self, value: &str, amount: i64) {
-        match self.counts.get_mut(value) {
-            Some(count) => *count += amount,
-            None => drop(self.counts.insert(value.into(), amount)),
-        }
+impl CountChange {
+    fn of(self, domain: Term) -> i64 {
+        if self.domain == Some(domain) { self.amount } else { 0 }
     }
+}
 
-    fn count(&self, value: &str, change: CountChange<'_>) -> i64 {
-        let amount = if change.value == value { change.amount } else { 0 };
-        self.counts.get(value).copied().unwrap_or(0) + amount
+impl DomainCounts {
+    fn count(&self, domain: Term, change: CountChange) -> i64 {
+        self.counts.get(&domain).copied().unwrap_or(0) + change.of(domain)
     }
 
     /// The smallest count of any topology domain; 0 while there are fewer than `min_domains`.
-    fn find_minimum(&self, rule: &SpreadRule, change: CountChange<'_>) -> i64 {
+    fn find_minimum(&self, rule: &SpreadRule, change: CountChange) -> i64 {
         if i64::try_from(self.counts.len()).unwrap_or(i64::MAX) < rule.min_domains {
             return 0;
         }
-        let changed = |value: &str| if change.value == value { change.amount } else { 0 };
-        self.counts.iter().map(|(value, count)| count + changed(value)).min().unwrap_or(0)
+        self.counts.iter().map(|(domain, count)| count + change.of(*domain)).min().unwrap_or(0)
     }
 
     fn check(
@@ -102,13 +101,13 @@ impl DomainCounts {
         rule: &SpreadRule,
         node: &NodeInfo,
         minimum: i64,
-        change: CountChange<'_>,
+        change: CountChange,
     ) -> Result<(), Rejection> {
-        let Some(value) = node.label(&rule.topology_key) else {
+        let Some(domain) = node.domain(&rule.topology_key) else {
             return Err(Rejection::final_(UNLABELLED));
         };
         let minimum = if change.amount == 0 { minimum } else { self.find_minimum(rule, change) };
-        if self.count(value, change) + self.self_match - minimum > rule.max_skew {
+        if self.count(domain, change) + self.self_match - minimum > rule.max_skew {
             return Err(Rejection::resolvable(SKEW_EXCEEDED));
         }
         Ok(())
@@ -171,12 +170,12 @@ impl Filter for PodTopologySpread {
         let counted = has_topology_keys(changed, strict(pod));
         strict(pod).zip(&spread.0).zip(minima).try_for_each(|((rule, domains), minimum)| {
             let mut change = CountChange::default();
-            if let (Some(before), Some(value)) = (before, changed.label(&rule.topology_key))
+            if let Some(before) = before
                 && counted
                 && is_included(rule, pod, changed)
             {
                 let amount = rule.count_on(pod, changed) - rule.count_on(pod, before);
-                change = CountChange { value, amount };
+                change = CountChange { domain: changed.domain(&rule.topology_key), amount };
             }
             domains.check(rule, changed, *minimum, change)
         })

@@ -82,7 +82,10 @@ pub(super) fn prepare(
     let weighted = soft_rules(pod).map(|rule| {
         let domains = match &*rule.topology_key {
             HOSTNAME => feasible.len(),
-            key => feasible.iter().map(|node| node.label(key)).collect::<HashSet<_>>().len(),
+            key => {
+                let domains = feasible.iter().map(|node| node.domain(key));
+                domains.collect::<HashSet<_, foldhash::fast::FixedState>>().len()
+            }
         };
         (rule.clone(), ((domains + 2) as f64).ln())
     });
@@ -104,9 +107,9 @@ impl Score for PodTopologySpread {
         let mut total = 0.0_f64;
         for (rule, weight) in weighted {
             let key = &rule.topology_key;
-            let count = match (node.label(key), missing_labels) {
-                (Some(value), MissingLabels::Penalized) => counts.labelled.in_domain(key, value),
-                (Some(value), MissingLabels::Tolerated) => counts.all.in_domain(key, value),
+            let count = match (node.domain(key), missing_labels) {
+                (Some(domain), MissingLabels::Penalized) => counts.labelled.in_domain(key, domain),
+                (Some(domain), MissingLabels::Tolerated) => counts.all.in_domain(key, domain),
                 (None, MissingLabels::Penalized) => return UNLABELLED,
                 (None, MissingLabels::Tolerated) => continue,
             };
