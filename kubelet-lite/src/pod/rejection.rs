@@ -1,6 +1,7 @@
 //! Pods that can never run on this node: they fail before anything of them is started. Pure; reasons and
 //! messages are upstream's.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use super::actual::is_sidecar;
@@ -90,12 +91,13 @@ impl Held {
 /// Rejection of a new pod that asks for more than the pods which have begun leave of `allocatable`.
 pub fn lack_of_room(
     pod: &Pod,
-    others: impl Fn() -> Vec<Held>,
+    others: impl FnOnce() -> Vec<Held>,
     allocatable: &BTreeMap<String, String>,
 ) -> Option<Failure> {
+    let others = LazyCell::new(others);
     let lack = |name: &str, reason: &'static str, amount: fn(Held) -> i64| {
         let requested = Some(qos::requested(pod, name)).filter(|amount| *amount > 0)?;
-        let held = others().into_iter().map(amount);
+        let held = others.iter().copied().map(amount);
         let (used, capacity) = (held.fold(0, i64::saturating_add), qos::listed(allocatable, name));
         (requested.saturating_add(used) > capacity).then(|| {
             let figures = format!("requested: {requested}, used: {used}, capacity: {capacity}");
