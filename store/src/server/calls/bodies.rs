@@ -15,7 +15,7 @@ use tonic::{Code, Status};
 
 use super::counts::CallCounts;
 use super::ending::Ending;
-use super::frames::Frames;
+use super::frames::{Frames, second_message};
 use crate::Error;
 use crate::server::gateway::too_large;
 
@@ -79,13 +79,16 @@ impl Drop for Call {
     }
 }
 
-/// A request body. A message over the limit ends it with gRPC's error.
+/// A request body. A message over the limit, or one more than the method takes, ends it with
+/// gRPC's error.
 pub(super) struct RequestBody {
     pub inner: Body,
     pub method: usize,
     pub counts: Arc<CallCounts>,
     pub frames: Frames,
     pub limit: usize,
+    /// Number of messages that have begun.
+    pub messages: u64,
 }
 
 impl http_body::Body for RequestBody {
@@ -106,6 +109,10 @@ impl http_body::Body for RequestBody {
             if largest > self.limit {
                 let refusal = too_large(largest, self.limit);
                 return Poll::Ready(Some(Err(axum::Error::new(refusal))));
+            }
+            self.messages += begun;
+            if self.messages > 1 && !METHODS[self.method].client_streams {
+                return Poll::Ready(Some(Err(axum::Error::new(second_message()))));
             }
         }
         polled
@@ -233,6 +240,7 @@ mod tests {
             counts: counts.clone(),
             frames: Frames::default(),
             limit: 3,
+            messages: 0,
         };
         assert!(frame(&mut body(3)).await.is_some_and(|frame| frame.is_ok()));
         let refused = frame(&mut body(4)).await.expect("it ends with an error");

@@ -15,6 +15,11 @@ pub(in crate::server) fn length(frame: &[u8]) -> Option<usize> {
     Some(u32::from_be_bytes([a, b, c, d]) as usize)
 }
 
+/// The refusal of a request that goes on after the only message that its method takes.
+pub(in crate::server) fn second_message() -> tonic::Status {
+    tonic::Status::internal("cardinality violation: the method takes only one request message")
+}
+
 /// Tracks message boundaries across the chunks of a body. It keeps none of the content.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::server) struct Frames {

@@ -122,8 +122,14 @@ where
         };
         let ending = ending(&METHODS[at], needs_leader, &shared.leaders, &shared.shutdown);
         let (counts, limit) = (Arc::clone(&shared.counts), shared.limit);
-        let asked =
-            |inner| RequestBody { inner, method: at, counts, frames: Frames::default(), limit };
+        let asked = |inner| RequestBody {
+            inner,
+            method: at,
+            counts,
+            frames: Frames::default(),
+            limit,
+            messages: 0,
+        };
         let answer = self.inner.call(request.map(|inner| Body::new(asked(inner))));
         Box::pin(async move {
             let (response, ending) = match ending {

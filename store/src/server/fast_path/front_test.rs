@@ -145,3 +145,30 @@ async fn a_long_range_is_sent_in_pieces_that_make_the_same_message() {
     assert!(lengths.iter().all(|length| *length < 4 * VALUE_BYTES), "{lengths:?}");
     store.shutdown().await;
 }
+
+#[tokio::test]
+async fn a_unary_call_ends_at_its_second_message() {
+    let store = Embedded::open(Config::default()).await.expect("a store opens");
+    let routes = ClientRoutes::new(store.clone(), CancellationToken::new());
+    let path = "/etcdserverpb.KV/Range";
+    let get = framed(&pb::RangeRequest { key: "a".into(), ..Default::default() });
+    let twice = get.repeat(2);
+    for size in [1, get.len(), twice.len()] {
+        let request = || {
+            let pieces: Vec<Result<_, axum::Error>> =
+                twice.chunks(size).map(|piece| Ok(Bytes::copy_from_slice(piece))).collect();
+            let rest = std::iter::from_fn(|| panic!("the body is read past its second message"));
+            let body = Body::from_stream(futures::stream::iter(pieces.into_iter().chain(rest)));
+            let request = Request::post(path).header("content-type", "application/grpc");
+            request.body(body).expect("the request is well-formed")
+        };
+        let short = routes.all().oneshot(request()).await.expect("a way does not fail");
+        let general = routes.general().oneshot(request()).await.expect("a way does not fail");
+        for headers in [short.headers(), general.headers()] {
+            let status = Status::from_header_map(headers).expect("the call is refused");
+            assert_eq!(status.code(), Code::Internal);
+            assert!(status.message().contains("only one request message"), "{status}");
+        }
+    }
+    store.shutdown().await;
+}

@@ -83,7 +83,7 @@ where
     })
 }
 
-/// Reads the single message of a request.
+/// Reads the single message of a request. It holds at most `limit` bytes and one chunk.
 pub(in crate::server) async fn receive<B>(
     mut body: Pin<&mut B>,
     call: &Call,
@@ -108,10 +108,12 @@ where
             more.extend_from_slice(&data);
         }
         let so_far = if more.is_empty() { &message[..] } else { &more[..] };
-        if let Some(length) = frames::length(so_far)
-            && length > limit
-        {
+        let Some(length) = frames::length(so_far) else { continue };
+        if length > limit {
             return Err(too_large(length, limit));
+        }
+        if so_far.len() - HEAD_BYTES > length {
+            return Err(frames::second_message());
         }
     }
     if !more.is_empty() {
