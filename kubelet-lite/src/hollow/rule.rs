@@ -17,8 +17,6 @@ const FIELDS: &str = "namespace, name, labels, image, container, startAfter, rea
     oomKill, pullError, logs, cpu, memory, stopAfter and ignoreMissing";
 /// As a kubelet's limit of a termination message.
 const MAX_MESSAGE_BYTES: usize = 4096;
-/// Matching takes time that is exponential in their number.
-const MAX_WILDCARDS: usize = 4;
 
 /// One entry of the list `pods` in a document of rules. It is written as it was read.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
@@ -202,11 +200,7 @@ impl<'a> Field<'a> {
     }
 
     fn pattern(&self) -> Result<String, RuleError> {
-        let text = self.text()?;
-        if text.matches('*').count() > MAX_WILDCARDS {
-            return Err(self.error(format!("has more than {MAX_WILDCARDS} wildcards")));
-        }
-        Ok(text.to_owned())
+        self.text().map(str::to_owned)
     }
 
     fn boolean(&self) -> Result<bool, RuleError> {
@@ -312,7 +306,6 @@ mod tests {
             (json!({"cpu": "-1"}), "cpu: must be a quantity"),
             (json!({"logs": [1]}), "logs: must be a string or a list"),
             (json!({"labels": {"a": "b c"}}), "labels.a: "),
-            (json!({"image": "*a*b*c*d*"}), "image: has more than 4 wildcards"),
         ];
         for (rule, start) in cases {
             let error = PodRule::parse(&rule).unwrap_err().to_string();
@@ -344,6 +337,7 @@ mod tests {
             (json!({"image": "host"}), ""),
             (json!({"container": "setup"}), "setup"),
             (json!({"container": "*"}), "setup app proxy"),
+            (json!({"container": "*p*r*o*x*"}), "proxy"),
         ];
         for (mut source, names) in cases {
             source["ready"] = false.into();

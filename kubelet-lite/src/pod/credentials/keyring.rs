@@ -147,16 +147,16 @@ fn split_port(host: &str) -> (&str, &str) {
     }
 }
 
-/// `*` stands for any text, also none.
+/// `*` stands for any text, also none. Tenants write both arguments, so this takes linear time and
+/// does not recurse.
 pub(crate) fn matches_glob(pattern: &str, text: &str) -> bool {
-    match pattern.split_once('*') {
-        None => pattern == text,
-        Some((before, after)) => text.strip_prefix(before).is_some_and(|rest| {
-            (0..=rest.len()).any(|skipped| {
-                rest.is_char_boundary(skipped) && matches_glob(after, &rest[skipped..])
-            })
-        }),
-    }
+    let Some((first, rest)) = pattern.split_once('*') else { return pattern == text };
+    let (middle, last) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let Some(inner) = text.strip_prefix(first).and_then(|text| text.strip_suffix(last)) else {
+        return false;
+    };
+    // The earliest place of a part leaves the most text for those after it.
+    middle.split('*').try_fold(inner, |text, part| Some(text.split_once(part)?.1)).is_some()
 }
 
 /// `auth` wins over `username` and `password`, as upstream, and a token over all, as in Docker.
@@ -181,4 +181,32 @@ fn decode(text: &str) -> Option<Vec<u8>> {
         GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
     let decode = |alphabet: &Alphabet| GeneralPurpose::new(alphabet, config).decode(&text).ok();
     decode(&STANDARD).or_else(|| decode(&URL_SAFE))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_star_stands_for_any_text() {
+        for (pattern, matching, other) in [
+            ("", "", "a"),
+            ("a*", "a", "ba"),
+            ("*a", "aba", "ab"),
+            ("a*a", "aa", "a"),
+            ("a**b", "ab", "abc"),
+            ("*a*b*", "bab", "ba"),
+            ("*ab*ba*", "abba", "aba"),
+            ("*é*é", "aééé", "aé"),
+        ] {
+            assert!(matches_glob(pattern, matching) && !matches_glob(pattern, other), "{pattern}");
+        }
+    }
+
+    #[test]
+    fn many_stars_exhaust_neither_stack_nor_time() {
+        assert!(matches_glob(&"*".repeat(200_000), "localhost"));
+        let pattern = format!("{}*b*", "*a".repeat(100_000));
+        assert!(!matches_glob(&pattern, &"a".repeat(200_000)));
+    }
 }
