@@ -7,9 +7,12 @@
 use super::views::Ingress;
 
 pub const NGINX: &str = "nginx.ingress.kubernetes.io/";
-/// The names that `settings` and `access` read. Only under [`NGINX`]: elsewhere they mean other things.
+/// The names that `settings`, `access` and `canary` read. Only under [`NGINX`]: elsewhere they mean
+/// other things.
 const HONOURED: &str = "allowlist-source-range app-root auth-realm auth-secret auth-secret-type \
-    auth-type backend-protocol denylist-source-range force-ssl-redirect permanent-redirect \
+    auth-type backend-protocol canary canary-by-cookie canary-by-header canary-by-header-pattern \
+    canary-by-header-value canary-weight canary-weight-total \
+    denylist-source-range force-ssl-redirect permanent-redirect \
     permanent-redirect-code proxy-body-size proxy-connect-timeout proxy-read-timeout \
     proxy-send-timeout rewrite-target satisfy ssl-redirect temporal-redirect \
     temporal-redirect-code upstream-vhost use-regex whitelist-source-range x-forwarded-prefix";

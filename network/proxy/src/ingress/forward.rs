@@ -1,5 +1,6 @@
 //! One request's way to an endpoint and back. Bodies are streamed.
 
+use std::hash::{BuildHasher, RandomState};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use axum::response::IntoResponse;
 use http::header::{AUTHORIZATION, CONNECTION, LOCATION, UPGRADE, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::uri::PathAndQuery;
-use http::{HeaderValue, Method, StatusCode, Version};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, Version};
 use http_body_util::BodyExt;
 use http_server::budget::{Purpose, Room, Slot};
 use http_server::{Limits, Upgrade};
@@ -89,8 +90,9 @@ pub fn handler(forwarder: Arc<Forwarder>, scheme: &'static str) -> Handler {
 }
 
 /// A request that its rule admits, in the form for the backend.
-struct Admitted {
-    rule: Arc<Rule<Backend>>,
+struct Admitted<'a> {
+    rule: &'a Rule<Backend>,
+    backend: &'a Backend,
     from: SocketAddr,
     head: Parts,
     target: PathAndQuery,
@@ -141,7 +143,8 @@ impl Forwarder {
             Step::Forward(target) => target.parse::<PathAndQuery>().map_err(|_| BAD_REQUEST)?,
         };
         upload.set_limit(rule.settings.max_body);
-        self.forward(&asked, Admitted { rule, from, head, target, upload }).await
+        let backend = choose_backend(&rule, &head.headers);
+        self.forward(&asked, Admitted { rule: &rule, backend, from, head, target, upload }).await
     }
 
     fn app_root(&self, asked: &Asked) -> Option<String> {
@@ -159,7 +162,7 @@ impl Forwarder {
         })
     }
 
-    async fn forward(&self, asked: &Asked, mut request: Admitted) -> Result<Response, Refusal> {
+    async fn forward(&self, asked: &Asked, mut request: Admitted<'_>) -> Result<Response, Refusal> {
         if request.upload.is_too_large() {
             return Err(TOO_LARGE);
         }
@@ -186,10 +189,10 @@ impl Forwarder {
     /// once more only if that is harmless: an idle connection can end just when it is used.
     async fn exchange(
         &self,
-        request: &Admitted,
+        request: &Admitted<'_>,
     ) -> Result<(http::Response<Incoming>, Connection), Refusal> {
-        let Admitted { rule, from, head, target, upload } = request;
-        let endpoints = rule.backend.candidates().await.map_err(|why| match why {
+        let Admitted { rule, backend, from, head, target, upload } = request;
+        let endpoints = backend.candidates().await.map_err(|why| match why {
             Unusable::Unresolved => UNRESOLVED,
             Unusable::Forbidden => NOT_OUTSIDE,
         })?;
@@ -222,7 +225,7 @@ impl Forwarder {
     }
 }
 
-impl Admitted {
+impl Admitted<'_> {
     /// Sets the headers for the backend. Returns the client's side of a WebSocket.
     fn prepare_head(&mut self, asked: &Asked) -> Option<Upgrade> {
         let (Parts { headers, extensions, .. }, settings) = (&mut self.head, &self.rule.settings);
@@ -243,11 +246,19 @@ impl Admitted {
     }
 
     fn way(&self) -> Way {
-        let Rule { backend, settings, .. } = &*self.rule;
+        let (backend, settings) = (self.backend, &self.rule.settings);
         let external = backend.external.as_ref().filter(|_| settings.scheme.has_tls());
         let server_name = external.map(|external| external.host.clone());
         Way { scheme: settings.scheme, server_name, connect_timeout: settings.timeouts.connect }
     }
+}
+
+/// As in ingress-nginx, a canary without endpoints leaves its requests to the main backend.
+fn choose_backend<'a>(rule: &'a Rule<Backend>, headers: &HeaderMap) -> &'a Backend {
+    let Some(canary) = rule.canary.get() else { return &rule.backend };
+    let is_up = canary.backend.external.is_some() || !canary.backend.endpoints.is_empty();
+    let draw = RandomState::new().hash_one(0) as u32;
+    if is_up && canary.split.takes(headers, draw) { &canary.backend } else { &rule.backend }
 }
 
 fn asked(request: &Request, scheme: &'static str) -> Option<Asked> {

@@ -12,6 +12,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
 use super::backend::Backend;
+use super::canary::canaries_last;
 use super::certificates;
 use super::external::External;
 use super::forward::{Forwarder, NO_ROOM, handler, limits};
@@ -254,4 +255,35 @@ async fn an_external_name_does_not_lead_to_loopback() {
     };
     let client = send_to(forwarder("", backend), "GET / HTTP/1.1\r\nhost: h\r\n\r\n").await;
     assert!(refusal(client, back).await.starts_with("HTTP/1.1 502"));
+}
+
+#[tokio::test]
+async fn an_older_canary_gets_only_its_share_and_has_the_password_of_the_main_ingress() {
+    let password = "authorization: Basic YW5uOnNlY3JldA==\r\n";
+    for (weight, endpoints, headers, expected) in [
+        (0, 1, password, "main"),
+        (100, 1, password, "canary"),
+        (100, 0, password, "main"),
+        (100, 1, "", "HTTP/1.1 401"),
+    ] {
+        let (main, canary) = (bind().await, bind().await);
+        let annotations = format!("canary=true|canary-weight={weight}");
+        let by_age = [ingress("n", &annotations, spec("h/")), ingress("n", LOGIN, spec("h/"))];
+        let mut routes = Routes::default();
+        for one in canaries_last(&by_age) {
+            routes.insert(one, users, |_| match Arc::ptr_eq(one, &by_age[0]) {
+                true => at(&[canary.local_addr().unwrap()][..endpoints]),
+                false => at(&[main.local_addr().unwrap()]),
+            });
+        }
+        let forwarder = Forwarder::new(watch::channel(routes).1, Gate::open(), 8443);
+        let request = format!("GET / HTTP/1.1\r\nhost: h\r\n{headers}\r\n");
+        let mut client = send_to(forwarder, &request).await;
+        let outcome = tokio::select! {
+            answer = head(&mut client) => answer,
+            _ = main.accept() => "main".to_owned(),
+            _ = canary.accept() => "canary".to_owned(),
+        };
+        assert!(outcome.starts_with(expected), "{weight} {endpoints}: {outcome}");
+    }
 }

@@ -7,6 +7,7 @@
 mod access;
 mod annotations;
 mod backend;
+mod canary;
 mod certificates;
 mod classes;
 mod external;

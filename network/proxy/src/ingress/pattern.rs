@@ -8,7 +8,7 @@ use super::views;
 /// Characters by which other controllers' regular expressions and globs are recognized.
 const OPERATORS: &str = "()[]{}*+?|^$\\";
 /// Of a compiled expression, and of its cache.
-const MAX_EXPRESSION_BYTES: usize = 1 << 20;
+pub const MAX_EXPRESSION_BYTES: usize = 1 << 20;
 
 #[derive(Default)]
 pub struct Pattern {

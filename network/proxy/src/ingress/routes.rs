@@ -2,11 +2,12 @@
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use client::light::Secret;
 
 use super::access::Access;
+use super::canary::{Canary, Split};
 use super::host::{for_host, wildcard};
 use super::path::Path;
 use super::pattern::Pattern;
@@ -33,7 +34,10 @@ struct Site<B> {
 
 pub struct Rule<B> {
     pub pattern: Pattern,
+    /// The pattern without the effects of annotations, by which a canary finds the rule.
+    plain: Pattern,
     pub backend: B,
+    pub canary: OnceLock<Canary<B>>,
     pub settings: Arc<Settings>,
     pub needs_https: bool,
     pub is_rewritten: bool,
@@ -53,8 +57,19 @@ pub enum Miss {
 /// The reason and the message of an event.
 pub type Warning = (&'static str, String);
 
+/// The reason of an event, and the end of its message.
+type CanaryRefusal = (&'static str, &'static str);
+
+const NO_MAIN: CanaryRefusal =
+    ("NoMainIngress", "create an Ingress that is no canary and has the same host, path and type");
+const SECOND_CANARY: CanaryRefusal =
+    ("Conflict", "the rule has an older canary; remove one of the two");
+const OWN_RESTRICTIONS: CanaryRefusal =
+    ("UnenforcedRestriction", "only the restrictions of the main Ingress apply; set them there");
+
 impl<B: Default + PartialEq> Routes<B> {
     /// Adds an Ingress that is younger than all before it. Among equal rules the older wins.
+    /// Canaries come after all others.
     pub fn insert(
         &mut self,
         ingress: &Ingress,
@@ -62,12 +77,20 @@ impl<B: Default + PartialEq> Routes<B> {
         mut resolve: impl FnMut(&Target) -> B,
     ) -> Vec<Warning> {
         let (settings, mut warnings) = Settings::read(ingress, secret);
+        if let Some(split) = &settings.canary {
+            if let Some(access) = &settings.access {
+                warnings.extend(self.insert_canary(ingress, access, split, resolve));
+            }
+            return warnings;
+        }
         let settings = Arc::new(settings);
         let mut new_rule =
             |(pattern, is_closed): (Pattern, bool), host: &str, path: &views::Path| {
                 let is_used = !is_closed && settings.redirect.is_none();
                 Arc::new(Rule {
                     pattern,
+                    plain: Pattern::new(path),
+                    canary: OnceLock::new(),
                     backend: if is_used { resolve(&path.backend) } else { B::default() },
                     settings: settings.clone(),
                     needs_https: needs_https(ingress, settings.https, host, &path.path),
@@ -110,6 +133,36 @@ impl<B: Default + PartialEq> Routes<B> {
         warnings
     }
 
+    /// Gives the backends of a canary to the rules with the same host, path and type.
+    fn insert_canary(
+        &mut self,
+        ingress: &Ingress,
+        access: &Access,
+        split: &Arc<Split>,
+        mut resolve: impl FnMut(&Target) -> B,
+    ) -> Vec<Warning> {
+        let mut warnings = vec![];
+        let mut attach = |main: Option<&Arc<Rule<B>>>, place: &str, target: &Target| {
+            let canary = Canary { backend: resolve(target), split: split.clone() };
+            let outcome = main.ok_or(NO_MAIN).and_then(|main| main.set_canary(canary, access));
+            if let Err((reason, why)) = outcome {
+                warnings.push((reason, format!("the canary for {place} gets no requests: {why}")));
+            }
+        };
+        if let Some(target) = &ingress.spec.default_backend {
+            attach(self.default.as_ref(), "spec.defaultBackend", target);
+        }
+        for rule in &ingress.spec.rules {
+            let mains = self.hosts.get(&rule.host).map_or(&[][..], |site| &site.rules);
+            for path in &rule.http.paths {
+                let plain = Pattern::new(path);
+                let main = mains.iter().find(|main| main.plain.repeats(&plain));
+                attach(main, &format!("{}{}", rule.host, path.path), &path.backend);
+            }
+        }
+        warnings
+    }
+
     pub fn find(&self, host: &str, path: &Path) -> Result<Arc<Rule<B>>, Miss> {
         let mut rules = path.readings.iter().map(|reading| self.rule(host, reading));
         let rule = rules.next().flatten().ok_or(Miss::NoRule)?;
@@ -141,6 +194,14 @@ impl<B> Site<B> {
 }
 
 impl<B: PartialEq> Rule<B> {
+    /// `access` has the restrictions that the canary's own annotations ask for.
+    fn set_canary(&self, canary: Canary<B>, access: &Access) -> Result<(), CanaryRefusal> {
+        if access.is_restricted() && self.settings.access.as_ref() != Some(access) {
+            return Err(OWN_RESTRICTIONS);
+        }
+        self.canary.set(canary).map_err(|_| SECOND_CANARY)
+    }
+
     /// True if a client gains nothing by passing for a request of the one rule at the other.
     fn is_like(&self, other: &Self) -> bool {
         let (one, two) = (&self.settings, &other.settings);

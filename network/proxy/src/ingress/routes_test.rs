@@ -207,3 +207,18 @@ fn expressions_count_only_where_an_annotation_asks_for_them() {
         assert_eq!(table.find(url), Ok(rule.to_owned()), "{url}");
     }
 }
+
+#[test]
+fn a_canary_joins_one_rule_and_is_never_a_rule_itself() {
+    for place in [spec("h/"), spec("h/a(/|$)(.*)"), default_backend()] {
+        let mut table = Table::default();
+        assert!(table.add("n", "canary=true", place.clone()).contains("that is no canary"));
+        assert_eq!(table.find("h/a"), Err(Miss::NoRule));
+        table.add("n", &format!("{LOGIN}|use-regex=true"), place.clone());
+        let mut canary = |more: &str| table.add("n", &format!("canary=true|{more}"), place.clone());
+        assert!(canary(PASSWORD).contains("not served"));
+        assert!(canary("allowlist-source-range=10.0.0.0/8").contains("only the restrictions"));
+        assert_eq!(canary(LOGIN), "");
+        assert!(canary("").contains("older canary"));
+    }
+}

@@ -14,6 +14,7 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::backend::{Backend, Backends};
+use super::canary::canaries_last;
 use super::certificates::{self, Certificates};
 use super::classes::{CLASS, CONTROLLER, is_ours};
 use super::forward::{Forwarder, handler, limits};
@@ -133,7 +134,7 @@ impl Controller {
     fn build(&self, ingresses: &[Arc<Ingress>], users: &NamedSecrets) -> Vec<Fault<Ingress>> {
         let (mut routes, mut keys, mut faults) = (Routes::default(), Certificates::new(), vec![]);
         let backends = Backends::new(&self.sources);
-        for ingress in ingresses {
+        for ingress in canaries_last(ingresses) {
             let namespace = namespace(&**ingress);
             let mut fault =
                 |reason, message| faults.push(Fault { object: ingress.clone(), reason, message });

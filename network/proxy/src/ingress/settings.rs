@@ -11,6 +11,7 @@ use http::{HeaderValue, StatusCode};
 
 use super::access::Access;
 use super::annotations::{Annotations, NGINX};
+use super::canary::Split;
 use super::rewrite::Template;
 use super::routes::Warning;
 use super::transport::Scheme;
@@ -23,6 +24,8 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(300);
 pub struct Settings {
     /// `None` if the Ingress is not served.
     pub access: Option<Access>,
+    /// `None` if the Ingress is no canary.
+    pub canary: Option<Arc<Split>>,
     pub https: Https,
     pub is_regex: bool,
     pub rewrite: Option<Template>,
@@ -53,9 +56,9 @@ pub struct Timeouts {
 /// Parses a value, or tells what is expected.
 type Parse<T> = fn(&str) -> Result<T, &'static str>;
 
-struct Reader<'a> {
-    annotations: Annotations<'a>,
-    warnings: Vec<Warning>,
+pub struct Reader<'a> {
+    pub annotations: Annotations<'a>,
+    pub warnings: Vec<Warning>,
 }
 
 impl Settings {
@@ -79,6 +82,7 @@ impl Settings {
         let rewrite = reader.get("rewrite-target", Template::parse);
         let settings = Self {
             access: access.filter(|_| unenforced.is_empty()),
+            canary: Split::read(&mut reader).map(Arc::new),
             https: reader.https(),
             is_regex: reader.get("use-regex", boolean) == Some(true) || rewrite.is_some(),
             rewrite,
@@ -101,7 +105,7 @@ impl Settings {
 }
 
 impl Reader<'_> {
-    fn get<T>(&mut self, name: &str, parse: Parse<T>) -> Option<T> {
+    pub fn get<T>(&mut self, name: &str, parse: Parse<T>) -> Option<T> {
         let parsed = parse(self.annotations.get(name)?);
         if let Err(expected) = &parsed {
             let message = format!("the annotation {NGINX}{name} has no effect: use {expected}");
@@ -137,7 +141,7 @@ impl Reader<'_> {
 }
 
 /// The spellings of Go's `ParseBool`.
-fn boolean(text: &str) -> Result<bool, &'static str> {
+pub fn boolean(text: &str) -> Result<bool, &'static str> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "t" | "1" => Ok(true),
         "false" | "f" | "0" => Ok(false),
@@ -206,6 +210,13 @@ mod tests {
             ("temporal-redirect=https://a.test|temporal-redirect-code=200", invalid, "-code"),
             ("rewrite-target=/$http_cookie", invalid, "rewrite-target"),
             ("upstream-vhost=a\nb", invalid, "upstream-vhost"),
+            ("canary=true|canary-weight=5|canary-by-header=x|canary-by-cookie=c", "", ""),
+            ("canary=yes", invalid, "true or false"),
+            ("canary-weight=5", invalid, "without canary:"),
+            ("canary=true|canary-weight=5%", invalid, "canary-weight"),
+            ("canary=true|canary-weight-total=0", invalid, "canary-weight-total"),
+            ("canary=true|canary-by-header-value=v", invalid, "without canary-by-header"),
+            ("canary=true|canary-by-header=x|canary-by-header-pattern=(", invalid, "-pattern"),
             ("app-root=/", invalid, "app-root"),
             ("enable-cors=true", "IgnoredAnnotation", "enable-cors"),
             ("server-snippet=gzip on;", "IgnoredAnnotation", "server-snippet"),
