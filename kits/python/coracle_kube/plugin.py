@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from .cluster import Cluster, Options
+from .defaults import make_default
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -28,14 +29,15 @@ def coracle(
             raise TypeError("the marker coracle takes keywords only, as in coracle(nodes=2)")
         coracle_options = replace(coracle_options, **marker.kwargs)
     with Cluster(coracle_options) as cluster:
-        monkeypatch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+        make_default(cluster, monkeypatch)
         yield cluster
 
 
 @pytest.fixture(scope="session")
 def coracle_session(coracle_options: Options) -> Iterator[Cluster]:
-    """One cluster for all tests of this process. KUBECONFIG stays as it is."""
-    with Cluster(coracle_options) as cluster:
+    """One cluster for all tests of this process. KUBECONFIG names it from now on, except in tests with `coracle`."""
+    with Cluster(coracle_options) as cluster, pytest.MonkeyPatch.context() as patch:
+        make_default(cluster, patch)
         yield cluster
 
 

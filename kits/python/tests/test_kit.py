@@ -88,3 +88,42 @@ def test_a_failed_test_shows_the_log_of_its_cluster(pytester: pytest.Pytester, m
     monkeypatch.setenv("CORACLE_LOG_LEVEL", "debug")
     pytester.makepyfile("def test_fails(coracle_session): assert not coracle_session.server")
     pytester.runpytest().stdout.fnmatch_lines(["*log of coracle_session*", "*1 failed*"])
+
+
+OPERATOR_TESTS = """
+import asyncio, os, pytest
+from coracle_kube import Error
+from kubernetes import client, config
+from kubernetes.aio import client as async_client, config as async_config
+
+config.load_kube_config()
+early = client.CoreV1Api()
+
+def write(api):
+    api.create_namespaced_config_map("default", {"metadata": {"generateName": "from-the-test-"}})
+
+@pytest.mark.parametrize("fixture", ["coracle", "coracle_session"] * 2)
+def test_it(request, fixture):
+    cluster = request.getfixturevalue(fixture)
+    assert os.environ["KUBECONFIG"] == str(cluster.kubeconfig)
+    for load in (lambda: None, config.load_kube_config, config.load_config):
+        load()
+        assert client.ApiClient().configuration.host == cluster.server
+        write(client.CoreV1Api())
+    asyncio.run(async_config.load_kube_config())
+    assert async_client.Configuration.get_default_copy().host == cluster.server
+    with pytest.raises(Error, match="your own kubeconfig"):
+        write(early)
+"""
+
+
+def test_the_official_client_never_reaches_the_developers_cluster(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(pytester.path))
+    monkeypatch.delenv("KUBECONFIG", raising=False)
+    with Cluster(Options(level="api")) as own:
+        (pytester.mkdir(".kube") / "config").write_bytes(own.kubeconfig.read_bytes())
+        pytester.makepyfile(OPERATOR_TESTS)
+        pytester.runpytest_subprocess().assert_outcomes(passed=4)
+        assert "No resources found" in kubectl("get configmaps")
