@@ -7,27 +7,7 @@ use std::process::{Command, Output};
 const SEEDS: &str = "3";
 const SEEDS_RUN_TWICE: &str = "1";
 /// Seeds within which each bug must be found.
-const SEEDS_FOR_A_BUG: &str = "400";
-
-/// First seeds for bugs that the lowest seeds do not show. Saves time: all bugs are found from seed
-/// 1 on.
-const SHOWN_BY: [(&str, &str); 15] = [
-    ("acknowledge-before-sync", "2"),
-    ("leader-restored", "8"),
-    ("cache-believed", "33"),
-    ("segments-removed-together", "297"),
-    ("vote-not-written", "3"),
-    ("torn-record-believed", "5"),
-    ("apply-out-of-order", "2"),
-    ("resume-one-late", "2"),
-    ("progress-before-start", "2"),
-    ("stale-leader-read", "28"),
-    ("stale-follower-read", "3"),
-    ("read-index-not-awaited", "2"),
-    ("follower-expires-leases", "5"),
-    ("proposed-twice", "2"),
-    ("compaction-too-eager", "2"),
-];
+const SEEDS_FOR_A_BUG: u64 = 400;
 
 fn simulate(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_robustness"))
@@ -67,21 +47,67 @@ fn a_seed_is_deterministic() {
     assert_ne!(digest("5000"), digest("5001"));
 }
 
-#[test]
-fn every_deliberate_bug_is_found() {
-    let list = simulate(&["--bug", "list"]);
-    let list = String::from_utf8(list.stdout).expect("names are text");
-    assert!(list.lines().count() >= 10, "{list}");
-    for bug in list.lines() {
-        let start = SHOWN_BY.iter().find(|(shown, _)| *shown == bug).map_or("1", |(_, seed)| seed);
-        let seeds = ["--start", start, "--seeds", SEEDS_FOR_A_BUG, "--until-failure"];
-        let output = simulate(&[&["--bug", bug][..], &seeds].concat());
-        let text = text(&output);
-        assert_eq!(output.status.code(), Some(1), "{bug} is not found: {text}");
-        let replay = format!("--bug {bug}");
-        assert!(text.contains("replay: ") && text.contains(&replay), "{text}");
-        assert!(!text.contains("process-died"), "{bug} is found by luck: {text}");
+/// Makes a test for each bug, and one that fails if the program has a bug that is not listed.
+macro_rules! deliberate_bugs {
+    ($($bug:ident: $first_seed:literal,)*) => {
+        mod finds {
+            $(#[test]
+            fn $bug() {
+                super::assert_found(&stringify!($bug).replace('_', "-"), $first_seed);
+            })*
+        }
+
+        #[test]
+        fn every_deliberate_bug_has_a_test() {
+            let list = simulate(&["--bug", "list"]);
+            let list = String::from_utf8(list.stdout).expect("names are text").replace('-', "_");
+            assert_eq!(list.lines().collect::<Vec<_>>(), [$(stringify!($bug)),*]);
+        }
+    };
+}
+
+// Each search starts at a seed that has shown the bug, which only saves time. If a change to the
+// store makes a test slow, `robustness simulate --bug NAME --seeds 400 --until-failure` finds another.
+deliberate_bugs! {
+    acknowledge_before_sync: 2,
+    leader_restored: 8,
+    cache_believed: 33,
+    segments_removed_together: 297,
+    vote_not_written: 3,
+    snapshot_not_synced: 1,
+    snapshot_name_not_synced: 1,
+    torn_record_believed: 5,
+    apply_out_of_order: 2,
+    events_lost_to_compaction: 1,
+    resume_one_late: 2,
+    progress_before_start: 2,
+    stale_leader_read: 28,
+    stale_follower_read: 3,
+    read_index_not_awaited: 2,
+    follower_expires_leases: 5,
+    proposed_twice: 2,
+    snapshot_without_leases: 1,
+    compaction_too_eager: 2,
+    apply_by_chance: 1,
+    evicted_before_written: 1,
+    values_exchanged: 1,
+}
+
+fn assert_found(bug: &str, first_seed: u64) {
+    let search = |start: u64, seeds: u64| {
+        let (start, seeds) = (start.to_string(), seeds.to_string());
+        simulate(&["--bug", bug, "--start", &start, "--seeds", &seeds, "--until-failure"])
+    };
+    // The first seed runs alone, because a search starts one on every processor and waits for all.
+    let mut output = search(first_seed, 1);
+    if output.status.success() {
+        output = search(first_seed + 1, SEEDS_FOR_A_BUG - 1);
     }
+    let text = text(&output);
+    assert_eq!(output.status.code(), Some(1), "{bug} is not found: {text}");
+    let replay = format!("--bug {bug}");
+    assert!(text.contains("replay: ") && text.contains(&replay), "{text}");
+    assert!(!text.contains("process-died"), "{bug} is found by luck: {text}");
 }
 
 #[test]
