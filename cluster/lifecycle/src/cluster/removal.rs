@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
+use runtime_contract::host::mounts::mounts_below;
 use serde_json::Value;
 
 use super::kubeconfig::{self, Admin};
@@ -120,6 +121,15 @@ impl Cluster {
 
     /// The caller has the lock.
     pub(super) fn erase(&self, further: &Merge) -> anyhow::Result<()> {
+        let (directory, data_dir) = (self.directory().canonicalize()?, &self.local.data_dir);
+        let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.clone());
+        let points = mounts_below(&directory)?;
+        if let Some(point) = points.iter().find(|point| is_disk(point, &directory, &data_dir)) {
+            bail!(
+                "{} is still mounted, and its files would be deleted; unmount it",
+                point.display()
+            );
+        }
         self.stop()?;
         // Damaged files must not keep a cluster from being deleted.
         let (settings, admin) = (self.settings(), Admin::read(&self.local.kubeconfig()));
@@ -158,9 +168,20 @@ fn is_member(path: &Path) -> anyhow::Result<bool> {
     Ok(has_others && state["isRemoved"] != true)
 }
 
+/// True for a mount that the eraser, which looks at the data directory alone, would miss.
+fn is_disk(point: &Path, directory: &Path, data_dir: &Path) -> bool {
+    point != directory && !point.starts_with(data_dir)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mount_beside_the_data_is_a_disk() {
+        let check = |point| is_disk(Path::new(point), Path::new("/c"), Path::new("/c/data"));
+        assert!(check("/c/backup") && !check("/c") && !check("/c/data/kubelet/pods/a"));
+    }
 
     #[test]
     fn only_a_directory_that_others_count_on_is_a_member() -> anyhow::Result<()> {
