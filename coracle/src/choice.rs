@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use lifecycle::choice::{Chosen, ClusterChoice, Intent, Places};
+use local::choice::{Chosen, ClusterChoice, Intent, Places};
 
 pub struct LocalClusters;
 

@@ -3,8 +3,7 @@
 use std::ffi::OsString;
 
 use clap::{CommandFactory, Parser, Subcommand};
-use cluster::alone::apiserver;
-use cluster::logging::LogOptions;
+use settings::logging::LogOptions;
 
 use crate::{completion, node, test_commands, version};
 
@@ -33,7 +32,7 @@ impl Cli {
 /// `certs`, so their flags are added here.
 pub fn description() -> clap::Command {
     let store = |store: clap::Command| {
-        cluster::alone::store::command(store.mut_arg("_flags", |flags| flags.hide(true)))
+        alone::store::command(store.mut_arg("_flags", |flags| flags.hide(true)))
     };
     let program = Cli::command().bin_name("coracle");
     let mut program = program.mut_subcommand("store", store).mut_subcommand("certs", certs);
@@ -87,17 +86,17 @@ pub enum Command {
     ///
     /// Also under the name `kube-apiserver`, with that program's flags. One that is known there and cannot
     /// be honoured here is refused with the reason.
-    Apiserver(Box<apiserver::Options>),
+    Apiserver(Box<settings::api::alone::Options>),
     /// Run the controllers alone
     ///
     /// Also under the name `kube-controller-manager`. Replicas elect a leader, with upstream's too.
-    ControllerManager(Box<cluster::alone::component::ControllerOptions>),
+    ControllerManager(Box<alone::component::ControllerOptions>),
     /// Run the scheduler alone
     ///
     /// Also under the name `kube-scheduler`. Replicas elect a leader, with upstream's too.
-    Scheduler(Box<cluster::alone::component::SchedulerOptions>),
+    Scheduler(Box<alone::component::SchedulerOptions>),
     /// Tell for each node why it refuses a pod, or how it scores
-    Explain(cluster::explain::Arguments),
+    Explain(alone::explain::Arguments),
     /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///
     /// Also under the names `cfssl` and `cfssljson`, by a link to this binary. `coracle certs --help`
@@ -112,7 +111,7 @@ pub enum Command {
     Version(version::Arguments),
 }
 
-/// Placeholder: [`cluster::alone::store`] parses the arguments of `store`, in the syntax of etcd's flags.
+/// Placeholder: [`alone::store`] parses the arguments of `store`, in the syntax of etcd's flags.
 #[derive(Debug, clap::Args)]
 pub struct StoreArguments {
     #[arg(value_name = "FLAGS", trailing_var_arg = true, allow_hyphen_values = true)]
@@ -130,7 +129,7 @@ pub struct CertsArguments {
 mod tests {
     use clap::CommandFactory;
 
-    use crate::cli::Cli;
+    use super::Cli;
 
     #[test]
     fn the_command_line_is_consistent() {

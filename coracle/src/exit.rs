@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-pub use cluster::exit::{Usage, of_result, usage};
+pub use local::exit::{Usage, of_result, usage};
 
 /// Prints help and version to standard output (exit code 0), and usage errors to standard error (2).
 pub fn of_usage(error: &clap::Error) -> ExitCode {

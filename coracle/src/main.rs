@@ -21,10 +21,7 @@ mod without_node;
 
 use std::process::ExitCode;
 
-use cluster::host::shell;
-
-#[cfg(not(feature = "node"))]
-use self::without_node as node;
+use run::host::shell;
 
 #[global_allocator]
 static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;

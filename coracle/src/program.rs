@@ -4,9 +4,9 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::process::ExitCode;
 
+use alone::{apiserver, store};
 use clap::Parser;
-use cluster::alone::{apiserver, store};
-use cluster::logging;
+use run::logging;
 
 use crate::choice::LocalClusters;
 use crate::cli::{Cli, Command};
@@ -55,13 +55,13 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
     if name == "kube-apiserver" {
         return run_apiserver(arguments);
     }
-    let arguments = match cluster::alone::component::translate(&name, arguments) {
+    let arguments = match settings::component_flags::translate(&name, arguments) {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal.into())),
     };
     let arguments = match arguments.get(1).and_then(|command| command.to_str()) {
         Some("ctl") => reorder_ctl_flags(arguments),
-        Some("apiserver") => match apiserver::translate(arguments) {
+        Some("apiserver") => match settings::api::upstream::translate(arguments) {
             Ok(arguments) => arguments,
             Err(refusal) => return exit::of_result(Err(refusal.into())),
         },
@@ -105,10 +105,10 @@ fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
         .into()),
         Command::Ctl(arguments) => return run_ctl(*arguments),
         Command::Apiserver(options) => apiserver::run(&options),
-        Command::ControllerManager(options) => cluster::alone::component::run_controllers(*options),
-        Command::Scheduler(options) => cluster::alone::component::run_scheduler(*options),
-        Command::Envtest => cluster::envtest::run(),
-        Command::Explain(arguments) => cluster::explain::run(&arguments),
+        Command::ControllerManager(options) => alone::component::run_controllers(*options),
+        Command::Scheduler(options) => alone::component::run_scheduler(*options),
+        Command::Envtest => test_clusters::envtest::run(),
+        Command::Explain(arguments) => alone::explain::run(&arguments),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
     };
@@ -116,11 +116,11 @@ fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
 }
 
 fn run_apiserver(arguments: Vec<OsString>) -> ExitCode {
-    let arguments = match apiserver::translate(arguments) {
+    let arguments = match settings::api::upstream::translate(arguments) {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal.into())),
     };
-    match apiserver::Cli::try_parse_from(arguments) {
+    match settings::api::alone::Cli::try_parse_from(arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
             exit::of_result(apiserver::run(&cli.options))
@@ -132,10 +132,8 @@ fn run_apiserver(arguments: Vec<OsString>) -> ExitCode {
 fn run_certs(program: certs_tool::Program, words: Vec<OsString>) -> ExitCode {
     let host = certs_tool::Host {
         choose_cluster: Some(crate::choice::for_certs),
-        node_name: cluster::node_name::host_name(),
-        address: Some(cluster::host::address::advertised_address(
-            std::net::Ipv4Addr::UNSPECIFIED.into(),
-        )),
+        node_name: local::node_name::host_name(),
+        address: Some(local::address::advertised_address(std::net::Ipv4Addr::UNSPECIFIED.into())),
     };
     certs_tool::run(program, words, &host)
 }
@@ -151,7 +149,7 @@ fn called_name(path: &OsString) -> String {
 
 #[cfg(test)]
 mod tests {
-    use crate::program::called_name;
+    use super::called_name;
 
     #[test]
     fn the_directory_does_not_matter() {

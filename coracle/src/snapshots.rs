@@ -30,14 +30,11 @@ impl SnapshotFiles for StoreSnapshots {
         };
         let (dir, options) = match &restore.member {
             RestoredAs::Host => {
-                if !snapshot::is_unfinished(cluster::data_dir::store_path(&restore.data_dir)) {
+                if !snapshot::is_unfinished(local::data_dir::store_path(&restore.data_dir)) {
                     refuse_non_empty(&restore.data_dir)?;
                 }
-                let name = cluster::node_name::host_name();
-                (
-                    cluster::data_dir::store_path(&restore.data_dir),
-                    RestoreOptions { name, ..options },
-                )
+                let name = local::node_name::host_name();
+                (local::data_dir::store_path(&restore.data_dir), RestoreOptions { name, ..options })
             }
             RestoredAs::Member { name, initial_cluster, token, peer_urls, wal_dir } => {
                 let options = RestoreOptions {

@@ -4,8 +4,9 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use cluster::logging::{self, LogOptions};
-use cluster::test_cluster::{self, RunArguments, TestClusterOptions};
+use run::logging;
+use settings::logging::LogOptions;
+use test_clusters::cluster::{RunArguments, TestClusterOptions};
 
 use crate::cli::{self, Cli};
 use crate::exit;
@@ -26,7 +27,7 @@ pub enum Command {
     ///
     /// Acts on the cluster of $KUBECONFIG. Only a cluster of `coracle run`, `coracle test-cluster` or envtest
     /// has these controls.
-    Test(Box<testing::TestArguments>),
+    Test(Box<test_clusters::TestArguments>),
 }
 
 /// These commands run for each test, so they do not pay for the description of all others.
@@ -49,14 +50,14 @@ pub fn read(arguments: &[OsString]) -> Option<Cli> {
 /// Starts the logging too.
 pub fn run(command: &Command, log: &LogOptions) -> ExitCode {
     match command {
-        Command::Run(arguments) => test_cluster::run(arguments, log),
+        Command::Run(arguments) => test_clusters::cluster::run(arguments, log),
         Command::TestCluster(options) => {
             logging::start(log);
-            exit::of_result(test_cluster::serve(options))
+            exit::of_result(test_clusters::cluster::serve(options))
         }
         Command::Test(arguments) => {
             logging::start(log);
-            exit::of_result(testing::run(arguments))
+            exit::of_result(test_clusters::run(arguments))
         }
     }
 }

@@ -1,6 +1,6 @@
 //! `coracle version`: versions of the binary and of its APIs.
 
-use lifecycle::output::{Format, OutputFlag};
+use local::output::{Format, OutputFlag};
 use serde_json::json;
 
 /// Arguments of `coracle version`. Its help text is in `cli.rs`.

@@ -4,10 +4,11 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use cluster::alone::kubelet;
-use cluster::inspect::{bundle, logs, status};
-use cluster::logging::LogOptions;
-use cluster::{clean, image, token};
+use compat::token;
+use operate::image;
+use operate::inspect::{bundle, logs, status};
+use run::{clean, kubelet};
+use settings::logging::LogOptions;
 
 use super::{kind, operate, up};
 use crate::cli::{self, Cli};
@@ -40,37 +41,37 @@ pub enum Command {
     ///
     /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server
     /// and --token. Three servers, or two and a witness, survive the loss of one.
-    Server(Box<cluster::server::Arguments>),
+    Server(Box<settings::server::Arguments>),
     /// Run a node that joins a cluster of servers, by a URL and a token
-    Agent(Box<cluster::server::agent::Arguments>),
+    Agent(Box<settings::agent::Arguments>),
     /// Decide which of two servers goes on alone when they lose each other
     ///
     /// It stores no objects and has no keys of the cluster. Both servers name it with --witness.
-    Witness(cluster::server::witness::Arguments),
+    Witness(servers::witness::Arguments),
     /// Run a node that joins an existing cluster
     ///
     /// Also under the name `kubelet`. With a bootstrap token in the bootstrap kubeconfig it requests
     /// its certificates from the cluster, and renews them; a restart uses those that it has.
-    Kubelet(Box<kubelet::Options>),
+    Kubelet(Box<settings::kubelet::options::Options>),
     /// Run the service proxy alone
     ///
     /// Also under the name `kube-proxy`, with that program's flags and configuration file. Its rules stay
     /// when it ends, until `--cleanup`.
-    Proxy(cluster::alone::proxy::Options),
+    Proxy(alone::proxy::Options),
     /// Serve DNS alone, as a Corefile says
     ///
     /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
-    Dns(cluster::alone::dns::Options),
+    Dns(alone::dns::Options),
     /// Run the pod network between hosts alone, for pods that CNI plug-ins attach
     ///
     /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
-    Network(Box<cluster::alone::pod_network::Options>),
+    Network(Box<alone::pod_network::Options>),
     #[command(flatten)]
-    Kubeadm(cluster::kubeadm::Command),
+    Kubeadm(compat::kubeadm::Command),
     /// Create and use clusters with kind's commands
     ///
     /// Also under the name `kind`, for kubebuilder's scaffold, Skaffold and other tools that call it.
-    Kind(Box<cluster::kind::Arguments>),
+    Kind(Box<compat::kind::Arguments>),
     /// Create, list and delete bootstrap tokens, with which nodes join
     Token(token::Arguments),
     /// Pull, import, list and remove the container images of a cluster
@@ -78,18 +79,18 @@ pub enum Command {
     /// All nodes on this machine share them. Works before the first start, while the cluster runs, and after.
     Image(image::Arguments),
     /// List and prune the images in the registry of `coracle up --registry`
-    Registry(cluster::local_registry::Arguments),
+    Registry(operate::registry::Arguments),
     /// Add, list, stop, start and remove the nodes of a cluster on this machine
     ///
     /// For a cluster of `coracle up` that runs containers, with or without root. The cluster remembers its nodes,
     /// and which of them are stopped. All have the same images.
-    Node(cluster::up::neighbours::command::NodeArguments),
+    Node(operate::node::NodeArguments),
     /// Check this host and its running cluster, and print what mends each problem
     ///
     /// Checks the kernel, namespaces, cgroups, routes, ports, disk, clock, proxy variables and firewalls, for the
     /// user who runs it. If the cluster runs, two pods in a namespace of their own try DNS, a Service and the
     /// API. The exit code is 1 if there is a problem, and 0 if there are only warnings.
-    Doctor(cluster::doctor::Arguments),
+    Doctor(operate::doctor::Arguments),
     /// Remove what killed clusters have left on this host
     ///
     /// After `kill -9` the pods of a cluster go on running, and its next start adopts them. If its data
@@ -98,7 +99,7 @@ pub enum Command {
     /// does the same. Clusters that run, or can be started again, are left alone.
     Clean(clean::Arguments),
     #[command(flatten)]
-    Lifecycle(lifecycle::Command),
+    Lifecycle(operate::Command),
 }
 
 /// The commands that have to run in little memory. Describing all the others to clap would touch megabytes
@@ -113,8 +114,8 @@ struct SmallCli {
 
 #[derive(Subcommand)]
 enum SmallCommand {
-    Witness(cluster::server::witness::Arguments),
-    Dns(cluster::alone::dns::Options),
+    Witness(servers::witness::Arguments),
+    Dns(alone::dns::Options),
 }
 
 /// `None` unless this is a valid call of a small command.
@@ -135,7 +136,7 @@ pub fn run(command: Command, line: &[OsString]) -> ExitCode {
     | Command::Kubelet(_)
     | Command::Image(_) = command
     {
-        cluster::host::shell::reset();
+        run::host::shell::reset();
     }
     exit::of_result(match command {
         Command::Up(arguments) => up::run(*arguments, line),
@@ -145,20 +146,20 @@ pub fn run(command: Command, line: &[OsString]) -> ExitCode {
         },
         Command::Logs(arguments) => logs::run(&arguments),
         Command::Bundle(arguments) => bundle::run(&arguments),
-        Command::Server(arguments) => cluster::server::run(*arguments),
-        Command::Agent(arguments) => cluster::server::agent::run(*arguments),
-        Command::Witness(arguments) => cluster::server::witness::run(arguments),
-        Command::Proxy(options) => cluster::alone::proxy::run(&options),
+        Command::Server(arguments) => servers::run(*arguments),
+        Command::Agent(arguments) => servers::agent::run(*arguments),
+        Command::Witness(arguments) => servers::witness::run(arguments),
+        Command::Proxy(options) => alone::proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
-        Command::Kubeadm(command) => cluster::kubeadm::run(command),
+        Command::Kubeadm(command) => compat::kubeadm::run(command),
         Command::Kind(arguments) => return kind::run(&arguments),
         Command::Token(arguments) => token::run(&arguments),
-        Command::Dns(options) => cluster::alone::dns::run(&options),
-        Command::Network(options) => cluster::alone::pod_network::run(&options),
+        Command::Dns(options) => alone::dns::run(&options),
+        Command::Network(options) => alone::pod_network::run(&options),
         Command::Image(arguments) => image::run(arguments),
-        Command::Registry(arguments) => cluster::local_registry::run(arguments),
-        Command::Node(arguments) => cluster::up::neighbours::command::run(arguments),
-        Command::Doctor(arguments) => cluster::doctor::run(&arguments),
+        Command::Registry(arguments) => operate::registry::run(arguments),
+        Command::Node(arguments) => operate::node::run(arguments),
+        Command::Doctor(arguments) => operate::doctor::run(&arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Lifecycle(command) => operate::run(&command),
     })

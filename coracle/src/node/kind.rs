@@ -13,7 +13,7 @@ use crate::exit;
 #[command(name = "kind", version)]
 struct Kind {
     #[command(flatten)]
-    arguments: cluster::kind::Arguments,
+    arguments: compat::kind::Arguments,
 }
 
 /// True for `kind`, and for the names under which tools keep it, such as `kind-v0.17.0`.
@@ -33,6 +33,6 @@ pub fn run_by_name(line: &[OsString]) -> ExitCode {
     }
 }
 
-pub fn run(arguments: &cluster::kind::Arguments) -> ExitCode {
-    cluster::kind::run(arguments, &operate::host())
+pub fn run(arguments: &compat::kind::Arguments) -> ExitCode {
+    compat::kind::run(arguments, &operate::host())
 }

@@ -48,7 +48,7 @@ fn print_version(Version { output }: Version) -> ExitCode {
     let full = json!({"clientVersion": {"major": "1", "minor": version.split('.').nth(1), "gitVersion": version}});
     match output.as_deref() {
         Some("json") => println!("{full:#}"),
-        Some("yaml") => print!("{}", cluster::kubeadm::yaml(&full)),
+        Some("yaml") => print!("{}", compat::kubeadm::yaml(&full)),
         Some(_) => println!("{version}"),
         None => println!("kubeadm version: {version}"),
     }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::Arg;
 use container_runtime::image::Store;
-use lifecycle::choice::{ClusterChoice, Intent, Places};
+use local::choice::{ClusterChoice, Intent, Places};
 
 use crate::help::position::{Position, locate};
 
@@ -62,12 +62,10 @@ fn names(kind: Kind, words: &[&str]) -> anyhow::Result<Vec<String>> {
         Kind::Cluster => {
             Places::of_user()?.list()?.into_iter().filter_map(|one| one.name).collect()
         }
-        Kind::Node => {
-            lifecycle::nodes::list(&chosen()?)?.into_iter().map(|node| node.name).collect()
-        }
-        Kind::Part => cluster::inspect::logs::part_names(&chosen()?),
+        Kind::Node => local::nodes::list(&chosen()?)?.into_iter().map(|node| node.name).collect(),
+        Kind::Part => operate::inspect::logs::part_names(&chosen()?),
         Kind::Image => {
-            let path = cluster::data_dir::images_path(&chosen()?.data_dir);
+            let path = local::data_dir::images_path(&chosen()?.data_dir);
             // Opening would create it.
             let images = if path.is_dir() { Store::open(path)?.list()? } else { Vec::new() };
             let references = images.iter().flat_map(|image| &image.references);

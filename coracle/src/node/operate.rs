@@ -4,31 +4,30 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
-use cluster::exit::Usage;
-use cluster::host::rootless;
+use local::exit::Usage;
+use run::host::rootless;
 
 use crate::cli::{Cli, Command};
-use crate::exit;
-use crate::program;
+use crate::{exit, program};
 
-pub fn run(command: &lifecycle::Command) -> anyhow::Result<()> {
-    lifecycle::run(command, &host())
+pub fn run(command: &operate::Command) -> anyhow::Result<()> {
+    operate::run(command, &host())
 }
 
-pub fn host() -> lifecycle::Host {
-    lifecycle::Host {
-        node_name: cluster::node_name::host_name(),
+pub fn host() -> operate::Host {
+    operate::Host {
+        node_name: local::node_name::host_name(),
         check_arguments,
         up_flags: super::up::flags,
-        claim_data_dir: |path| cluster::data_dir::claim(path).map(drop),
+        claim_data_dir: |path| local::data_dir::claim(path).map(drop),
         enter_user_namespace: |data_dir| {
-            rootless::enter_for_files(&cluster::data_dir::runtime_path(data_dir));
+            rootless::enter_for_files(&local::data_dir::runtime_path(data_dir));
         },
     }
 }
 
 pub fn run_ezctl(arguments: Vec<OsString>) -> ExitCode {
-    match lifecycle::ezctl::translate(arguments) {
+    match compat::ezctl::translate(arguments) {
         Ok(arguments) => program::run(arguments),
         Err(refusal) => exit::of_result(Err(Usage(refusal).into())),
     }
@@ -37,9 +36,9 @@ pub fn run_ezctl(arguments: Vec<OsString>) -> ExitCode {
 fn check_arguments(words: &[String]) -> anyhow::Result<()> {
     let mut line = vec![OsString::from("coracle")];
     line.extend(words.iter().map(OsString::from));
-    line = cluster::cluster_file::expand(line)?;
+    line = settings::cluster_file::expand(line)?;
     if words.first().is_some_and(|command| command == "agent" || command == "kubelet") {
-        line = cluster::alone::kubelet::translate(line)?;
+        line = settings::kubelet::upstream::translate(line)?;
     }
     let cli = Cli::try_parse_from(line).map_err(|error| usage(&error, words))?;
     if let Command::Node(command) = cli.command

@@ -4,8 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
-use cluster::alone::kubelet;
-use cluster::{clean, logging};
+use run::{clean, kubelet, logging};
 
 use super::{go_flags, kind, kubeadm, operate};
 use crate::exit;
@@ -22,7 +21,7 @@ pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
             Some(u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from))
         }
         Some(clean::REAPER) => Some(clean::run_reaper(rest)),
-        Some(lifecycle::cluster::ERASER) => Some(clean::eraser::run(rest)),
+        Some(operate::cluster::ERASER) => Some(clean::eraser::run(rest)),
         Some(_) | None => network::cni::is_plugin_call().then(network::cni::plugin_main),
     }
 }
@@ -46,23 +45,23 @@ pub fn translate(name: &str, arguments: Vec<OsString>) -> anyhow::Result<Vec<OsS
     let mut arguments = go_flags::translate(name, arguments);
     // Upstream's programs have a `--config` of their own.
     if !name.starts_with("kube") {
-        arguments = cluster::cluster_file::expand(arguments)?;
+        arguments = settings::cluster_file::expand(arguments)?;
     }
     if arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent") {
-        arguments = kubelet::translate(arguments)?;
+        arguments = settings::kubelet::upstream::translate(arguments)?;
     }
     Ok(arguments)
 }
 
 fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {
-    let arguments = match kubelet::translate(arguments) {
+    let arguments = match settings::kubelet::upstream::translate(arguments) {
         Ok(arguments) => arguments,
         Err(refusal) => return exit::of_result(Err(refusal.into())),
     };
-    match kubelet::Cli::try_parse_from(arguments) {
+    match settings::kubelet::options::Cli::try_parse_from(arguments) {
         Ok(cli) => {
             logging::start(&cli.log);
-            cluster::host::shell::reset();
+            run::host::shell::reset();
             exit::of_result(kubelet::run(&cli.options))
         }
         Err(error) => exit::of_usage(&error),

@@ -6,16 +6,16 @@ use std::path::Path;
 use clap::builder::Resettable;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, ValueHint};
-use cluster::logging::LogOptions;
+use settings::logging::LogOptions;
 
 use super::operate;
 
 #[derive(Debug, clap::Args)]
 pub struct UpArguments {
     #[command(flatten)]
-    pub launch: lifecycle::cluster::Launch,
+    pub launch: operate::cluster::Launch,
     #[command(flatten)]
-    pub options: cluster::up::Options,
+    pub options: settings::cluster::options::Options,
 }
 
 /// `line` is the whole command line.
@@ -29,7 +29,7 @@ pub fn run(arguments: UpArguments, line: &[OsString]) -> anyhow::Result<()> {
         return arguments.launch.detach(&words, &operate::host());
     }
     arguments.launch.apply(&words, &operate::host())?;
-    cluster::up::run(arguments.options)
+    run::up::run(arguments.options)
 }
 
 /// The flags among `words`, each as one word with its full name and with absolute paths. They may be a part

@@ -1,0 +1,109 @@
+//! `coracle explain pod`: the scheduler's verdict on each node.
+
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use client::https::Kubeconfig;
+use client::light::Pod;
+use kube::Api;
+use local::choice::{
+    ANNOUNCEMENT, CLUSTER_VARIABLE, Chosen, ClusterChoice, Intent, Places, Reason, variable,
+};
+use local::output::OutputFlag;
+use run::host::runtime::block_on;
+use scheduler::verdict::Verdict;
+use settings::flags::object_name;
+use settings::scheduler::read_configuration;
+
+/// Time for listing the cluster.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    #[arg(value_name = "KIND", value_parser = ["pod"])]
+    _kind: String,
+    /// Name of the pod
+    #[arg(value_parser = object_name)]
+    name: String,
+    /// Namespace of the pod
+    #[arg(short, long, default_value = "default", value_parser = object_name)]
+    namespace: String,
+    /// Kubeconfig of a user who may list what the scheduler reads [default: $KUBECONFIG, or the
+    /// administrator's]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["cluster", "data_dir"])]
+    kubeconfig: Option<PathBuf>,
+    #[command(flatten)]
+    choice: ClusterChoice,
+    /// The scheduler's KubeSchedulerConfiguration, if it has one
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    format: OutputFlag,
+}
+
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    let kubeconfig = kubeconfig(arguments)?;
+    let (node, verdicts) = block_on(async {
+        let answer = tokio::time::timeout(TIMEOUT, judge(arguments, &kubeconfig)).await;
+        answer.context("cannot list the cluster; --log-level debug shows the requests that fail")?
+    })?;
+    if arguments.format.is_json() {
+        println!("{:#}", serde_json::json!({"nodeName": node, "nodes": verdicts}));
+        return Ok(());
+    }
+    let place = node.map_or("has no node".to_owned(), |node| format!("is on {node}"));
+    let (fitting, all) =
+        (verdicts.iter().filter(|verdict| verdict.total.is_some()).count(), verdicts.len());
+    println!("pod {} {place}; it fits on {fitting} of {all} nodes now", arguments.name);
+    let width = verdicts.iter().map(|verdict| verdict.node.len()).fold("NODE".len(), usize::max);
+    println!("{:width$}  SCORE  REASONS", "NODE");
+    for Verdict { node, rejections, scores, total } in verdicts {
+        let reasons = rejections.iter().map(|(plugin, reason)| format!("{plugin}: {reason}"));
+        let reasons: Vec<String> = reasons
+            .chain(scores.iter().map(|(plugin, score)| format!("{plugin} {score}")))
+            .collect();
+        let total = total.map_or("-".to_owned(), |total| total.to_string());
+        println!("{node:width$}  {total:>5}  {}", reasons.join("; "));
+    }
+    Ok(())
+}
+
+/// The pod's name comes from kubectl, so here its context goes before the cluster of `up`.
+fn kubeconfig(Arguments { kubeconfig, choice, .. }: &Arguments) -> anyhow::Result<PathBuf> {
+    let is_named = choice.is_given() || variable(CLUSTER_VARIABLE).is_some();
+    let is_one_file = |list: &OsString| std::env::split_paths(list).count() == 1;
+    let of_kubectl = variable("KUBECONFIG").filter(|list| !is_named && is_one_file(list));
+    if let Some(path) = kubeconfig.clone().or(of_kubectl.map(PathBuf::from)) {
+        eprintln!("{ANNOUNCEMENT}the current context of {}", path.display());
+        return Ok(path);
+    }
+    if choice.explicit()?.is_none()
+        && let Some(cluster) = Places::of_user()?.of_current_context()?
+        && cluster.is_running()
+    {
+        let chosen = Chosen { cluster, reason: Reason::Context, warning: None };
+        return Ok(chosen.announce().kubeconfig());
+    }
+    Ok(choice.existing(Intent::Use)?.kubeconfig())
+}
+
+async fn judge(
+    arguments: &Arguments,
+    kubeconfig: &Path,
+) -> anyhow::Result<(Option<Box<str>>, Vec<Verdict>)> {
+    let Arguments { name, namespace, .. } = arguments;
+    let configuration = read_configuration(arguments.config.as_deref())?;
+    let client = Kubeconfig::read(kubeconfig).context("--kubeconfig")?.client("coracle")?;
+    let pod = Api::<Pod>::namespaced(client.clone(), namespace)
+        .get_opt(name)
+        .await
+        .context("cannot read the pod")?;
+    let pod = pod.with_context(|| {
+        format!("there is no pod {name} in namespace {namespace}; choose another with -n")
+    })?;
+    let node = pod.spec.node_name.clone();
+    let verdicts = scheduler::explain(client, &configuration.profiles, pod).await;
+    Ok((node, verdicts.map_err(|fault| anyhow!("pod {name}: {fault}"))?))
+}

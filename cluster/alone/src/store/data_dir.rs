@@ -1,0 +1,140 @@
+//! Chooses and checks the data directory of a member.
+//!
+//! The store of a cluster contains its Secrets, and `coracle up` serves it only to clients with certificates.
+//! A member without client authentication therefore refuses it.
+
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+
+use super::settings::{ProgramName, Settings};
+
+/// File that identifies a directory as that of a member.
+pub const IDENTITY: &str = "member.json";
+
+/// Directory of a cluster's store, in the data directory of `coracle up`.
+const STORE: &str = "store";
+
+/// Returns the data directory, created with mode 0700 if missing.
+pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<PathBuf> {
+    let path = match (&settings.store.data_dir, program) {
+        (Some(path), _) => path.clone(),
+        (None, ProgramName::Etcd) => PathBuf::from(format!("{}.etcd", settings.store.name)),
+        (None, ProgramName::Coracle) => default_data_dir(&local::data_dir::default_data_dir()?),
+    };
+    check(&path, settings.requires_certificates())?;
+    let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path);
+    created.with_context(|| format!("cannot create data directory {}", path.display()))?;
+    Ok(path)
+}
+
+/// `<data directory of up>-store`: `/var/lib/coracle-store` for root. Earlier versions used `store` in the
+/// data directory of `up`; a member that was created there, and not by `up`, is found again.
+fn default_data_dir(cluster: &Path) -> PathBuf {
+    let former = cluster.join(STORE);
+    if former.join(IDENTITY).exists() && !local::data_dir::is_data_dir(cluster) {
+        return former;
+    }
+    let mut name = cluster.as_os_str().to_owned();
+    name.push("-store");
+    PathBuf::from(name)
+}
+
+/// Refuses directories of etcd and of `coracle up`. `guarded` is true if only clients and peers with
+/// certificates can connect, as with `coracle up` itself.
+fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
+    let shown = path.display();
+    if path.join("member").join("snap").join("db").exists() {
+        bail!(
+            "{shown} is the data directory of an etcd; take a snapshot there with `etcdctl snapshot \
+             save`, and restore it into an empty directory with `coracle ctl snapshot restore`"
+        );
+    }
+    if path.join(IDENTITY).exists() {
+        let cluster = path
+            .parent()
+            .filter(|parent| path.ends_with(STORE) && local::data_dir::is_data_dir(parent));
+        if let Some(cluster) = cluster.filter(|_| !guarded) {
+            let (cluster, pki) = (cluster.display(), cluster.join("pki/etcd"));
+            let pki = pki.display();
+            bail!(
+                "{shown} is the store of the cluster in {cluster}, with all its Secrets, and anyone who can \
+                 connect to this member could read them. Start the cluster with `coracle up --data-dir \
+                 {cluster}`, choose another directory with --data-dir, or require certificates: \
+                 `coracle store --data-dir {shown} --listen-client-urls https://127.0.0.1:2379 \
+                 --trusted-ca-file {pki}/ca.crt --cert-file {pki}/server.crt --key-file {pki}/server.key \
+                 --listen-peer-urls https://127.0.0.1:2380 --peer-trusted-ca-file {pki}/ca.crt \
+                 --peer-cert-file {pki}/peer.crt --peer-key-file {pki}/peer.key`"
+            );
+        }
+        return Ok(());
+    }
+    if local::data_dir::is_data_dir(path) {
+        bail!(
+            "{shown} is the data directory of a cluster: start it with `coracle up --data-dir {shown}`, or \
+             choose another directory with --data-dir"
+        );
+    }
+    if path.join(STORE).join(IDENTITY).exists() {
+        bail!(
+            "{shown} was restored for `coracle up --data-dir {shown}`. For a member that runs alone, name it \
+             when you restore: `coracle ctl snapshot restore FILE --name default --data-dir DIR`"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Creates empty files in a new directory; `format` marks the data directory of `up`.
+    fn directory(files: &[&str]) -> tempfile::TempDir {
+        let directory = tempfile::tempdir().expect("a directory");
+        for file in files {
+            let path = directory.path().join(file);
+            std::fs::create_dir_all(path.parent().expect("it has one")).expect("made");
+            let text = if *file == "format" { "coracle data directory, layout 1\n" } else { "" };
+            std::fs::write(path, text).expect("written");
+        }
+        directory
+    }
+
+    #[test]
+    fn a_clusters_store_is_refused_unless_clients_need_certificates() {
+        let cluster = directory(&["format", "store/member.json"]);
+        let store = cluster.path().join("store");
+        let refusal = check(&store, false).expect_err("it has Secrets").to_string();
+        for part in ["coracle up --data-dir", "--trusted-ca-file", "pki/etcd/peer.crt"] {
+            assert!(refusal.contains(part), "{part}: {refusal}");
+        }
+        check(&store, true).expect("guarded as by up");
+        assert!(check(cluster.path(), true).is_err(), "not the directory of a member");
+    }
+
+    #[test]
+    fn directories_of_other_programs_are_named() {
+        for (files, part) in [
+            (&["member/snap/db"][..], "data directory of an etcd"),
+            (&["store/member.json"], "restored for `coracle up"),
+        ] {
+            let refusal = check(directory(files).path(), true).expect_err("refused").to_string();
+            assert!(refusal.contains(part), "{refusal}");
+        }
+        for files in [&[][..], &["member.json"], &["store/notes", "other"]] {
+            check(directory(files).path(), false).expect("a member may have it");
+        }
+    }
+
+    #[test]
+    fn the_default_is_apart_from_up_but_a_member_is_found_where_it_was() {
+        let parent = directory(&[]);
+        let cluster = parent.path().join("coracle");
+        assert_eq!(default_data_dir(&cluster), parent.path().join("coracle-store"));
+        let former = directory(&["store/member.json"]);
+        assert_eq!(default_data_dir(former.path()), former.path().join("store"));
+        let of_up = directory(&["store/member.json", "format"]);
+        assert_ne!(default_data_dir(of_up.path()), of_up.path().join("store"));
+    }
+}

@@ -1,0 +1,157 @@
+//! The dispatch of kind's commands, and those that list and delete.
+
+use std::process::ExitCode;
+
+use anyhow::{Context, ensure};
+use local::choice::Places;
+use operate::Host;
+use operate::cluster::{Cluster, Merge};
+
+use super::arguments::{Arguments, Command, Create, Delete, Export, Get, Load};
+use super::{create, transfer};
+
+/// The release of kind whose command line this follows.
+const KIND_VERSION: &str = "0.33.0";
+
+/// One call of kind.
+pub(super) struct Call {
+    pub places: Places,
+    pub is_quiet: bool,
+}
+
+pub fn run(arguments: &Arguments, host: &Host) -> ExitCode {
+    let call = Places::of_user().map(|places| Call { places, is_quiet: arguments.quiet });
+    let Err(error) = call.and_then(|call| call.run(&arguments.command, host)) else {
+        return ExitCode::SUCCESS;
+    };
+    eprintln!("ERROR: {error:#}");
+    ExitCode::FAILURE
+}
+
+pub(super) fn context_of(name: &str) -> String {
+    format!("kind-{name}")
+}
+
+impl Call {
+    fn run(&self, command: &Command, host: &Host) -> anyhow::Result<()> {
+        match command {
+            Command::Create(Create::Cluster(creation)) => {
+                create::run(self, creation, host).context("failed to create cluster")?;
+            }
+            Command::Delete(Delete::Cluster { name, file }) => {
+                self.say(&format!("Deleting cluster {:?} ...", name.get()));
+                self.delete(name.get(), &file.merge())?;
+            }
+            Command::Delete(Delete::Clusters { names, all, file }) => {
+                let names = if *all { self.names()? } else { names.clone() };
+                names.iter().try_for_each(|name| self.delete(name, &file.merge()))?;
+                self.say(&format!("Deleted clusters: {names:?}"));
+            }
+            Command::Get(Get::Clusters) => self.list(&self.names()?, "No kind clusters found."),
+            Command::Get(Get::Nodes { all_clusters: true, .. }) => {
+                self.list(&self.nodes(&self.names()?)?, "No kind nodes for any cluster.");
+            }
+            Command::Get(Get::Nodes { name, .. }) => {
+                let none = format!("No kind nodes found for cluster {:?}.", name.get());
+                self.list(&self.nodes(&[name.get().to_owned()])?, &none);
+            }
+            Command::Get(Get::Kubeconfig { name, address }) => {
+                address.require_external()?;
+                println!("{}", self.require(name.get())?.kubeconfig()?);
+            }
+            Command::Export(Export::Kubeconfig { name, file, address }) => {
+                address.require_external()?;
+                self.require(name.get())?.export_context(&file.merge())?;
+                self.say(&format!("Set kubectl context to {:?}", context_of(name.get())));
+            }
+            Command::Export(Export::Logs { directory, name }) => {
+                transfer::export_logs(self, name.get(), directory.as_deref())?;
+            }
+            Command::Load(Load::DockerImage(images)) => {
+                transfer::load(self, images, &["--from", transfer::engine()])?;
+            }
+            Command::Load(Load::ImageArchive(archives)) => transfer::load_archives(self, archives)?,
+            Command::Version if self.is_quiet => println!("{KIND_VERSION}"),
+            Command::Version => {
+                let architecture =
+                    std::env::consts::ARCH.replace("x86_64", "amd64").replace("aarch64", "arm64");
+                println!(
+                    "kind v{KIND_VERSION} coracle{} linux/{architecture}",
+                    env!("CARGO_PKG_VERSION")
+                );
+            }
+        }
+        Ok(())
+    }
+
+    pub fn say(&self, line: &str) {
+        if !self.is_quiet {
+            eprintln!("{line}");
+        }
+    }
+
+    fn list(&self, lines: &[String], none: &str) {
+        match lines.is_empty() {
+            true => self.say(none),
+            false => println!("{}", lines.join("\n")),
+        }
+    }
+
+    /// The clusters of kind, with their names.
+    fn clusters(&self) -> anyhow::Result<Vec<(String, Cluster)>> {
+        let mut found = Vec::new();
+        for cluster in self.places.list()?.into_iter().map(Cluster::new) {
+            match (cluster.local.name.clone(), cluster.context()) {
+                (Some(name), Ok(context)) if context == context_of(&name) => {
+                    found.push((name, cluster))
+                }
+                (_, Ok(_)) => {}
+                (_, Err(error)) => eprintln!("warning: {} is left out: {error:#}", cluster.local),
+            }
+        }
+        Ok(found)
+    }
+
+    fn names(&self) -> anyhow::Result<Vec<String>> {
+        Ok(self.clusters()?.into_iter().map(|(name, _)| name).collect())
+    }
+
+    pub fn find(&self, name: &str) -> anyhow::Result<Option<Cluster>> {
+        Ok(self
+            .clusters()?
+            .into_iter()
+            .find(|(known, _)| known == name)
+            .map(|(_, cluster)| cluster))
+    }
+
+    pub fn require(&self, name: &str) -> anyhow::Result<Cluster> {
+        let advice = local::sudo::advice().unwrap_or("see `kind get clusters`");
+        self.find(name)?.with_context(|| format!("unknown cluster {name:?}; {advice}"))
+    }
+
+    /// The nodes of those of the clusters that exist.
+    pub fn nodes(&self, names: &[String]) -> anyhow::Result<Vec<String>> {
+        let mut nodes = Vec::new();
+        for (_, cluster) in self.clusters()?.iter().filter(|(name, _)| names.contains(name)) {
+            nodes.extend(local::nodes::list(&cluster.local)?.into_iter().map(|node| node.name));
+        }
+        Ok(nodes)
+    }
+
+    fn delete(&self, name: &str, kubeconfig: &Merge) -> anyhow::Result<()> {
+        let Some(cluster) = self.find(name)? else {
+            let is_other =
+                self.places.list()?.iter().any(|other| other.name.as_deref() == Some(name));
+            ensure!(
+                !is_other,
+                "cluster {name:?} was not made by kind; `coracle rm {name}` deletes it"
+            );
+            return Ok(());
+        };
+        let nodes = local::nodes::list(&cluster.local).unwrap_or_default();
+        cluster.delete(kubeconfig).with_context(|| format!("failed to delete cluster {name:?}"))?;
+        let nodes: Vec<String> = nodes.into_iter().map(|node| node.name).collect();
+        self.say(&format!("Deleted nodes: {nodes:?}"));
+        Ok(())
+    }
+}

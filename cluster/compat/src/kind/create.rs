@@ -1,0 +1,82 @@
+//! `kind create cluster`.
+
+use anyhow::{bail, ensure};
+use local::choice::parse_name;
+use operate::Host;
+use operate::cluster::{Cluster, Merge, OnFailure, Request};
+use settings::cluster_file::{self, Translation};
+
+use super::arguments::Creation;
+use super::command::{Call, context_of};
+use super::node_image;
+
+pub(super) fn run(call: &Call, creation: &Creation, host: &Host) -> anyhow::Result<()> {
+    let config = creation.config.as_deref().map(cluster_file::read).transpose()?;
+    let Translation { name, flags, mut warnings, .. } = config.unwrap_or_default();
+    let name = parse_name(creation.name.or(name.as_deref())).map_err(anyhow::Error::msg)?;
+    if let Some(image) = creation.image.as_deref().filter(|image| !image.is_empty()) {
+        warnings.extend(node_image::check(image, apiserver::GIT_VERSION)?);
+    }
+    let flags = with_real_pods(flags)?;
+    let cluster = Cluster::new(call.places.named(&name));
+    ensure!(
+        call.find(&name)?.is_none(),
+        "node(s) already exist for a cluster with the name {name:?}"
+    );
+    ensure!(
+        !cluster.exists(),
+        "Coracle has a cluster {name:?} that was not made by kind; choose another --name"
+    );
+    for warning in warnings {
+        eprintln!("warning: {warning}");
+    }
+
+    call.say(&format!("Creating cluster {name:?} ..."));
+    let (context, merge) = (context_of(&name), creation.file.merge());
+    let file = match &merge {
+        Merge::Into(file) => format!(" --kubeconfig {}", local::quote(&file.to_string_lossy())),
+        Merge::Saved | Merge::Usual | Merge::Default | Merge::Never => String::new(),
+    };
+    let on_failure = if creation.retain { OnFailure::Keep } else { OnFailure::Delete };
+    let request = Request { flags, context: Some(context.clone()), merge, on_failure };
+    let started = cluster.create(request, host)?;
+    for line in started.ready.iter().chain(&started.notes) {
+        call.say(line);
+    }
+    call.say(&format!("Set kubectl context to {context:?}"));
+    call.say(&format!(
+        "You can now use your cluster with:\n\nkubectl cluster-info --context {context}{file}"
+    ));
+    Ok(())
+}
+
+/// With `auto`, a host that cannot run containers would simulate them, and tests would pass for nothing.
+fn with_real_pods(mut flags: Vec<String>) -> anyhow::Result<Vec<String>> {
+    flags.retain(|flag| flag != "--runtime=auto");
+    let runtime = flags.iter().find_map(|flag| flag.strip_prefix("--runtime=")).map(str::to_owned);
+    match runtime.as_deref() {
+        None => flags.push("--runtime=containers".to_owned()),
+        Some("containers" | "cri") => {}
+        Some(other) => {
+            bail!("kind's pods are real; for the runtime {other} use `coracle up -d --config`")
+        }
+    }
+    Ok(flags)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn pods_are_never_simulated() {
+        for (given, expected) in [
+            ("--nodes=2", Some("--nodes=2 --runtime=containers")),
+            ("--runtime=auto", Some("--runtime=containers")),
+            ("--runtime=cri", Some("--runtime=cri")),
+            ("--runtime=hollow", None),
+            ("--runtime=none", None),
+        ] {
+            let flags = super::with_real_pods(vec![given.to_owned()]).ok();
+            assert_eq!(flags.map(|flags| flags.join(" ")).as_deref(), expected, "{given}");
+        }
+    }
+}

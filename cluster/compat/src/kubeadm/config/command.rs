@@ -1,0 +1,102 @@
+//! `config print`, `validate`, `migrate` and `images`.
+
+use std::path::PathBuf;
+
+use anyhow::Context;
+use serde_json::{Value, json};
+use servers::bootstrap_token::{DEFAULT_GROUP, USAGES};
+use settings::cluster_file;
+
+use super::{Configuration, Role, documents, set, yaml};
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Print the default configuration of `init` or `join`
+    Print {
+        #[arg(value_parser = ["init-defaults", "join-defaults"])]
+        defaults: String,
+        /// Print this kind too
+        #[arg(long, value_name = "KIND", value_parser = ["KubeletConfiguration"])]
+        component_configs: Option<String>,
+    },
+    /// Check a coracle.yaml or a file of kind for `up`, or a file of kubeadm for `init` or `join`
+    Validate {
+        /// The file, - for standard input
+        #[arg(value_name = "FILE", required_unless_present = "config")]
+        file: Option<PathBuf>,
+        /// The file, as kubeadm takes it
+        #[arg(long, value_name = "FILE", conflicts_with = "file")]
+        config: Option<PathBuf>,
+    },
+    /// Print the JSON schema of coracle.yaml, for editors
+    Schema,
+    /// Convert a file of an earlier version to v1beta4
+    Migrate {
+        #[arg(long, value_name = "FILE")]
+        old_config: PathBuf,
+        /// [default: standard output]
+        #[arg(long, value_name = "FILE")]
+        new_config: Option<PathBuf>,
+    },
+    /// List or pull the images of the control plane, of which there are none
+    Images {
+        #[arg(value_parser = ["list", "pull"])]
+        action: String,
+    },
+}
+
+pub fn run(command: Command) -> anyhow::Result<()> {
+    match command {
+        Command::Print { defaults, component_configs } => {
+            let mut all =
+                example(if defaults == "init-defaults" { Role::Init } else { Role::Join });
+            all.extend(component_configs.map(|_| super::defaults::kubelet()));
+            print!("{}", render(&all));
+        }
+        Command::Validate { file, config } => {
+            let path = file.or(config).context("name the file")?;
+            let source = cluster_file::source(&path).map_err(|usage| anyhow::anyhow!(usage.0))?;
+            if cluster_file::is_cluster_file(&source) {
+                return cluster_file::validate(&source, &path);
+            }
+            let read = Configuration::parse(&source, None);
+            read.with_context(|| path.display().to_string())?.validate()?;
+            println!("ok");
+        }
+        Command::Schema => print!("{}", cluster_file::SCHEMA),
+        Command::Migrate { old_config, new_config } => {
+            let all = documents(&base::textfile::read(&old_config)?)
+                .with_context(|| old_config.display().to_string())?;
+            match new_config {
+                Some(file) => {
+                    certs::write_private(&std::path::absolute(file)?, render(&all).as_bytes())?
+                }
+                None => print!("{}", render(&all)),
+            }
+        }
+        Command::Images { action } => {
+            eprintln!("no images to {action}: the control plane is in this binary")
+        }
+    }
+    Ok(())
+}
+
+pub fn render(documents: &[Value]) -> String {
+    documents.iter().map(yaml).collect::<Vec<_>>().join("---\n")
+}
+
+/// Unlike kubeadm's, that of `init` has no well-known token, and works as it is.
+pub fn example(role: Role) -> Vec<Value> {
+    let config = Configuration::new(role);
+    let mut node = config.node.clone();
+    set(&mut node, "nodeRegistration.name", config.node_name().into());
+    if role == Role::Join {
+        node["discovery"] = json!({"bootstrapToken": {"apiServerEndpoint": "kube-apiserver:6443",
+            "token": "abcdef.0123456789abcdef", "caCertHashes": [format!("sha256:{:064}", 0)]}});
+        return vec![node];
+    }
+    node["localAPIEndpoint"] = json!({"advertiseAddress": "0.0.0.0", "bindPort": config.port()});
+    node["bootstrapTokens"] =
+        json!([{"groups": [DEFAULT_GROUP], "ttl": "24h0m0s", "usages": USAGES}]);
+    vec![node, config.cluster]
+}

@@ -1,0 +1,108 @@
+//! `reset`: takes this host out of its cluster, and deletes its data directory.
+
+use anyhow::{Context, ensure};
+use local::choice::{ClusterChoice, DATA_DIR_VARIABLE, Intent, Reason};
+use run::clean::eraser;
+use serde_json::Value;
+use servers::State;
+
+use super::host::Host;
+use super::phases::{self, Phase};
+use super::process;
+
+pub const PHASES: &[Phase<Host>] = &[
+    ("remove-etcd-member", "Leave the other servers, if this is one of several", leave),
+    ("cleanup-node", "Stop the process and its pods, and delete the data directory", clean),
+];
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    /// `phase NAME` runs one phase
+    #[arg(value_name = "phase NAME")]
+    words: Vec<String>,
+    #[command(flatten)]
+    choice: ClusterChoice,
+    /// Do not ask
+    #[arg(short, long)]
+    force: bool,
+    /// Phases to leave out
+    #[arg(long, value_name = "PHASES", value_delimiter = ',')]
+    skip_phases: Vec<String>,
+    /// Print the phases, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+}
+
+pub fn run(arguments: Arguments) -> anyhow::Result<()> {
+    let skipped: Vec<&str> = arguments.skip_phases.iter().map(String::as_str).collect();
+    let chosen = phases::select(PHASES, phases::split(&arguments.words, 0)?.0, &skipped)?;
+    let host = choose(&arguments.choice)?;
+    let directory = host.data_dir.display();
+    if !host.data_dir.try_exists()? || eraser::contents(&host.data_dir)?.is_empty() {
+        println!("nothing to reset in {directory}");
+        return Ok(());
+    }
+    ensure!(
+        local::data_dir::exists(&host.data_dir),
+        "{directory} is no data directory of Coracle; check --data-dir"
+    );
+    if arguments.dry_run {
+        phases::describe(&chosen);
+        return Ok(());
+    }
+    if !arguments.force {
+        eprint!(
+            "This deletes {directory}, with this host's store, keys and volumes. Proceed? [y/N]: "
+        );
+        let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
+        ensure!(
+            ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()),
+            "nothing was changed; --force does not ask"
+        );
+    }
+    phases::run(&chosen, &host)
+}
+
+fn choose(choice: &ClusterChoice) -> anyhow::Result<Host> {
+    let mut chosen = choice.decide(Intent::Destroy)?;
+    // Scripts reset a host before `init`, and mean no cluster that a user has made there.
+    if chosen.reason == Reason::Context {
+        chosen = choice.named_or_default()?;
+    }
+    let is_by_path =
+        choice.data_dir.is_some() || chosen.reason == Reason::Variable(DATA_DIR_VARIABLE);
+    let path = chosen.announce().data_dir;
+    let is_of_host = !is_by_path && path == local::data_dir::default_path()?;
+    Host::new((!is_of_host).then_some(&path))
+}
+
+fn leave(host: &Host) -> anyhow::Result<()> {
+    // A member that vanishes still counts towards the others' quorum. They remove a stopped one too.
+    let hint = "cannot leave, and this store may be needed for a quorum or have the only copy of a write; --skip-phases=remove-etcd-member resets anyway";
+    let state = State::read(&host.data_dir).context(hint)?;
+    let is_needless = state.is_removed || state.has_no_vote || state.name.is_empty();
+    if is_needless || state.others.is_empty() && !process::is_running(host) {
+        return Ok(());
+    }
+    let servers: Vec<Value> = serde_json::from_str(
+        &process::call(host, &["server", "list", "-o", "json"]).context(hint)?,
+    )?;
+    if servers.len() > 1 && servers.iter().any(|server| server["name"] == state.name) {
+        process::call(host, &["server", "leave"]).context(hint)?;
+    }
+    Ok(())
+}
+
+/// The directory itself stays: it may be a mount point.
+fn clean(host: &Host) -> anyhow::Result<()> {
+    process::stop(host)?;
+    process::call(host, &["clean"])?;
+    eraser::require_no_mounts(&host.data_dir)?;
+    if local::data_dir::is_agent(&host.data_dir)
+        && let Err(error) = servers::agent::release_name(&host.data_dir)
+    {
+        eprintln!("note: the node's name stays bound until its Node is deleted: {error:#}");
+    }
+    host.remove_links()?;
+    eraser::empty(&host.data_dir)
+}

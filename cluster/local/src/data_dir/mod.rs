@@ -1,0 +1,99 @@
+//! A data directory as other processes see it.
+
+pub mod claim;
+
+use std::fs::{self, File, TryLockError};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use serde::Deserialize;
+
+pub use self::claim::*;
+use crate::files::{self, cannot};
+
+pub const FORMAT: &str = "format";
+pub const LOCK: &str = "lock";
+pub const STORE: &str = "store";
+pub const VOLUMES: &str = "volumes";
+pub const IMAGES: &str = "runtime/images";
+pub const KUBECONFIG: &str = "admin.kubeconfig";
+pub const AGENT_KUBECONFIG: &str = "kubelet.kubeconfig";
+/// Marks the directory of a server that has founded or joined a cluster.
+pub const SERVER: &str = "server.json";
+pub const NODE_NAME: &str = "node-name";
+
+/// Content of `run.json`.
+#[derive(Deserialize)]
+pub struct Running {
+    pub pid: u32,
+    pub apiserver: String,
+    pub client: Option<String>,
+}
+
+/// `/var/lib/coracle` for root, `$XDG_DATA_HOME/coracle` otherwise.
+pub fn default_path() -> anyhow::Result<PathBuf> {
+    if nix::unistd::geteuid().is_root() {
+        return Ok(PathBuf::from("/var/lib/coracle"));
+    }
+    let base = std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).or_else(|| {
+        std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".local").join("share"))
+    });
+    let base = base.context("neither XDG_DATA_HOME nor HOME is set; name one with --data-dir")?;
+    Ok(base.join("coracle"))
+}
+
+pub fn exists(path: &Path) -> bool {
+    let format = fs::read_to_string(path.join(FORMAT));
+    format.is_ok_and(|text| text.starts_with("coracle data directory"))
+}
+
+pub fn require(path: &Path) -> anyhow::Result<()> {
+    files::names(path)?;
+    ensure!(exists(path), "{} has no cluster; name its directory with --data-dir", path.display());
+    Ok(())
+}
+
+pub fn is_agent(path: &Path) -> bool {
+    path.join(AGENT_KUBECONFIG).exists() && !path.join(KUBECONFIG).exists()
+}
+
+/// The name that a server has kept from its first start.
+pub fn server_name(path: &Path) -> Option<String> {
+    let state: serde_json::Value = files::read_json(&path.join(SERVER)).ok()?;
+    state["name"].as_str().filter(|name| !name.is_empty()).map(str::to_owned)
+}
+
+/// The name that the directory's node has kept, whatever the host is called by now.
+pub fn node_name(path: &Path) -> Option<String> {
+    let name = fs::read_to_string(path.join(NODE_NAME)).ok()?;
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+}
+
+/// The pid of the cluster's process, if it runs.
+pub fn holder(path: &Path) -> Option<u32> {
+    let lock = File::open(path.join(LOCK)).ok()?;
+    let Err(TryLockError::WouldBlock) = lock.try_lock_shared() else { return None };
+    std::io::read_to_string(lock).ok()?.trim().parse().ok()
+}
+
+/// The addresses of a cluster that runs and is ready.
+pub fn running(path: &Path) -> Option<Running> {
+    let running: Running = files::read_json(&path.join("run.json")).ok()?;
+    (holder(path) == Some(running.pid)).then_some(running)
+}
+
+/// Keeps the cluster from starting until the file is dropped.
+pub fn lock(path: &Path) -> anyhow::Result<File> {
+    let name = path.join(LOCK);
+    let file = File::options().append(true).create(true).mode(files::PRIVATE).open(&name);
+    let file = file.with_context(cannot("open", &name))?;
+    ensure!(
+        store::lock_exclusively(&file).with_context(cannot("lock", &name))?,
+        "{} is in use by another coracle; stop it first",
+        path.display()
+    );
+    // A pid left in the file would pass for the holder.
+    file.set_len(0).with_context(cannot("write", &name))?;
+    Ok(file)
+}

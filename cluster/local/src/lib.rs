@@ -1,0 +1,20 @@
+//! A cluster on this host as every command sees it: its data directory, its process, and the rule that chooses it.
+
+pub mod address;
+pub mod choice;
+pub mod command_line;
+pub mod data_dir;
+pub mod exit;
+pub mod files;
+pub mod kubernetes;
+pub mod node_name;
+pub mod nodes;
+pub mod output;
+pub mod process;
+pub mod progress;
+pub mod reserve;
+pub mod sudo;
+pub mod systemd;
+pub mod wait;
+
+pub use self::command_line::quote;

@@ -1,0 +1,137 @@
+//! Child processes, and clusters in the background.
+
+use std::fs::{self, File};
+use std::io::{Read, Seek, SeekFrom};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, bail, ensure};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::{Pid, setsid};
+
+use crate::files::{self, cannot};
+use crate::{choice, data_dir, wait};
+
+/// Time for a cluster to stop, the grace periods of its pods included.
+const STOP_TIMEOUT: Duration = Duration::from_secs(180);
+/// The end of a log that an error quotes.
+const TAIL_BYTES: u64 = 4096;
+const TAIL_LINES: usize = 5;
+
+/// The binary of a process, even if its file has been replaced.
+pub fn binary_of(pid: u32) -> PathBuf {
+    format!("/proc/{pid}/exe").into()
+}
+
+pub fn own_binary() -> PathBuf {
+    binary_of(std::process::id())
+}
+
+/// A call of a release of Coracle, without the variables that could point it at another store.
+pub fn coracle(binary: &Path, words: &[&str]) -> Command {
+    let mut command = Command::new(binary);
+    command.arg0("coracle").args(words);
+    for (name, _) in std::env::vars_os() {
+        if name.as_encoded_bytes().starts_with(b"ETCDCTL_") {
+            command.env_remove(name);
+        }
+    }
+    command
+}
+
+/// Runs a command and returns its output; its messages become the error.
+pub fn output(command: &mut Command) -> anyhow::Result<String> {
+    let program = PathBuf::from(command.get_program());
+    let output = command.output().with_context(cannot("run", &program))?;
+    if !output.status.success() {
+        let message = String::from_utf8_lossy(&output.stderr);
+        let is_progress =
+            |line: &&str| line.starts_with(choice::ANNOUNCEMENT) || line.ends_with(" ...");
+        let lines = message.lines().filter(|line| !is_progress(line));
+        let lines =
+            lines.map(|line| line.trim_start_matches("error: ").trim_start_matches("Error: "));
+        match lines.collect::<Vec<_>>().join("\n").trim() {
+            "" => bail!("{} ended with {}", program.display(), output.status),
+            message => bail!("{message}"),
+        }
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+/// Starts a process that outlives this one and its terminal. Its output is appended to `log`.
+pub fn spawn(command: &mut Command, log: &Path) -> anyhow::Result<Child> {
+    let file = File::options().append(true).create(true).mode(files::PRIVATE).open(log);
+    let file = file.with_context(cannot("write", log))?;
+    command.stdin(Stdio::null()).stdout(file.try_clone()?).stderr(file);
+    // SAFETY: setsid is async-signal-safe.
+    unsafe { command.pre_exec(|| Ok(setsid().map(drop)?)) };
+    command.spawn().with_context(cannot("run", Path::new(command.get_program())))
+}
+
+/// As [`spawn`], and waits until `is_ready`. A process that does not get there is killed.
+pub fn start(command: &mut Command, log: &Path, is_ready: &dyn Fn() -> bool) -> anyhow::Result<()> {
+    let earlier = fs::metadata(log).map_or(0, |log| log.len());
+    let mut child = spawn(command, log)?;
+    let outcome = wait::for_start("its start", child.id(), &mut || match child.try_wait()? {
+        Some(status) => bail!("it ended with {status}"),
+        None => Ok(is_ready()),
+    });
+    let Err(error) = outcome else { return Ok(()) };
+    child.kill().and_then(|()| child.wait())?;
+    bail!("{error}\n{}", tail(log, earlier)?)
+}
+
+fn tail(log: &Path, from: u64) -> anyhow::Result<String> {
+    let (mut file, mut bytes) = (files::open(log)?, Vec::new());
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES).max(from)))?;
+    file.read_to_end(&mut bytes)?;
+    let text = String::from_utf8_lossy(&bytes);
+    let lines: Vec<&str> = text.lines().collect();
+    let cause = lines.iter().rposition(|line| line.starts_with("error: "));
+    Ok(lines[cause.unwrap_or(lines.len().saturating_sub(TAIL_LINES))..].join("\n"))
+}
+
+/// The process that runs a data directory. Its pid is checked: it may be one of a container.
+pub fn find(data_dir: &Path) -> anyhow::Result<Option<u32>> {
+    let Some(pid) = data_dir::holder(data_dir) else { return Ok(None) };
+    let identity = |path: PathBuf| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+    let lock = identity(data_dir.join(data_dir::LOCK));
+    let mut open = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+    if open.any(|descriptor| identity(descriptor.path()) == lock) {
+        return Ok(Some(pid));
+    }
+    ensure!(
+        data_dir::holder(data_dir).is_none(),
+        "{} is in use by another user or a container; run the command there",
+        data_dir.display()
+    );
+    Ok(None)
+}
+
+/// Stops the process of a data directory in order, if there is one.
+pub fn stop(data_dir: &Path) -> anyhow::Result<()> {
+    let Some(pid) = find(data_dir)? else { return Ok(()) };
+    kill(Pid::from_raw(pid.try_into()?), Signal::SIGTERM)
+        .with_context(|| format!("cannot stop process {pid}"))?;
+    wait::until(&format!("the end of process {pid}"), STOP_TIMEOUT, &mut || {
+        Ok(has_ended(pid) && data_dir::holder(data_dir) != Some(pid))
+    })
+}
+
+/// True once a process has released all its locks, which happens only after its `exe` has gone.
+fn has_ended(pid: u32) -> bool {
+    let is_zombie =
+        |status: String| status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n");
+    fs::read_to_string(format!("/proc/{pid}/status")).ok().is_none_or(is_zombie)
+}
+
+/// Ends the pods that have outlived the process of a data directory.
+pub fn stop_pods(data_dir: &Path) -> anyhow::Result<()> {
+    if data_dir::exists(data_dir) {
+        output(coracle(&own_binary(), &["clean", "--data-dir"]).arg(data_dir))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,51 @@
+//! The description at the head of a backup.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use local::command_line::CommandLine;
+use serde::{Deserialize, Serialize};
+
+pub const FORMAT: u32 = 1;
+pub const MANIFEST: &str = "backup.json";
+pub const SNAPSHOT: &str = "store.db";
+pub const DATA: &str = "data";
+/// Directory of the files that flags name, each under the name of its flag.
+pub const CONFIG: &str = "config";
+
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub struct Manifest {
+    pub format: u32,
+    pub release: String,
+    /// Seconds since 1970.
+    pub created: i64,
+    pub node: String,
+    pub data_dir: PathBuf,
+    /// Without tokens. Only the command if the cluster was stopped.
+    pub arguments: CommandLine,
+    pub revision: i64,
+    pub keys: i64,
+    pub volumes: bool,
+    pub images: bool,
+}
+
+impl Manifest {
+    pub fn read(stream: &mut dyn Read) -> anyhow::Result<Self> {
+        let mut archive = tar::Archive::new(stream);
+        let first = archive.entries()?.next().context("it is empty")??;
+        ensure!(first.path()? == Path::new(MANIFEST), "it is not a backup of Coracle");
+        let manifest: Self = serde_json::from_str(&base::textfile::read_from(first, MANIFEST)?)?;
+        let Self { format, release, .. } = &manifest;
+        ensure!(*format == FORMAT, "it has format {format}; use coracle {release}, which made it");
+        Ok(manifest)
+    }
+}
+
+impl std::fmt::Display for Manifest {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let volumes = if self.volumes { ", volumes" } else { "" };
+        let images = if self.images { ", images" } else { "" };
+        write!(f, "{} keys at revision {}{volumes}{images}", self.keys, self.revision)
+    }
+}

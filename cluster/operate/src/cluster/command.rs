@@ -1,0 +1,220 @@
+//! The command line of `coracle cluster`.
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use local::choice::{LocalCluster, Places, parse_name};
+use local::kubernetes::text;
+use local::output::{self, OutputFlag};
+use local::progress::Progress;
+use local::{data_dir, quote};
+use serde_json::json;
+
+use super::kubeconfig::Current;
+use super::named::Cluster;
+use super::saved::Merge;
+use super::snapshots;
+use super::start::{OnFailure, Request, Started, saved_form};
+use crate::Host;
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    /// Directory of the named clusters [default: /var/lib/coracle-clusters for root, else
+    /// $XDG_DATA_HOME/coracle-clusters]
+    #[arg(long, value_name = "DIR", env = "CORACLE_CLUSTERS_DIR", global = true)]
+    clusters_dir: Option<PathBuf>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Create a cluster and start it
+    Create {
+        #[command(flatten)]
+        name: Name,
+        #[command(flatten)]
+        merge: MergeFlags,
+        // The program has put the file's flags in its place by now.
+        /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input
+        #[arg(long = "config", value_name = "FILE")]
+        _config: Option<PathBuf>,
+        /// Flags of `coracle up`, for every start
+        #[arg(last = true)]
+        flags: Vec<String>,
+    },
+    /// List the clusters
+    List(OutputFlag),
+    /// Change the saved flags of a cluster, and restart it if it runs; without a change, print them
+    ///
+    /// A flag replaces the saved ones of its name, and the others stay. A cluster that does not start with
+    /// the new flags goes back to the old ones.
+    Set(Change),
+    /// Stop a cluster and its pods; its data stays
+    Stop(Name),
+    /// Start a cluster unless it runs
+    Start {
+        #[command(flatten)]
+        name: Name,
+        #[command(flatten)]
+        merge: MergeFlags,
+    },
+    /// Stop a cluster and remove its data, its snapshots and its context
+    Delete(Name),
+    /// Save a snapshot of a cluster's objects in its directory `backup`
+    Backup(Name),
+    /// Stop a cluster, put its objects back to a snapshot, and start it
+    Restore {
+        #[command(flatten)]
+        name: Name,
+        /// File in the cluster's directory `backup`, or an absolute path
+        #[arg(long, value_name = "FILE", default_value = snapshots::LATEST)]
+        snapshot: PathBuf,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+struct Name {
+    /// Name of the cluster; that of `coracle up` is called coracle
+    #[arg(default_value = "default", value_parser = parse_name)]
+    name: String,
+}
+
+#[derive(Debug, clap::Args)]
+struct MergeFlags {
+    /// Add the context coracle-NAME to $KUBECONFIG or ~/.kube/config, and switch to it
+    #[arg(long)]
+    merge_kubeconfig: bool,
+    /// As --merge-kubeconfig, to this file
+    #[arg(long, value_name = "FILE")]
+    kubeconfig: Option<PathBuf>,
+}
+
+impl MergeFlags {
+    fn get(&self) -> Merge {
+        match &self.kubeconfig {
+            Some(file) => Merge::Into(file.clone()),
+            None if self.merge_kubeconfig => Merge::Default,
+            None => Merge::Saved,
+        }
+    }
+}
+
+#[derive(Debug, clap::Args)]
+struct Change {
+    /// Name of the cluster; that of `coracle up` is called coracle
+    #[arg(value_parser = parse_name)]
+    name: String,
+    /// Remove a flag, such as --unset ingress; may be repeated
+    #[arg(long, value_name = "FLAG", value_delimiter = ',', allow_hyphen_values = true)]
+    unset: Vec<String>,
+    #[command(flatten)]
+    format: OutputFlag,
+    /// Flags of `coracle up`
+    #[arg(last = true)]
+    flags: Vec<String>,
+}
+
+pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+    let mut places = Places::of_user()?;
+    if let Some(directory) = &arguments.clusters_dir {
+        places.clusters_dir = std::path::absolute(directory)?;
+    }
+    let named = |name: &str| Cluster::new(places.named(name));
+    let with = |name: &str, action: &dyn Fn(&Cluster) -> anyhow::Result<()>| {
+        let cluster = named(name);
+        let _lock = cluster.lock()?;
+        action(&cluster)
+    };
+    let start = |cluster: &Cluster, merge: &Merge| {
+        cluster.start(merge, Current::Switch).map(|started| announce(cluster, &started))
+    };
+    match &arguments.command {
+        Command::Create { name: Name { name }, merge, flags, .. } => {
+            let (cluster, flags, merge) = (named(name), flags.clone(), merge.get());
+            ensure!(
+                !cluster.exists(),
+                "cluster {name} exists; `coracle cluster start {name}` starts it"
+            );
+            let request = Request { flags, context: None, merge, on_failure: OnFailure::Delete };
+            cluster.create(request, host).map(|started| announce(&cluster, &started))
+        }
+        Command::List(format) => list(&places, *format),
+        Command::Set(change) => with(&change.name, &|cluster| change.run(cluster, host)),
+        Command::Stop(Name { name }) => {
+            with(name, &Cluster::stop).map(|()| println!("stopped cluster {name}"))
+        }
+        Command::Start { name, merge } => with(&name.name, &|cluster| start(cluster, &merge.get())),
+        Command::Delete(Name { name }) => {
+            named(name).delete(&Merge::Saved).map(|()| println!("deleted cluster {name}"))
+        }
+        Command::Backup(Name { name }) => with(name, &snapshots::save),
+        Command::Restore { name, snapshot } => with(&name.name, &|cluster| {
+            snapshots::restore(cluster, snapshot)?;
+            start(cluster, &Merge::Saved)
+        }),
+    }
+}
+
+fn announce(cluster: &Cluster, started: &Started) {
+    let lines = [started.access(), started.notes.clone()].concat();
+    println!("cluster {} runs at {}\n{}", cluster.title(), started.url, lines.join("\n"));
+}
+
+impl Change {
+    /// Prints the flags that the cluster has afterwards.
+    fn run(&self, cluster: &Cluster, host: &Host) -> anyhow::Result<()> {
+        let (name, mut flags) = (&self.name, cluster.flags(host)?);
+        for unset in &self.unset {
+            let (flag, before) = (format!("--{}", unset.trim_start_matches('-')), flags.len());
+            flags.retain(|word| local::command_line::flag_name(word) != flag);
+            ensure!(
+                flags.len() < before,
+                "cluster {name} has no {flag}; `coracle cluster set {name}` prints its flags"
+            );
+        }
+        let flags = super::saved::overlay(&flags, &saved_form(&self.flags, host)?.0);
+        match (cluster.local.is_running(), cluster.change(flags.clone(), host)?) {
+            (true, true) => {
+                let restart = || cluster.restart(&Merge::Saved, Current::Keep);
+                let started = Progress::during(format!("starting cluster {name}"), restart)?;
+                eprintln!(
+                    "{}",
+                    Vec::from_iter(started.ready.into_iter().chain(started.notes)).join("\n")
+                );
+            }
+            (false, true) => {
+                eprintln!("note: it is stopped; {} starts it with them", cluster.command("up -d"))
+            }
+            (_, false) if flags.is_empty() => eprintln!("note: cluster {name} has no saved flags"),
+            (_, false) if self.flags.is_empty() => {}
+            (_, false) => eprintln!("note: cluster {name} has these flags already"),
+        }
+        if self.format.is_json() {
+            return output::json(&json!({"name": name, "flags": flags}));
+        }
+        flags.iter().for_each(|flag| println!("{}", quote(flag)));
+        Ok(())
+    }
+}
+
+fn list(places: &Places, format: OutputFlag) -> anyhow::Result<()> {
+    let describe = |cluster: &LocalCluster| {
+        json!({
+            "name": cluster.name,
+            "status": if cluster.is_running() { "running" } else { "stopped" },
+            "apiserver": data_dir::running(&cluster.data_dir).map(|running| running.apiserver),
+            "dataDir": cluster.data_dir.to_string_lossy(),
+        })
+    };
+    let all = places.list()?;
+    let clusters: Vec<_> =
+        all.iter().filter(|cluster| cluster.name.is_some()).map(describe).collect();
+    if format.is_json() {
+        return output::json(&clusters);
+    }
+    let columns = ["/name", "/status", "/apiserver", "/dataDir"];
+    let row = |cluster| columns.map(|column| text(cluster, column).to_owned()).to_vec();
+    output::table(&["NAME", "STATUS", "API", "DATA"], clusters.iter().map(row).collect());
+    Ok(())
+}

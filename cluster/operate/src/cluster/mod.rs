@@ -1,0 +1,22 @@
+//! Clusters in the background: processes of `coracle up` with saved settings, and the commands that start,
+//! list, change, stop and delete them.
+
+mod command;
+mod down;
+mod kubeconfig;
+mod listing;
+mod named;
+mod removal;
+mod saved;
+mod snapshots;
+mod start;
+mod up;
+
+pub use self::command::{Arguments, run};
+pub use self::down::Down;
+pub use self::listing::Listing;
+pub use self::named::Cluster;
+pub use self::removal::{ERASER, Removal};
+pub use self::saved::Merge;
+pub use self::start::{OnFailure, Request, Started};
+pub use self::up::Launch;

@@ -1,0 +1,210 @@
+//! A cluster with saved settings.
+//!
+//! A named one has `cluster.json`, `data/`, `log` and `backup/` in one directory. That of `coracle up`, and
+//! one that `--data-dir` names, keeps settings, log and snapshots in its data directory.
+
+use std::fs::{self, File};
+use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail, ensure};
+use local::choice::{DEFAULT_NAME, LocalCluster, Places};
+use local::command_line::CommandLine;
+use local::{data_dir, files, process, quote, sudo, systemd};
+
+use super::kubeconfig::{self, Admin, Current};
+use super::saved::{Merge, Settings};
+use crate::Host;
+
+const SETTINGS: &str = "cluster.json";
+
+pub struct Cluster {
+    pub local: LocalCluster,
+}
+
+impl Cluster {
+    pub fn new(local: LocalCluster) -> Self {
+        Self { local }
+    }
+
+    /// The directory of its settings and its log.
+    pub(super) fn directory(&self) -> &Path {
+        files::parent(&self.local.log)
+    }
+
+    /// True if it has a directory among the named clusters.
+    pub(super) fn has_own_directory(&self) -> bool {
+        self.directory() != self.local.data_dir
+    }
+
+    pub(super) fn settings_file(&self) -> PathBuf {
+        self.directory().join(SETTINGS)
+    }
+
+    pub fn exists(&self) -> bool {
+        self.local.exists() || self.has_own_directory() && self.settings_file().exists()
+    }
+
+    /// Its name for messages, or else its directory.
+    pub(super) fn title(&self) -> String {
+        self.local.name.clone().unwrap_or_else(|| self.local.data_dir.display().to_string())
+    }
+
+    /// A command for messages, with the flag that chooses this cluster if it needs one.
+    pub(super) fn command(&self, words: &str) -> String {
+        let sudo = if sudo::SudoUser::of_process().is_some() { "sudo " } else { "" };
+        match self.local.name.as_deref() {
+            Some(DEFAULT_NAME) => format!("`{sudo}coracle {words}`"),
+            _ => format!("`{sudo}coracle {words} {}`", self.local.flag()),
+        }
+    }
+
+    /// Waits for other commands on this cluster, and excludes them until the file is dropped.
+    pub(super) fn lock(&self) -> anyhow::Result<File> {
+        let advice = sudo::advice().unwrap_or("see `coracle ls`");
+        ensure!(self.exists(), "there is no cluster {}; {advice}", self.title());
+        self.lock_directory()
+    }
+
+    pub(super) fn lock_directory(&self) -> anyhow::Result<File> {
+        let directory = files::open(self.directory())?;
+        directory.lock().with_context(files::cannot("lock", self.directory()))?;
+        ensure!(
+            directory.metadata()?.nlink() > 0,
+            "cluster {} has just been deleted",
+            self.title()
+        );
+        Ok(directory)
+    }
+
+    /// Makes the directory of a cluster that does not exist. Refuses one with other files.
+    pub(super) fn prepare(&self, host: &Host) -> anyhow::Result<()> {
+        if !self.has_own_directory() {
+            return (host.claim_data_dir)(self.directory());
+        }
+        ensure!(
+            files::names(self.directory())?.is_empty(),
+            "{} is no cluster of Coracle; move it away, or choose another name",
+            self.directory().display()
+        );
+        files::private_directory(self.directory())
+    }
+
+    /// A cluster that has only run in the foreground has the default.
+    pub(super) fn settings(&self) -> anyhow::Result<Settings> {
+        let file = self.settings_file();
+        if file.exists() { files::read_json(&file) } else { Ok(Settings::default()) }
+    }
+
+    pub(super) fn save(&self, settings: &Settings) -> anyhow::Result<()> {
+        files::write(&self.settings_file(), files::PRIVATE, &serde_json::to_vec_pretty(settings)?)
+    }
+
+    /// The name of its context in kubeconfigs.
+    pub fn context(&self) -> anyhow::Result<String> {
+        Ok(self.context_in(&self.settings()?))
+    }
+
+    pub(super) fn context_in(&self, settings: &Settings) -> String {
+        let is_of_up = || Places::of_user().is_ok_and(|places| places.of_up() == self.local);
+        match &settings.context {
+            Some(context) => context.clone(),
+            None if self.local.name.is_some() || is_of_up() => self.local.context.clone(),
+            None => {
+                format!("{DEFAULT_NAME}{}", self.local.data_dir.to_string_lossy().replace('/', "-"))
+            }
+        }
+    }
+
+    /// Its flags with the ports that they leave open. The usual ports are for the cluster of `coracle up`.
+    pub(super) fn flags_with_ports(&self, settings: &Settings) -> CommandLine {
+        let mut line = settings.flags.clone();
+        let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
+        let last = Some(settings.port).filter(|port| *port != 0).filter(is_free);
+        let any = self.has_own_directory().then_some(0);
+        let of_store = any.filter(|_| !line.has("--etcd-servers"));
+        let ports = [
+            ("--secure-port", last.or(any)),
+            ("--client-port", of_store),
+            ("--peer-port", of_store),
+        ];
+        for (flag, port) in ports {
+            if let Some(port) = port.filter(|_| !line.has(flag)) {
+                line.set(flag, port);
+            }
+        }
+        line
+    }
+
+    /// The words after `coracle` that run it.
+    pub(super) fn arguments(&self, settings: &Settings) -> Vec<String> {
+        let place = format!("--data-dir={}", self.local.data_dir.display());
+        [vec!["up".to_owned(), place], self.flags_with_ports(settings).0].concat()
+    }
+
+    /// Refuses a process that somebody else has started, and that would not come back as it was.
+    pub(super) fn require_own_process(&self) -> anyhow::Result<()> {
+        let Some(pid) = process::find(&self.local.data_dir)? else { return Ok(()) };
+        self.refuse_service(pid)?;
+        ensure!(
+            self.writes_to_log(pid),
+            "cluster {} runs in the foreground (pid {pid}); {} stops it",
+            self.title(),
+            self.command("down")
+        );
+        Ok(())
+    }
+
+    pub(super) fn refuse_service(&self, pid: u32) -> anyhow::Result<()> {
+        let Some(unit) = systemd::unit_of(pid) else { return Ok(()) };
+        bail!(
+            "cluster {} is a service of systemd; `systemctl stop {}` stops it",
+            self.title(),
+            quote(&unit)
+        )
+    }
+
+    pub(super) fn writes_to_log(&self, pid: u32) -> bool {
+        let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
+        let log = identity(&self.local.log);
+        log.is_some() && log == identity(Path::new(&format!("/proc/{pid}/fd/2")))
+    }
+
+    /// Stops its process, and the pods that a killed one has left.
+    pub(super) fn stop(&self) -> anyhow::Result<()> {
+        if let Some(pid) = process::find(&self.local.data_dir)? {
+            self.refuse_service(pid)?;
+        }
+        process::stop(&self.local.data_dir)?;
+        process::stop_pods(&self.local.data_dir)
+    }
+
+    /// A kubeconfig with nothing but its context.
+    pub fn kubeconfig(&self) -> anyhow::Result<String> {
+        kubeconfig::alone(&Admin::read(&self.local.kubeconfig())?, &self.context()?)
+    }
+
+    /// Merges its context into a kubeconfig, as the current one.
+    pub fn export_context(&self, merge: &Merge) -> anyhow::Result<()> {
+        let _lock = self.lock()?;
+        self.merge_context(&mut self.settings()?, merge, Current::Switch)
+    }
+
+    pub(super) fn merge_context(
+        &self,
+        settings: &mut Settings,
+        merge: &Merge,
+        current: Current,
+    ) -> anyhow::Result<()> {
+        let admin = Admin::read(&self.local.data_dir.join(data_dir::KUBECONFIG))?;
+        let (context, mut chosen) = (self.context_in(settings), settings.clone());
+        chosen.choose_kubeconfig(merge)?;
+        // The user's first: it is the one that may be refused.
+        for file in chosen.user_kubeconfig.iter().chain(&chosen.kubeconfig) {
+            chosen.with_rights_for(file, || kubeconfig::merge(file, &admin, &context, current))?;
+        }
+        *settings = chosen;
+        self.save(settings)
+    }
+}

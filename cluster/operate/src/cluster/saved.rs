@@ -1,0 +1,161 @@
+//! `cluster.json`: the settings that a cluster keeps between its starts.
+
+use std::path::{Path, PathBuf};
+
+use local::command_line::CommandLine;
+use local::command_line::flag_name;
+use local::sudo::SudoUser;
+use serde::{Deserialize, Serialize};
+
+use super::kubeconfig;
+
+#[derive(Clone, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Settings {
+    /// Flags of `coracle up`.
+    pub flags: CommandLine,
+    /// The flags before a change, until the cluster has started with the new ones.
+    pub former_flags: Option<CommandLine>,
+    /// Port of the API at the last start, so that copies of the kubeconfig stay valid.
+    pub port: u16,
+    /// Name of its context, if that is not the usual one.
+    pub context: Option<String>,
+    /// The kubeconfig into which its context is merged.
+    pub kubeconfig: Option<PathBuf>,
+    /// True if a flag has named that file, or has asked for none.
+    pub is_kubeconfig_chosen: bool,
+    /// The kubeconfig of the user behind sudo, which gets the context as well as root's.
+    pub user_kubeconfig: Option<PathBuf>,
+    /// Files that got the context earlier, and lose it with the cluster.
+    pub former_kubeconfigs: Vec<PathBuf>,
+    /// The last user behind sudo, whose files are written with that user's rights only.
+    pub sudo_user: Option<SudoUser>,
+}
+
+/// The kubeconfig that gets a cluster's context.
+#[derive(Clone, Debug)]
+pub enum Merge {
+    /// That of the last start, if there was one.
+    Saved,
+    /// kubectl's, unless an earlier start has chosen otherwise.
+    Usual,
+    /// kubectl's.
+    Default,
+    Into(PathBuf),
+    Never,
+}
+
+impl Settings {
+    /// The files in which each start renews the context.
+    pub fn kubeconfigs(&self) -> impl Iterator<Item = &PathBuf> {
+        self.kubeconfig.iter().chain(&self.user_kubeconfig)
+    }
+
+    pub fn choose_kubeconfig(&mut self, merge: &Merge) -> anyhow::Result<()> {
+        let user = SudoUser::of_process();
+        let chosen = match merge {
+            Merge::Saved => return Ok(()),
+            Merge::Usual if self.is_kubeconfig_chosen => return Ok(()),
+            Merge::Usual | Merge::Default => {
+                let own = std::path::absolute(kubeconfig::default_path()?)?;
+                let users = user.as_ref().filter(|_| kubeconfig::listed().is_none());
+                let users = users.map(|user| user.kube_file("config"));
+                let users = users.filter(|users| *users != own);
+                (Some(own), users)
+            }
+            Merge::Into(file) => (Some(std::path::absolute(file)?), None),
+            Merge::Never => (None, None),
+        };
+        let mut former: Vec<PathBuf> =
+            self.kubeconfigs().chain(&self.former_kubeconfigs).cloned().collect();
+        (self.kubeconfig, self.user_kubeconfig) = chosen;
+        former.retain(|file| !self.kubeconfigs().any(|current| current == file));
+        self.former_kubeconfigs = former;
+        self.is_kubeconfig_chosen = matches!(merge, Merge::Into(_) | Merge::Never);
+        self.sudo_user = user.or(self.sudo_user.take());
+        Ok(())
+    }
+
+    /// Runs `change` with the rights of whoever could have put a link on the way to `file`.
+    pub fn with_rights_for(
+        &self,
+        file: &Path,
+        change: impl FnOnce() -> anyhow::Result<()> + Send,
+    ) -> anyhow::Result<()> {
+        let mut users = self.sudo_user.clone().into_iter().chain(SudoUser::of_process());
+        match users.find(|user| user.controls(file)) {
+            Some(user) => user.act(change),
+            None => change(),
+        }
+    }
+}
+
+/// `saved` with each flag of `given` in the place of all of its name.
+pub fn overlay(saved: &[String], given: &[String]) -> Vec<String> {
+    let is_given = |word: &str| given.iter().any(|other| flag_name(other) == flag_name(word));
+    saved.iter().filter(|word| !is_given(word)).chain(given).cloned().collect()
+}
+
+/// True if the flags say nothing about the cluster itself.
+pub fn are_bare(flags: &[String]) -> bool {
+    flags.iter().all(|word| matches!(flag_name(word), "--log-level" | "--log-format"))
+}
+
+/// The difference in words; `None` if there is none.
+pub fn difference(old: &[String], new: &[String]) -> Option<String> {
+    let only_in = |these: &[String], those: &[String], verb: &str| {
+        let words: Vec<String> =
+            these.iter().filter(|word| !those.contains(word)).cloned().collect();
+        (!words.is_empty()).then(|| format!("{verb} {}", CommandLine(words)))
+    };
+    let changes = [only_in(new, old, "added"), only_in(old, new, "removed")];
+    changes.into_iter().flatten().reduce(|added, removed| format!("{added}; {removed}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn words(line: &str) -> Vec<String> {
+        line.split_whitespace().map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn the_file_of_an_earlier_release_opens() -> anyhow::Result<()> {
+        let text = r#"{"flags": ["--nodes", "3"], "port": 7, "kubeconfig": "/k"}"#;
+        let settings: Settings = serde_json::from_str(text)?;
+        assert_eq!((settings.flags.value("--nodes"), settings.port), (Some("3"), 7));
+        assert_eq!(settings.kubeconfigs().collect::<Vec<_>>(), [Path::new("/k")]);
+        Ok(())
+    }
+
+    #[test]
+    fn a_flag_replaces_all_of_its_name_and_the_change_is_told() {
+        let saved = words("--ingress --label=a --label=b --nodes=3");
+        for (given, expected) in [
+            ("", None),
+            ("--nodes=3 --ingress", None),
+            ("--ingress-http-port=81", Some("added --ingress-http-port=81")),
+            ("--label=b", Some("removed --label=a")),
+            ("--nodes=2", Some("added --nodes=2; removed --nodes=3")),
+        ] {
+            let changed = overlay(&saved, &words(given));
+            assert_eq!(difference(&saved, &changed).as_deref(), expected, "{given}");
+        }
+    }
+
+    #[test]
+    fn a_chosen_kubeconfig_is_remembered_and_a_former_one_is_not_forgotten() -> anyhow::Result<()> {
+        let mut settings = Settings::default();
+        for merge in [Merge::Into("/a".into()), Merge::Into("/b".into()), Merge::Usual] {
+            settings.choose_kubeconfig(&merge)?;
+        }
+        assert_eq!(settings.kubeconfig, Some("/b".into()));
+        for merge in [Merge::Never, Merge::Usual] {
+            settings.choose_kubeconfig(&merge)?;
+        }
+        assert_eq!(settings.kubeconfigs().count(), 0);
+        assert_eq!(settings.former_kubeconfigs, [Path::new("/b"), Path::new("/a")]);
+        Ok(())
+    }
+}

@@ -1,0 +1,187 @@
+//! The start of a cluster in the background, and a change of its flags.
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Context, anyhow, ensure};
+use local::command_line::CommandLine;
+use local::progress::Progress;
+use local::{data_dir, files, process};
+
+use super::kubeconfig::Current;
+use super::named::Cluster;
+use super::saved::{Merge, Settings};
+use crate::Host;
+
+const READY: &str = "ready in ";
+const EXPORT: &str = "export KUBECONFIG=";
+
+/// A cluster to create.
+pub struct Request {
+    /// Flags of `coracle up`.
+    pub flags: Vec<String>,
+    /// Name of its context, in place of the usual one.
+    pub context: Option<String>,
+    pub merge: Merge,
+    pub on_failure: OnFailure,
+}
+
+/// The fate of a new cluster that does not start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnFailure {
+    Delete,
+    Keep,
+}
+
+/// A cluster that is ready.
+pub struct Started {
+    pub url: String,
+    /// Its line `ready in …`, unless it has been running before.
+    pub ready: Option<String>,
+    /// Its line `export KUBECONFIG=…`.
+    pub export: String,
+    /// The remarks of its start, one line each.
+    pub notes: Vec<String>,
+    pub context: String,
+    /// The kubeconfigs that have the context.
+    pub merged: Vec<PathBuf>,
+}
+
+impl Started {
+    /// The lines that tell how kubectl reaches the cluster.
+    pub(super) fn access(&self) -> Vec<String> {
+        let told = |file: &PathBuf| {
+            format!("the current context of {} is {}", file.display(), self.context)
+        };
+        match self.merged.is_empty() {
+            true => vec![self.export.clone()],
+            false => self.merged.iter().map(told).collect(),
+        }
+    }
+}
+
+impl Cluster {
+    /// Creates the cluster and waits until it is ready.
+    pub fn create(&self, request: Request, host: &Host) -> anyhow::Result<Started> {
+        let Request { flags, context, merge, on_failure } = request;
+        let (name, start) = (self.title(), self.command("up -d"));
+        ensure!(!self.exists(), "cluster {name} exists; {start} starts it");
+        let settings =
+            Settings { flags: saved_form(&flags, host)?, context, ..Settings::default() };
+        (host.check_arguments)(&self.arguments(&settings))?;
+        // Images and authorities may be put into a data directory before its first start.
+        let was_empty = files::names(self.directory())?.is_empty();
+        self.prepare(host)?;
+        let _lock = self.lock_directory()?;
+        ensure!(!self.settings_file().exists(), "cluster {name} exists; {start} starts it");
+        self.save(&settings)?;
+        let error = match self.start(&merge, Current::Switch) {
+            Err(error) if on_failure == OnFailure::Delete => error,
+            outcome => return outcome,
+        };
+        let undone = match was_empty {
+            true => self.erase(&Merge::Saved),
+            false => self.stop().and_then(|()| files::remove(&self.settings_file())),
+        };
+        if let Err(error) = undone {
+            eprintln!("note: {} stays: {error:#}", self.directory().display());
+        }
+        Err(error)
+    }
+
+    /// Saves other flags, in [`saved_form`], and stops the cluster, whose next start tries them. Returns false
+    /// if they make no difference. The caller has the lock.
+    pub(super) fn change(&self, flags: Vec<String>, host: &Host) -> anyhow::Result<bool> {
+        let mut settings = self.settings()?;
+        let Some(difference) = super::saved::difference(&self.flags(host)?, &flags) else {
+            return Ok(false);
+        };
+        let former = std::mem::replace(&mut settings.flags, CommandLine(flags));
+        settings.former_flags.get_or_insert(former);
+        (host.check_arguments)(&self.arguments(&settings))?;
+        self.require_own_process()?;
+        eprintln!("the settings of cluster {} change: {difference}", self.title());
+        if self.local.is_running() {
+            Progress::during(format!("stopping cluster {}", self.title()), || self.stop())?;
+        }
+        self.save(&settings).map(|()| true)
+    }
+
+    /// Its flags, one word each. Earlier releases have saved them as they were typed.
+    pub(super) fn flags(&self, host: &Host) -> anyhow::Result<Vec<String>> {
+        (host.up_flags)(&self.settings()?.flags.0)
+            .with_context(files::cannot("use", &self.settings_file()))
+    }
+
+    /// Starts a cluster that [`Cluster::change`] has stopped, with its former flags if the new ones fail.
+    pub(super) fn restart(&self, merge: &Merge, current: Current) -> anyhow::Result<Started> {
+        self.start(merge, current).map_err(|error| match self.start(&Merge::Saved, Current::Keep) {
+            Ok(_) => anyhow!("{error:#}\ncluster {} runs again", self.title()),
+            Err(again) => anyhow!("{error:#}\n{again:#}"),
+        })
+    }
+
+    /// Starts it unless it runs, and brings its context up to date. The caller has the lock.
+    pub(super) fn start(&self, merge: &Merge, current: Current) -> anyhow::Result<Started> {
+        let (mut settings, was_running) = (self.settings()?, self.local.is_running());
+        if !was_running {
+            self.launch(&mut settings)?;
+        }
+        let running = data_dir::running(&self.local.data_dir);
+        let running = running.context("the cluster is not ready; try again")?;
+        settings.port = running.apiserver.parse::<http::Uri>()?.port_u16().unwrap_or_default();
+        self.save(&settings)?;
+        self.merge_context(&mut settings, merge, current)?;
+        let lines = if self.writes_to_log(running.pid) { self.announcement() } else { Vec::new() };
+        let line = |start: &str| lines.iter().find(|line| line.starts_with(start)).cloned();
+        Ok(Started {
+            url: running.apiserver,
+            ready: line(READY).filter(|_| !was_running),
+            export: line(EXPORT)
+                .unwrap_or_else(|| format!("{EXPORT}{}", self.local.kubeconfig().display())),
+            notes: lines.iter().skip(2).cloned().collect(),
+            context: self.context_in(&settings),
+            merged: settings.kubeconfigs().cloned().collect(),
+        })
+    }
+
+    /// Goes back to the former flags if the cluster does not start with new ones.
+    fn launch(&self, settings: &mut Settings) -> anyhow::Result<()> {
+        let (log, name) = (&self.local.log, self.title());
+        files::optional(fs::rename(log, format!("{}.1", log.display())))?;
+        let mut command = process::coracle(&std::env::current_exe()?, &[]);
+        command.args(self.arguments(settings)).current_dir("/");
+        let outcome = process::start(&mut command, log, &|| self.announcement().len() > 1);
+        let former = settings.former_flags.take();
+        let Err(error) = outcome.with_context(|| format!("cannot start cluster {name}")) else {
+            return Ok(());
+        };
+        let Some(former) = former else { return Err(error) };
+        settings.flags = former;
+        self.save(settings)?;
+        Err(anyhow!("{error:#}\nits settings are the former ones again"))
+    }
+
+    /// The ready line, the export line and the notes that `up` prints once it is ready.
+    fn announcement(&self) -> Vec<String> {
+        let bytes = fs::read(&self.local.log).unwrap_or_default();
+        let text = String::from_utf8_lossy(&bytes);
+        let lines = text.lines().skip_while(|line| !line.starts_with(READY));
+        lines.take_while(|line| !line.is_empty()).map(str::to_owned).collect()
+    }
+}
+
+/// Flags as they are saved: one word each, and independent of the working directory.
+pub(super) fn saved_form(words: &[String], host: &Host) -> anyhow::Result<CommandLine> {
+    let flags = CommandLine((host.up_flags)(words)?);
+    for flag in ["--data-dir", "--ephemeral", "--memory"] {
+        ensure!(
+            !flags.has(flag),
+            "leave out {flag}: a cluster with saved settings keeps its data in its directory"
+        );
+    }
+    for flag in super::up::OWN_FLAGS {
+        ensure!(!flags.has(flag), "leave out {flag}: it is no setting of a cluster");
+    }
+    Ok(flags)
+}

@@ -1,0 +1,257 @@
+//! Checks of a running cluster, by two pods in a namespace that is deleted afterwards.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Context;
+use container_runtime::image::HELLO_REFERENCE;
+use local::data_dir;
+use local::kubernetes::{Api, elements, text};
+use run::checkup::finding::{Finding, quoted};
+use serde_json::{Value, json};
+
+const NAMESPACES: &str = "/api/v1/namespaces";
+/// Time for each step. A pod of the built-in image starts within a second on a host that is not overloaded.
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Pods end by themselves if this command is interrupted.
+const POD_LIFETIME_SECONDS: u32 = 600;
+
+/// A command of the pod `client`.
+struct Probe {
+    check: &'static str,
+    action: &'static str,
+    command: String,
+    fix: &'static str,
+}
+
+/// True if a pod has run.
+pub fn check(path: &Path, report: &mut dyn FnMut(Finding)) -> bool {
+    let unchecked = match () {
+        () if data_dir::is_agent(path) => {
+            Some("this is an agent; run the command on a server".to_owned())
+        }
+        () if data_dir::running(path).is_some() => None,
+        () if data_dir::holder(path).is_some() => {
+            let cause = format!("the cluster in {} runs, but is not ready", path.display());
+            report(Finding::problem(
+                "cluster",
+                cause,
+                "journalctl -u 'coracle*'  # or the output of `coracle up`",
+            ));
+            return false;
+        }
+        () if path.join(data_dir::FORMAT).try_exists().is_err() => {
+            Some(format!("this user cannot read {}", path.display()))
+        }
+        () => Some(format!("none runs in {}; --data-dir names another", path.display())),
+    };
+    if let Some(reason) = unchecked {
+        report(Finding::skipped("cluster", reason));
+        return false;
+    }
+    examine(path, report).unwrap_or_else(|error| {
+        let fix = format!(
+            "kubectl --kubeconfig {} get --raw '/readyz?verbose'",
+            quoted(path.join(data_dir::KUBECONFIG))
+        );
+        report(Finding::problem("cluster", format!("{error:#}"), fix));
+        false
+    })
+}
+
+fn examine(path: &Path, report: &mut dyn FnMut(Finding)) -> anyhow::Result<bool> {
+    let api = Api::of_server(path)?;
+    let nodes = api.get("/api/v1/nodes").context("cannot list the nodes")?;
+    let (finding, real) =
+        judge_nodes(elements(&nodes["items"]), &local::node_name::node_name_of(path));
+    report(finding);
+    let Some(node) = real else { return Ok(false) };
+    let namespace = json!({"metadata": {"generateName": "coracle-doctor-"}});
+    let namespace = api.post(NAMESPACES, &namespace).context("cannot create a namespace")?;
+    let base = format!("{NAMESPACES}/{}", text(&namespace, "/metadata/name"));
+    let result = Trial { api: &api, base: &base, node }.run(report);
+    let deleted = api.delete(&base).with_context(|| format!("cannot delete {base}"));
+    result.and_then(|has_run| deleted.map(|_| has_run))
+}
+
+/// With the name of a ready node that runs containers: this host's, if it is one.
+fn judge_nodes<'a>(nodes: &'a [Value], own: &str) -> (Finding, Option<&'a str>) {
+    let is_ready = |node: &&Value| has_condition(node, "Ready");
+    let is_real = |node: &&Value| {
+        !text(node, "/status/nodeInfo/containerRuntimeVersion").starts_with("hollow:")
+    };
+    let names =
+        nodes.iter().filter(is_ready).filter(is_real).map(|node| text(node, "/metadata/name"));
+    let real = names.min_by_key(|name| *name != own);
+    let finding = match nodes.iter().find(|node| !is_ready(node)) {
+        Some(node) => {
+            let name = text(node, "/metadata/name");
+            let ready =
+                elements(&node["status"]["conditions"]).iter().find(|one| one["type"] == "Ready");
+            let reason = ready.map_or("it has no status", |ready| text(ready, "/message"));
+            let fix = format!("kubectl describe node {}", quoted(name));
+            Finding::problem("nodes", format!("{name} is not Ready: {reason}"), fix)
+        }
+        None if real.is_none() => {
+            let cause = "no node runs containers: pods are simulated, or stay Pending";
+            Finding::warning("nodes", cause, "coracle up --runtime containers")
+        }
+        None => Finding::ok(
+            "nodes",
+            format!("the API answers, and {0} of {0} nodes are Ready", nodes.len()),
+        ),
+    };
+    (finding, real)
+}
+
+fn has_condition(object: &Value, kind: &str) -> bool {
+    let mut conditions = elements(&object["status"]["conditions"]).iter();
+    conditions.any(|one| one["type"] == kind && one["status"] == "True")
+}
+
+struct Trial<'a> {
+    api: &'a Api,
+    /// Path of the namespace.
+    base: &'a str,
+    node: &'a str,
+}
+
+impl Trial<'_> {
+    fn run(&self, report: &mut dyn FnMut(Finding)) -> anyhow::Result<bool> {
+        let Self { api, base, node } = self;
+        let account = format!("{base}/serviceaccounts/default");
+        self.wait_for(&account, |_| true).context("no controller serves new namespaces")?;
+        let ports = json!([{"port": 80, "targetPort": 8080}]);
+        let service = json!({"metadata": {"name": "server"}, "spec": {"selector": {"app": "server"}, "ports": ports}});
+        let service =
+            api.post(&format!("{base}/services"), &service).context("cannot create a Service")?;
+        self.create("server", vec![container("server", &["/hello", "serve"])])?;
+        let server = self.wait_for(&format!("{base}/pods/server"), |pod| {
+            has_condition(pod, "Ready") || is_stuck(pod)
+        })?;
+        if !has_condition(&server, "Ready") {
+            report(self.not_started(&server));
+            return Ok(false);
+        }
+        report(match api.get_text(&format!("{base}/pods/server/log")) {
+            Ok(_) => Finding::ok("pod", format!("a pod starts on {node}, and its log can be read")),
+            Err(error) => Finding::problem(
+                "pod",
+                format!(
+                    "a pod starts on {node}, but the API does not reach its kubelet: {error:#}"
+                ),
+                "kubectl get nodes -o wide  # the address has to be this host's, and port 10250 open",
+            ),
+        });
+        // Without the Service, the probe tells that there is no DNS.
+        let dns =
+            api.get(&format!("{NAMESPACES}/kube-system/services/kube-dns")).unwrap_or_default();
+        let probes =
+            probes(text(&service, "/spec/clusterIP"), run::node::dns_service::domain(&dns));
+        self.create("client", probes.iter().map(Probe::container).collect())?;
+        let has_ended = |pod: &Value| matches!(text(pod, "/status/phase"), "Succeeded" | "Failed");
+        let client = self.wait_for(&format!("{base}/pods/client"), has_ended)?;
+        probes.iter().for_each(|probe| report(probe.judge(&client)));
+        Ok(true)
+    }
+
+    fn create(&self, name: &str, containers: Vec<Value>) -> anyhow::Result<Value> {
+        let pod = json!({
+            "metadata": {"name": name, "labels": {"app": name}},
+            "spec": {
+                "nodeName": self.node,
+                "containers": containers,
+                "tolerations": [{"operator": "Exists", "effect": "NoExecute"}],
+                "restartPolicy": "Never",
+                "terminationGracePeriodSeconds": 1,
+                "activeDeadlineSeconds": POD_LIFETIME_SECONDS,
+            },
+        });
+        self.api.post(&format!("{}/pods", self.base), &pod).context("cannot create a pod")
+    }
+
+    /// The object once it passes, or as it is when the time is up.
+    fn wait_for(&self, path: &str, passes: impl Fn(&Value) -> bool) -> anyhow::Result<Value> {
+        let deadline = Instant::now() + STEP_TIMEOUT;
+        loop {
+            let found = self.api.get(path);
+            if found.as_ref().is_ok_and(&passes) || Instant::now() > deadline {
+                return found;
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    fn not_started(&self, pod: &Value) -> Finding {
+        let events = self.api.get(&format!("{}/events?fieldSelector=type%3DWarning", self.base));
+        let last = events.as_ref().ok().and_then(|events| elements(&events["items"]).last());
+        let reason = last.map_or(text(pod, "/status/message"), |event| text(event, "/message"));
+        let fix = match text(pod, "/status/containerStatuses/0/state/waiting/reason") {
+            "ErrImageNeverPull" => format!(
+                "coracle image export {HELLO_REFERENCE} hello.tar && sudo ctr -n k8s.io images import hello.tar"
+            ),
+            _ => format!("kubectl describe node {}", quoted(self.node)),
+        };
+        Finding::problem("pod", format!("no pod starts on {}: {reason}", self.node), fix)
+    }
+}
+
+fn is_stuck(pod: &Value) -> bool {
+    let reason = text(pod, "/status/containerStatuses/0/state/waiting/reason");
+    text(pod, "/status/phase") == "Failed" || reason.contains("Err")
+}
+
+fn container(name: &str, command: &[&str]) -> Value {
+    json!({
+        "name": name,
+        "image": HELLO_REFERENCE,
+        "imagePullPolicy": "Never",
+        "command": command,
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+    })
+}
+
+fn probes(service: &str, domain: &str) -> [Probe; 3] {
+    [
+        Probe {
+            check: "dns",
+            action: "resolve the name of a Service",
+            command: format!("nslookup {}", quoted(format!("kubernetes.default.svc.{domain}."))),
+            fix: "kubectl -n kube-system describe configmap coredns",
+        },
+        Probe {
+            check: "service",
+            action: "reach another through its Service",
+            command: format!("wget -qO- -T 2 {}", quoted(service)),
+            fix: "kubectl -n kube-system describe configmap kube-proxy",
+        },
+        Probe {
+            check: "api",
+            action: "reach the API",
+            command: "/hello connect $KUBERNETES_SERVICE_HOST $KUBERNETES_SERVICE_PORT".to_owned(),
+            fix: "kubectl describe endpointslice kubernetes",
+        },
+    ]
+}
+
+impl Probe {
+    /// Repeats the command: the proxy learns of a new endpoint a moment after the API.
+    fn container(&self) -> Value {
+        let script =
+            format!("for try in 1 2 3 4 5; do {} && exit 0; sleep 1; done; exit 1", self.command);
+        container(self.check, &["sh", "-c", &script])
+    }
+
+    fn judge(&self, pod: &Value) -> Finding {
+        let Self { check, action, fix, .. } = *self;
+        let status =
+            elements(&pod["status"]["containerStatuses"]).iter().find(|one| one["name"] == check);
+        let end = status.map_or(&Value::Null, |status| &status["state"]["terminated"]);
+        if end["exitCode"] == 0 {
+            return Finding::ok(check, format!("a pod can {action}"));
+        }
+        let reason = text(end, "/message").lines().last().unwrap_or("no answer in time");
+        Finding::problem(check, format!("a pod cannot {action}: {reason}"), fix)
+    }
+}

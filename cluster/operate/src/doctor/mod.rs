@@ -1,0 +1,6 @@
+//! `coracle doctor`: checks of the host and of a running cluster, each with its cause and its fix.
+
+mod cluster;
+mod command;
+
+pub use self::command::{Arguments, host_report, run};

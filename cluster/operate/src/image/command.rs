@@ -1,0 +1,185 @@
+//! Flags and subcommands of `coracle image`.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail, ensure};
+use clap::Subcommand;
+use container_runtime::image::{Reference, Store};
+use kubelet_lite::RuntimeKind;
+use local::choice::{ClusterChoice, Intent, LocalCluster};
+use local::data_dir::{BOOTSTRAP_KUBECONFIG, images_path, runtime_path};
+use local::output::OutputFlag;
+use run::host::rootless;
+use run::host::runtime::block_on;
+use settings::node::registries::RegistryOptions;
+
+use super::archive::{Archive, Engine};
+use super::import;
+use super::list::list;
+use super::pull::Pulls;
+
+/// Flags of `coracle image`. The command's help text is in `cli.rs`.
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    #[command(flatten)]
+    choice: ClusterChoice,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Import images for all nodes, from Docker, Podman or archives (.tar, .tar.gz, .tar.zst)
+    Import {
+        /// Images of Docker or Podman, OCI-layout or `docker save` archives, or - for the standard input
+        #[arg(required = true, value_name = "IMAGE|FILE")]
+        files: Vec<PathBuf>,
+        /// Take the images from this engine [default: a file of that name, else the engine that has it]
+        #[arg(long, value_enum, value_name = "ENGINE")]
+        from: Option<Engine>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Pull images as the node would; all pods may then use them
+    Pull {
+        #[arg(required = true, value_name = "IMAGE", value_parser = Reference::parse)]
+        images: Vec<Reference>,
+        #[command(flatten)]
+        registries: Box<RegistryOptions>,
+        #[command(flatten)]
+        target: Target,
+    },
+    /// Write an image as an OCI archive, such as coracle/hello:1 for another runtime
+    Export {
+        /// Reference or id
+        image: String,
+        /// Archive to create
+        file: PathBuf,
+    },
+    /// List the images that pods can use without a registry
+    List {
+        #[command(flatten)]
+        format: OutputFlag,
+    },
+    /// Remove images by reference or id
+    Remove {
+        #[arg(required = true, value_name = "IMAGE")]
+        images: Vec<String>,
+    },
+}
+
+#[derive(Debug, clap::Args)]
+struct Target {
+    /// Socket of a CRI runtime that gets the images, in place of the data directory
+    #[arg(long, value_name = "URL", value_parser = settings::node::runtime::socket)]
+    container_runtime_endpoint: Option<PathBuf>,
+}
+
+/// All nodes of a cluster's process share one store, so nothing is done node by node.
+pub fn run(Arguments { choice, command }: Arguments) -> anyhow::Result<()> {
+    match command {
+        Command::Import { files, from, target } => {
+            // Engines start before this process leaves the user's own namespaces.
+            let open = || -> anyhow::Result<Vec<Archive>> {
+                files.iter().map(|name| Archive::open(name, from)).collect()
+            };
+            if let Some(socket) = target.container_runtime_endpoint {
+                return import::into_cri(&socket, open()?);
+            }
+            let (data_dir, archives) = (choose_to_fill(&choice)?, open()?);
+            import::into_store(&open_to_change(&data_dir)?, archives)
+        }
+        Command::Pull { images, registries, target } => {
+            let data_dir = match target.container_runtime_endpoint {
+                // Only its credentials count.
+                Some(_) => choice.decide(Intent::Use)?.cluster.data_dir,
+                None => choose_to_fill(&choice)?,
+            };
+            let root = kubelet_root(&data_dir);
+            let pulls = Pulls { images: &images, options: &registries, root: &root };
+            if let Some(socket) = target.container_runtime_endpoint {
+                registries.check(RuntimeKind::Cri)?;
+                return block_on(pulls.run_in_cri(&socket));
+            }
+            registries.check(RuntimeKind::Containers)?;
+            let store = open_to_change(&data_dir)?;
+            block_on(pulls.run_in_store(&store))
+        }
+        Command::Export { image, file } => {
+            let store = open(&choose(&choice, Intent::Use)?.data_dir)?;
+            store.export(&image, &file).with_context(|| format!("cannot export {image}"))
+        }
+        Command::List { format } => {
+            let data_dir = choose(&choice, Intent::Use)?.data_dir;
+            let images = if has_images(&data_dir)? { open(&data_dir)?.list()? } else { Vec::new() };
+            list(&images, format)
+        }
+        Command::Remove { images } => {
+            let data_dir = choose(&choice, Intent::Destroy)?.data_dir;
+            ensure!(has_images(&data_dir)?, "{} has no images", data_dir.display());
+            remove(&open_to_change(&data_dir)?, &images)
+        }
+    }
+}
+
+/// Images may precede the first start, so the cluster need not exist.
+fn choose(choice: &ClusterChoice, intent: Intent) -> anyhow::Result<LocalCluster> {
+    let chosen = choice.decide(intent)?;
+    chosen.refuse_mistyped()?;
+    Ok(chosen.announce())
+}
+
+/// The data directory that gets images. Tells if no pod would find them there.
+fn choose_to_fill(choice: &ClusterChoice) -> anyhow::Result<PathBuf> {
+    let cluster = choose(choice, Intent::Use)?;
+    let endpoint = cluster.running_with("--container-runtime-endpoint");
+    let runtime = cluster.running_with("--runtime");
+    if endpoint.is_some() || runtime.as_deref() == Some("cri") {
+        let endpoint = endpoint.as_deref().unwrap_or("URL");
+        bail!(
+            "the pods of this cluster run in a CRI runtime, which has its own images; add \
+             --container-runtime-endpoint {endpoint}"
+        );
+    }
+    if let Some(runtime @ ("hollow" | "none")) = runtime.as_deref() {
+        eprintln!("note: the cluster runs with --runtime {runtime}, so its pods use no images");
+    }
+    // That of a kubelet alone has no mark, but sandboxes.
+    if !cluster.exists() && !runtime_path(&cluster.data_dir).join("sandboxes").exists() {
+        eprintln!("note: no cluster has started there yet; the first one will have the images");
+    }
+    Ok(cluster.data_dir)
+}
+
+/// Opening a store would create it.
+fn has_images(data_dir: &Path) -> anyhow::Result<bool> {
+    let found = images_path(data_dir).try_exists();
+    found.with_context(|| format!("cannot open the images of {}", data_dir.display()))
+}
+
+/// An agent's data directory is that of its kubelet.
+fn kubelet_root(data_dir: &Path) -> PathBuf {
+    match data_dir.join(BOOTSTRAP_KUBECONFIG).exists() {
+        true => data_dir.to_owned(),
+        false => data_dir.join("kubelet"),
+    }
+}
+
+/// Must be called before any thread exists.
+fn open_to_change(data_dir: &Path) -> anyhow::Result<Store> {
+    rootless::enter_for_files(&runtime_path(data_dir));
+    open(data_dir)
+}
+
+fn open(data_dir: &Path) -> anyhow::Result<Store> {
+    Store::open(images_path(data_dir))
+        .with_context(|| format!("cannot open the images of {}", data_dir.display()))
+}
+
+fn remove(store: &Store, images: &[String]) -> anyhow::Result<()> {
+    for name in images {
+        let image = store.remove(name).with_context(|| format!("cannot remove {name}"))?;
+        println!("removed {}", if image.references.is_empty() { &image.id } else { name });
+    }
+    Ok(())
+}

@@ -1,0 +1,93 @@
+//! Imports of archives, into the node's store or into a CRI runtime.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, bail, ensure};
+use container_runtime::cri::ImageService;
+use container_runtime::image::{self, ImageRecord, Reference, Store, decompress};
+use local::progress::Progress;
+use run::host::runtime::block_on;
+
+use super::archive::Archive;
+use super::list::names;
+
+pub(super) fn into_store(store: &Store, archives: Vec<Archive>) -> anyhow::Result<()> {
+    archives.into_iter().try_for_each(|archive| {
+        let wanted = archive.image().map(Reference::to_string);
+        archive.read(|file, name| {
+            for image in import(store, file, name)? {
+                println!("imported {}", names(&image));
+                if wanted.as_ref().is_some_and(|wanted| !image.references.contains(wanted))
+                    && let Some(name) = image.references.first()
+                {
+                    eprintln!("note: pods must name it {name}, as its engine does");
+                }
+            }
+            Ok(())
+        })
+    })
+}
+
+fn import(store: &Store, file: File, name: &Path) -> Result<Vec<ImageRecord>, image::Error> {
+    let progress = Progress::start(format!("reading {}", name.display()));
+    store.import_from(file, name, |step| match step {
+        // A pipe has no size.
+        image::Progress::Reading { total: 0, .. } => {}
+        image::Progress::Reading { done, total } => progress.set(done, total),
+        image::Progress::Unpacking { .. } => progress.turn_to("unpacking its layers"),
+    })
+}
+
+/// CRI has no call for an import, so the runtime's own tool does it, and tells what it has imported.
+pub(super) fn into_cri(socket: &Path, archives: Vec<Archive>) -> anyhow::Result<()> {
+    let service = block_on(connect(socket))?;
+    for archive in archives {
+        let command = loader(&service.runtime_name, socket)?;
+        archive.read(|file, _| load(command, file))?;
+    }
+    Ok(())
+}
+
+pub(super) async fn connect(socket: &Path) -> anyhow::Result<ImageService> {
+    let connected = ImageService::connect(socket.to_owned()).await;
+    connected
+        .with_context(|| format!("cannot use --container-runtime-endpoint {}", socket.display()))
+}
+
+/// The command that loads an archive from its standard input into a runtime.
+fn loader(runtime: &str, socket: &Path) -> anyhow::Result<Command> {
+    let (program, arguments) = match runtime {
+        // containerd unpacks with the first container, by the snapshotter that its CRI has.
+        "containerd" => ("ctr", "--namespace=k8s.io images import --no-unpack -"),
+        // CRI-O shares its storage with root's Podman.
+        "cri-o" => ("podman", "load"),
+        "docker" => ("docker", "load"),
+        other => bail!("only containerd, CRI-O and Docker are known: use the tool of {other}"),
+    };
+    let mut command = Command::new(program);
+    if program == "ctr" {
+        command.arg("--address").arg(socket);
+    }
+    command.args(arguments.split(' '));
+    Ok(command)
+}
+
+fn load(mut command: Command, file: File) -> anyhow::Result<()> {
+    ensure!(!file.metadata()?.is_dir(), "a CRI runtime takes no directory: pack it with tar");
+    // Not every tool knows every compression.
+    let mut archive = decompress(file)?;
+    let program = command.get_program().display().to_string();
+    let spawned = command.stdin(Stdio::piped()).spawn();
+    let mut child = spawned.with_context(|| format!("cannot run {program}"))?;
+    let copied = io::copy(&mut archive, &mut child.stdin.take().expect("it is piped"));
+    let status = child.wait()?;
+    match copied {
+        // The tool need not read the padding.
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        _ if status.success() => Ok(()),
+        _ => bail!("{program} failed with {status}"),
+    }
+}

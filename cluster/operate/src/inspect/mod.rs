@@ -1,0 +1,21 @@
+//! The commands that look at a cluster and change nothing: `status`, `logs` and `bundle`.
+//!
+//! ```text
+//! data directory ─┐
+//! the API ────────┼─► report ─► status ─┐
+//! endpoint ───────┤                     ├─► redaction ─► bundle
+//! file, journal ──┴─► log_source ─► logs┘
+//! ```
+//!
+//! Each source may be missing, and each request has a time limit: they are needed most when a cluster is broken
+//! (docs/adr/0072-a-process-tells-its-state-on-a-socket.md).
+
+pub mod bundle;
+mod log_source;
+pub mod logs;
+mod objects;
+mod pods;
+mod problem;
+mod redaction;
+mod report;
+pub mod status;

@@ -1,0 +1,418 @@
+//! The state of a cluster, gathered from its directory, its process and its API.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::Path;
+use std::time::Duration;
+
+use certs::cluster::{Layout, Validity, expirations, validity_of_pem};
+use jiff::Timestamp;
+use local::choice::{LocalCluster, Places};
+use local::kubernetes::{Api, elements, text};
+use local::nodes::Roster;
+use local::{data_dir, quote};
+use run::endpoint::{self, Address, PartState};
+use serde::Serialize;
+use serde_json::Value;
+use store::AlarmKind;
+use time::OffsetDateTime;
+
+use super::objects::{self, condition, full_name, since};
+use super::pods::{Case, Verdict, tells_cause};
+use super::problem::{Commands, Problem, excerpt, roughly};
+
+const MAX_PROBLEMS: usize = 1000;
+/// Time for which a part's failure is a problem, although it runs again.
+const FAILURE_SHOWN: Duration = Duration::from_secs(600);
+/// Time that a controller has to give an address.
+const ADDRESS_GRACE: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Phase {
+    Running,
+    Starting,
+    #[default]
+    Stopped,
+    /// Ended without its stop.
+    Killed,
+}
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    pub name: Option<String>,
+    pub data_dir: String,
+    pub role: &'static str,
+    pub state: Phase,
+    pub pid: Option<u32>,
+    pub version: Option<String>,
+    pub uptime_seconds: Option<u64>,
+    pub memory_budget_bytes: Option<usize>,
+    pub addresses: Vec<Address>,
+    pub parts: Vec<PartState>,
+    pub nodes: Vec<NodeRow>,
+    /// `None` if the API has not told.
+    pub pods: Option<PodCounts>,
+    pub problems: Vec<Problem>,
+}
+
+#[derive(Serialize)]
+pub struct NodeRow {
+    pub name: String,
+    pub ready: bool,
+    pub schedulable: bool,
+    pub simulated: bool,
+    pub address: String,
+    pub pods: usize,
+}
+
+#[derive(Default, Serialize)]
+pub struct PodCounts {
+    pub ready: usize,
+    pub starting: usize,
+    pub finished: usize,
+    pub broken: usize,
+}
+
+/// `filter` sees each object of the API before anything is taken from it.
+pub fn gather(cluster: &LocalCluster, filter: &mut dyn FnMut(&mut Value)) -> Report {
+    let path = cluster.data_dir.as_path();
+    let report = Report {
+        name: cluster.name.clone(),
+        data_dir: path.display().to_string(),
+        role: match () {
+            () if data_dir::is_agent(path) => "agent",
+            () if path.join(data_dir::SERVER).exists() => "server",
+            () => "cluster",
+        },
+        pid: data_dir::holder(path),
+        ..Report::default()
+    };
+    let mut survey =
+        Survey { path, report, commands: commands(cluster), now: Timestamp::now(), filter };
+    match survey.report.pid {
+        Some(_) => survey.running(),
+        None => survey.stopped(),
+    }
+    survey.report
+}
+
+fn commands(cluster: &LocalCluster) -> Commands {
+    let current = Places::of_user().and_then(|places| places.of_current_context());
+    let is_current = current.is_ok_and(|current| current.as_ref() == Some(cluster));
+    let word = |path: &Path| quote(&path.to_string_lossy());
+    let kubectl = match is_current || data_dir::is_agent(&cluster.data_dir) {
+        true => "kubectl".to_owned(),
+        false => format!("kubectl --kubeconfig {}", word(&cluster.kubeconfig())),
+    };
+    let choice = match cluster.name {
+        Some(_) => cluster.flag(),
+        None => format!("--data-dir {}", word(&cluster.data_dir)),
+    };
+    Commands { kubectl, choice }
+}
+
+struct Survey<'a, 'f> {
+    path: &'a Path,
+    report: Report,
+    commands: Commands,
+    now: Timestamp,
+    filter: &'f mut dyn FnMut(&mut Value),
+}
+
+impl Survey<'_, '_> {
+    fn add(&mut self, subject: &str, reason: &str, message: &str, command: &str) {
+        if self.report.problems.len() < MAX_PROBLEMS {
+            self.report.problems.push(Problem::new(subject, reason, message, command));
+        }
+    }
+
+    fn logs(&self, part: &str) -> String {
+        let words = ["coracle logs", part, "--tail 30", self.commands.choice.as_str()];
+        words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+    }
+
+    fn stopped(&mut self) {
+        let role = self.report.role;
+        if ["run.json", endpoint::SOCKET].iter().any(|name| self.path.join(name).exists()) {
+            self.report.state = Phase::Killed;
+            let message =
+                "its process has ended without a stop; the next start adopts pods that still run";
+            self.add(role, "Killed", message, &self.logs(""));
+        }
+        let start = match (role, &self.report.name) {
+            ("cluster", Some(_)) => format!("coracle up -d {}", self.commands.choice),
+            _ => {
+                let command = if role == "cluster" { "up" } else { role };
+                let directory = quote(&self.report.data_dir);
+                format!("coracle {command} --data-dir {directory}  # with the flags that it had")
+            }
+        };
+        self.add(role, "Stopped", "it does not run", &start);
+    }
+
+    fn running(&mut self) {
+        let (role, running) = (self.report.role, data_dir::running(self.path));
+        if let Some(running) = &running {
+            self.report.addresses.push(Address::new("API", &running.apiserver));
+            let kubeconfig = self.path.join(data_dir::KUBECONFIG);
+            self.report.addresses.push(Address::new("kubeconfig", kubeconfig.display()));
+        }
+        // An earlier release has no socket.
+        if self.path.join(endpoint::SOCKET).exists() {
+            match endpoint::state(self.path) {
+                Ok(state) => self.process(state),
+                Err(error) => self.add(role, "NoAnswer", &format!("{error:#}"), &self.logs("")),
+            }
+        }
+        if running.is_none() && role != "agent" {
+            self.report.state = Phase::Starting;
+            return self.add(role, "Starting", "it is not ready yet", &self.logs(""));
+        }
+        self.report.state = Phase::Running;
+        self.certificates();
+        if let Err(error) = objects::connect(self.path).and_then(|api| self.objects(&api)) {
+            self.add("API", "NoAnswer", &format!("{error:#}"), &self.logs(""));
+        }
+    }
+
+    fn process(&mut self, state: endpoint::State) {
+        let now = self.now.as_second();
+        let ago = |then: i64| Duration::from_secs(now.saturating_sub(then).try_into().unwrap_or(0));
+        for part in &state.parts {
+            let failed =
+                part.failed_at.map(ago).filter(|ago| !part.running || *ago < FAILURE_SHOWN);
+            let (Some(failed), Some(cause)) = (failed, &part.last_failure) else { continue };
+            let message =
+                format!("it failed {} ago (restarts: {}): {cause}", roughly(failed), part.restarts);
+            let reason = if part.running { "Restarted" } else { "Down" };
+            self.add(&format!("part {}", part.name), reason, &message, &self.logs(&part.name));
+        }
+        for alarm in &state.alarms {
+            let (reason, message) = match alarm {
+                AlarmKind::NoSpace => (
+                    "NOSPACE",
+                    "it is read-only, because a disk or its quota is full: free space or delete objects",
+                ),
+                AlarmKind::Corrupt => {
+                    ("CORRUPT", "it takes no writes, because the data of its members differs")
+                }
+            };
+            self.add("store", reason, message, &self.logs("store"));
+        }
+        if let Some(fault) = &state.store_fault {
+            let message = format!("it serves no reads, as when most servers are down: {fault}");
+            self.add("store", "Unavailable", &message, &self.logs("store"));
+        }
+        self.report.version = Some(state.version);
+        self.report.uptime_seconds = Some(ago(state.started).as_secs());
+        self.report.memory_budget_bytes = state.memory_budget_bytes;
+        self.report.addresses.extend(state.addresses);
+        self.report.parts = state.parts;
+    }
+
+    fn certificates(&mut self) {
+        let (pki, now) = (self.path.join("pki"), OffsetDateTime::now_utc());
+        let found = expirations(&Layout::beside(&pki), now);
+        let all = found.leaves.iter().chain(&found.authorities);
+        let own = base::textfile::read(&pki.join("kubelet-client-current.pem")).ok();
+        let own = own.and_then(|pem| Some(("kubelet-client", validity_of_pem(&pem).ok()?)));
+        for (name, validity) in all.filter_map(|one| Some((one.name, one.validity?))).chain(own) {
+            if let Some(message) = ending(validity, now) {
+                let command = self.logs("certificates");
+                self.add(&format!("certificate {name}"), "Expiring", &message, &command);
+            }
+        }
+    }
+
+    fn each(
+        &mut self,
+        api: &Api,
+        path: &str,
+        mut visit: impl FnMut(&mut Self, Value),
+    ) -> anyhow::Result<()> {
+        objects::each(api, path, &mut |mut object| {
+            (self.filter)(&mut object);
+            visit(self, object);
+            true
+        })
+    }
+
+    /// An agent may read only its own node and pods.
+    fn objects(&mut self, api: &Api) -> anyhow::Result<()> {
+        let mut events: HashMap<String, Value> = HashMap::new();
+        if self.report.role == "agent" {
+            let name = api.own_node()?;
+            let mut node = api.get(&format!("/api/v1/nodes/{name}"))?;
+            (self.filter)(&mut node);
+            self.node(&node);
+            return self.pods(api, &format!("?fieldSelector=spec.nodeName%3D{name}"), &events);
+        }
+        self.each(api, "/api/v1/nodes", |survey, node| survey.node(&node))?;
+        self.each(api, "/api/v1/events?fieldSelector=type%3DWarning", |_, event| {
+            let time = |event: &Value| {
+                ["/lastTimestamp", "/eventTime"].map(|pointer| text(event, pointer).to_owned())
+            };
+            let latest = events.entry(text(&event, "/involvedObject/uid").to_owned()).or_default();
+            if tells_cause(&event) && time(&event) >= time(latest) {
+                *latest = event;
+            }
+        })?;
+        self.pods(api, "", &events)?;
+        self.each(api, "/apis/apps/v1/replicasets", |survey, set| survey.replica_set(&set))?;
+        self.each(api, "/api/v1/services", |survey, service| survey.service(&service))?;
+        self.each(api, "/apis/networking.k8s.io/v1/ingresses", |survey, ingress| {
+            survey.ingress(&ingress, events.get(text(&ingress, "/metadata/uid")));
+        })
+    }
+
+    fn node(&mut self, node: &Value) {
+        let name = text(node, "/metadata/name");
+        let (subject, ready) = (format!("node {name}"), condition(node, "Ready"));
+        let command = format!("{} describe node {name}", self.commands.kubectl);
+        if ready["status"] != "True" {
+            let message = format!("it is not ready: {}", text(ready, "/message"));
+            let roster =
+                Roster::read(self.path).map(|roster| roster.neighbours).unwrap_or_default();
+            match roster.iter().any(|one| one.name == name && one.stopped) {
+                true => {
+                    let start = format!("coracle node start {name} {}", self.commands.choice);
+                    self.add(&subject, "Stopped", "it has been stopped", &start);
+                }
+                false => self.add(&subject, "NotReady", &message, &command),
+            }
+        }
+        for kind in ["MemoryPressure", "DiskPressure", "PIDPressure", "NetworkUnavailable"] {
+            let found = condition(node, kind);
+            if found["status"] == "True" {
+                let message = format!("it takes no new pods: {}", text(found, "/message"));
+                self.add(&subject, kind, &message, &command);
+            }
+        }
+        let mut addresses = elements(&node["status"]["addresses"]).iter();
+        let address = addresses.find(|one| one["type"] == "InternalIP");
+        self.report.nodes.push(NodeRow {
+            name: excerpt(name),
+            ready: ready["status"] == "True",
+            schedulable: node["spec"]["unschedulable"] != true,
+            simulated: text(node, "/status/nodeInfo/containerRuntimeVersion")
+                .starts_with("hollow:"),
+            address: excerpt(address.map_or("", |one| text(one, "/address"))),
+            pods: 0,
+        });
+    }
+
+    fn pods(
+        &mut self,
+        api: &Api,
+        query: &str,
+        events: &HashMap<String, Value>,
+    ) -> anyhow::Result<()> {
+        let (mut counts, mut by_node) = (PodCounts::default(), HashMap::<String, usize>::new());
+        // By owner and reason, so that the replicas of one workload hide no other.
+        let mut problems: BTreeMap<[String; 3], Problem> = BTreeMap::new();
+        self.each(api, &format!("/api/v1/pods{query}"), |survey, pod| {
+            let event = events.get(text(&pod, "/metadata/uid")).unwrap_or(&Value::Null);
+            let case = Case { pod: &pod, event, now: survey.now, commands: &survey.commands };
+            match case.judge() {
+                Verdict::Ready => counts.ready += 1,
+                Verdict::Starting => counts.starting += 1,
+                Verdict::Finished => {
+                    counts.finished += 1;
+                    return;
+                }
+                Verdict::Broken(problem) => {
+                    counts.broken += 1;
+                    let owner = pod["metadata"]["generateName"].as_str();
+                    let owner = owner.unwrap_or(text(&pod, "/metadata/name"));
+                    let kind = problem.reason.replace("ImagePullBackOff", "ErrImagePull");
+                    let key =
+                        [text(&pod, "/metadata/namespace").to_owned(), owner.to_owned(), kind];
+                    problems.entry(key).and_modify(|first| first.similar += 1).or_insert(problem);
+                }
+            }
+            *by_node.entry(text(&pod, "/spec/nodeName").to_owned()).or_default() += 1;
+        })?;
+        for node in &mut self.report.nodes {
+            node.pods = by_node.get(&node.name).copied().unwrap_or_default();
+        }
+        self.report.problems.extend(problems.into_values());
+        self.report.problems.truncate(MAX_PROBLEMS);
+        self.report.pods = Some(counts);
+        Ok(())
+    }
+
+    fn describe(&self, kind: &str, object: &Value) -> String {
+        let (name, namespace) =
+            (text(object, "/metadata/name"), text(object, "/metadata/namespace"));
+        format!("{} describe {kind} {name} -n {namespace}", self.commands.kubectl)
+    }
+
+    fn replica_set(&mut self, set: &Value) {
+        let failure = condition(set, "ReplicaFailure");
+        if failure["status"] == "True" {
+            let message = format!("its pods are refused: {}", text(failure, "/message"));
+            let (subject, command) =
+                (format!("replicaset {}", full_name(set)), self.describe("replicaset", set));
+            self.add(&subject, text(failure, "/reason"), &message, &command);
+        }
+    }
+
+    fn service(&mut self, service: &Value) {
+        // Without root, the host does not reach the addresses of its further nodes.
+        let own = data_dir::node_name(self.path);
+        let real = self.report.nodes.iter().filter(|node| node.ready && !node.simulated);
+        let real = real.min_by_key(|node| Some(&node.name) != own.as_ref());
+        let Some(host) = real.map(|node| node.address.clone()) else { return };
+        for port in elements(&service["spec"]["ports"]) {
+            let Some(number) = port["nodePort"].as_u64() else { continue };
+            let protocol = text(port, "/protocol");
+            let address = format!("{host}:{number} ({protocol}, Service {})", full_name(service));
+            self.report.addresses.push(Address::new("node port", excerpt(&address)));
+        }
+    }
+
+    fn ingress(&mut self, ingress: &Value, event: Option<&Value>) {
+        let age = since(ingress, "/metadata/creationTimestamp", self.now).unwrap_or_default();
+        let has_address = !elements(&ingress["status"]["loadBalancer"]["ingress"]).is_empty();
+        // Some controllers write no address, so its absence alone proves nothing.
+        let warning = event.map(|event| text(event, "/message")).filter(|text| !text.is_empty());
+        if let Some(warning) = warning.filter(|_| !has_address && age > ADDRESS_GRACE) {
+            let (subject, command) =
+                (format!("ingress {}", full_name(ingress)), self.describe("ingress", ingress));
+            self.add(&subject, "NoAddress", &format!("it has no address: {warning}"), &command);
+        }
+    }
+}
+
+/// Renewal comes with a third of the lifetime left, so a certificate with less than a quarter has missed it.
+fn ending(validity: Validity, now: OffsetDateTime) -> Option<String> {
+    let (left, lifetime) = (validity.not_after - now, validity.not_after - validity.not_before);
+    let span = roughly(left.unsigned_abs());
+    match () {
+        () if left.is_negative() => Some(format!("it expired {span} ago")),
+        () if left < (lifetime / 4_u32).min(time::Duration::days(30)) => {
+            Some(format!("it expires in {span}, and has not been renewed"))
+        }
+        () => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_certificate_is_a_problem_only_once_its_renewal_is_overdue() {
+        let day = |number| OffsetDateTime::UNIX_EPOCH + time::Duration::days(number);
+        for (lifetime, today, expected) in [
+            (365, 300, None),
+            (365, 345, Some("it expires in 20d, and has not been renewed")),
+            (10, 7, None),
+            (10, 13, Some("it expired 3d ago")),
+        ] {
+            let validity = Validity { not_before: day(0), not_after: day(lifetime) };
+            assert_eq!(ending(validity, day(today)).as_deref(), expected);
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! `coracle install` and `uninstall`: one systemd service for each role.
+
+mod command;
+mod unit;
+
+pub use self::command::{Install, Uninstall, role_of};

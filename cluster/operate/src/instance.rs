@@ -1,0 +1,119 @@
+//! A running server or agent, described well enough to stop it and start it again.
+
+use std::ffi::OsStr;
+use std::fs;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use local::command_line::CommandLine;
+use local::files::cannot;
+use local::kubernetes::Api;
+use local::{data_dir, process, systemd};
+use serde::{Deserialize, Serialize};
+
+#[derive(Deserialize, Serialize)]
+pub struct Instance {
+    pub data_dir: PathBuf,
+    /// The file from which it starts.
+    pub binary: PathBuf,
+    pub arguments: CommandLine,
+    launcher: Launcher,
+}
+
+#[derive(Deserialize, Serialize)]
+enum Launcher {
+    Systemd { unit: String },
+    Background { directory: PathBuf, environment: Vec<u8>, log: PathBuf },
+}
+
+impl Instance {
+    /// Refuses a process that would not come back as it was.
+    pub fn of_process(pid: u32, data_dir: &Path) -> anyhow::Result<Self> {
+        let mut arguments = CommandLine::of_process(pid)?;
+        // A restored server remembers no name.
+        if let Some(name) = data_dir::server_name(data_dir).filter(|_| arguments.has("server")) {
+            arguments.set("--node-name", name);
+        }
+        ensure!(
+            !arguments.has("--memory") && !arguments.has("--ephemeral"),
+            "a restart would delete the data of a cluster with --memory or --ephemeral"
+        );
+        ensure!(pid != 1, "a restart would end this container; replace the container instead");
+        let binary = link(pid, "exe")?.to_string_lossy().trim_end_matches(" (deleted)").into();
+        let mut launcher = match systemd::unit_of(pid) {
+            Some(unit) => Launcher::Systemd { unit },
+            None => background(pid, data_dir)?,
+        };
+        // An upgrade saves all this, and an agent that has joined starts without its token.
+        if data_dir::is_agent(data_dir) {
+            arguments.take("--token");
+            if let Launcher::Background { environment, .. } = &mut launcher {
+                let entries = environment.split_inclusive(|byte| *byte == 0);
+                let kept = entries.filter(|entry| !entry.starts_with(b"CORACLE_TOKEN="));
+                *environment = kept.flatten().copied().collect();
+            }
+        }
+        Ok(Self { data_dir: data_dir.to_owned(), binary, arguments, launcher })
+    }
+
+    pub fn stop(&self) -> anyhow::Result<()> {
+        match &self.launcher {
+            Launcher::Systemd { unit } => systemd::systemctl(&["stop", "--", unit]).map(drop),
+            Launcher::Background { .. } => process::stop(&self.data_dir),
+        }
+    }
+
+    /// Returns once it serves.
+    pub fn start(&self) -> anyhow::Result<()> {
+        let is_ready = readiness(&self.data_dir);
+        match &self.launcher {
+            Launcher::Systemd { unit } => systemd::restart(unit, &is_ready),
+            Launcher::Background { directory, environment, log } => {
+                let variables = environment.split(|byte| *byte == 0).filter_map(|entry| {
+                    let mut parts = entry.splitn(2, |byte| *byte == b'=').map(OsStr::from_bytes);
+                    parts.next().zip(parts.next())
+                });
+                let mut command = process::coracle(&self.binary, &[]);
+                command.args(&self.arguments.0).current_dir(directory).env_clear().envs(variables);
+                process::start(&mut command, log, &is_ready)
+            }
+        }
+    }
+}
+
+/// A test for the next start of a stopped data directory: a server has written `run.json`, an agent has
+/// renewed the Lease of its node.
+pub fn readiness(path: &Path) -> impl Fn() -> bool {
+    let heartbeat = move || {
+        let read = || Api::of_agent(path)?.heartbeat();
+        data_dir::is_agent(path).then(read)?.ok()
+    };
+    let last = heartbeat();
+    move || data_dir::running(path).is_some() || heartbeat().is_some_and(|now| Some(now) != last)
+}
+
+fn background(pid: u32, data_dir: &Path) -> anyhow::Result<Launcher> {
+    let owner = fs::metadata(format!("/proc/{pid}"))?.uid();
+    ensure!(
+        owner == nix::unistd::geteuid().as_raw(),
+        "process {pid} belongs to user {owner}; run the command as that user"
+    );
+    ensure!(
+        link(pid, "ns/net")? == link(std::process::id(), "ns/net")?,
+        "process {pid} is in another network namespace; run the command there"
+    );
+    let directory = Some(link(pid, "cwd")?).filter(|directory| directory.is_dir());
+    let log = link(pid, "fd/2").ok().filter(|log| log.is_file());
+    Ok(Launcher::Background {
+        directory: directory.unwrap_or_else(|| "/".into()),
+        environment: fs::read(format!("/proc/{pid}/environ"))?,
+        log: log.unwrap_or_else(|| data_dir.join("coracle.log")),
+    })
+}
+
+fn link(pid: u32, name: &str) -> anyhow::Result<PathBuf> {
+    let path = PathBuf::from(format!("/proc/{pid}/{name}"));
+    fs::read_link(&path).with_context(cannot("read", &path))
+}

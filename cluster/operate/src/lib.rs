@@ -1,0 +1,21 @@
+//! Commands that operate a cluster from outside of its process: backup and restore, named clusters,
+//! systemd units, upgrades.
+//!
+//! They know a cluster by its data directory and the command line of its process, so they also work on
+//! clusters that an earlier release runs. The code is sequential; network calls block.
+
+mod backup;
+pub mod cluster;
+mod command;
+pub mod doctor;
+pub mod image;
+pub mod inspect;
+mod install;
+mod instance;
+pub mod node;
+pub mod registry;
+mod repository;
+mod restore;
+mod upgrade;
+
+pub use self::command::{Command, Host, run};

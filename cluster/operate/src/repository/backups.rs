@@ -1,0 +1,178 @@
+//! Saving, reading and pruning of the backups in a repository.
+
+use std::collections::BTreeSet;
+use std::io::{self, Cursor, Read, Write};
+use std::num::NonZeroUsize;
+use std::time::Instant;
+
+use anyhow::{Context, ensure};
+use flate2::Compression;
+use flate2::read::{GzDecoder, GzEncoder};
+use local::{files, wait};
+use serde::{Deserialize, Serialize};
+
+use super::chunker::{Chunker, MAX_CHUNK_BYTES};
+use super::lock::{BACKUP, PRUNE};
+use super::storage::Storage;
+
+const BACKUPS: &str = "backups";
+const CHUNKS: &str = "chunks";
+
+pub struct Repository(pub(super) Box<dyn Storage>);
+
+/// The record of one backup.
+#[derive(Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct Index {
+    /// Summary for people.
+    pub content: String,
+    /// Bytes of the stream.
+    pub size: u64,
+    /// Bytes by which it made the repository grow.
+    pub added: u64,
+    chunks: Vec<String>,
+}
+
+impl Repository {
+    /// Names of the backups, the latest last.
+    pub fn names(&self) -> anyhow::Result<Vec<String>> {
+        let files = self.0.list(BACKUPS)?;
+        let names = files.iter().filter_map(|file| file.strip_suffix(".json"));
+        let mut names: Vec<String> = names.map(str::to_owned).collect();
+        names.sort();
+        Ok(names)
+    }
+
+    /// Checks a name, or returns that of the latest backup.
+    pub fn find(&self, name: Option<String>) -> anyhow::Result<String> {
+        let mut names = self.names()?;
+        let Some(name) = name else { return names.pop().context("--repository has no backup") };
+        ensure!(names.contains(&name), "there is no backup {name:?}; see `coracle backup list`");
+        Ok(name)
+    }
+
+    pub fn index(&self, name: &str) -> anyhow::Result<Index> {
+        let text = self.0.get(BACKUPS, &format!("{name}.json"))?;
+        serde_json::from_slice(&text).with_context(|| {
+            format!("{BACKUPS}/{name}.json is damaged or of a later release; move it away")
+        })
+    }
+
+    fn chunks(&self) -> anyhow::Result<BTreeSet<String>> {
+        Ok(self.0.list(CHUNKS)?.into_iter().filter(|name| is_digest(name)).collect())
+    }
+
+    /// Stores the stream that `write` produces.
+    pub fn save(
+        &self,
+        name: &str,
+        content: &str,
+        write: &dyn Fn(&mut dyn Write) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Index> {
+        let _lock = BACKUP.announce(&*self.0)?;
+        let mut is_free = || Ok(!PRUNE.is_under_way(&*self.0)?);
+        wait::until("the pruning of the repository", PRUNE.lifetime, &mut is_free)?;
+        let mut known = self.chunks()?;
+        let mut index = Index { content: content.to_owned(), ..Index::default() };
+        let mut store = |chunk: &[u8]| {
+            let digest = files::sha256(chunk);
+            if known.insert(digest.clone()) {
+                let mut packed = Vec::new();
+                GzEncoder::new(chunk, Compression::fast()).read_to_end(&mut packed)?;
+                index.added += packed.len() as u64;
+                self.0.put(CHUNKS, &digest, packed)?;
+            }
+            index.size += chunk.len() as u64;
+            index.chunks.push(digest);
+            Ok(())
+        };
+        let mut chunker = Chunker::new(&mut store);
+        write(&mut chunker)?;
+        chunker.flush()?;
+        // The lock may have expired.
+        let present = self.chunks()?;
+        let is_whole = index.chunks.iter().all(|chunk| present.contains(chunk));
+        ensure!(is_whole, "chunks have been removed from the repository meanwhile; try again");
+        let json = serde_json::to_vec(&index)?;
+        // A backup that cannot be read must not count as made.
+        super::storage::check_size(json.len() as u64, "the index of this backup")?;
+        self.0.put(BACKUPS, &format!("{name}.json"), json)?;
+        Ok(index)
+    }
+
+    pub fn read(&self, name: &str) -> anyhow::Result<impl Read> {
+        let Index { chunks, size, .. } = self.index(name)?;
+        let chunks = chunks.into_iter();
+        Ok(Reader { repository: self, chunks, current: Cursor::default(), read: 0, size })
+    }
+
+    fn chunk(&self, digest: &str) -> anyhow::Result<Vec<u8>> {
+        ensure!(is_digest(digest), "its list of chunks is damaged");
+        let (packed, mut chunk) = (self.0.get(CHUNKS, digest)?, Vec::new());
+        let read = GzDecoder::new(&packed[..]).take(MAX_CHUNK_BYTES as u64).read_to_end(&mut chunk);
+        ensure!(
+            read.is_ok() && files::sha256(&chunk) == digest,
+            "{CHUNKS}/{digest} is damaged; delete it, so that new backups do not use it"
+        );
+        Ok(chunk)
+    }
+
+    /// Removes all but the latest backups and returns their names. Their chunks stay until the next time if
+    /// a backup is under way.
+    pub fn prune(&self, keep: NonZeroUsize) -> anyhow::Result<Vec<String>> {
+        let mut old = self.names()?;
+        ensure!(!old.is_empty(), "--repository has no backup");
+        // A file that is no backup must neither count as one nor be removed.
+        old.iter().try_for_each(|name| self.index(name).map(drop))?;
+        old.truncate(old.len().saturating_sub(keep.get()));
+        for name in &old {
+            self.0.delete(BACKUPS, &format!("{name}.json"))?;
+        }
+        self.remove_unused_chunks()?;
+        Ok(old)
+    }
+
+    fn remove_unused_chunks(&self) -> anyhow::Result<()> {
+        let (started, _lock) = (Instant::now(), PRUNE.announce(&*self.0)?);
+        if BACKUP.is_under_way(&*self.0)? {
+            eprintln!("note: a backup is under way or was interrupted; space is freed next time");
+            return Ok(());
+        }
+        let mut unused = self.chunks()?;
+        for name in self.names()? {
+            for chunk in self.index(&name)?.chunks {
+                unused.remove(&chunk);
+            }
+        }
+        // The other half of the lock's lifetime allows for clocks that differ.
+        let mut due = unused.iter().take_while(|_| started.elapsed() < PRUNE.lifetime / 2);
+        due.try_for_each(|chunk| self.0.delete(CHUNKS, chunk))
+    }
+}
+
+fn is_digest(name: &str) -> bool {
+    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+struct Reader<'a> {
+    repository: &'a Repository,
+    chunks: std::vec::IntoIter<String>,
+    current: Cursor<Vec<u8>>,
+    read: u64,
+    size: u64,
+}
+
+impl Read for Reader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.current.position() == self.current.get_ref().len() as u64 {
+            let chunk = match self.chunks.next() {
+                Some(digest) => self.repository.chunk(&digest).map_err(io::Error::other)?,
+                None if self.read == self.size => return Ok(0),
+                None => return Err(io::Error::other("its list of chunks is damaged")),
+            };
+            self.read += chunk.len() as u64;
+            self.current = Cursor::new(chunk);
+        }
+        self.current.read(buffer)
+    }
+}

@@ -1,0 +1,8 @@
+//! `coracle restore`: a backup is unpacked and checked beside the data, and only then takes its place.
+
+mod command;
+mod relocate;
+mod staging;
+
+pub use self::command::{Arguments, run};
+pub use self::staging::{Staging, replace_store};

@@ -1,0 +1,159 @@
+//! The command line of `coracle upgrade`.
+
+use std::io::IsTerminal;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use local::choice::Intent;
+use local::progress::Progress;
+use local::{output, process};
+
+use super::plan::{self, Plan};
+use super::report::{Release, Report, Role};
+use super::step::Step;
+use super::target::{Hosts, Target};
+use crate::Host;
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    #[command(subcommand)]
+    command: Command,
+    #[command(flatten)]
+    hosts: Hosts,
+    /// Do not ask at a terminal
+    #[arg(short, long, global = true)]
+    yes: bool,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Command {
+    /// Check the hosts and show the steps of `apply`
+    Plan(Upgrade),
+    /// Save the way back, then restart one host after the other with the new binary
+    #[command(visible_alias = "node")]
+    Apply(Upgrade),
+    /// Bring back the binaries from before the last upgrade
+    Rollback {
+        /// Bring back the store too: all hosts stop, and changes to objects since then are undone
+        #[arg(long)]
+        data: bool,
+    },
+    /// One step on this host, for the other commands
+    #[command(hide = true)]
+    Step { step: String, binary: PathBuf },
+}
+
+#[derive(Debug, clap::Args)]
+struct Upgrade {
+    /// Version of Coracle or of Kubernetes that the new binary must have
+    #[arg(value_name = "VERSION")]
+    expected: Option<String>,
+    /// The new binary [default: this one]
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
+    /// Evict the pods of each node before its restart
+    #[arg(long)]
+    drain: bool,
+    /// Time for the pods of one node to leave
+    #[arg(long, value_name = "DURATION", default_value = "5m", requires = "drain", value_parser = crate::command::duration)]
+    drain_timeout: Duration,
+}
+
+pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+    let hosts = &arguments.hosts;
+    let (targets, plan) = match &arguments.command {
+        Command::Step { step, binary } => {
+            let data_dir = hosts.choice.named_or_default()?.cluster.data_dir;
+            return serde_json::from_str::<Step>(step)?.perform(binary, &data_dir, host);
+        }
+        Command::Plan(upgrade) | Command::Apply(upgrade) => plan_upgrade(upgrade, hosts)?,
+        Command::Rollback { data } => {
+            let intent = if *data { Intent::Destroy } else { Intent::Use };
+            let targets = hosts.connect(&process::own_binary(), intent)?;
+            let reports = survey(&targets, &Step::ReportForRollback, None)?;
+            let plan =
+                if *data { plan::rollback_with_data(&reports)? } else { plan::rollback(&reports) };
+            (targets, plan)
+        }
+    };
+    if plan.is_empty() {
+        println!("nothing to do");
+    } else if matches!(arguments.command, Command::Plan(_)) {
+        plan.iter().for_each(|(at, step)| println!("{}: {step}", targets[*at].name()));
+    } else {
+        ensure!(arguments.yes || confirm()?, "cancelled; nothing has changed");
+        execute(&targets, &plan)?;
+    }
+    Ok(())
+}
+
+fn plan_upgrade<'a>(
+    upgrade: &Upgrade,
+    hosts: &'a Hosts,
+) -> anyhow::Result<(Vec<Target<'a>>, Plan)> {
+    let binary = std::path::absolute(upgrade.binary.clone().unwrap_or_else(process::own_binary))?;
+    let release = Release::of(&binary)?;
+    if let Some(expected) = &upgrade.expected {
+        let (wanted, Release { coracle, kubernetes, .. }) = (plan::numbers(expected), &release);
+        let fits = |version| !wanted.is_empty() && plan::numbers(version).starts_with(&wanted);
+        ensure!(
+            fits(coracle) || fits(kubernetes),
+            "the binary is {coracle} with Kubernetes {kubernetes}; for {expected} name another with --binary"
+        );
+    }
+    let targets = hosts.connect(&binary, Intent::Use)?;
+    let reports = survey(&targets, &Step::Report, Some(&release))?;
+    if reports.iter().any(|host| host.role != Role::Agent && host.servers.len() < 3) {
+        eprintln!("note: with fewer than three votes the API pauses while a server restarts");
+    }
+    let drain = upgrade.drain.then_some(upgrade.drain_timeout.as_secs());
+    Ok((targets, plan::upgrade(&reports, &release, drain)?))
+}
+
+/// Collects and prints the reports of the hosts.
+fn survey(targets: &[Target], step: &Step, new: Option<&Release>) -> anyhow::Result<Vec<Report>> {
+    let (mut reports, mut rows) = (Vec::new(), Vec::new());
+    let shown = |release: Option<&Release>| release.map_or("-".to_owned(), Release::to_string);
+    for target in targets {
+        // A login script may print before it.
+        let answer = target.perform(step)?;
+        let report: Report = serde_json::from_str(answer.lines().last().unwrap_or_default())
+            .context("cannot read a host's report; run this command with the new binary")?;
+        let role = if report.role == Role::Agent { "agent" } else { "server" };
+        let (from, to) = (shown(report.running.as_ref()), shown(new.or(report.saved.as_ref())));
+        rows.push(vec![target.name().to_owned(), report.node.clone(), role.to_owned(), from, to]);
+        reports.push(report);
+    }
+    output::table(&["HOST", "NODE", "ROLE", "RUNNING", "TARGET"], rows);
+    Ok(reports)
+}
+
+fn confirm() -> anyhow::Result<bool> {
+    if !std::io::stdin().is_terminal() {
+        return Ok(true);
+    }
+    eprint!("Restart these hosts? [y/N] ");
+    let mut answer = String::new();
+    std::io::stdin().read_line(&mut answer)?;
+    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
+}
+
+/// Stops at the first failure, and leaves no node cordoned.
+fn execute(targets: &[Target], plan: &Plan) -> anyhow::Result<()> {
+    for (done, (at, step)) in plan.iter().enumerate() {
+        println!("{}: {step}", targets[*at].name());
+        let progress = Progress::on_terminal(format!("step {} of {}", done + 1, plan.len()));
+        let output = targets[*at].perform(step);
+        drop(progress);
+        let output = output.inspect_err(|_| {
+            let next = plan[done..].iter().find(|(_, step)| matches!(step, Step::Uncordon { .. }));
+            if let Some(Err(error)) = next.map(|(at, step)| targets[*at].perform(step)) {
+                tracing::warn!("{error:#}");
+            }
+        })?;
+        output.lines().for_each(|line| println!("  {line}"));
+    }
+    println!("done");
+    Ok(())
+}

@@ -1,0 +1,14 @@
+//! `coracle upgrade`: a rolling restart with another binary, and the way back.
+//!
+//! Each host reports its state (`report`), a pure function turns the reports into steps (`plan`), and the new
+//! binary performs each step on its host (`step`), here or through ssh (`target`). The running release takes
+//! no part, and the cluster has no route by which a binary could be pushed.
+
+mod command;
+mod drain;
+mod plan;
+mod report;
+mod step;
+mod target;
+
+pub use self::command::{Arguments, run};

@@ -1,0 +1,130 @@
+//! The steps that run on a host. Each can be repeated.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use local::files::{self, EXECUTABLE, PRIVATE};
+use local::kubernetes::Api;
+use local::{data_dir, process};
+use serde::{Deserialize, Serialize};
+use store::snapshot::SnapshotFormat;
+
+use super::drain;
+use super::report::{Report, Role, Saved, running_process};
+use crate::instance::Instance;
+use crate::restore::Staging;
+use crate::{Host, backup};
+
+#[derive(Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub enum Step {
+    Report,
+    ReportForRollback,
+    Save,
+    Drain { node: String, seconds: u64 },
+    Switch,
+    Uncordon { node: String },
+    Stop,
+    RestoreStore,
+    DropStore,
+    Revert,
+}
+
+impl std::fmt::Display for Step {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Report | Self::ReportForRollback => write!(f, "inspect the host"),
+            Self::Save => write!(f, "save the way back"),
+            Self::Drain { node, .. } => write!(f, "drain node {node}"),
+            Self::Switch => write!(f, "restart with the new binary"),
+            Self::Uncordon { node } => write!(f, "uncordon node {node}"),
+            Self::Stop => write!(f, "stop"),
+            Self::RestoreStore => write!(f, "put the store back to before the upgrade"),
+            Self::DropStore => write!(f, "set the store aside, to join anew"),
+            Self::Revert => write!(f, "restart with the former binary"),
+        }
+    }
+}
+
+impl Step {
+    /// `binary` is the new release, `path` the data directory.
+    pub fn perform(&self, binary: &Path, path: &Path, host: &Host) -> anyhow::Result<()> {
+        data_dir::require(path)?;
+        let lock = files::open(path)?;
+        lock.try_lock().context("another upgrade is at work on this host")?;
+        let print = |report: Report| Ok(serde_json::to_writer(std::io::stdout(), &report)?);
+        match self {
+            Self::Report => print(Report::current(path, host)?),
+            Self::ReportForRollback => print(Report::for_rollback(path)?),
+            Self::Save => save(path, host),
+            Self::Drain { node, seconds } => {
+                drain::drain(&Api::of_server(path)?, node, Duration::from_secs(*seconds))
+            }
+            Self::Switch => switch(&instance(path)?, binary),
+            Self::Uncordon { node } => drain::uncordon(&Api::of_server(path)?, node),
+            Self::Stop => instance(path)?.stop(),
+            Self::RestoreStore | Self::DropStore => {
+                let (staging, saved) = (Staging::begin(path)?, Saved::of(path));
+                if *self == Self::RestoreStore {
+                    staging.create_store(&saved.snapshot, &saved.binary)?;
+                } else {
+                    // It names the servers to join.
+                    files::copy(
+                        &path.join(data_dir::SERVER),
+                        &staging.entry(data_dir::SERVER),
+                        PRIVATE,
+                    )?;
+                }
+                files::copy(&saved.format, &staging.entry(data_dir::FORMAT), PRIVATE)?;
+                staging.commit()
+            }
+            Self::Revert => revert(&instance(path)?),
+        }
+    }
+}
+
+/// The running process, which is noted for a later step; or the one noted last.
+fn instance(path: &Path) -> anyhow::Result<Instance> {
+    let file = Saved::of(path).instance;
+    let Some(pid) = process::find(path)? else { return files::read_json(&file) };
+    let instance = Instance::of_process(pid, path)?;
+    files::write(&file, PRIVATE, &serde_json::to_vec(&instance)?)?;
+    Ok(instance)
+}
+
+/// The way back of an earlier upgrade stays until this one is complete.
+fn save(path: &Path, host: &Host) -> anyhow::Result<()> {
+    let (report, next) = (Report::current(path, host)?, Saved::at(path.join("upgrade.next")));
+    files::remove(&next.directory)?;
+    files::private_directory(&next.directory)?;
+    if report.role != Role::Agent {
+        // The one format that all releases read.
+        backup::snapshot::save(path, &next.snapshot, SnapshotFormat::Etcd)?;
+    }
+    files::copy(&process::binary_of(running_process(path)?), &next.binary, EXECUTABLE)?;
+    files::copy(&path.join(data_dir::FORMAT), &next.format, PRIVATE)?;
+    files::write(&next.report, PRIVATE, &serde_json::to_vec(&report)?)?;
+    let saved = Saved::of(path).directory;
+    files::remove(&saved)?;
+    files::rename(&next.directory, &saved)?;
+    instance(path).map(drop)
+}
+
+fn switch(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
+    // Before the stop: it may fail, and would lengthen the gap.
+    files::copy(binary, &instance.binary, EXECUTABLE)?;
+    instance.stop()?;
+    let Err(error) = instance.start() else { return Ok(()) };
+    match revert(instance) {
+        Ok(()) => bail!("{error:#}\nthe former binary runs again"),
+        Err(also) => bail!(
+            "{error:#}\nthe former binary fails too; see `coracle upgrade rollback --data`: {also:#}"
+        ),
+    }
+}
+
+fn revert(instance: &Instance) -> anyhow::Result<()> {
+    files::copy(&Saved::of(&instance.data_dir).binary, &instance.binary, EXECUTABLE)?;
+    instance.stop()?;
+    instance.start()
+}

@@ -1,0 +1,16 @@
+//! Checks of the host for `coracle doctor`, each with its cause and its fix.
+//!
+//! `coracle up` runs the cheap ones too, and prints what they find as notes.
+
+pub mod clock;
+pub mod containers;
+pub mod disk;
+pub mod finding;
+pub mod firewall;
+pub mod kernel;
+mod notes;
+pub mod ports;
+pub mod proxies;
+pub mod routes;
+
+pub use self::notes::{follow_routes, notes, simulation_note};

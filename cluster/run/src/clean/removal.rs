@@ -1,0 +1,161 @@
+//! Removal of a cluster's traces.
+
+use std::path::Path;
+
+use anyhow::{Context, anyhow, bail};
+use container_runtime::containers::leftovers::{self, Leftover};
+use container_runtime::containers::{Containers, ContainersConfig};
+use kubelet_lite::runtime::Runtime as _;
+use network::Names;
+
+use super::record;
+use super::survey::Cluster;
+use super::verdict::Verdict;
+use crate::host::rootless;
+use crate::host::runtime::block_on;
+use crate::host::sudo_user::KubeconfigCopy;
+use crate::node::pod_network::PodNetwork;
+
+/// Result of an attempt to remove a cluster's traces.
+pub struct Removal {
+    pub removed: Vec<Leftover>,
+    /// Fails if something is still there.
+    pub result: anyhow::Result<()>,
+}
+
+/// Removes what dead clusters have left, before a node starts. Failures are logged: they are not the node's.
+pub async fn remove_dead(clusters: Vec<Cluster>) {
+    for cluster in clusters.iter().filter(|cluster| cluster.verdict == Verdict::Dead) {
+        let tag = cluster.names.tag();
+        match remove_cluster(cluster).await {
+            Ok(Removal { removed, result: Ok(()) }) => {
+                tracing::info!(
+                    cluster = tag,
+                    "removed {} leftovers of a dead cluster",
+                    removed.len()
+                );
+            }
+            Ok(Removal { result: Err(error), .. }) | Err(error) => {
+                let error = format!("{error:#}");
+                tracing::warn!(cluster = tag, error, "leftovers of a dead cluster stay");
+            }
+        }
+    }
+}
+
+/// Removes all traces of a dead cluster, and its directory if that was temporary.
+pub async fn remove_cluster(cluster: &Cluster) -> anyhow::Result<Removal> {
+    let runtime_dir = cluster.runtime_dir.as_deref();
+    let mut removal = remove_traces(&cluster.names, runtime_dir).await?;
+    if cluster.is_temporary
+        && let Some(data_dir) = runtime_dir.and_then(Path::parent)
+    {
+        removal.result = removal.result.and(remove_data(data_dir));
+    }
+    Ok(removal)
+}
+
+/// Removes what a cluster has in the kernel. Where its data is still there, its pods are stopped in order.
+/// The caller keeps the cluster from starting meanwhile.
+pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow::Result<Removal> {
+    let network = runtime_dir.and_then(|dir| PodNetwork::read(dir).transpose());
+    let (network, runtime_dir) = match network {
+        Some(Ok(network)) if network.names() == *names => (Some(network), runtime_dir),
+        // By now the directory is another cluster's.
+        Some(_) => (None, None),
+        None => (None, runtime_dir),
+    };
+    let found = leftovers::find(names, runtime_dir).await?;
+    if found.is_empty() {
+        // Rules may be there without any interface. Only root can see them; a user's end with its pods.
+        if rootless::is_root()
+            && let Err(error) = network::cleanup(names).await
+        {
+            tracing::warn!(%error, "rules of the cluster may stay on this host");
+        }
+        crate::node::logs::release(names.tag(), runtime_dir);
+        record::remove(names.tag());
+        return Ok(Removal { removed: found, result: Ok(()) });
+    }
+    if !rustix::process::geteuid().is_root() {
+        bail!("the leftovers of cluster {} can be removed by root only", names.tag());
+    }
+    if let Err(error) = proxy::remove_leftovers(names).await {
+        tracing::warn!(%error, "rules of Services stay on this host");
+    }
+    if let (Some(network), Some(runtime_dir)) = (network, runtime_dir)
+        && let Err(error) = stop_pods(&network, runtime_dir).await
+    {
+        tracing::warn!(%error, "pods are killed, because they cannot be stopped in order");
+    }
+    let result = leftovers::remove(names, runtime_dir).await;
+    crate::node::logs::release(names.tag(), runtime_dir);
+    let left = leftovers::find(names, runtime_dir).await?;
+    let removed = found.into_iter().filter(|leftover| !left.contains(leftover)).collect();
+    let result = match left.first() {
+        Some(first) => Err(match result {
+            Err(error) => anyhow!("{first} is still there: {error}"),
+            Ok(()) => anyhow!("{first} is still there"),
+        }),
+        None => {
+            record::remove(names.tag());
+            result.map_err(Into::into)
+        }
+    };
+    Ok(Removal { removed, result })
+}
+
+/// Adopts the pods of a killed cluster and stops them, as its next start and orderly end would.
+pub async fn stop_pods(network: &PodNetwork, runtime_dir: &Path) -> anyhow::Result<()> {
+    let config = ContainersConfig::new(
+        runtime_dir,
+        network.cluster_id.clone(),
+        network.cluster_cidr,
+        network.pod_cidr,
+        std::env::current_exe()?,
+    );
+    Ok(Containers::open(config).await?.shutdown().await?)
+}
+
+/// Clusters whose runtime directory this is, or was.
+pub fn tags_of(runtime_dir: &Path) -> Vec<Names> {
+    let current = PodNetwork::read(runtime_dir).ok().flatten();
+    let mut found: Vec<Names> = current.iter().map(PodNetwork::names).collect();
+    for tag in record::tags() {
+        let names = Names::of(&tag);
+        let is_here = record::read(&tag).is_some_and(|record| record.runtime_dir == runtime_dir);
+        if is_here && !found.contains(&names) {
+            found.push(names);
+        }
+    }
+    found
+}
+
+/// Removes a temporary cluster whose process has ended: its traces, its directory, and its kubeconfig in the
+/// home directory of the user behind sudo. Goes on after a failure and returns the first.
+pub fn remove_temporary(data_dir: &Path) -> anyhow::Result<()> {
+    let runtime_dir = data_dir.join("runtime");
+    let mut result = Ok(());
+    for names in tags_of(&runtime_dir) {
+        let removal = block_on(remove_traces(&names, Some(&runtime_dir)));
+        result = result.and(removal.and_then(|removal| removal.result));
+    }
+    result.and(remove_data(data_dir))
+}
+
+fn remove_data(data_dir: &Path) -> anyhow::Result<()> {
+    if let Some(copy) = KubeconfigCopy::for_sudo_user(data_dir) {
+        copy.remove();
+    }
+    leftovers::remove_directory(data_dir)
+        .with_context(|| format!("cannot remove {}", data_dir.display()))
+}
+
+/// Removes the entries of a cluster that has ended from the host's logs, and its record if it has left nothing.
+pub async fn forget(names: &Names, runtime_dir: &Path) {
+    crate::node::logs::release(names.tag(), Some(runtime_dir));
+    let left = leftovers::find(names, Some(runtime_dir)).await;
+    if left.is_ok_and(|left| left.is_empty()) {
+        record::remove(names.tag());
+    }
+}

@@ -1,0 +1,96 @@
+//! Handling of SIGINT, SIGTERM and SIGHUP.
+
+use std::fmt;
+
+use anyhow::Context;
+use futures::future::OptionFuture;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+pub struct Signals {
+    interrupt: Signal,
+    terminate: Signal,
+    /// Until the first stop signal: a closed terminal sends several.
+    hangup: Option<Signal>,
+}
+
+/// The received signal.
+#[derive(Clone, Copy, Debug)]
+pub enum StopSignal {
+    Interrupt,
+    Terminate,
+    Hangup,
+}
+
+impl StopSignal {
+    /// Ends this process by the signal's default action, so that its parent sees the signal as the cause.
+    pub fn terminate(self) {
+        let signal = match self {
+            StopSignal::Interrupt => nix::sys::signal::Signal::SIGINT,
+            StopSignal::Terminate => nix::sys::signal::Signal::SIGTERM,
+            StopSignal::Hangup => nix::sys::signal::Signal::SIGHUP,
+        };
+        // SAFETY: the default action runs no code of this process.
+        let reset =
+            unsafe { nix::sys::signal::signal(signal, nix::sys::signal::SigHandler::SigDfl) };
+        // If the handler cannot be reset, the process exits normally.
+        if reset.is_ok() {
+            let _ = nix::sys::signal::raise(signal);
+        }
+    }
+}
+
+impl fmt::Display for StopSignal {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            StopSignal::Interrupt => "SIGINT",
+            StopSignal::Terminate => "SIGTERM",
+            StopSignal::Hangup => "SIGHUP",
+        })
+    }
+}
+
+impl Signals {
+    /// Runs a step of the start that may wait for other hosts, unless a signal comes first.
+    pub async fn or_stop<T>(
+        &mut self,
+        step: impl Future<Output = anyhow::Result<T>>,
+    ) -> anyhow::Result<T> {
+        tokio::select! {
+            biased;
+            outcome = step => outcome,
+            signal = self.next() => anyhow::bail!("stopped by {signal} before it was ready"),
+        }
+    }
+
+    pub fn install() -> anyhow::Result<Self> {
+        let install = |kind| signal(kind).context("cannot handle signals");
+        Ok(Self {
+            interrupt: install(SignalKind::interrupt())?,
+            terminate: install(SignalKind::terminate())?,
+            hangup: None,
+        })
+    }
+
+    /// Also stops in order when the terminal is closed, which would leave the pods running. Under `nohup` the
+    /// signal stays ignored.
+    pub fn with_hangup(self) -> anyhow::Result<Self> {
+        use nix::sys::signal::{self, SigHandler};
+
+        // SAFETY: neither action runs code of this process, and no handler was installed before.
+        let former = unsafe { signal::signal(signal::Signal::SIGHUP, SigHandler::SigIgn) }?;
+        let install = || signal(SignalKind::hangup()).context("cannot handle signals");
+        let hangup = (!matches!(former, SigHandler::SigIgn)).then(install).transpose()?;
+        Ok(Self { hangup, ..self })
+    }
+
+    pub async fn next(&mut self) -> StopSignal {
+        let hangup = OptionFuture::from(self.hangup.as_mut().map(Signal::recv));
+        let received = tokio::select! {
+            _ = self.interrupt.recv() => StopSignal::Interrupt,
+            _ = self.terminate.recv() => StopSignal::Terminate,
+            Some(_) = hangup => StopSignal::Hangup,
+        };
+        self.hangup = None;
+        received
+    }
+}

@@ -1,0 +1,368 @@
+//! Runs a node: joins the cluster, registers the node, serves the kubelet API.
+//!
+//! Order: flags and port are checked first; then the client certificate is obtained, with which the node
+//! registers; only a registered node can request a serving certificate.
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::anyhow;
+use certs::PairFiles;
+use ipnet::Ipv4Net;
+use kube::Client;
+use kubelet_lite::certificate::{
+    CertificateSpec, Joined, Paths, Rotation, Store, follow_authority, join, keep_binding,
+};
+use kubelet_lite::node::host::HostState;
+use kubelet_lite::{ClusterDns, Kubelet, KubeletConfig, Nodes, RuntimeKind, eviction};
+use local::address::{advertised_address, listen};
+use local::node_name::{certified_name, host_name};
+use settings::kubelet::options::Options;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::serving::{self, Serving};
+use crate::built_in::Board;
+use crate::built_in::ports::Exposure;
+use crate::built_in::service_proxy::ProxyPorts;
+use crate::endpoint::Endpoint;
+use crate::host::signals::Signals;
+use crate::host::watch::{Addressing, HostWatch, rerun};
+use crate::node::overlay::Overlay;
+use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
+use crate::node::pod_network::PodNetwork;
+use crate::supervisor::{Stage, Supervisor};
+
+/// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
+const HOLLOW_NODES: u32 = 1 << 14;
+/// Most disk that a node keeps free by default.
+const MIN_FREE_DISK_BYTES: u64 = 2 << 30;
+/// Upstream's default.
+const PRESSURE_TRANSITION_PERIOD: Duration = Duration::from_secs(300);
+
+/// An agent's token, which stays in memory.
+#[derive(Default)]
+pub struct Joining {
+    pub token: Option<String>,
+    /// Called once the node's name is bound to this host, which then needs no token again.
+    pub on_bound: Option<Arc<dyn Fn() + Send + Sync>>,
+}
+
+pub fn run(options: &Options) -> anyhow::Result<()> {
+    run_joining(options, Joining::default())
+}
+
+pub fn run_joining(options: &Options, joining: Joining) -> anyhow::Result<()> {
+    options.check()?;
+    crate::host::runtime::serve(serve(options, joining))
+}
+
+async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
+    let mut signals = Signals::install()?;
+    // The node may act only under the name in its certificate, whatever the host is called by now.
+    let certified = || certified_name(&Store::client(&options.paths().certificates).current()?);
+    let name = options.hostname_override.clone().or_else(certified).unwrap_or_else(host_name);
+    let node_ip = options.node_ip.unwrap_or_else(|| advertised_address(options.address));
+    let is_fixed = options.node_ip.is_some() || !options.address.is_unspecified();
+    let addressing = if is_fixed { Addressing::Fixed } else { Addressing::WithOthers };
+    let host = crate::host::watch::start(node_ip, addressing);
+    let address = SocketAddr::new(options.address, options.port);
+    let listener = listen(address, "--address and --port").await?;
+    let supervisor = Supervisor::default();
+    let tasks = supervisor.stage();
+    // An agent's; a kubelet alone has no data directory.
+    let _endpoint = local::data_dir::exists(&options.root_dir)
+        .then(|| Endpoint::start(&options.root_dir, &supervisor));
+    serving::health(
+        &supervisor,
+        &tasks,
+        SocketAddr::new(options.healthz_bind_address, options.healthz_port),
+    )
+    .await?;
+    let paths = options.paths();
+    let joined = tokio::select! {
+        joined = join(&paths, &name, joining.token.as_deref()) => joined?,
+        signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had joined")),
+    };
+    let board = Board::new(&supervisor);
+    let node = Node { options, name, host, paths, board, on_bound: joining.on_bound };
+    tokio::select! {
+        started = node.start(&tasks, listener, joined) => started?,
+        signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
+    }
+    supervisor.run(&mut signals, "pods keep running", tasks.stop()).await
+}
+
+struct Node<'a> {
+    options: &'a Options,
+    name: String,
+    host: HostWatch,
+    paths: Paths,
+    board: Board,
+    on_bound: Option<Arc<dyn Fn() + Send + Sync>>,
+}
+
+impl Node<'_> {
+    async fn start(
+        &self,
+        tasks: &Stage,
+        listener: TcpListener,
+        joined: Joined,
+    ) -> anyhow::Result<()> {
+        let client = joined.kubeconfig.client("kubelet")?;
+        let plan = self.plan(&client).await?;
+        let port = listener.local_addr()?.port();
+        let runs_containers = plan.is_real;
+        let mut config = self.config(plan, client.clone(), port);
+        let disk = config.capacity.ephemeral_storage_bytes;
+        config.eviction = eviction::Policy::keeping_free(disk, MIN_FREE_DISK_BYTES);
+        config.eviction.transition_period = PRESSURE_TRANSITION_PERIOD;
+        self.options.common.apply(&mut config);
+        let logs = &self.options.containers.logs;
+        if runs_containers {
+            let (place, note) =
+                crate::node::logs::open(logs, &self.options.root_dir.join("runtime"))?;
+            config.pod_logs = place;
+            note.iter().for_each(|note| tracing::warn!("{note}"));
+        } else {
+            logs.warn_if_named();
+        }
+        config.registers_pod_cidr = match runs_containers {
+            true => super::network::is_own(&client, &self.name, &config.pod_cidr).await,
+            false => self.options.pod_cidr.is_some(),
+        };
+        config.cluster_dns = self.options.common.dns(match runs_containers {
+            true => self.join_network(tasks, &client).await?,
+            false => None,
+        });
+        if runs_containers && !self.options.no_proxy {
+            let runtime = self.options.root_dir.join("runtime");
+            crate::node::services::close_pods(client.clone(), &runtime).await;
+            let Options { metrics, address, .. } = self.options;
+            let exposure = Exposure::new(metrics, *address, &self.host, &runtime);
+            config.built_in = Some(Arc::new(self.board.clone()));
+            crate::node::services::start_on_joined_node(
+                tasks,
+                client.clone(),
+                &self.name,
+                &runtime,
+                ProxyPorts { board: self.board.clone(), exposure },
+                self.options.proxy.clone(),
+            );
+        }
+        if runs_containers {
+            tracing::info!("{}", crate::node::exposure::pods());
+        }
+        let kubelet = Kubelet::new(config);
+        let nodes = Nodes::new(vec![kubelet.handle()]);
+        let registered = kubelet.registered();
+        tasks.part("kubelet", kubelet, Kubelet::run);
+        tasks.part(
+            "certificates",
+            (client.clone(), self.paths.authority()),
+            async |(client, path), stop| {
+                stop.run_until_cancelled(follow_authority(client, &path)).await;
+            },
+        );
+        if let Some(key) = joined.host_key {
+            let with = (client.clone(), self.name.clone(), key, self.on_bound.clone());
+            tasks.part("certificates", with, |(client, name, key, on_bound), stop| {
+                stop.run_until_cancelled_owned(async move {
+                    let on_bound = move || on_bound.iter().for_each(|call| call());
+                    keep_binding(client, &name, &key, &on_bound).await;
+                })
+            });
+        }
+        if joined.renews && self.options.rotate_certificates {
+            let mut rotation =
+                self.rotation(Store::client(&self.paths.certificates), client.clone());
+            rotation.bootstrap = joined.bootstrap;
+            tasks.part("certificates", (self.host.clone(), rotation), |(host, rotation), stop| {
+                let work = move |_, stop| rotation.clone().run(stop, watch::Sender::new(false));
+                rerun(host, |host| host.time_jumps, stop, work)
+            });
+        } else {
+            tracing::warn!("the client certificate is not renewed automatically");
+        }
+        self.serve(tasks, listener, nodes, client)?;
+        tasks.job(
+            "kubelet",
+            (self.name.clone(), port, registered),
+            async |(name, port, mut registered), stop| {
+                if became_true(&stop, &mut registered).await {
+                    // A closed pipe must not stop the node.
+                    use std::io::Write;
+
+                    let mut output = std::io::stdout().lock();
+                    let _ = writeln!(output, "node {name} is registered, port {port}");
+                    let _ = output.flush();
+                }
+            },
+        );
+        Ok(())
+    }
+
+    fn address(&self) -> IpAddr {
+        self.host.borrow().address
+    }
+
+    fn config(&self, plan: NodePlan, client: Client, port: u16) -> KubeletConfig {
+        let connector: client::Connector = Arc::new(move |_identity| client.clone());
+        let root = self.options.root_dir.clone();
+        let mut config = plan.kubelet(connector, root, &self.host, port);
+        config.policy = self.options.containers.policy();
+        let requested = Store::server(&self.paths.certificates).current_path();
+        let requested = self.options.rotate_server_certificates.then_some(requested);
+        config.certificates.server = self.options.tls_cert_file.clone().or(requested);
+        config.certificates.client = Some(Store::client(&self.paths.certificates).current_path());
+        config.labels = self.options.labels();
+        config.local_volumes = std::path::absolute(config.root_dir.join("volumes"))
+            .ok()
+            .filter(|_| !self.options.no_local_volumes);
+        config.taints = self.options.register_with_taints.clone();
+        config
+    }
+
+    async fn plan(&self, client: &Client) -> anyhow::Result<NodePlan> {
+        let Options { containers, network, .. } = self.options;
+        match runtime_kind(containers.kind(self.options.runtime))? {
+            kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
+                let runtime_dir = self.options.root_dir.join("runtime");
+                let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
+                let assigned = super::network::ranges(
+                    client,
+                    &self.name,
+                    &self.options.register_with_taints,
+                    kept,
+                )
+                .await;
+                if kind == RuntimeKind::Cri {
+                    return crate::node::cri::cri_node(
+                        containers,
+                        self.name.clone(),
+                        &runtime_dir,
+                        &assigned,
+                        network,
+                    )
+                    .await;
+                }
+                containers_node(self.name.clone(), &runtime_dir, &assigned, network, containers)
+                    .await
+            }
+            RuntimeKind::Hollow => {
+                let range = self.options.pod_cidr.unwrap_or_else(|| hollow_range(&self.name));
+                Ok(NodePlan::hollow(self.name.clone(), range))
+            }
+            kind @ (RuntimeKind::Auto | RuntimeKind::None) => {
+                Err(anyhow!("runtime {kind} is not supported here"))
+            }
+        }
+    }
+
+    /// Starts the network to other hosts. Returns the cluster's DNS.
+    async fn join_network(
+        &self,
+        tasks: &Stage,
+        client: &Client,
+    ) -> anyhow::Result<Option<ClusterDns>> {
+        let Some(own) = PodNetwork::read(&self.options.root_dir.join("runtime"))? else {
+            return Ok(None);
+        };
+        let overlay = Overlay {
+            flags: self.options.network.clone(),
+            network: own.clone(),
+            client: client.clone(),
+            node_name: self.name.clone(),
+            host: self.host.clone(),
+        };
+        tasks.job("pod-network", overlay.clone(), crate::node::ignored::run);
+        tasks.job("pod-network", overlay, Overlay::run);
+        Ok(super::network::cluster_dns(client, &self.name, self.options, &own).await)
+    }
+
+    fn rotation(&self, store: Store, client: Client) -> Rotation {
+        Rotation { store, spec: CertificateSpec::client(&self.name), client, bootstrap: None }
+    }
+
+    /// Serves the kubelet API as soon as there is a serving certificate.
+    fn serve(
+        &self,
+        tasks: &Stage,
+        listener: TcpListener,
+        nodes: Nodes,
+        client: Client,
+    ) -> anyhow::Result<()> {
+        let serving = Serving {
+            listener,
+            nodes,
+            authorities: self
+                .options
+                .client_ca_file
+                .clone()
+                .unwrap_or_else(|| self.paths.authority()),
+            protocol: self.options.containers.hardening.protocol(),
+            cert_dir: self.paths.certificates.clone(),
+            hosts: [self.name.clone(), self.address().to_string()],
+        };
+        let (token, own) = (tasks.token(), self.options.own_pair());
+        if own.is_some() || !self.options.rotate_server_certificates {
+            let serving = serving.with(own.map_or_else(|| serving.self_signed(), Ok)?, token)?;
+            tasks.vital("kubelet-listener", |_| serving);
+            return Ok(());
+        }
+        let store = Store::server(&self.paths.certificates);
+        let pair = PairFiles { certificate: store.current_path(), key: store.current_path() };
+        let (rotation, name) = (self.rotation(store, client), self.name.clone());
+        let available = watch::Sender::new(false);
+        let issued = available.subscribe();
+        let with = (self.host.clone(), rotation, name, available);
+        tasks.part("certificates", with, |(host, rotation, name, available), stop| {
+            rerun(
+                host,
+                |host| *host,
+                stop,
+                move |host: HostState, stop| {
+                    let spec = CertificateSpec::serving(&name, &[host.address]);
+                    Rotation { spec, ..rotation.clone() }.run(stop, available.clone())
+                },
+            )
+        });
+        tasks.vital("kubelet-listener", |stop| serving.with_requested(pair, issued, stop));
+        Ok(())
+    }
+}
+
+/// Waits until `flag` is true. Returns false if cancelled before.
+pub(super) async fn became_true(
+    token: &CancellationToken,
+    flag: &mut watch::Receiver<bool>,
+) -> bool {
+    let waited = token.run_until_cancelled(flag.wait_for(|value| *value)).await;
+    matches!(waited, Some(Ok(_)))
+}
+
+/// Pod range of a simulated node, derived from its name.
+fn hollow_range(node: &str) -> Ipv4Net {
+    const BITS: u32 = 8;
+    let mut hasher = DefaultHasher::new();
+    node.hash(&mut hasher);
+    let number = u32::try_from(hasher.finish() % u64::from(HOLLOW_NODES)).unwrap_or(0);
+    let first = u32::from(HOLLOW_NETWORK.network()) + (number << BITS);
+    Ipv4Net::new_assert(Ipv4Addr::from(first), 24)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hollow_nodes_have_ranges_of_their_own() {
+        let range = hollow_range("n");
+        assert_eq!(range, hollow_range("n"));
+        assert_ne!(range, hollow_range("m"));
+        assert!(HOLLOW_NETWORK.contains(&range));
+    }
+}

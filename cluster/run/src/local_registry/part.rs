@@ -1,0 +1,103 @@
+//! The registry as a part of `coracle up`: its server, and the removal of what pushes have left behind.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use anyhow::Context;
+use futures::future::join_all;
+use http_server::budget::Purpose;
+use http_server::{Limits, Security};
+use image_registry::api;
+use image_registry::error::Error;
+use image_registry::port::Loopback;
+use image_registry::prune::sweep;
+use image_registry::storage::Storage;
+use kubelet_lite::checkpoint::blocking;
+use settings::cluster::registry::LocalRegistryOptions;
+use tokio_util::sync::CancellationToken;
+
+use super::hosting;
+use crate::supervisor::Stage;
+
+/// A connection also holds the file that it reads or writes.
+const LIMITS: Limits =
+    Limits { connections: 256, descriptors: 2, purpose: Purpose::Node, ..Limits::DEFAULT };
+/// Time for which an idle upload, and a blob without a manifest, wait for the rest of their push.
+const PUSH_TIMEOUT: Duration = Duration::from_secs(3600);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
+
+pub struct LocalRegistry {
+    /// `None` if it is off.
+    port: Option<u16>,
+    stage: Stage,
+}
+
+impl LocalRegistry {
+    /// Serves at once, so that the pods of the last run find their images.
+    pub fn start(
+        options: LocalRegistryOptions,
+        data_dir: &Path,
+        stage: Stage,
+    ) -> anyhow::Result<Self> {
+        if !options.registry {
+            return Ok(Self { port: None, stage });
+        }
+        let storage = Storage::of(data_dir);
+        storage.create().with_context(|| format!("cannot create {}", storage.root().display()))?;
+        let loopback = Arc::new(Loopback::choose(&storage, options.registry_port)?);
+        let port = Some(loopback.port);
+        stage.part("registry", (storage, loopback), serve);
+        Ok(Self { port, stage })
+    }
+
+    /// The registry's part of the names of its images.
+    pub fn address(&self) -> Option<String> {
+        self.port.map(|port| format!("localhost:{port}"))
+    }
+
+    /// Tells the cluster's clients whether there is a registry, and returns a note for its user.
+    pub async fn announce(&self, admin: kube::Client) -> Option<String> {
+        hosting::publish(&self.stage, admin, self.address()).await;
+        self.address().map(|address| {
+            format!(
+                "the registry is at {address}: `docker push {address}/NAME`, and pods run that image; \
+                 every user of this host can push to it"
+            )
+        })
+    }
+
+    pub async fn stop(&self) {
+        self.stage.stop().await;
+    }
+}
+
+/// The listeners stay bound between two runs.
+async fn serve(
+    (storage, loopback): (Storage, Arc<Loopback>),
+    stop: CancellationToken,
+) -> std::io::Result<()> {
+    let mut servers = Vec::new();
+    for listener in &loopback.listeners {
+        listener.set_nonblocking(true)?;
+        let listener = tokio::net::TcpListener::from_std(listener.try_clone()?)?;
+        let router = api::router(storage.clone());
+        let service = move |_: &http_server::Client| router.clone();
+        let server = http_server::serve(listener, Security::Plain, LIMITS, service, stop.clone());
+        servers.push(futures::FutureExt::boxed(server));
+    }
+    tokio::join!(join_all(servers), stop.run_until_cancelled(sweep_regularly(storage)));
+    Ok(())
+}
+
+async fn sweep_regularly(storage: Storage) {
+    loop {
+        let storage = storage.clone();
+        match blocking(move || sweep(&storage, SystemTime::now() - PUSH_TIMEOUT)).await {
+            Ok(0) => {}
+            Ok(bytes) => tracing::info!(bytes, "removed stale uploads and unused layers"),
+            Err(error) => tracing::warn!("cannot remove stale uploads and unused layers: {error}"),
+        }
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+    }
+}

@@ -1,0 +1,134 @@
+//! Server-side apply of the manifests of a start.
+//!
+//! An object may need another one to take effect first: a definition to be served, a namespace to get its account,
+//! a webhook's pod to run. Such objects are tried again in rounds, and any other refusal ends the start.
+
+use std::time::Duration;
+
+use anyhow::bail;
+use client::Connector;
+use kube::Client;
+use kube::api::{Patch, PatchParams, Request};
+use objects::Identity;
+use objects::fields::{flag, items, text, text_or};
+use serde_json::Value;
+use settings::manifests::Manifest;
+use tokio::time::Instant;
+
+/// An administrator like any other: the API server's own writes would skip webhooks and policies.
+const USER: &str = "system:coracle:apply";
+const FIELD_MANAGER: &str = "coracle";
+/// Pauses are a tenth of the time so far, within these bounds: a definition is served after milliseconds.
+const MIN_PAUSE: Duration = Duration::from_millis(2);
+const MAX_PAUSE: Duration = Duration::from_millis(100);
+/// Time after which the log tells what is awaited.
+const NOTICE_INTERVAL: Duration = Duration::from_secs(5);
+/// Words of refusals that end once a controller or a pod has done its work.
+const PASSING: [&str; 2] = ["failed calling webhook", "error looking up service account"];
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error("{0}")]
+    Passing(String),
+    #[error("{0}")]
+    Final(String),
+}
+
+impl From<kube::Error> for Failure {
+    fn from(error: kube::Error) -> Self {
+        let status = match error {
+            kube::Error::Api(status) => status,
+            other => return Self::Final(base::error::chain(&other)),
+        };
+        let is_passing = matches!(status.code, 409 | 429 | 503 | 504)
+            || PASSING.iter().any(|words| status.message.contains(words));
+        if is_passing { Self::Passing(status.message) } else { Self::Final(status.message) }
+    }
+}
+
+/// `timeout` is for objects that wait for others, and begins anew whenever one is applied.
+pub async fn apply(
+    connector: &Connector,
+    all: &[Manifest],
+    timeout: Duration,
+) -> anyhow::Result<()> {
+    let client = &connector(Identity::new(USER, &["system:masters", "system:authenticated"]));
+    let mut progressed = Instant::now();
+    let (mut pending, mut noticed) = (Vec::from_iter(all), progressed);
+    loop {
+        let mut waiting = Vec::new();
+        for manifest in pending {
+            match apply_one(client, &manifest.object, all).await {
+                Ok(()) => progressed = Instant::now(),
+                Err(Failure::Passing(reason)) => waiting.push((manifest, reason)),
+                Err(Failure::Final(reason)) => bail!("cannot apply {manifest}: {reason}"),
+            }
+        }
+        let Some((first, reason)) = waiting.first() else {
+            tracing::info!("applied {} objects", all.len());
+            return Ok(());
+        };
+        if progressed.elapsed() > timeout {
+            bail!("cannot apply {first} within {timeout:?}: {reason}");
+        }
+        if noticed.elapsed() > NOTICE_INTERVAL {
+            tracing::info!("waiting to apply {first}: {reason}");
+            noticed = Instant::now();
+        }
+        pending = waiting.into_iter().map(|(manifest, _)| manifest).collect();
+        tokio::time::sleep((progressed.elapsed() / 10).clamp(MIN_PAUSE, MAX_PAUSE)).await;
+    }
+}
+
+async fn apply_one(client: &Client, object: &Value, all: &[Manifest]) -> Result<(), Failure> {
+    let (version, kind) = (text(object, "apiVersion"), text(object, "kind"));
+    let root = format!("/{}/{version}", if version.contains('/') { "apis" } else { "api" });
+    let Some(resource) = discover(client, &root, kind).await? else {
+        let reason = format!("the cluster has no kind {kind} in {version}");
+        return Err(match all.iter().any(|other| provides(&other.object, version, kind)) {
+            true => Failure::Passing(reason),
+            false => Failure::Final(format!("{reason}; mend it, or add its definition")),
+        });
+    };
+    let scope = match flag(&resource, "namespaced") {
+        true => format!("/namespaces/{}", text_or(object, "metadata.namespace", "default")),
+        false => String::new(),
+    };
+    let request = Request::new(format!("{root}{scope}/{}", text(&resource, "name"))).patch(
+        text(object, "metadata.name"),
+        &PatchParams::apply(FIELD_MANAGER).force().validation_strict(),
+        &Patch::Apply(object),
+    );
+    client.request_text(request.map_err(kube::Error::BuildRequest)?).await?;
+    Ok(())
+}
+
+/// The entry of a kind in the list of its group's resources.
+pub(super) async fn discover(
+    client: &Client,
+    root: &str,
+    kind: &str,
+) -> kube::Result<Option<Value>> {
+    let request = axum::http::Request::get(root).body(Vec::new());
+    let list: Value = match client.request(request.map_err(kube::Error::HttpError)?).await {
+        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(None),
+        list => list?,
+    };
+    let is_it = |one: &&Value| text(one, "kind") == kind && !text(one, "name").contains('/');
+    Ok(items(&list, "resources").iter().find(is_it).cloned())
+}
+
+/// True if `object` makes the API serve the kind.
+fn provides(object: &Value, api_version: &str, kind: &str) -> bool {
+    let Some((group, version)) = api_version.split_once('/') else { return false };
+    let is_served = |one: &Value| text(one, "name") == version && flag(one, "served");
+    text(object, "spec.group") == group
+        && match text(object, "kind") {
+            "APIService" => text(object, "spec.version") == version,
+            "CustomResourceDefinition" => {
+                text(object, "spec.names.kind") == kind
+                    && items(object, "spec.versions").iter().any(is_served)
+            }
+            _ => false,
+        }
+}

@@ -1,0 +1,7 @@
+//! The manifests that a cluster gets at its start: their files, their application, and the wait for definitions.
+
+mod apply;
+mod definitions;
+
+pub use self::apply::apply;
+pub use self::definitions::until_served;

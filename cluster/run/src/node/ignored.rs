@@ -1,0 +1,99 @@
+//! Events about configurations of the pod network that a node finds and does not use.
+
+use std::path::Path;
+use std::time::Duration;
+
+use client::{Delta, EventRecorder, EventType};
+use kubelet_lite::node::registration::reference;
+use pod_network::config_maps::{self, CALICO, KEY};
+use tokio_util::sync::CancellationToken;
+
+use super::cri::CNI_CONFIGS;
+use super::overlay::Overlay;
+
+/// The pods of a network add-on write its configuration at any time.
+const INTERVAL: Duration = Duration::from_secs(20);
+/// Parts of the names of files that are meant for other programs than a kubelet, or are this node's own.
+const OTHERS: [&str; 3] = ["podman", "nerdctl", "coracle"];
+
+/// Runs until `stop`.
+pub async fn run(node: Overlay, stop: CancellationToken) {
+    let uses_cni = node.flags.cni().is_some();
+    let events =
+        EventRecorder::start(node.client.clone(), "coracle", &node.node_name, stop.clone());
+    let own = reference(&node.node_name);
+    let warn = move |message: String| {
+        tracing::warn!("{message}");
+        events.event_about(own.clone(), EventType::Warning, "NetworkConfigIgnored", message);
+    };
+    let about_calico = warn.clone();
+    CALICO.watch(&node.client, &stop).on_change(move |delta| {
+        if let Delta::Added(map) = delta
+            && let Some(message) = calico_note(config_maps::text(map).is_some(), uses_cni)
+        {
+            about_calico(message);
+        }
+    });
+    if uses_cni {
+        return stop.cancelled().await;
+    }
+    let mut known = None;
+    loop {
+        let found = cni_note(Path::new(CNI_CONFIGS));
+        if found != known {
+            found.iter().cloned().for_each(&warn);
+            known = found;
+        }
+        if stop.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_none() {
+            return;
+        }
+    }
+}
+
+fn calico_note(has_net_conf: bool, uses_cni: bool) -> Option<String> {
+    let cause = match (has_net_conf, uses_cni) {
+        (false, false) => format!(
+            "it has no {KEY}. Start the node with --cni-conf-dir to use Calico's own plug-in, or see docs/how-to/calico.md for the built-in BGP"
+        ),
+        (true, true) => "with --cni-conf-dir, plug-ins make the pod network".to_owned(),
+        (true, false) | (false, true) => return None,
+    };
+    Some(format!("the ConfigMap {CALICO} is ignored: {cause}"))
+}
+
+fn cni_note(directory: &Path) -> Option<String> {
+    let is_for_others = |path: &Path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        OTHERS.iter().any(|other| name.contains(other))
+    };
+    let path = network::cni::configurations(directory).filter(|path| !is_for_others(path)).min()?;
+    Some(format!(
+        "{} is ignored: pods use the built-in network unless the node is started with --cni-conf-dir",
+        path.display()
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_configuration_for_kubelets_is_named_with_the_flag() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let note = |added: &str| {
+            std::fs::write(directory.path().join(added), "{}").expect("written");
+            cni_note(directory.path())
+        };
+        assert_eq!(note("01-podman.conflist"), None);
+        assert_eq!(note("calico-kubeconfig"), None);
+        let note = note("10-calico.conflist").expect("a note");
+        assert!(note.contains("10-calico.conflist") && note.contains("--cni-conf-dir"), "{note}");
+    }
+
+    #[test]
+    fn calicos_config_map_is_ignored_by_the_network_that_it_is_not_for() {
+        assert!(calico_note(false, false).is_some_and(|note| note.contains("--cni-conf-dir")));
+        assert!(calico_note(true, true).is_some());
+        assert_eq!((calico_note(true, false), calico_note(false, true)), (None, None));
+    }
+}

@@ -1,0 +1,66 @@
+//! A node's network beyond its own bridge: ranges for nodes that join, routes to them, or CNI plug-ins.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use kube::Client;
+use kubelet_lite::node::host::HostState;
+use local::address::advertised_address;
+use pod_network::Role;
+use pod_network::kubernetes::Cluster;
+use settings::node::network::NetworkOptions;
+use tokio_util::sync::CancellationToken;
+
+use super::pod_network::PodNetwork;
+use crate::host::watch::{HostWatch, rerun};
+
+/// The built-in network between hosts, on one node.
+#[derive(Clone)]
+pub struct Overlay {
+    pub flags: NetworkOptions,
+    pub network: PodNetwork,
+    pub client: Client,
+    pub node_name: String,
+    pub host: HostWatch,
+}
+
+impl Overlay {
+    /// Starts anew when the host's address changes. Ends at once where CNI plug-ins attach the pods, and without root.
+    pub async fn run(self, stop: CancellationToken) {
+        if self.flags.cni_conf_dir.is_some() {
+            return;
+        }
+        if network::node_netns::is_separate() {
+            return tracing::warn!(
+                "without root, this node's pods and those of other hosts do not reach each other"
+            );
+        }
+        let work = |host: HostState, stop| {
+            let cluster = Cluster {
+                client: self.client.clone(),
+                node_name: self.node_name.clone(),
+                file: None,
+            };
+            pod_network::kubernetes::run(self.config(host.address), cluster, stop)
+        };
+        rerun(self.host.clone(), |host| host.address, stop, work).await;
+    }
+
+    fn config(&self, address: IpAddr) -> pod_network::Config {
+        let Self { flags, network, .. } = self;
+        // Behind NAT the node's address is that of no interface.
+        let interfaces = [address, advertised_address(Ipv4Addr::UNSPECIFIED.into())];
+        pod_network::Config {
+            role: Role::Kubelet {
+                bridge: network.names().bridge(),
+                subnet: network.pod_cidr,
+                network: network.cluster_cidr,
+                ipv6: network.ipv6,
+                directory: network.directory.clone(),
+            },
+            interfaces: interfaces.map(|address| address.to_string()).into(),
+            public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
+            subnet_file: flags.subnet_file.clone(),
+            bgp_password_file: flags.bgp_password_file.clone(),
+        }
+    }
+}

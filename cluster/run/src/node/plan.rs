@@ -1,0 +1,110 @@
+//! The choice and the opening of a node's runtime.
+
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context;
+use client::Connector;
+use container_runtime::containers::{self, Containers, ContainersConfig};
+use container_runtime::detect;
+use ipnet::Ipv4Net;
+use kubelet_lite::hollow::Hollow;
+use kubelet_lite::runtime::Runtime;
+use kubelet_lite::{KubeletConfig, RuntimeKind};
+use network::Names;
+use settings::node::network::{AssignedRanges, NetworkOptions};
+use settings::node::runtime::RuntimeOptions;
+
+use super::pod_network::{self, PodNetwork};
+use crate::host::rootless;
+use crate::host::watch::HostWatch;
+
+/// Address range of simulated pods. It is never routed, so any private range works.
+pub const HOLLOW_NETWORK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 128, 0, 0), 10);
+
+/// Name, runtime and pod range of a node to start.
+pub struct NodePlan {
+    pub name: String,
+    pub runtime: Arc<dyn Runtime>,
+    pub pod_cidr: String,
+    /// False for a node that simulates its pods.
+    pub is_real: bool,
+    /// The runtime again, if further nodes can share it: the built-in one with the built-in network.
+    pub shareable: Option<Arc<Containers>>,
+}
+
+impl NodePlan {
+    /// The kubelet's configuration before flags change it. `port` is that of its server.
+    pub fn kubelet(
+        &self,
+        connector: Connector,
+        root: PathBuf,
+        host: &HostWatch,
+        port: u16,
+    ) -> KubeletConfig {
+        let (name, address) = (self.name.clone(), host.borrow().address);
+        let mut config =
+            KubeletConfig::new(name, connector, self.runtime.clone(), root, address, port);
+        config.host = Some(host.clone());
+        config.pod_cidr.clone_from(&self.pod_cidr);
+        config.ipv6_beside = network::interfaces::ipv6_beside;
+        config
+    }
+
+    pub fn hollow(name: String, range: Ipv4Net) -> Self {
+        let runtime = Arc::new(Hollow::new(range.network(), range.prefix_len()));
+        Self { name, runtime, pod_cidr: range.to_string(), is_real: false, shareable: None }
+    }
+}
+
+/// Resolves `auto` to a runtime that works on this host.
+pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
+    let namespaces = || match rootless::refusal() {
+        Some(reason) => Err(format!("without root: {reason}")),
+        None => containers::check(),
+    };
+    let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };
+    let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &detect::overlayfs)];
+    let choice = detect::choose(requested, &checks)?;
+    tracing::info!("{}", choice.line);
+    Ok(choice.kind)
+}
+
+/// A node that runs real containers, with images and sandboxes in `runtime_dir`.
+pub async fn containers_node(
+    name: String,
+    runtime_dir: &Path,
+    assigned: &AssignedRanges,
+    options: &NetworkOptions,
+    runtime: &RuntimeOptions,
+) -> anyhow::Result<NodePlan> {
+    super::moved_pods::stop_moved_pods(runtime_dir).await?;
+    let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
+    let shim = std::env::current_exe().context("cannot find this program's own file")?;
+    let config = ContainersConfig::new(
+        runtime_dir.to_owned(),
+        network.cluster_id.clone(),
+        network.cluster_cidr,
+        network.pod_cidr,
+        shim,
+    );
+    let (handlers, registries) = (runtime.handlers(), runtime.registries.registries());
+    let config = ContainersConfig { handlers, registries, ..config };
+    let names = Names::of(&config.cluster_id);
+    let runtime = match Containers::open(ContainersConfig {
+        cni: options.cni(),
+        ipv6: network.ipv6,
+        ..config
+    })
+    .await
+    {
+        Ok(runtime) => runtime,
+        Err(error) => {
+            pod_network::release(&names).await;
+            return Err(error).context("cannot run containers");
+        }
+    };
+    let shareable = options.cni().is_none().then(|| runtime.clone());
+    Ok(NodePlan { name, runtime, pod_cidr: network.pod_cidrs(), is_real: true, shareable })
+}

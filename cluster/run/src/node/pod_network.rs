@@ -1,0 +1,378 @@
+//! Pod address range and bridge of a cluster, persisted in its data directory.
+//!
+//! Clusters on one host need distinct ranges, because the host has one routing table. A range is in use if
+//! a route overlaps it, and the route of a cluster's range comes with its bridge. Therefore the bridge is
+//! created at the start, not with the first pod, and choosing a range and creating the bridge happen under
+//! a lock shared by all clusters of the host.
+
+use std::fs::File;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use controller_manager::PodRanges;
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
+use network::cidr::{clashes, overlaps};
+use network::{Names, forwarding, ipv6, node_netns};
+use rustix::fs::{FlockOperation, flock};
+use serde::{Deserialize, Serialize};
+use settings::node::network::{AssignedRanges, NetworkOptions};
+
+use crate::clean;
+
+/// File of the network namespace, used as the lock: it is shared by exactly the processes that share
+/// routes, is released with the process, and leaves no file behind.
+const NAMESPACE: &str = "/proc/self/ns/net";
+pub const FILE: &str = "network.json";
+
+/// Chosen at the first start and persisted, so that pods that survive a crash keep their addresses.
+#[derive(Clone, Debug, PartialEq, Deserialize, Serialize)]
+pub struct PodNetwork {
+    /// Part of the names of this cluster's interfaces and cgroups.
+    pub cluster_id: String,
+    pub cluster_cidr: Ipv4Net,
+    pub pod_cidr: Ipv4Net,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ipv6: Option<ipv6::Ranges>,
+    /// The runtime directory that has the file.
+    #[serde(skip)]
+    pub directory: PathBuf,
+}
+
+/// True if this runtime directory has a pod network already, which it then keeps.
+pub fn has_pod_network(runtime_dir: &Path) -> bool {
+    runtime_dir.join(FILE).exists()
+}
+
+impl PodNetwork {
+    /// Returns the network of a data directory, with its bridge up.
+    ///
+    /// Chooses a new range if the persisted one was taken while the cluster was down.
+    pub async fn claim(
+        runtime_dir: &Path,
+        assigned: &AssignedRanges,
+        options: &NetworkOptions,
+    ) -> anyhow::Result<Self> {
+        let uses_cni = options.cni().is_some();
+        anyhow::ensure!(!uses_cni || !node_netns::is_separate(), "--cni-conf-dir needs root");
+        if options.no_firewall_rules {
+            network::firewall::forbid_admission();
+        }
+        let kept = Self::read(runtime_dir)?;
+        let own = kept.as_ref().map(|kept| kept.names().tag().to_owned());
+        let locked = tokio::task::spawn_blocking(move || {
+            let lock = lock_host()?;
+            // Without root, the traces of other clusters are out of reach.
+            let others = match node_netns::is_separate() {
+                true => vec![],
+                false => clean::survey(own.as_deref()),
+            };
+            anyhow::Ok((lock, others))
+        });
+        let (_lock, others) =
+            locked.await.context("waiting for other clusters on this host was interrupted")??;
+        clean::remove_dead(others).await;
+        let routes = match &kept {
+            // The routes of CNI plug-ins, which outlast their pods, cannot be told from others.
+            _ if uses_cni => Vec::new(),
+            Some(kept) => kept.foreign_routes().await?,
+            None => routes().await?,
+        };
+        let (cluster_cidr, pod_cidr) = Choice(assigned).choose(kept.as_ref(), &routes)?;
+        let cluster_id = kept.as_ref().map_or_else(new_id, |kept| kept.cluster_id.clone());
+        let ipv6 = Choice(assigned).choose_ipv6(kept.as_ref(), (cluster_cidr, pod_cidr))?;
+        let chosen =
+            Self { cluster_id, cluster_cidr, pod_cidr, ipv6, directory: runtime_dir.to_owned() };
+        if kept.is_none() {
+            chosen.write(runtime_dir)?;
+        }
+        let record = clean::Record {
+            runtime_dir: runtime_dir.to_owned(),
+            pid: std::process::id(),
+            network_namespace: clean::network_namespace(),
+            temporary: runtime_dir.parent().is_some_and(local::data_dir::is_temporary),
+        };
+        clean::hold_record(chosen.names().tag(), &record).await?;
+        if let Some(kept) = kept.filter(|kept| *kept != chosen) {
+            chosen.replace(&kept, runtime_dir).await?;
+        }
+        // With CNI the bridge has no pods and no route: it only holds the address at which DNS listens.
+        let bridged = if uses_cni { pod_cidr.network().into() } else { pod_cidr };
+        network::ensure_bridge(&chosen.names(), bridged)
+            .await
+            .context("cannot create the bridge of the pods")?;
+        // The interfaces of CNI plug-ins cannot be told from the host's others.
+        let own =
+            [IpNet::V4(pod_cidr)].into_iter().chain(ipv6.map(|ranges| IpNet::V6(ranges.node)));
+        let own = Vec::from_iter(own);
+        if !uses_cni && let Err(error) = forwarding::restrict(&chosen.names(), own, runtime_dir) {
+            tracing::warn!(%error, "this host forwards for its neighbours too, without a filter");
+        }
+        if let Some(ranges) = ipv6.filter(|_| !uses_cni)
+            && let Err(error) = ipv6::prepare_bridge(&chosen.names().bridge(), ranges.node).await
+        {
+            release(&chosen.names()).await;
+            return Err(error).context("a dual-stack cluster needs IPv6 on this host");
+        }
+        if node_netns::is_separate() {
+            let started = network::egress::start(cluster_cidr).await;
+            started.context("cannot connect the pods' network with the host's")?;
+        }
+        Ok(chosen)
+    }
+
+    /// The network of a runtime directory, if it has one.
+    pub fn read(runtime_dir: &Path) -> anyhow::Result<Option<Self>> {
+        let path = runtime_dir.join(FILE);
+        let placed = |read| Some(Self { directory: runtime_dir.to_owned(), ..read });
+        match std::fs::read(&path) {
+            Ok(text) => serde_json::from_slice(&text).map(placed).with_context(|| {
+                format!(
+                    "{} is damaged; remove it, and a new address range is chosen",
+                    path.display()
+                )
+            }),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
+        }
+    }
+
+    /// True if a start with this runtime directory may continue with the network of `names`.
+    pub fn is_in(runtime_dir: &Path, names: &Names) -> bool {
+        match Self::read(runtime_dir) {
+            Ok(network) => network.is_some_and(|network| network.names() == *names),
+            // Damaged or unreadable: its owner decides.
+            Err(_) => true,
+        }
+    }
+
+    pub fn ranges(&self) -> PodRanges {
+        let ipv6 = self.ipv6.map(|ranges| ranges.cluster);
+        PodRanges { ipv4: self.cluster_cidr, ipv6, node_prefix_len: self.pod_cidr.prefix_len() }
+    }
+
+    /// This node's ranges, separated by a comma.
+    pub fn pod_cidrs(&self) -> String {
+        let ipv4 = self.pod_cidr;
+        self.ipv6.map_or(ipv4.to_string(), |ipv6| format!("{ipv4},{}", ipv6.node))
+    }
+
+    pub fn names(&self) -> Names {
+        Names::of(&self.cluster_id)
+    }
+
+    /// The host's routes, without those that overlap this range while its bridge still exists.
+    async fn foreign_routes(&self) -> anyhow::Result<Vec<Ipv4Net>> {
+        let mut routes = routes().await?;
+        if self.has_bridge().await? {
+            routes.retain(|route| !overlaps(&self.pod_cidr, route));
+        }
+        Ok(routes)
+    }
+
+    async fn has_bridge(&self) -> anyhow::Result<bool> {
+        Ok(network::leftovers(&self.names()).await?.links.contains(&self.names().bridge()))
+    }
+
+    async fn replace(&self, former: &Self, runtime_dir: &Path) -> anyhow::Result<()> {
+        if former.pod_cidr != self.pod_cidr && former.has_bridge().await? {
+            tracing::warn!(
+                "this node's pods move from {} to {}, and restart",
+                former.pod_cidr,
+                self.pod_cidr
+            );
+            clean::stop_pods(former, runtime_dir).await?;
+        }
+        self.write(runtime_dir)
+    }
+
+    fn write(&self, runtime_dir: &Path) -> anyhow::Result<()> {
+        let (path, text) = (runtime_dir.join(FILE), serde_json::to_vec_pretty(self)?);
+        let data_dir = base::file::parent(runtime_dir);
+        local::reserve::spend_on(data_dir, || Ok(certs::write_public(&path, &text)?))
+    }
+}
+
+fn new_id() -> String {
+    loop {
+        let id = format!("{:04x}", rand::random::<u16>());
+        if !clean::has_record(&id) {
+            return id;
+        }
+    }
+}
+
+/// Removes the bridge after a failed start, unless it has pods that survived a crash. Errors are only
+/// logged: the first failure is the one to report.
+pub async fn release(names: &Names) {
+    if let Ok(left) = network::leftovers(names).await
+        && left.namespaces.is_empty()
+        && left.links == [names.bridge()]
+    {
+        if let Err(error) = proxy::remove_leftovers(names).await {
+            tracing::warn!(%error, "rules of Services stay on this host");
+        }
+        // The record is how `coracle clean` finds what stays.
+        match network::cleanup(names).await {
+            Ok(()) => clean::remove_record(names.tag()),
+            Err(error) => {
+                tracing::warn!(%error, "the pods' bridge stays; `coracle clean` removes it")
+            }
+        }
+    }
+}
+
+/// Removes the record of a cluster that has ended in order, unless it has left something.
+pub async fn forget(runtime_dir: &Path) {
+    if let Ok(Some(network)) = PodNetwork::read(runtime_dir) {
+        clean::forget(&network.names(), runtime_dir).await;
+    }
+}
+
+/// Waits for other clusters that are starting; each holds the lock for some milliseconds.
+pub fn lock_host() -> anyhow::Result<File> {
+    let file = File::open(NAMESPACE).with_context(|| format!("cannot open {NAMESPACE}"))?;
+    flock(&file, FlockOperation::LockExclusive)
+        .with_context(|| format!("cannot lock {NAMESPACE}"))?;
+    Ok(file)
+}
+
+async fn routes() -> anyhow::Result<Vec<Ipv4Net>> {
+    network::host_routes().await.context("cannot read this host's routes")
+}
+
+/// The routes that overlap a range.
+fn near(cidr: Ipv4Net, routes: &[Ipv4Net]) -> Vec<Ipv4Net> {
+    routes.iter().copied().filter(|route| overlaps(&cidr, route)).collect()
+}
+
+fn is_taken(cidr: Ipv4Net, routes: &[Ipv4Net]) -> bool {
+    routes.iter().any(|route| overlaps(&cidr, route))
+}
+
+/// The choice of a node's ranges.
+struct Choice<'a>(&'a AssignedRanges);
+
+impl Choice<'_> {
+    /// The range of the whole cluster and this node's part of it. `routes` are those of other programs.
+    fn choose(
+        &self,
+        kept: Option<&PodNetwork>,
+        routes: &[Ipv4Net],
+    ) -> anyhow::Result<(Ipv4Net, Ipv4Net)> {
+        if let Some(own) = self.0.own.filter(|own| !is_taken(*own, routes)) {
+            let mut known = self.known(kept).map(|ranges| ranges.ipv4);
+            let around = Ipv4Net::new(own.network(), own.prefix_len().min(16))?.trunc();
+            return Ok((known.find(|cluster| cluster.contains(&own)).unwrap_or(around), own));
+        }
+        let flag = self.0.cluster.filter(|_| self.0.own.is_none());
+        // A wider route, as a VPN brings, is no reason to leave it.
+        if let Some(kept) =
+            kept.filter(|kept| !clashes(&kept.cluster_cidr, &near(kept.pod_cidr, routes)))
+        {
+            anyhow::ensure!(
+                flag.is_none_or(|flag| flag == kept.ranges()),
+                "this cluster's pods have {}, a /{} for each node: leave out --cluster-cidr, or use another --data-dir",
+                kept.ranges(),
+                kept.pod_cidr.prefix_len()
+            );
+            return Ok((kept.cluster_cidr, kept.pod_cidr));
+        }
+        let PodRanges { ipv4: cluster, node_prefix_len, .. } =
+            flag.map_or_else(|| network::choose_cluster_cidr(routes).map(PodRanges::from), Ok)?;
+        anyhow::ensure!(
+            !clashes(&cluster, routes),
+            "--cluster-cidr {cluster} overlaps a route of this host (see `ip route`): choose another"
+        );
+        let own = network::free_node_cidr(cluster, node_prefix_len, &self.0.others)
+            .context("the chosen range of pod addresses has no room for a node")?;
+        Ok((cluster, own))
+    }
+
+    /// The IPv6 ranges that go with those that [`Self::choose`] has returned.
+    fn choose_ipv6(
+        &self,
+        kept: Option<&PodNetwork>,
+        (network, subnet): (Ipv4Net, Ipv4Net),
+    ) -> anyhow::Result<Option<ipv6::Ranges>> {
+        let mut known = self.known(kept).filter_map(|ranges| ranges.ipv6);
+        if let Some(node) = self.0.own_ipv6 {
+            let around = Ipv6Net::new(node.network(), node.prefix_len().min(48))?.trunc();
+            let cluster = known.find(|cluster| cluster.contains(&node)).unwrap_or(around);
+            return Ok(Some(ipv6::Ranges { cluster, node }));
+        }
+        let Some(cluster) = known.next().filter(|_| self.0.own.is_none()) else { return Ok(None) };
+        if let Some(kept) = kept {
+            return Ok(kept.ipv6);
+        }
+        let (all, host) = (IpNet::V6(cluster), network::interfaces::addresses()?);
+        anyhow::ensure!(
+            !host.iter().any(|own| own.range.contains(&all) || all.contains(&own.range)),
+            "--cluster-cidr {cluster} overlaps a network of this host (see `ip address`): choose another"
+        );
+        Ok(ipv6::Ranges::beside(cluster, network, subnet))
+    }
+
+    fn known(&self, kept: Option<&PodNetwork>) -> impl Iterator<Item = PodRanges> {
+        self.0.cluster.into_iter().chain(kept.map(PodNetwork::ranges))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_assigned_range_comes_before_the_kept_one_and_that_before_a_free_one() {
+        let net = |text: &str| text.parse::<Ipv4Net>().ok();
+        for (cluster, own, kept, route, expected) in [
+            ("", "", "", "", "10.244.0.0/16 10.244.0.0/24"),
+            ("", "", "10.244.7.0/24", "10.244.1.0/24", "10.244.0.0/16 10.244.7.0/24"),
+            ("", "", "10.244.0.0/24", "10.244.0.0/24", "10.245.0.0/16 10.245.0.0/24"),
+            ("", "10.250.3.0/24", "10.244.7.0/24", "", "10.250.0.0/16 10.250.3.0/24"),
+            ("10.8.0.0/14", "10.9.3.0/24", "", "", "10.8.0.0/14 10.9.3.0/24"),
+            // This host uses the assigned range for something else.
+            ("10.8.0.0/14", "10.9.3.0/24", "", "10.9.0.0/16", "10.244.0.0/16 10.244.0.0/24"),
+            ("10.8.0.0/14", "", "", "", "10.8.0.0/14 10.8.0.0/24"),
+            ("10.8.0.0/14", "", "", "10.9.0.0/16", "overlaps a route"),
+            // Routes of a VPN.
+            ("", "", "", "10.0.0.0/8", "172.16.0.0/16 172.16.0.0/24"),
+            ("", "", "10.244.7.0/24", "10.0.0.0/8", "10.244.0.0/16 10.244.7.0/24"),
+            ("10.8.0.0/14", "", "", "10.0.0.0/8", "10.8.0.0/14 10.8.0.0/24"),
+            ("10.8.0.0/14", "", "10.244.0.0/24", "", "leave out --cluster-cidr"),
+        ] {
+            let ranges = AssignedRanges {
+                cluster: cluster.parse().ok(),
+                own: net(own),
+                ..Default::default()
+            };
+            let cluster_cidr = network::cidr::DEFAULT_CLUSTER_CIDR;
+            let kept = net(kept).map(|pod_cidr| PodNetwork {
+                cluster_id: String::new(),
+                cluster_cidr,
+                pod_cidr,
+                ipv6: None,
+                directory: PathBuf::new(),
+            });
+            let chosen = Choice(&ranges).choose(kept.as_ref(), net(route).as_slice());
+            let chosen =
+                chosen.map_or_else(|error| error.to_string(), |(all, own)| format!("{all} {own}"));
+            assert!(chosen.contains(expected), "{ranges:?}, {kept:?}, {route}: {chosen}");
+        }
+    }
+
+    #[test]
+    fn a_route_above_or_below_takes_a_range() {
+        let net = |text: &str| text.parse::<Ipv4Net>().expect("a literal network");
+        let ours = net("10.244.0.0/16");
+        for (route, taken) in [
+            ("10.244.0.0/24", true),
+            ("10.244.0.0/16", true),
+            ("10.0.0.0/8", true),
+            ("10.245.0.0/16", false),
+            ("192.168.0.0/16", false),
+        ] {
+            assert_eq!(is_taken(ours, &[net("127.0.0.0/8"), net(route)]), taken, "{route}");
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! The parts of a node that lead to its pods: the proxy of Services, network policies and load balancers.
+
+use std::net::Ipv4Addr;
+use std::path::Path;
+
+use ipnet::Ipv4Net;
+use kube::Client;
+use proxy::config::ConfigMap;
+use proxy::{Embedding, Notices, load_balancer, policy};
+use settings::cluster::kept_ranges::SERVICE_CIDR;
+use settings::node::proxy_arguments::ProxyArguments;
+use tokio_util::sync::CancellationToken;
+
+use super::pod_network::PodNetwork;
+use crate::built_in::service_proxy::ProxyPorts;
+use crate::supervisor::Stage;
+
+#[derive(Clone)]
+pub struct Ways {
+    pub notices: Notices,
+    pub embedding: Embedding,
+    pub arguments: ProxyArguments,
+}
+
+impl Ways {
+    pub fn start_proxy(&self, stage: &Stage, client: Client, ports: ProxyPorts) {
+        stage.part("proxy", (self.clone(), client, ports), |(ways, client, ports), stop| {
+            ways.serve(client, ports, stop)
+        });
+    }
+
+    pub fn start_announcer(&self, stage: &Stage, client: Client) {
+        stage.part("load-balancer", (self.clone(), client), |(ways, client), stop| {
+            load_balancer::announce(client, ways.notices, ways.embedding.names.bridge(), stop)
+        });
+    }
+
+    pub fn start_policies(&self, stage: &Stage, client: Client) {
+        stage.part("network-policy", (self.clone(), client), |(ways, client), stop| {
+            policy::run(client, ways.notices, ways.embedding, stop)
+        });
+    }
+
+    /// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
+    async fn serve(self, client: Client, ports: ProxyPorts, stop: CancellationToken) -> Option<()> {
+        let Self { notices, embedding, arguments } = self;
+        let config_map =
+            stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await?;
+        let cluster = stop.run_until_cancelled(embedding.with_service_ranges(&client)).await?;
+        add_route(&cluster).await;
+        let (config, overriding) = arguments.over(config_map.subscribe());
+        let pages = proxy::Pages::default();
+        let serving = ports.serve(pages.clone(), config.clone(), stop.clone());
+        let options = proxy::Options { client, notices, config, embedding: Some(cluster) };
+        tokio::join!(
+            proxy::run_with_pages(options, pages, stop.clone()),
+            stop.run_until_cancelled(config_map.follow()),
+            serving,
+            stop.run_until_cancelled(overriding)
+        )
+        .1
+    }
+}
+
+/// Services and policies on a node that has joined. Like its pods, the rules outlive the process.
+pub fn start_on_joined_node(
+    stage: &Stage,
+    client: Client,
+    node: &str,
+    runtime_dir: &Path,
+    ports: ProxyPorts,
+    arguments: ProxyArguments,
+) {
+    let Some(embedding) = embedding(runtime_dir) else { return };
+    let notices = Notices::start(client.clone(), node, stage.token());
+    let ways = Ways { notices, embedding, arguments };
+    ways.start_announcer(stage, client.clone());
+    ways.start_policies(stage, client.clone());
+    ways.start_proxy(stage, client, ports);
+}
+
+/// Keeps pods that start before their network policies closed. To be awaited before the kubelet starts.
+pub async fn close_pods(client: Client, runtime_dir: &Path) {
+    if let Some(embedding) = embedding(runtime_dir) {
+        policy::close_ahead(client, &embedding).await;
+    }
+}
+
+pub async fn add_route(cluster: &Embedding) {
+    if let Err(error) = cluster.add_route().await {
+        tracing::warn!(%error, "this host does not reach cluster IPs");
+    }
+}
+
+pub fn embedding(runtime_dir: &Path) -> Option<Embedding> {
+    let network = PodNetwork::read(runtime_dir).ok()??;
+    Some(Embedding {
+        names: network.names(),
+        pod_range: network.pod_cidr,
+        ipv6_pod_range: network.ipv6.map(|ranges| ranges.node),
+        directory: runtime_dir.to_owned(),
+        cluster_ranges: network.ranges().iter().collect(),
+        service_range: SERVICE_CIDR,
+        ipv6_service_range: None,
+        api: None,
+        gate: policy::Gate::closed(),
+    })
+}

@@ -1,0 +1,104 @@
+//! The command `coracle up`, and the role of a cluster of one process.
+
+use std::time::Instant;
+
+use async_trait::async_trait;
+use kubelet_lite::RuntimeKind;
+use local::node_name;
+use settings::cluster::options::Options;
+use settings::cluster::service_ranges;
+
+use super::cluster_store::ClusterStore;
+use super::control_plane::ControlPlane;
+use super::directory::DataDir;
+use super::life::{self, StoppedAtOnce};
+use super::listeners::Listeners;
+use super::nodes::Nodes;
+use super::pki::{Pki, PkiConfig};
+use super::role::Role;
+use super::tls::Tls;
+use super::workloads::{install_class, simulate_add_ons};
+use crate::clean;
+use crate::host::rootless;
+use crate::host::signals::Signals;
+use crate::supervisor::{Stage, Supervisor};
+
+pub fn run(mut options: Options) -> anyhow::Result<()> {
+    let started = Instant::now();
+    options.harden()?;
+    options.check()?;
+    let data_dir = DataDir::open(&options)?;
+    options.harden_in(data_dir.path())?;
+    service_ranges::recall(&mut options, data_dir.path())?;
+    options.host.name = node_name::recall(data_dir.path())?;
+    super::preload::load_images(&options, data_dir.path())?;
+    if !rootless::is_root() && !options.is_simulated() && options.runtime != RuntimeKind::Cri {
+        // Now, because processes in other users' namespaces cannot be looked at from inside of one.
+        let killed = clean::remove_dead_rootless(&clean::find_rootless()).len();
+        if killed > 0 {
+            tracing::info!("killed {killed} pods whose cluster was killed and its data deleted");
+        }
+        rootless::enter(&data_dir.runtime());
+    }
+    let role = Alone { options: &options, data_dir: &data_dir };
+    let result = life::run(&role, &Supervisor::default(), &options, &data_dir, started);
+    if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
+        data_dir.close_at_exit();
+        return result;
+    }
+    rootless::leave();
+    data_dir.close().and(result)
+}
+
+struct Alone<'a> {
+    options: &'a Options,
+    data_dir: &'a DataDir,
+}
+
+#[async_trait(?Send)]
+impl Role for Alone<'_> {
+    async fn open(
+        &self,
+        pki: PkiConfig,
+        listeners: &mut Listeners,
+        signals: &mut Signals,
+    ) -> anyhow::Result<(Pki, ClusterStore)> {
+        let pki = Pki::start(pki);
+        let opening = ClusterStore::open(self.options, self.data_dir, &listeners.urls);
+        // An external one may keep us waiting.
+        let store = match self.options.etcd.is_external() {
+            true => signals.or_stop(opening).await?,
+            false => opening.await?,
+        };
+        Ok((pki.await?, store))
+    }
+
+    async fn node_options(&self, _: &ControlPlane) -> anyhow::Result<Options> {
+        Ok(self.options.clone())
+    }
+
+    async fn serve(
+        &self,
+        options: &Options,
+        cluster: &ControlPlane,
+        nodes: &Nodes,
+        _: &Tls,
+        stage: &Stage,
+    ) -> anyhow::Result<()> {
+        super::former_nodes::remove(stage, cluster, nodes);
+        if nodes.are_hollow() {
+            simulate_add_ons(stage, options, cluster).await?;
+        }
+        if nodes.run_containers() {
+            super::cluster_info::start(stage, cluster, self.data_dir.pki().join("ca.crt"));
+        }
+        if let Some(volumes) =
+            options.local_volumes(self.data_dir.path()).filter(|_| nodes.run_containers())
+        {
+            stage.job("local-volumes", (volumes, cluster.admin()), |(volumes, admin), stop| {
+                install_class(volumes, admin, stop)
+            });
+        }
+        Ok(())
+    }
+}

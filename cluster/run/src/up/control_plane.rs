@@ -1,0 +1,266 @@
+//! Control plane of `coracle up`: API server, controllers and scheduler.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use anyhow::Context;
+use apiserver::ApiServer;
+use certs::LiveTokenKeys;
+use certs::rotation::Expiry;
+use client::Connector;
+use kubelet_lite::RuntimeKind;
+use objects::Identity;
+use prometheus_client::registry::Registry;
+use settings::cluster::options::Options;
+use store::Embedded;
+use store::server::{ClientRoutes, ConnectionLimits, serve, serve_peers};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::cluster_store::{self, ClusterStore};
+use super::directory::DataDir;
+use super::leading::{Work, lead};
+use super::listeners::EtcdListeners;
+use super::part_ports::Component;
+use super::rotation::PkiStatus;
+use super::tls::Tls;
+use crate::api::admin;
+use crate::api::authority::FilesAuthority;
+use crate::api::component_pages::{CONTROLLERS_PORT, SCHEDULER_PORT};
+use crate::built_in::{Board, CONTROLLERS, Kind, SCHEDULER, workloads};
+use crate::host::watch::HostWatch;
+use crate::supervisor::{Stage, Supervisor};
+
+/// Listeners of the control plane.
+pub struct Sockets {
+    /// Address at which other hosts reach this one.
+    pub node_address: IpAddr,
+    pub host: HostWatch,
+    pub port: u16,
+    /// `None` for a server, which opens and closes the port itself.
+    pub apiserver: Option<TcpListener>,
+    pub insecure: Option<TcpListener>,
+    pub etcd: Option<EtcdListeners>,
+}
+
+/// The running control plane.
+pub struct ControlPlane {
+    pub supervisor: Supervisor,
+    pub board: Board,
+    /// Controllers and scheduler, with their metrics.
+    pub(super) measured: Vec<Component>,
+    /// Name of this host's node.
+    pub name: String,
+    pub connector: Connector,
+    /// The node's address at the start; `host` has the present one.
+    pub node_address: IpAddr,
+    pub host: HostWatch,
+    /// Port of the API on that address.
+    pub port: u16,
+    /// Address of the Service `kube-dns`, unless `--cluster-dns` chooses another.
+    pub dns_address: Ipv4Addr,
+    /// Cancelled once the cluster is ready: the start of parts that readiness does not wait for.
+    pub ready: CancellationToken,
+    /// Range of all pods, for the controller manager.
+    pub cluster_cidr: watch::Sender<Option<controller_manager::PodRanges>>,
+    pub apiserver: Arc<ApiServer>,
+    pub store: ClusterStore,
+    /// Controllers and scheduler, which stop before the listeners.
+    components: Stage,
+    pub listeners: Stage,
+}
+
+impl ControlPlane {
+    pub async fn start(
+        supervisor: &Supervisor,
+        options: &Options,
+        data_dir: &DataDir,
+        sockets: Sockets,
+        store: ClusterStore,
+        tls: &Tls,
+        pki: PkiStatus,
+    ) -> anyhow::Result<Self> {
+        let Sockets { node_address, host, port, apiserver: listener, insecure, etcd } = sockets;
+        let prefix = &options.etcd.etcd_prefix;
+        let mut config = apiserver::Config {
+            plugins: options.admission.chosen()?,
+            access: options.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
+            kubelet_client_tls: Some(tls.kubelet_client.clone()),
+            proxy_client_tls: Some(tls.proxy_client.clone()),
+            resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
+            request_timeout: options.request_timeout,
+            memory_budget: options.budget.get(),
+            store_quota: cluster_store::maintenance(options).quota().unwrap_or(u64::MAX),
+            parts: supervisor.health(),
+            shares_store: options.host.is_server,
+            token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
+            certificate_ends: Some(certificate_ends(pki.endings)),
+            ..apiserver::Config::new(
+                store.shared(),
+                options.service_ranges.get(),
+                SocketAddr::new(node_address, port),
+            )
+        };
+        options.parts.tune_api(&mut config);
+        let scheduling = options.parts.scheduler()?;
+        let apiserver = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
+        options.service_ranges.confirm(data_dir.path(), &apiserver)?;
+        let connector = client::connector(apiserver.router());
+
+        let components = supervisor.stage();
+        let cluster_cidr = watch::Sender::default();
+        let (ready, is_real) = (CancellationToken::new(), !options.is_simulated());
+        let mut measured = Vec::new();
+        let mut start = |kind: &'static Kind,
+                         port: (Option<IpAddr>, u16),
+                         metrics: Registry,
+                         work: Work| {
+            let (component, work) = Component::new(kind, port, metrics, work);
+            let name = kind.part;
+            measured.push(component);
+            if options.host.is_server {
+                let client =
+                    connector(Identity::new(format!("system:{name}"), &["system:authenticated"]));
+                lead(&components, name, client, &options.host.name, &store, work);
+            } else {
+                components.part(name, work, |work, stop| work(stop));
+            }
+        };
+        if !options.workloads.no_controller_manager {
+            let mut controllers = controller_manager::Config::new(connector.clone());
+            controllers.cluster_cidr = cluster_cidr.clone();
+            if let Some(threshold) = options.workloads.terminated_pod_gc_threshold {
+                controllers.timings.terminated_pod_threshold = threshold;
+            }
+            options.parts.tune_controllers(&mut controllers)?;
+            controllers.root_ca = Some(pki.roots);
+            controllers.signing = Some(controller_manager::Signing {
+                authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
+                duration: options.cluster_signing_duration,
+            });
+            // A server's provisioner stays with its data, wherever the Lease goes.
+            controllers.local_volumes =
+                options.local_volumes(data_dir.path()).filter(|_| !options.host.is_server);
+            let mut metrics = Registry::default();
+            controllers.metrics =
+                is_real.then(|| controller_manager::Metrics::register(&mut metrics));
+            let beside = workloads::Config {
+                client: admin(&connector),
+                host: options.host.name.clone(),
+                ready: ready.clone(),
+                expects_pods: is_real || options.host.is_server,
+            };
+            let work: Work =
+                Arc::new(move |stop| Box::pin(control(controllers.clone(), beside.clone(), stop)));
+            let address = options.parts.controller_manager_bind_address;
+            start(&CONTROLLERS, (address, CONTROLLERS_PORT), metrics, work);
+        }
+        if !options.workloads.no_scheduler {
+            let (connector, mut metrics) = (connector.clone(), Registry::default());
+            let series = is_real.then(|| scheduler::Metrics::register(&mut metrics));
+            let work: Work = Arc::new(move |stop| {
+                let mut config = scheduler::Config::new(connector.clone());
+                config.metrics.clone_from(&series);
+                config.profiles.clone_from(&scheduling.profiles);
+                config.extenders.clone_from(&scheduling.extenders);
+                config.percentage_of_nodes_to_score = scheduling.percentage_of_nodes_to_score;
+                Box::pin(scheduler::run(config, stop))
+            });
+            start(
+                &SCHEDULER,
+                (options.parts.scheduler_bind_address, SCHEDULER_PORT),
+                metrics,
+                work,
+            );
+        }
+
+        let listeners = supervisor.stage();
+        let (watched, api) = (store.clone(), apiserver.clone());
+        listeners.vital("store", |stop| {
+            stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
+        });
+        listeners.vital("apiserver", |stop| {
+            stop.run_until_cancelled_owned(async move { Err(api.failed().await) })
+        });
+        if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {
+            serve_etcd(&listeners, etcd, store, tls);
+        }
+        if let Some(insecure) = insecure {
+            crate::api::insecure_port::serve(&listeners, apiserver.clone(), insecure);
+        }
+        let started = Self {
+            supervisor: supervisor.clone(),
+            board: Board::new(supervisor),
+            measured,
+            name: options.host.name.clone(),
+            connector,
+            node_address,
+            host,
+            port,
+            dns_address: options.service_ranges.dns_address(),
+            ready,
+            cluster_cidr,
+            apiserver,
+            store,
+            components,
+            listeners,
+        };
+        if let Some(listener) = listener {
+            started.serve_on(listener, tls);
+        }
+        Ok(started)
+    }
+
+    /// A client with all rights.
+    pub fn admin(&self) -> kube::Client {
+        admin(&self.connector)
+    }
+
+    /// Serves the API on a listener.
+    pub fn serve_on(&self, listener: TcpListener, tls: &Tls) {
+        let (apiserver, tls) = (self.apiserver.clone(), tls.apiserver.clone());
+        self.listeners
+            .vital("apiserver", async move |stop| apiserver.serve(listener, tls, stop).await);
+    }
+
+    pub async fn stop(self) {
+        self.components.stop().await;
+        self.listeners.stop().await;
+        self.apiserver.shutdown().await;
+        self.store.shutdown().await;
+    }
+}
+
+/// The controllers, and beside them the workloads of built-in parts.
+async fn control(
+    controllers: controller_manager::Config,
+    beside: workloads::Config,
+    stop: CancellationToken,
+) {
+    tokio::select! {
+        () = controller_manager::run(controllers, stop.clone()) => {}
+        () = workloads::run(beside, stop.clone()) => {}
+    }
+}
+
+pub fn serve_etcd(stage: &Stage, listeners: EtcdListeners, store: &Arc<Embedded>, tls: &Tls) {
+    let EtcdListeners { client, peer, pages } = listeners;
+    let routes = ClientRoutes::new(store.clone(), stage.token());
+    pages.get_or_init(|| routes.metrics());
+    stage.vital("store", |stop| {
+        serve(routes.all(), client, tls.etcd_clients.clone(), ConnectionLimits::default(), stop)
+    });
+    stage.vital("store", |stop| serve_peers(store.clone(), peer, tls.etcd_peers.clone(), stop));
+}
+
+/// Expiry of the certificates, for the API server's metrics.
+fn certificate_ends(endings: watch::Receiver<Vec<Expiry>>) -> apiserver::CertificateEnds {
+    Arc::new(move || {
+        let endings = endings.borrow();
+        let ends = endings.iter().map(|ending| {
+            (ending.name.to_owned(), std::time::SystemTime::from(ending.validity.not_after))
+        });
+        ends.collect()
+    })
+}

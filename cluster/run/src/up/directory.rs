@@ -1,0 +1,176 @@
+//! The data directory of a running cluster.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+use local::data_dir::{
+    BOOTSTRAP_KUBECONFIG, LOCK, TEMPORARY_FILE, claim, default_path, runtime_path, store_path,
+};
+use settings::cluster::options::Options;
+use tempfile::TempDir;
+
+use crate::clean::Reaper;
+
+/// A data directory, locked by this process until dropped.
+pub struct DataDir {
+    path: PathBuf,
+    lock: File,
+    /// Removes a temporary directory.
+    reaper: Option<Reaper>,
+}
+
+impl DataDir {
+    /// Opens and locks the directory named by the options; creates it if missing.
+    pub fn open(options: &Options) -> anyhow::Result<Self> {
+        let chosen = options.data_dir.clone();
+        let (path, temporary) = match chosen {
+            Some(path) => (path, None),
+            None if options.ephemeral || options.memory => {
+                let temporary = temporary_directory(options.memory)?;
+                (temporary.path().to_owned(), Some(temporary))
+            }
+            None => (default_path()?, None),
+        };
+        let path = std::path::absolute(&path)
+            .with_context(|| format!("cannot use data directory {}", path.display()))?;
+        if path.join(BOOTSTRAP_KUBECONFIG).exists() && !store_path(&path).exists() {
+            bail!("{} belongs to `coracle agent`; choose another --data-dir", path.display());
+        }
+        let lock = claim(&path)?;
+        let marker = path.join(TEMPORARY_FILE);
+        let reaper = match temporary {
+            Some(temporary) => {
+                fs::write(&marker, "")
+                    .with_context(|| format!("cannot write {}", marker.display()))?;
+                let reaper = Reaper::start(&path, &path.join(LOCK))?;
+                // From here on the directory is the reaper's to remove.
+                let _ = temporary.keep();
+                Some(reaper)
+            }
+            None => {
+                // A directory that somebody chooses is kept, whatever it was made for.
+                let _ = fs::remove_file(marker);
+                None
+            }
+        };
+        Ok(Self { path, lock, reaper })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub fn pki(&self) -> PathBuf {
+        self.path.join("pki")
+    }
+
+    pub fn store(&self) -> PathBuf {
+        store_path(&self.path)
+    }
+
+    pub fn kubelet(&self) -> PathBuf {
+        self.path.join("kubelet")
+    }
+
+    pub fn runtime(&self) -> PathBuf {
+        runtime_path(&self.path)
+    }
+
+    pub fn kubeconfig(&self) -> PathBuf {
+        self.path.join("admin.kubeconfig")
+    }
+
+    pub fn run_file(&self) -> PathBuf {
+        self.path.join("run.json")
+    }
+
+    /// Releases the directory. Returns once a temporary one is removed, with everything that the cluster has
+    /// left.
+    pub fn close(self) -> anyhow::Result<()> {
+        drop(self.lock);
+        self.reaper.map_or(Ok(()), Reaper::wait)
+    }
+
+    /// Leaves the directory locked until this process ends, because threads of it may still be at work.
+    pub fn close_at_exit(self) {
+        std::mem::forget(self.lock);
+    }
+}
+
+/// With `--memory` in a tmpfs: kubeconfig, certificates and pods still need files.
+fn temporary_directory(in_memory: bool) -> anyhow::Result<TempDir> {
+    let tmpfs = Path::new("/dev/shm");
+    let base = if in_memory && tmpfs.is_dir() { tmpfs.to_owned() } else { std::env::temp_dir() };
+    tempfile::Builder::new()
+        .prefix("coracle-")
+        .tempdir_in(&base)
+        .with_context(|| format!("cannot create a temporary directory in {}", base.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use local::data_dir::{FORMAT, images_path};
+
+    use super::*;
+
+    fn options(path: &Path) -> Options {
+        settings::flags::parse(&["--data-dir", path.to_str().expect("UTF-8")]).expect("accepted")
+    }
+
+    fn refusal(path: &Path) -> String {
+        format!("{:#}", DataDir::open(&options(path)).err().expect("refused"))
+    }
+
+    #[test]
+    fn a_directory_in_use_names_the_process() {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        let held = DataDir::open(&options(directory.path())).expect("free");
+        let message = refusal(directory.path());
+        assert!(message.contains(&format!("pid {}", std::process::id())), "{message}");
+        drop(held);
+        DataDir::open(&options(directory.path())).expect("free again");
+    }
+
+    #[test]
+    fn a_foreign_directory_is_left_alone() {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        fs::write(directory.path().join("thesis.tex"), "years of work").expect("written");
+        let message = refusal(directory.path());
+        assert!(message.contains("thesis.tex") && message.contains("--data-dir"), "{message}");
+        assert_eq!(fs::read_dir(directory.path()).expect("read").count(), 1);
+    }
+
+    #[test]
+    fn images_may_be_imported_before_the_first_start() {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        fs::create_dir_all(images_path(directory.path())).expect("made");
+        DataDir::open(&options(directory.path())).expect("ours");
+    }
+
+    #[test]
+    fn certificates_may_be_made_before_the_first_start() {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        fs::create_dir_all(directory.path().join("pki/etcd")).expect("made");
+        for name in ["admin.conf", "admin.conf.csr", "kubelet.conf"] {
+            fs::write(directory.path().join(name), "").expect("written");
+        }
+        fs::write(directory.path().join("apiserver"), "").expect("written");
+        assert!(refusal(directory.path()).contains("apiserver"));
+        fs::remove_file(directory.path().join("apiserver")).expect("removed");
+        DataDir::open(&options(directory.path())).expect("ours");
+    }
+
+    #[test]
+    fn an_unknown_layout_is_refused() {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        fs::write(directory.path().join(FORMAT), "layout 99").expect("written");
+        assert!(refusal(directory.path()).contains("layout 99"));
+    }
+
+    #[test]
+    fn a_file_in_place_of_the_directory_is_named() {
+        let file = tempfile::NamedTempFile::new().expect("temporary file");
+        assert!(refusal(file.path()).contains(file.path().to_str().expect("UTF-8")));
+    }
+}

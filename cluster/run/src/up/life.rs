@@ -1,0 +1,273 @@
+//! The life of a cluster's process: its parts in the order of their start, and their stop in reverse.
+//!
+//! Ports and certificates come first, because they may fail; then the store, the API server and its clients.
+
+use std::time::Instant;
+
+use local::{node_name, reserve};
+use settings::cluster::options::Options;
+use settings::manifests::Manifest;
+
+use super::announce::Announcement;
+use super::control_plane::{ControlPlane, Sockets};
+use super::directory::DataDir;
+use super::listeners::{Listeners, Urls};
+use super::maintenance::Maintenance;
+use super::nodes::Nodes;
+use super::part_ports::PartPorts;
+use super::pki::Pki;
+use super::role::Role;
+use super::run_file::RunFile;
+use super::services::Services;
+use super::{preload, ready, relocation, space};
+use crate::built_in::ports::Exposure;
+use crate::endpoint::{Address, Endpoint, Facts};
+use crate::host::runtime;
+use crate::host::signals::{Signals, StopSignal};
+use crate::host::sudo_user::KubeconfigCopy;
+use crate::host::watch::{self, Addressing};
+use crate::local_registry::LocalRegistry;
+use crate::node::{exposure, pod_network};
+use crate::supervisor::{Stage, Supervisor};
+
+/// The end of a cluster that did not wait for its parts.
+#[derive(Debug, thiserror::Error)]
+#[error("stopped at once by a second {0}")]
+pub struct StoppedAtOnce(StopSignal);
+
+/// Runs the cluster until a signal comes or a part is given up.
+pub fn run(
+    role: &dyn Role,
+    supervisor: &Supervisor,
+    options: &Options,
+    data_dir: &DataDir,
+    started: Instant,
+) -> anyhow::Result<()> {
+    let life = Life { role, supervisor, options, data_dir, started };
+    runtime::serve(async {
+        let result = life.run().await;
+        role.close().await;
+        result
+    })
+}
+
+struct Life<'a> {
+    role: &'a dyn Role,
+    supervisor: &'a Supervisor,
+    options: &'a Options,
+    data_dir: &'a DataDir,
+    started: Instant,
+}
+
+/// The parts that run, and what their start has to tell.
+struct Running {
+    cluster: ControlPlane,
+    nodes: Nodes,
+    services: Services,
+    registry: LocalRegistry,
+    maintenance: Maintenance,
+    ports: PartPorts,
+    /// Writes of the start that wait for space.
+    put_off: Stage,
+    urls: Urls,
+    notes: Vec<String>,
+    kubeconfig_copy: Option<KubeconfigCopy>,
+}
+
+impl Running {
+    /// For `coracle status`.
+    fn facts(&self, options: &Options) -> Facts {
+        let ingress = self.services.ingress_urls().into_iter();
+        let mut addresses: Vec<Address> = ingress.map(|url| Address::new("Ingress", url)).collect();
+        addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
+        addresses.extend(options.per_node.publish.iter().map(|port| {
+            let (host, target, node) = (port.host_port, port.node_port, port.node);
+            Address::new("published", format!("port {host} leads to port {target} of node {node}"))
+        }));
+        Facts {
+            addresses,
+            store: self.cluster.store.member(),
+            memory_budget: Some(options.budget.get()),
+        }
+    }
+}
+
+impl Life<'_> {
+    async fn run(&self) -> anyhow::Result<()> {
+        // Installed first: Ctrl-C during the start must also stop in order.
+        let mut signals = Signals::install()?.with_hangup()?;
+        let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
+        self.options.budget.warn_of_excess();
+        let manifests = self.options.preload.manifests()?;
+        let mut running = self.start(&mut signals).await?;
+        endpoint.tell(running.facts(self.options));
+        let outcome = tokio::select! {
+            outcome = self.serve(&mut running, manifests, &mut signals) => outcome,
+            failure = self.supervisor.failed() => Err(failure),
+        };
+        tokio::select! {
+            () = self.stop(running) => outcome,
+            signal = signals.next() => Err(StoppedAtOnce(signal).into()),
+        }
+    }
+
+    async fn start(&self, signals: &mut Signals) -> anyhow::Result<Running> {
+        let Self { role, supervisor, options, data_dir, .. } = *self;
+        let mut listeners = Listeners::bind(options).await?;
+        let mut services = Services::bind(options, supervisor.stage()).await?;
+        let registry =
+            LocalRegistry::start(options.local_registry, data_dir.path(), supervisor.stage())?;
+        let node_address = options.node_address();
+        let host = watch::start(node_address, addressing(options));
+        let pki = Pki::config(options, data_dir, node_address, listeners.urls.apiserver.clone());
+        let store_pages =
+            listeners.etcd.as_ref().map(|etcd| etcd.pages.clone()).unwrap_or_default();
+        let kubeconfig_copy = pki.kubeconfig_copy.clone();
+        let (Pki { rotation, status, tls }, store) =
+            role.open(pki, &mut listeners, signals).await?;
+        node_name::remember(data_dir.path(), &options.host.name)?;
+        let put_off = supervisor.stage();
+        let claimed = relocation::claim_volumes(&put_off, options, data_dir, &store).await?;
+
+        let Listeners { apiserver, port, urls, kubelet, insecure, etcd, mut notes } = listeners;
+        notes.append(&mut services.notes);
+        let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd };
+        let cluster =
+            ControlPlane::start(supervisor, options, data_dir, sockets, store, &tls, status)
+                .await?;
+
+        let options = &signals.or_stop(role.node_options(&cluster)).await?;
+        let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls, &claimed).await?;
+        if nodes.run_containers() {
+            services.attach(&data_dir.runtime(), &cluster, &tls).await;
+        }
+        let maintenance = Maintenance::new(&cluster);
+        notes.extend(maintenance.examine_host(options, data_dir, &nodes));
+        signals.or_stop(role.serve(options, &cluster, &nodes, &tls, &maintenance.stage)).await?;
+        let exposure = Exposure::new(
+            &options.metrics,
+            options.bind_address,
+            &cluster.host,
+            &data_dir.runtime(),
+        );
+        let ports = PartPorts { exposure, store_pages, tls: tls.kubelet.clone() };
+        maintenance.start(&cluster, data_dir, rotation, tls);
+        Ok(Running {
+            cluster,
+            nodes,
+            services,
+            registry,
+            maintenance,
+            ports,
+            put_off,
+            urls,
+            notes,
+            kubeconfig_copy,
+        })
+    }
+
+    /// Announces the cluster once it is ready, and returns when it is to stop.
+    async fn serve(
+        &self,
+        running: &mut Running,
+        manifests: Vec<Manifest>,
+        signals: &mut Signals,
+    ) -> anyhow::Result<()> {
+        let Self { role, options, data_dir, .. } = *self;
+        let Running {
+            cluster,
+            nodes,
+            services,
+            registry,
+            maintenance,
+            ports,
+            put_off,
+            urls,
+            notes,
+            kubeconfig_copy,
+        } = running;
+        signals.or_stop(ready::wait(options, cluster, nodes)).await?;
+        notes.extend(registry.announce(cluster.admin()).await);
+        services.start(cluster, &ports.exposure);
+        notes.extend(signals.or_stop(preload::apply(cluster, manifests)).await?);
+        let kubeconfig = data_dir.kubeconfig();
+        let run_file = RunFile {
+            pid: std::process::id(),
+            apiserver: urls.apiserver.clone(),
+            client: urls.client.clone(),
+            peer: urls.peer.clone(),
+            registry: registry.address(),
+            kubeconfig: kubeconfig.clone(),
+        };
+        let with = (run_file, data_dir.run_file());
+        space::now_or_later(put_off, "run-file", with, |(run_file, path)| async move {
+            run_file.write(&path)
+        })
+        .await?;
+        if !self.is_temporary() {
+            reserve::refill(data_dir.path());
+        }
+        notes.extend(cluster.store.is_read_only().then(|| space::READ_ONLY.to_owned()));
+        let mut reach = vec![exposure::listeners(options.bind_address)];
+        reach.extend(nodes.run_containers().then(|| exposure::pods().to_owned()));
+        notes.push(reach.join("; "));
+        notes.extend(options.hardened_note());
+        signals.or_stop(role.ready()).await?;
+        let announcement = Announcement {
+            took: self.started.elapsed(),
+            kubeconfig: kubeconfig_copy.as_ref().map_or(&kubeconfig, |copy| &copy.path),
+            notes: std::mem::take(notes),
+            has_nodes: nodes.names().next().is_some(),
+            persistent: options.etcd.is_external() || !self.is_temporary(),
+            invitation: role.invitation(cluster),
+        };
+        announcement.print();
+        cluster.ready.cancel();
+        if nodes.run_containers() {
+            ports.start(&maintenance.stage, cluster);
+            cluster.board.open();
+        }
+        tokio::select! {
+            signal = signals.next() => tracing::info!("received {signal}: stopping; repeat it to stop at once"),
+            () = role.removed() => {}
+        }
+        Ok(())
+    }
+
+    async fn stop(&self, running: Running) {
+        let Running { cluster, nodes, services, maintenance, put_off, kubeconfig_copy, .. } =
+            running;
+        put_off.stop().await;
+        maintenance.stage.stop().await;
+        self.role.withdraw().await;
+        if self.role.keeps_pods() {
+            services.detach().await;
+            nodes.detach().await;
+        } else {
+            services.stop().await;
+            nodes.stop().await;
+            pod_network::forget(&self.data_dir.runtime()).await;
+        }
+        running.registry.stop().await;
+        cluster.stop().await;
+        // `run.json` exists only while the cluster runs.
+        let _ = std::fs::remove_file(self.data_dir.run_file());
+        if let Some(copy) = kubeconfig_copy.filter(|_| self.is_temporary()) {
+            copy.remove();
+        }
+    }
+
+    fn is_temporary(&self) -> bool {
+        self.options.ephemeral || self.options.memory
+    }
+}
+
+pub fn addressing(options: &Options) -> Addressing {
+    if options.host.address.is_some() || !options.bind_address.is_unspecified() {
+        Addressing::Fixed
+    } else if options.host.is_server {
+        Addressing::WithOthers
+    } else {
+        Addressing::Alone
+    }
+}

@@ -1,0 +1,36 @@
+//! `coracle up`: a whole cluster in this process. [`life`] has the order in which its parts start and stop.
+
+mod announce;
+mod api_address;
+mod cluster_dns;
+mod cluster_info;
+pub mod cluster_store;
+mod command;
+pub mod control_plane;
+pub mod directory;
+mod erasure;
+mod former_nodes;
+mod kubelets;
+pub mod leading;
+pub mod life;
+pub mod listeners;
+mod maintenance;
+pub mod neighbours;
+pub mod nodes;
+mod overlay;
+mod part_ports;
+pub mod pki;
+pub mod preload;
+mod published;
+mod ready;
+mod relocation;
+pub mod role;
+mod rotation;
+mod run_file;
+pub mod services;
+pub mod space;
+pub mod tls;
+pub mod volume_places;
+pub mod workloads;
+
+pub use self::command::run;

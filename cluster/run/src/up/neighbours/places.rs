@@ -1,0 +1,137 @@
+//! The choice of neighbours' numbers, names and ranges. No IO.
+
+use anyhow::{Context, ensure};
+use ipnet::Ipv4Net;
+use local::nodes::{MAX_NODES, Neighbour, Roster};
+use network::cidr::overlaps;
+
+/// The second is for a cluster that has the first name already, as its host may.
+const PREFIXES: [&str; 2] = ["node", "worker"];
+
+/// The cluster around the neighbours.
+pub struct Places {
+    pub cluster: Ipv4Net,
+    /// The range of the first node.
+    pub first: Ipv4Net,
+    /// Names of all nodes.
+    pub names: Vec<String>,
+    /// Ranges that the Nodes have.
+    pub ranges: Vec<Ipv4Net>,
+}
+
+impl Places {
+    /// The roster for a start with `--nodes wanted`. A new value adds the nodes that are missing, and removes none.
+    pub fn settle(&self, mut roster: Roster, wanted: u32) -> anyhow::Result<Roster> {
+        for at in 0..roster.neighbours.len() {
+            let range = roster.neighbours[at].range;
+            // The cluster moves to another range if its own was taken while it was down.
+            if !self.cluster.contains(&range) || overlaps(&range, &self.first) {
+                let free = self.free_range(&roster)?;
+                roster.neighbours[at].range = free;
+            }
+        }
+        if wanted > 1 && wanted != roster.declared {
+            roster.declared = wanted;
+            for number in 2..=wanted {
+                if !has(&roster, number) {
+                    let neighbour = self.numbered(&roster, number)?;
+                    insert(&mut roster, neighbour);
+                }
+            }
+        }
+        Ok(roster)
+    }
+
+    /// A new neighbour with the lowest free number.
+    pub fn next(&self, roster: &Roster) -> anyhow::Result<Neighbour> {
+        let number = (2..=MAX_NODES).find(|number| !has(roster, *number)).with_context(|| {
+            format!(
+                "one host runs at most {MAX_NODES} nodes; join further hosts with `coracle agent`"
+            )
+        })?;
+        self.numbered(roster, number)
+    }
+
+    fn numbered(&self, roster: &Roster, number: u32) -> anyhow::Result<Neighbour> {
+        let [usual, other] = PREFIXES.map(|prefix| format!("{prefix}-{number}"));
+        let name = if self.names.contains(&usual) { other } else { usual };
+        ensure!(!self.names.contains(&name), "there is a Node {name} already: delete it");
+        let range = self.free_range(roster)?;
+        Ok(Neighbour { number, name, range, labels: Default::default(), stopped: false })
+    }
+
+    fn free_range(&self, roster: &Roster) -> anyhow::Result<Ipv4Net> {
+        let mut taken = [&self.ranges[..], &[self.first]].concat();
+        taken.extend(roster.neighbours.iter().map(|neighbour| neighbour.range));
+        let length = self.first.prefix_len();
+        network::free_node_cidr(self.cluster, length, &taken).with_context(|| {
+            format!(
+                "the pods' range {} has no /{length} left for another node: create the cluster with a \
+                 wider --cluster-cidr",
+                self.cluster
+            )
+        })
+    }
+}
+
+fn has(roster: &Roster, number: u32) -> bool {
+    roster.neighbours.iter().any(|neighbour| neighbour.number == number)
+}
+
+pub fn insert(roster: &mut Roster, neighbour: Neighbour) {
+    roster.neighbours.push(neighbour);
+    roster.neighbours.sort_by_key(|neighbour| neighbour.number);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn places(cluster: &str) -> Places {
+        let cluster: Ipv4Net = cluster.parse().expect("a literal network");
+        let first = Ipv4Net::new_assert(cluster.network(), 24);
+        Places { cluster, first, names: vec!["host".to_owned()], ranges: vec![] }
+    }
+
+    fn listed(roster: &Roster) -> String {
+        let rows = roster.neighbours.iter().map(|one| format!("{} {}", one.name, one.range));
+        Vec::from_iter(rows).join(", ")
+    }
+
+    #[test]
+    fn only_a_new_value_of_the_flag_adds_nodes() -> anyhow::Result<()> {
+        let usual = places("10.8.0.0/16");
+        let mut roster = usual.settle(Roster::default(), 3)?;
+        assert_eq!(listed(&roster), "node-2 10.8.1.0/24, node-3 10.8.2.0/24");
+        roster.neighbours.remove(0);
+        for (places, wanted, expected) in [
+            (&usual, 1, "node-3 10.8.2.0/24"),
+            (&usual, 3, "node-3 10.8.2.0/24"),
+            (&usual, 2, "node-2 10.8.1.0/24, node-3 10.8.2.0/24"),
+            (&places("10.9.0.0/16"), 3, "node-3 10.9.1.0/24"),
+        ] {
+            assert_eq!(listed(&places.settle(roster.clone(), wanted)?), expected, "{wanted}");
+        }
+        assert_eq!(usual.next(&roster)?.name, "node-2");
+        Ok(())
+    }
+
+    #[test]
+    fn names_and_ranges_of_other_nodes_are_left_to_them() -> anyhow::Result<()> {
+        let mut places = places("10.8.0.0/16");
+        places.names.push("node-2".to_owned());
+        places.ranges.push("10.8.1.0/24".parse()?);
+        assert_eq!(listed(&places.settle(Roster::default(), 2)?), "worker-2 10.8.2.0/24");
+        Ok(())
+    }
+
+    #[test]
+    fn limits_are_named() -> anyhow::Result<()> {
+        let narrow = places("10.8.0.0/23").settle(Roster::default(), 3);
+        assert!(narrow.expect_err("no room").to_string().contains("--cluster-cidr"));
+        let wide = places("10.8.0.0/16");
+        let full = wide.settle(Roster::default(), MAX_NODES)?;
+        assert!(wide.next(&full).expect_err("too many").to_string().contains("at most 32"));
+        Ok(())
+    }
+}

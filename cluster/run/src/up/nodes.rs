@@ -1,0 +1,337 @@
+//! Nodes of `coracle up`: one that runs containers, with its neighbours, or any number that simulate pods
+//! (hollow nodes).
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use anyhow::Context;
+use kubelet_lite::layout::Layout;
+use kubelet_lite::pod::pull_records::PullRecords;
+use kubelet_lite::runtime::Runtime;
+use kubelet_lite::{KubeletConfig, KubeletServer, RuntimeKind, volume};
+use local::nodes::Roster;
+use network::node_netns;
+use settings::cluster::options::Options;
+use settings::node::network::AssignedRanges;
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use super::announce;
+use super::control_plane::ControlPlane;
+use super::directory::DataDir;
+use super::kubelets::{Launcher, MAX_STARTING};
+use super::leading::is_only_server;
+use super::neighbours::{self, Neighbourhood, Neighbours};
+use super::published::PublishedPorts;
+use super::tls::Tls;
+use crate::host::rootless;
+use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
+use crate::node::pod_network::PodNetwork;
+use crate::supervisor::Stage;
+
+const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
+                         containers` runs real ones, on several nodes too";
+
+/// The running nodes.
+pub struct Nodes {
+    /// Those of the start.
+    names: Vec<String>,
+    /// One for each name, see [`Launcher::start`].
+    settled: Vec<CancellationToken>,
+    /// Of the nodes that mount volumes.
+    layouts: Vec<Layout>,
+    kubelets: Stage,
+    server: Stage,
+    runtimes: Vec<Arc<dyn Runtime>>,
+    are_real: bool,
+    notes: Vec<String>,
+}
+
+impl Nodes {
+    /// The kubelets wait for `volumes_claimed`, or their pods would use the volumes at a former place.
+    pub async fn start(
+        options: &Options,
+        data_dir: &DataDir,
+        cluster: &ControlPlane,
+        listener: TcpListener,
+        tls: &Tls,
+        volumes_claimed: &CancellationToken,
+    ) -> anyhow::Result<Self> {
+        let (ports, roster) = (PublishedPorts::of(options)?, Roster::read(data_dir.path())?);
+        anyhow::ensure!(
+            roster.neighbours.is_empty() || options.is_simulated() || options.can_share_runtime(),
+            "this cluster has further nodes, which need `coracle up` with the built-in runtime and \
+             network: start it so, and remove them with `coracle node rm`"
+        );
+        let mut plans = plan(options, data_dir).await?;
+        let mut neighbourhood = None;
+        if let [first] = &mut plans[..]
+            && let Some(runtime) = first.shareable.clone()
+        {
+            first.runtime = Arc::new(runtime.with_published(ports.targets_of_first()));
+            if options.can_share_runtime() {
+                let opened = Neighbourhood::open(roster, options.nodes, runtime, data_dir, cluster);
+                neighbourhood = Some(opened.await?);
+            }
+        }
+        let launcher = Launcher {
+            admin: cluster.admin(),
+            flags: options.per_node.clone(),
+            volumes_claimed: volumes_claimed.clone(),
+            turns: Arc::new(Semaphore::new(MAX_STARTING)),
+        };
+        let mut nodes = Self::new(options, cluster, &plans);
+        let first =
+            nodes.launch(options, data_dir, cluster, &plans, &launcher, (listener, tls)).await?;
+        if nodes.are_real
+            && let Some(network) = PodNetwork::read(&data_dir.runtime())?
+        {
+            ports.bind(1)?.serve(&nodes.kubelets, network::ipam::gateway(network.pod_cidr));
+            nodes.notes.extend(ports.notes());
+        }
+        if let Some((neighbourhood, template)) = neighbourhood.zip(first) {
+            nodes.notes.extend(neighbourhood.note(options.nodes));
+            let mut neighbours = Neighbours {
+                neighbourhood,
+                template,
+                launcher,
+                ports,
+                tls: tls.kubelet.clone(),
+                supervisor: cluster.supervisor.clone(),
+                running: BTreeMap::new(),
+            };
+            for (name, settled) in neighbours.launch_all()? {
+                nodes.names.push(name);
+                nodes.settled.push(settled);
+            }
+            neighbours::start(&nodes.kubelets, neighbours);
+        }
+        Ok(nodes)
+    }
+
+    fn new(options: &Options, cluster: &ControlPlane, plans: &[NodePlan]) -> Self {
+        let are_real = plans.iter().any(|plan| plan.is_real);
+        let note = match are_real {
+            true => rootless::is_entered().then(announce::rootless_note),
+            false if plans.is_empty() => None,
+            false if options.is_simulated() => Some(SIMULATED.to_owned()),
+            // This host cannot run containers, which another note tells.
+            false => (options.per_node.need_containers())
+                .then(|| "--publish and --mount have no effect on simulated pods".to_owned()),
+        };
+        Self {
+            names: plans.iter().map(|plan| plan.name.clone()).collect(),
+            settled: Vec::new(),
+            layouts: Vec::new(),
+            kubelets: cluster.supervisor.stage(),
+            server: cluster.supervisor.stage(),
+            runtimes: plans.iter().map(|plan| plan.runtime.clone()).collect(),
+            are_real,
+            notes: note.into_iter().chain(unused_range_note(options, plans)).collect(),
+        }
+    }
+
+    /// Starts the kubelets of `plans` behind one listener. Returns the configuration of the first.
+    async fn launch(
+        &mut self,
+        options: &Options,
+        data_dir: &DataDir,
+        cluster: &ControlPlane,
+        plans: &[NodePlan],
+        launcher: &Launcher,
+        (listener, tls): (TcpListener, &Tls),
+    ) -> anyhow::Result<Option<KubeletConfig>> {
+        if node_netns::is_separate() {
+            serve_pods(cluster, tls).context("cannot serve the API to pods")?;
+        }
+        let (logs, logs_note) = if self.are_real {
+            crate::node::services::close_pods(cluster.admin(), &data_dir.runtime()).await;
+            crate::node::logs::open(&options.containers.logs, &data_dir.runtime())?
+        } else {
+            options.containers.logs.warn_if_named();
+            Default::default()
+        };
+        self.notes.extend(logs_note);
+        let port = listener.local_addr()?.port();
+        let (mut handles, mut first) = (Vec::new(), None);
+        for (number, plan) in (1..).zip(plans) {
+            let root = match plans.len() {
+                1 => data_dir.kubelet(),
+                _ => data_dir.kubelet().join(&plan.name),
+            };
+            let mut config = plan.kubelet(cluster.connector.clone(), root, &cluster.host, port);
+            config.cluster_dns =
+                super::cluster_dns::start(&self.kubelets, options, cluster, plan).await;
+            options.parts.kubelet.apply(&mut config);
+            config.local_volumes = options.local_volumes(data_dir.path()).map(|own| own.directory);
+            if plan.is_real {
+                config.built_in = Some(Arc::new(cluster.board.clone()));
+                config.is_alone = has_usual_grace(options).then(|| is_only_server(&cluster.store));
+                // Without the first node's records, a private image would pass for an imported one on others.
+                config.pull_records = Some(Arc::new(PullRecords::new(&config.root_dir)));
+            }
+            config.taints.clone_from(&options.host.taints);
+            config.policy = options.containers.policy();
+            config.pod_logs = logs.clone();
+            config.certificates.server = Some(data_dir.pki().join("kubelet-server.crt"));
+            if first.is_none() {
+                first = Some(config.clone());
+            }
+            let (handle, settled) =
+                launcher.start(&self.kubelets, number, config, &BTreeMap::new());
+            self.settled.push(settled);
+            self.layouts.extend(plan.is_real.then(|| handle.layout.clone()));
+            handles.push(handle);
+        }
+        super::overlay::start(&self.kubelets, options, cluster, plans, &data_dir.runtime());
+        if !plans.is_empty() {
+            let nodes = kubelet_lite::Nodes::new(handles);
+            self.server.vital("kubelet-listener", |stop| {
+                KubeletServer::serve(listener, tls.kubelet.clone(), nodes, stop)
+            });
+        }
+        Ok(first)
+    }
+
+    /// True once the Nodes have what this start gives them.
+    pub fn are_settled(&self) -> bool {
+        self.settled.iter().all(CancellationToken::is_cancelled)
+    }
+
+    pub fn names(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.names.iter().map(String::as_str)
+    }
+
+    /// True if pods are simulated although no flag asked for it: this host cannot run containers.
+    pub fn fall_back_to_simulation(&self, options: &Options) -> bool {
+        let is_automatic = options.runtime == RuntimeKind::Auto && options.nodes == 1;
+        is_automatic && !self.are_real
+    }
+
+    pub fn are_hollow(&self) -> bool {
+        !self.are_real && !self.names.is_empty()
+    }
+
+    pub fn run_containers(&self) -> bool {
+        self.are_real
+    }
+
+    /// Remarks about nodes that differ from the usual ones.
+    pub fn notes(&self) -> Vec<String> {
+        self.notes.clone()
+    }
+
+    /// Stops the kubelets and leaves the pods to the next start.
+    pub async fn detach(&self) {
+        self.kubelets.stop().await;
+        self.server.stop().await;
+    }
+
+    /// Stops kubelets first, so that none restarts what its runtime ends; unmounts volumes last.
+    pub async fn stop(self) {
+        self.detach().await;
+        for runtime in self.runtimes {
+            if let Err(error) = runtime.shutdown().await {
+                tracing::error!(%error, "cannot stop all pods");
+            }
+        }
+        if let Err(error) = node_netns::remove() {
+            tracing::error!(%error, "cannot remove the network of the pods");
+        }
+        for layout in self.layouts {
+            if let Err(error) = volume::setup::unmount_all(&layout).await {
+                tracing::error!(%error, "cannot unmount all volumes of pods");
+            }
+        }
+    }
+}
+
+/// Another grace period, or that of a separate controller manager, may count on upstream's heartbeat.
+fn has_usual_grace(options: &Options) -> bool {
+    !options.workloads.no_controller_manager && options.parts.node_monitor_grace_period.is_none()
+}
+
+/// A note and no refusal, because the range still serves the nodes that join.
+fn unused_range_note(options: &Options, plans: &[NodePlan]) -> Option<String> {
+    let has_own_ranges = options.host.ranges.is_none() && plans.iter().any(|plan| !plan.is_real);
+    (has_own_ranges && options.cluster_cidr.is_some()).then(|| {
+        format!(
+            "--cluster-cidr and --node-cidr-mask-size have no effect on these simulated nodes: each \
+             has a /24 of {HOLLOW_NETWORK}; for more pods than that holds, raise --nodes"
+        )
+    })
+}
+
+/// The API's listener in the network of pods without root, to which the Service `kubernetes` leads there.
+fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
+    let listener = node_netns::listen((Ipv4Addr::UNSPECIFIED, cluster.port).into())?;
+    cluster.serve_on(listener, tls);
+    Ok(())
+}
+
+async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
+    let requested = match options.containers.kind(options.runtime) {
+        // Scripts rely on that; several real nodes have to be asked for.
+        RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
+        kind => kind,
+    };
+    if rootless::is_entered() {
+        node_netns::separate(&rootless::network_directory(&data_dir.runtime()))
+            .context("cannot create the network of the pods")?;
+        apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
+    }
+    let name = options.host.name.clone();
+    match runtime_kind(requested)? {
+        RuntimeKind::None => Ok(Vec::new()),
+        kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
+            // The first node of its cluster has no others to respect.
+            let ranges = AssignedRanges { cluster: options.pod_ranges(), ..Default::default() };
+            let ranges = options.host.ranges.clone().unwrap_or(ranges);
+            let (directory, Options { containers, network, .. }) = (data_dir.runtime(), options);
+            Ok(vec![match kind {
+                RuntimeKind::Cri => {
+                    crate::node::cri::cri_node(containers, name, &directory, &ranges, network)
+                        .await?
+                }
+                _ => containers_node(name, &directory, &ranges, network, containers).await?,
+            }])
+        }
+        RuntimeKind::Hollow => {
+            Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {
+                Some(range) => vec![NodePlan::hollow(name, range)],
+                None => hollow_nodes(&name, options.nodes),
+            })
+        }
+        kind @ RuntimeKind::Auto => {
+            anyhow::bail!("runtime {kind} is not supported here")
+        }
+    }
+}
+
+fn hollow_nodes(host: &str, count: u32) -> Vec<NodePlan> {
+    let ranges = HOLLOW_NETWORK.subnets(24).into_iter().flatten();
+    (0..count)
+        .zip(ranges)
+        .map(|(number, range)| {
+            let name = if count == 1 { host.to_owned() } else { format!("hollow-{}", number + 1) };
+            NodePlan::hollow(name, range)
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hollow_nodes_have_names_and_ranges_of_their_own() {
+        let plans = hollow_nodes("host", 5000);
+        assert_eq!(plans.len(), 5000);
+        let ranges: std::collections::HashSet<_> =
+            plans.iter().map(|plan| plan.pod_cidr.as_str()).collect();
+        assert_eq!(ranges.len(), 5000);
+        assert_eq!(plans[0].name, "hollow-1");
+    }
+}

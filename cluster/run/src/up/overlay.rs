@@ -1,0 +1,83 @@
+//! Room for nodes that join a cluster of `up`: their pod ranges, and the network between hosts.
+
+use std::path::Path;
+
+use controller_manager::PodRanges;
+use network::cidr::DEFAULT_CLUSTER_CIDR;
+use objects::Identity;
+use pod_network::bootstrap;
+use settings::cluster::options::Options;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::control_plane::ControlPlane;
+use crate::node::overlay::Overlay;
+use crate::node::plan::NodePlan;
+use crate::node::pod_network::PodNetwork;
+use crate::supervisor::Stage;
+
+/// Lets the controller manager assign ranges once the cluster's own nodes have registered theirs, and
+/// brings up the network between hosts when another node asks for it.
+pub fn start(
+    stage: &Stage,
+    options: &Options,
+    cluster: &ControlPlane,
+    plans: &[NodePlan],
+    runtime_dir: &Path,
+) {
+    let kept = PodNetwork::read(runtime_dir).ok().flatten();
+    let range = options.pod_ranges().or(kept.as_ref().map(PodNetwork::ranges));
+    let own = plans.iter().find(|plan| plan.is_real).map(|plan| plan.name.clone());
+    let overlay = own.clone().zip(kept).map(|(node_name, network)| Overlay {
+        flags: options.network.clone(),
+        network,
+        client: (cluster.connector)(Identity::node(&node_name)),
+        node_name,
+        host: cluster.host.clone(),
+    });
+    if let Some(node) = overlay.clone() {
+        stage.job("pod-network", node, crate::node::ignored::run);
+    }
+    let hosts = Hosts {
+        range: range.unwrap_or(DEFAULT_CLUSTER_CIDR.into()),
+        ranges: cluster.cluster_cidr.clone(),
+        ready: cluster.ready.clone(),
+        admin: cluster.admin(),
+        // Thousands of simulated nodes are not worth another cache of them.
+        are_expected: plans.len() <= 1 && options.network.cni().is_none(),
+        is_first: own.is_none() || options.host.ranges.is_none(),
+        own,
+        overlay,
+    };
+    stage.job("pod-network", hosts, Hosts::run);
+}
+
+#[derive(Clone)]
+struct Hosts {
+    range: PodRanges,
+    ranges: watch::Sender<Option<PodRanges>>,
+    ready: CancellationToken,
+    admin: kube::Client,
+    are_expected: bool,
+    is_first: bool,
+    /// The node with real containers.
+    own: Option<String>,
+    overlay: Option<Overlay>,
+}
+
+impl Hosts {
+    async fn run(self, stop: CancellationToken) -> Option<()> {
+        stop.run_until_cancelled(self.ready.cancelled()).await?;
+        self.ranges.send_replace(Some(self.range));
+        let admin = self.are_expected.then_some(self.admin)?;
+        if self.is_first {
+            stop.run_until_cancelled(bootstrap::needed(&admin, self.own)).await?;
+        }
+        let creation = bootstrap::create_config_map(&admin, self.range.ipv4, self.range.ipv6);
+        if let Err(error) = stop.run_until_cancelled(creation).await? {
+            tracing::warn!(%error, "cannot create the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
+        }
+        self.overlay?.run(stop).await;
+        Some(())
+    }
+}

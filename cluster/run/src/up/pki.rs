@@ -1,0 +1,81 @@
+//! The certificates of a cluster at its start.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use anyhow::Context;
+use certs::HostNames;
+use certs::cluster::Settings;
+use settings::cluster::options::Options;
+
+use super::directory::DataDir;
+pub use super::rotation::PkiConfig;
+use super::rotation::{PkiStatus, Rotation};
+use super::tls::Tls;
+use crate::host::sudo_user::KubeconfigCopy;
+
+pub struct Pki {
+    pub rotation: Rotation,
+    pub status: PkiStatus,
+    pub tls: Arc<Tls>,
+}
+
+impl Pki {
+    /// `server` is the URL in the administrator's kubeconfig.
+    pub fn config(
+        options: &Options,
+        data_dir: &DataDir,
+        node_address: IpAddr,
+        server: String,
+    ) -> PkiConfig {
+        PkiConfig {
+            pki: data_dir.pki(),
+            host: HostNames {
+                node_name: options.host.name.clone(),
+                addresses: vec![options.bind_address, node_address],
+                service_address: Some(options.service_ranges.get().first()),
+            },
+            settings: settings(options),
+            kubeconfig: data_dir.kubeconfig(),
+            kubeconfig_copy: KubeconfigCopy::for_sudo_user(data_dir.path()),
+            server,
+            protocol: options.containers.hardening.protocol(),
+        }
+    }
+
+    /// Completes the files on another thread, which begins before the result is awaited.
+    pub fn start(config: PkiConfig) -> impl Future<Output = anyhow::Result<Self>> {
+        let preparing = tokio::task::spawn_blocking(move || {
+            let (pki, protocol) = (config.pki.clone(), config.protocol.clone());
+            let (rotation, status) =
+                Rotation::start(config).context("cannot prepare the certificates")?;
+            let tls = Arc::new(Tls::open(&pki, &protocol).context("cannot use the certificates")?);
+            Ok(Self { rotation, status, tls })
+        });
+        async { preparing.await.context("the creation of certificates was interrupted")? }
+    }
+}
+
+fn settings(options: &Options) -> Settings {
+    let span = |lifetime: std::time::Duration| {
+        time::Duration::seconds(i64::try_from(lifetime.as_secs()).unwrap_or(i64::MAX))
+    };
+    let domain = options.parts.kubelet.cluster_domain.as_ref();
+    let domain = domain.filter(|domain| *domain != dns::addon::DOMAIN);
+    let in_domain = domain.map(|domain| format!("kubernetes.default.svc.{domain}"));
+    Settings {
+        key_algorithm: options.key_algorithm,
+        leaf_lifetime: span(options.cert_lifetime),
+        authority_lifetime: span(options.ca_lifetime),
+        api_names: options
+            .parts
+            .tls_san
+            .iter()
+            .chain(&options.host.api_names)
+            .cloned()
+            .chain(in_domain)
+            .collect(),
+        shares_authorities: options.host.is_server,
+        ..Settings::default()
+    }
+}

@@ -1,0 +1,85 @@
+//! The ports of `--publish`, each of which is open while its node runs.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use anyhow::Context;
+use network::Protocol;
+use proxy::Published;
+use settings::cluster::node_flags::PublishedPort;
+use settings::cluster::options::Options;
+
+use crate::supervisor::Stage;
+
+pub struct PublishedPorts {
+    bind_address: IpAddr,
+    relayed: Vec<PublishedPort>,
+    /// Node ports under their own number, which the proxy opens with their Service.
+    of_services: Vec<PublishedPort>,
+}
+
+/// The sockets of one node, each with the port that it leads to.
+pub struct Bound(Vec<(Published, u16)>);
+
+impl PublishedPorts {
+    /// Fails unless all ports can be had.
+    pub fn of(options: &Options) -> anyhow::Result<Self> {
+        let node_ports = &options.parts.service_node_port_range;
+        let is_of_service = |port: &PublishedPort| {
+            port.host_port == port.node_port && node_ports.contains(&port.node_port)
+        };
+        let (of_services, relayed) =
+            options.per_node.publish.iter().copied().partition(is_of_service);
+        let ports = Self { bind_address: options.bind_address, relayed, of_services };
+        ports.bind_where(|_| true).map(drop)?;
+        Ok(ports)
+    }
+
+    /// The ports of the first node that published ones lead to.
+    pub fn targets_of_first(&self) -> Vec<(Protocol, u16)> {
+        let own = self.relayed.iter().filter(|port| port.node == 1);
+        own.map(|port| (port.protocol, port.node_port)).collect()
+    }
+
+    pub fn notes(&self) -> impl Iterator<Item = String> {
+        let narrowed =
+            |port: &&PublishedPort| port.address.is_some_and(|own| !own.is_unspecified());
+        self.of_services.iter().filter(narrowed).map(|port| {
+            format!(
+                "node port {} is open at all addresses, whichever --publish names; \
+                 `--kube-proxy-arg nodeport-addresses=CIDR` narrows that",
+                port.node_port
+            )
+        })
+    }
+
+    pub fn bind(&self, number: u32) -> anyhow::Result<Bound> {
+        self.bind_where(|port| port.node == number)
+    }
+
+    fn bind_where(&self, is_wanted: impl Fn(&PublishedPort) -> bool) -> anyhow::Result<Bound> {
+        let mut sockets = Vec::new();
+        for port in self.relayed.iter().filter(|port| is_wanted(port)) {
+            let address =
+                SocketAddr::new(port.address.unwrap_or(self.bind_address), port.host_port);
+            let socket = Published::bind(address, port.protocol).with_context(|| {
+                format!(
+                    "cannot listen on {address} for --publish; choose a free port, without root one \
+                     from 1024"
+                )
+            })?;
+            sockets.push((socket, port.node_port));
+        }
+        Ok(Bound(sockets))
+    }
+}
+
+impl Bound {
+    /// `node` is the node's address in the pods' network.
+    pub fn serve(self, stage: &Stage, node: Ipv4Addr) {
+        for (socket, port) in self.0 {
+            stage.vital("published-port", |stop| {
+                stop.run_until_cancelled_owned(socket.serve((node, port).into()))
+            });
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The volumes of a data directory that was moved.
+//!
+//! No former place is recorded. Each start compares, so a crash in between loses nothing.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use local::nodes::{DIRECTORY, Roster};
+use settings::cluster::options::Options;
+use tokio_util::sync::CancellationToken;
+
+use super::cluster_store::ClusterStore;
+use super::directory::DataDir;
+use super::space;
+use crate::supervisor::Stage;
+
+/// Binds the volumes in the data directory to its path and its node. The token is cancelled once that is
+/// done: at once, unless a store without space leaves it to a job in `stage`.
+pub async fn claim_volumes(
+    stage: &Stage,
+    options: &Options,
+    data_dir: &DataDir,
+    store: &ClusterStore,
+) -> anyhow::Result<CancellationToken> {
+    let volumes = data_dir.path().join("volumes");
+    let names = children(&volumes).filter_map(|path| Some(path.file_name()?.to_str()?.to_owned()));
+    let claim = Claim {
+        names: names.collect(),
+        data_dir: data_dir.path().to_owned(),
+        kubelet: data_dir.kubelet(),
+        neighbours: Roster::read(data_dir.path())?.names(),
+        node: options.host.name.clone(),
+        // A server may have an empty directory left from an attempt at a volume that another has provisioned.
+        takes_over: !options.host.is_server,
+        store: store.clone(),
+        done: CancellationToken::new(),
+    };
+    let done = claim.done.clone();
+    if claim.names.is_empty() {
+        done.cancel();
+    } else {
+        space::now_or_later(stage, "relocation", claim, Claim::perform).await?;
+    }
+    Ok(done)
+}
+
+#[derive(Clone)]
+struct Claim {
+    names: Vec<String>,
+    data_dir: PathBuf,
+    kubelet: PathBuf,
+    node: String,
+    neighbours: Vec<String>,
+    takes_over: bool,
+    store: ClusterStore,
+    done: CancellationToken,
+}
+
+impl Claim {
+    async fn perform(self) -> anyhow::Result<()> {
+        let Self { names, data_dir, kubelet, node, neighbours, takes_over, store, done } = self;
+        let (volumes, store) = (data_dir.join("volumes"), store.shared());
+        let others = neighbours.iter().map(|name| data_dir.join(DIRECTORY).join(name));
+        for root in others.chain([kubelet]) {
+            relink(&root, &volumes).context("cannot update the pods' links to volumes")?;
+        }
+        let place = super::volume_places::Place {
+            data_dir: &data_dir,
+            node: &node,
+            neighbours: &neighbours,
+            takes_over,
+        };
+        let placed = super::volume_places::place_volumes(&*store, place, &names)
+            .await
+            .context("cannot update the volumes of the class standard")?;
+        for name in placed.moved {
+            tracing::info!("PersistentVolume {name} is in {} now", volumes.display());
+        }
+        done.cancel();
+        Ok(())
+    }
+}
+
+/// Pods have links to their claims' volumes. In a copy of the directory they would lead into the original.
+fn relink(kubelet: &Path, volumes: &Path) -> std::io::Result<()> {
+    let plugins = children(&kubelet.join("pods")).flat_map(|pod| children(&pod.join("volumes")));
+    for link in plugins.flat_map(|plugin| children(&plugin)) {
+        let Ok(target) = fs::read_link(&link) else { continue };
+        let Some(own) = target.file_name().map(|name| volumes.join(name)) else { continue };
+        let is_provisioned = target.parent().is_some_and(|parent| parent.ends_with("volumes"));
+        if is_provisioned && own != target && own.is_dir() {
+            // After a crash in between, the kubelet makes the link.
+            fs::remove_file(&link)?;
+            std::os::unix::fs::symlink(own, &link)?;
+        }
+    }
+    Ok(())
+}
+
+fn children(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path())
+}

@@ -1,0 +1,208 @@
+//! The ways to the pods of a node with containers: Services, network policies, load balancers, Ingress.
+
+use std::net::{IpAddr, SocketAddr};
+use std::num::NonZeroU16;
+use std::path::Path;
+
+use anyhow::Context;
+use local::exit::Usage;
+use network::node_netns;
+use objects::Identity;
+use proxy::config::ConfigMap;
+use proxy::{Embedding, Notices, ingress, load_balancer, unserved};
+use settings::cluster::options::Options;
+use settings::cluster::service_ranges::RangeOption;
+use settings::cluster::services::ServiceOptions;
+use tokio::net::TcpListener;
+
+use super::control_plane::ControlPlane;
+use super::tls::Tls;
+use crate::built_in::ports::Exposure;
+use crate::built_in::service_proxy::ProxyPorts;
+use crate::host::rootless;
+use crate::node::services::{Ways, add_route, embedding};
+use crate::supervisor::Stage;
+
+/// The user of all that kube-proxy's role does not allow.
+const CONTROLLER: &str = "system:coracle:network";
+
+pub struct Services {
+    options: ServiceOptions,
+    ranges: RangeOption,
+    bind_address: IpAddr,
+    ingress: Option<ingress::Listeners>,
+    embedding: Option<Embedding>,
+    /// False for an API alone, where tests of controllers expect no events but their own.
+    has_nodes: bool,
+    tasks: Stage,
+    /// Remarks about default ports that were replaced.
+    pub notes: Vec<String>,
+}
+
+impl Services {
+    /// Checks the flags and takes the ports, before anything has started.
+    pub async fn bind(all: &Options, tasks: Stage) -> anyhow::Result<Self> {
+        check(all).map_err(|text| Usage(text.to_owned()))?;
+        let (options, bind_address) = (all.services.clone(), all.bind_address);
+        let mut notes = Vec::new();
+        let mut bind = async |given: Option<NonZeroU16>, [usual, other]: [u16; 2], flag: &str| {
+            let port = given.map_or(usual, NonZeroU16::get);
+            let failure = || format!("cannot listen on port {port} (choose with {flag})");
+            let error = match TcpListener::bind((bind_address, port)).await {
+                // Clients of servers count on the same port at each.
+                Err(error) if given.is_none() && !all.host.is_server => error,
+                bound => return bound.with_context(failure),
+            };
+            let is_published = all.per_node.publish.iter().any(|one| one.host_port == other);
+            let other = if is_published { 0 } else { other };
+            let listener = match TcpListener::bind((bind_address, other)).await {
+                Ok(listener) => listener,
+                Err(_) => TcpListener::bind((bind_address, 0)).await.with_context(failure)?,
+            };
+            let taken = listener.local_addr()?.port();
+            let is_denied = error.kind() == std::io::ErrorKind::PermissionDenied;
+            let cause = if is_denied { "needs root" } else { "is in use" };
+            notes.push(format!("port {port} {cause}: Ingresses have port {taken} ({flag})"));
+            anyhow::Ok(listener)
+        };
+        let ingress = match options.ingress {
+            false => None,
+            true => Some(ingress::Listeners {
+                http: bind(options.ingress_http_port, [80, 8080], "--ingress-http-port").await?,
+                https: bind(options.ingress_https_port, [443, 8443], "--ingress-https-port")
+                    .await?,
+                address: all.host.vip.unwrap_or_else(|| all.node_address()),
+            }),
+        };
+        Ok(Self {
+            options,
+            ranges: all.service_ranges.clone(),
+            bind_address,
+            ingress,
+            embedding: None,
+            has_nodes: all.runtime != kubelet_lite::RuntimeKind::None,
+            tasks,
+            notes,
+        })
+    }
+
+    /// The addresses of Ingresses, as this host reaches them. Known until [`Self::start`].
+    pub fn ingress_urls(&self) -> Vec<String> {
+        let Some(listeners) = &self.ingress else { return Vec::new() };
+        let url = |(scheme, listener): (&str, &TcpListener)| match listener.local_addr().ok()? {
+            bound if bound.ip().is_unspecified() => {
+                Some(format!("{scheme}://localhost:{}", bound.port()))
+            }
+            bound => Some(format!("{scheme}://{bound}")),
+        };
+        [("http", &listeners.http), ("https", &listeners.https)]
+            .into_iter()
+            .filter_map(url)
+            .collect()
+    }
+
+    /// Notes the pod network of a node with containers, and routes the service range to it.
+    pub async fn attach(&mut self, runtime_dir: &Path, cluster: &ControlPlane, tls: &Tls) {
+        let Some(mut embedding) = embedding(runtime_dir) else { return };
+        (embedding.service_range, embedding.ipv6_service_range) =
+            (self.ranges.v4(), self.ranges.get().v6());
+        if !self.options.no_proxy {
+            add_route(&embedding).await;
+        }
+        let is_on_bridge = cluster.node_address.is_loopback() || node_netns::is_separate();
+        if is_on_bridge && !self.options.no_proxy {
+            let api = SocketAddr::from((network::ipam::gateway(embedding.pod_range), cluster.port));
+            embedding.api = Some(api);
+            // Otherwise a listener covers the bridge already.
+            if self.bind_address.is_loopback() && !node_netns::is_separate() {
+                match TcpListener::bind(api).await {
+                    Ok(listener) => cluster.serve_on(listener, tls),
+                    Err(error) => tracing::warn!(%error, "pods cannot reach the API at {api}"),
+                }
+            }
+        }
+        self.embedding = Some(embedding);
+    }
+
+    /// Called once the cluster is ready, which does not wait for any of this.
+    pub fn start(&mut self, cluster: &ControlPlane, exposure: &Exposure) {
+        let (listeners, pool) = (self.ingress.take(), self.options.load_balancer_pool.take());
+        let [client, controller] = [proxy::USER, CONTROLLER]
+            .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
+        let Some(embedding) = self.embedding.clone() else {
+            if listeners.is_some() || pool.is_some() {
+                tracing::warn!("simulated pods get neither Ingresses nor load balancers");
+            }
+            if self.has_nodes {
+                let notices = Notices::start(client, &cluster.name, self.tasks.token());
+                self.tasks.job("unserved", (controller, notices), |(client, notices), stop| {
+                    unserved::report_ingresses(client, notices, stop)
+                });
+            }
+            return;
+        };
+        let tasks = &self.tasks;
+        let notices = Notices::start(client.clone(), &cluster.name, tasks.token());
+        let arguments = self.options.proxy.clone();
+        let ways = Ways { notices: notices.clone(), embedding: embedding.clone(), arguments };
+        let add_ons =
+            unserved::AddOns { has_ingress: listeners.is_some(), has_pool: pool.is_some() };
+        let with = (controller.clone(), notices.clone());
+        tasks.job("unserved", with, move |(client, notices), stop| {
+            unserved::report(client, notices, add_ons, stop)
+        });
+        if let Some(pool) = pool {
+            if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {
+                tracing::error!("--load-balancer-pool is unused: pods have {pods}");
+            } else {
+                let with = (controller.clone(), notices.clone(), pool);
+                tasks.part("load-balancer", with, |(client, notices, pool), stop| {
+                    load_balancer::allocate(client, notices, pool, stop)
+                });
+                ways.start_announcer(tasks, (cluster.connector)(Identity::node(&cluster.name)));
+            }
+        }
+        if let Some(listeners) = listeners {
+            tasks.vital("ingress", |stop| {
+                ingress::run(controller.clone(), notices, listeners, embedding.gate, stop)
+            });
+        }
+        ways.start_policies(tasks, controller.clone());
+        if !self.options.no_proxy {
+            let ports = ProxyPorts { board: cluster.board.clone(), exposure: exposure.clone() };
+            ways.start_proxy(tasks, client, ports);
+            tasks.job("proxy", controller, async |client, _| ConfigMap::create(&client).await);
+        }
+    }
+
+    /// Leaves the rules in place, for pods that go on running.
+    pub async fn detach(self) {
+        self.tasks.stop().await;
+    }
+
+    /// Before the node stops: the bridge tells which rules are this cluster's.
+    pub async fn stop(self) {
+        self.tasks.stop().await;
+        if let Some(embedding) = self.embedding
+            && let Err(error) = proxy::remove_leftovers(&embedding.names).await
+        {
+            tracing::error!(%error, "rules of Services stay on this host");
+        }
+    }
+}
+
+fn check(all: &Options) -> Result<(), &'static str> {
+    let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
+    if all.is_simulated() && (ingress || pool.is_some()) {
+        return Err("--ingress and --load-balancer-pool need --runtime containers");
+    }
+    match pool {
+        Some(pool) if all.service_ranges.get().iter().any(|range| pool.overlaps(range)) => {
+            Err("--load-balancer-pool overlaps the range of cluster IPs: choose another")
+        }
+        Some(_) if rootless::is_entered() => {
+            Err("--load-balancer-pool needs root; node ports and --ingress work without")
+        }
+        Some(_) | None => Ok(()),
+    }
+}

@@ -1,0 +1,31 @@
+//! `coracle server`, `agent` and `witness`: a cluster on several hosts.
+//!
+//! A server is `coracle up` with three differences: its store has other members, work that must happen
+//! once runs under a Lease, and its pods outlive it. [`life`] has the steps that `up` takes for it.
+
+pub mod agent;
+pub mod bootstrap_token;
+mod commands;
+mod duties;
+mod join;
+mod life;
+mod listener;
+mod member;
+mod membership;
+mod new_address;
+mod protocol;
+mod recovery;
+mod returning;
+mod roster;
+mod rotation;
+mod routes;
+mod state;
+mod token;
+mod vip;
+pub mod witness;
+
+pub use self::commands::run;
+pub use self::protocol::SHARED_FILES;
+pub use self::rotation::{Rotate, file_tokens};
+pub use self::state::State;
+pub use self::token::{AGENT_FILE, SERVER_FILE, WITNESS_FILE, pin_of};

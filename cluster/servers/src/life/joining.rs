@@ -1,0 +1,74 @@
+//! The order of a join: the checks come first, and the vote last.
+//!
+//! In between, all parts start on a learner. A start that fails or is killed there costs no quorum.
+
+use std::sync::Arc;
+
+use anyhow::ensure;
+use kubelet_lite::RuntimeKind;
+use run::node::plan::runtime_kind;
+use store::Embedded;
+
+use super::Server;
+use crate::member;
+use crate::roster::{Record, Roster};
+use crate::state::State;
+
+impl Server<'_> {
+    /// Tries the flags and their files, before the cluster hears of a new server.
+    pub(super) fn check_flags(&self) -> anyhow::Result<()> {
+        let is_member = Embedded::exists_in(&self.data_dir.store()) && !self.state.has_no_vote;
+        if is_member || self.contacts().is_empty() {
+            return Ok(());
+        }
+        let options = self.options;
+        options.admission.chosen()?;
+        options.access.open(&options.etcd.etcd_prefix)?;
+        if options.containers.kind(options.runtime) == RuntimeKind::Containers {
+            runtime_kind(RuntimeKind::Containers)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_pod_ranges(&self, other: &Record) -> anyhow::Result<()> {
+        let range = other.cluster_cidr;
+        ensure!(
+            self.options.pod_ranges().is_none_or(|own| own == range),
+            "this cluster's pods have {range}: leave out --cluster-cidr"
+        );
+        Ok(())
+    }
+
+    /// Returns once the member can read and write. A new one compares its flags with the roster, before its
+    /// controllers can act on them.
+    pub(super) async fn reach_quorum(&self, store: &Arc<Embedded>) -> anyhow::Result<()> {
+        member::wait_for_quorum(store).await;
+        if self.is_joining() {
+            let records = Roster(store.clone()).list().await?;
+            if let Some(other) = records.iter().find(|record| record.name != self.name()) {
+                self.check_pod_ranges(other)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The last step of a start. Does nothing for a member that votes already.
+    pub(super) async fn ask_for_vote(&self) -> anyhow::Result<()> {
+        let Some(store) = self.member.get() else { return Ok(()) };
+        if let Some(peer_url) = self.joins_at.get() {
+            // First: from its vote on, the store may have the only copy of a write.
+            State::update(self.data_dir.path(), |state| {
+                (state.name, state.peer_url) = (self.name().to_owned(), peer_url.clone());
+                state.has_no_vote = false;
+            })?;
+        }
+        member::become_voter(store).await;
+        self.has_started.set(true);
+        Ok(())
+    }
+
+    /// True while a join that began in this start is unfinished.
+    pub(super) fn is_joining(&self) -> bool {
+        self.joins_at.get().is_some() && !self.has_started.get()
+    }
+}

@@ -1,0 +1,82 @@
+//! A server's start, first half: its member of the store, or the connection to an external etcd.
+
+use anyhow::bail;
+use run::up::cluster_store::{ClusterStore, member_config};
+use run::up::control_plane::serve_etcd;
+use run::up::listeners::EtcdListeners;
+use run::up::tls::{Tls, peer_client};
+use tokio::net::TcpListener;
+
+use super::Server;
+use crate::roster::Roster;
+use crate::{join, member, witness};
+
+impl Server<'_> {
+    /// Returns once the store answers. `port` is the API's; `listeners` are `None` with an external etcd.
+    pub async fn open_store(
+        &self,
+        port: u16,
+        listeners: Option<EtcdListeners>,
+        tls: &Tls,
+    ) -> anyhow::Result<ClusterStore> {
+        let Some(listeners) = listeners else { return self.open_external(port).await };
+        let url = |listener: &TcpListener| {
+            let port = listener.local_addr()?.port();
+            anyhow::Ok(format!("https://{}", SocketAddr::new(self.options.node_address(), port)))
+        };
+        let peer_url = url(&listeners.peer)?;
+        let mut config = member_config(
+            self.options,
+            self.data_dir,
+            Some(url(&listeners.client)?),
+            Some(peer_url.clone()),
+        );
+        config.cluster.peer_tls = Some(peer_client(&self.data_dir.pki())?);
+        let own = self.applicant(port, Some(peer_url.clone()));
+        let member = member::open(config, self.data_dir, &own, &self.contacts()).await?;
+        let member = self.member.get_or_init(|| member);
+        let token = self.remember(peer_url)?;
+        serve_etcd(&self.store_listeners, listeners, member, tls);
+        if let Some(address) = self.flags.witness.clone() {
+            let data_dir = self.data_dir.path().to_owned();
+            let takeover = witness::Takeover {
+                name: self.name().to_owned(),
+                address,
+                token: token.for_witness(),
+                store: member.clone(),
+                data_dir,
+            };
+            self.presence.job("takeover", takeover, witness::Takeover::run);
+        }
+        let store = ClusterStore::Member(member.clone());
+        tokio::select! {
+            reached = self.reach_quorum(member) => reached.map(|()| store.clone()),
+            failure = store.failed() => Err(failure),
+        }
+    }
+
+    async fn open_external(&self, port: u16) -> anyhow::Result<ClusterStore> {
+        let store = self.options.etcd.connect().await?;
+        if self.state.name.is_empty() {
+            let is_used = !Roster(store.clone()).list().await?.is_empty();
+            match (is_used, &self.flags.server) {
+                (false, None) => {}
+                (true, None) => bail!(
+                    "the etcd of --etcd-servers has a cluster already: join it with --server, --token and another --data-dir, or choose another --etcd-prefix"
+                ),
+                (false, Some(server)) => {
+                    bail!("--etcd-servers and --etcd-prefix are not those of {server}")
+                }
+                (true, Some(_)) => {
+                    let (own, admin) = (self.applicant(port, None), self.data_dir.kubeconfig());
+                    join::retry(&self.contacts(), async |server| {
+                        join::apply(server, &admin, &own).await
+                    })
+                    .await?;
+                }
+            }
+        }
+        self.remember(String::new())?;
+        Ok(ClusterStore::External(store))
+    }
+}

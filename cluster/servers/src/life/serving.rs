@@ -1,0 +1,209 @@
+//! A server's start, second half: its record, the API's port and the virtual address.
+
+use std::net::SocketAddr;
+
+use anyhow::Context;
+use run::node::pod_network::PodNetwork;
+use run::up::control_plane::ControlPlane;
+use run::up::leading::{lead, whenever};
+use run::up::nodes::Nodes;
+use run::up::space::now_or_later;
+use run::up::tls::Tls;
+use settings::cluster::options::Options;
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+use super::Server;
+use crate::duties::{label_node, provisioner};
+use crate::listener::Listener;
+use crate::membership::Membership;
+use crate::new_address::follow_address;
+use crate::roster::{Record, Roster};
+use crate::routes::Routes;
+use crate::token::{AGENT_FILE, SERVER_FILE, Token};
+use crate::vip;
+
+impl Server<'_> {
+    /// Enters the roster and opens the API's port.
+    pub async fn enter_roster(
+        &self,
+        options: &Options,
+        cluster: &ControlPlane,
+        nodes: &Nodes,
+        tls: &Tls,
+    ) -> anyhow::Result<()> {
+        let (roster, peers) = (Roster(cluster.store.shared()), cluster.apiserver.peers());
+        let network =
+            PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
+        let volumes = options.local_volumes(self.data_dir.path()).filter(|_| network.is_some());
+        let own = self.applicant(cluster.port, None);
+        let range = options.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
+        let record = Record {
+            name: self.name().to_owned(),
+            address: own.address,
+            cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR.into()),
+            vip: self.flags.vip,
+            dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
+            has_volumes: volumes.is_some(),
+        };
+        let (listed, ()) = tokio::try_join!(
+            self.put_record(cluster, &roster, &record),
+            self.create_agent_token(cluster)
+        )?;
+        let (store, serving) = (self.member.get().cloned(), peers.serving());
+        self.listen(
+            cluster,
+            tls,
+            Membership { own, store, roster: roster.clone(), serving, admin: cluster.admin() },
+        )
+        .await?;
+
+        let (tasks, mut serving) = (&self.presence, peers.serving());
+        let with =
+            (cluster.host.clone(), roster.clone(), record.clone(), self.member.get().cloned());
+        tasks.part("address", with, |(host, roster, record, member), stop| {
+            stop.run_until_cancelled_owned(follow_address(host, roster, record, member))
+        });
+        let with = (
+            self.duties.clone(),
+            record.name.clone(),
+            roster,
+            peers.serving(),
+            self.data_dir.path().to_owned(),
+            listed,
+        );
+        tasks.part("roster", with, |(duties, own, roster, serving, data_dir, listed), stop| {
+            stop.run_until_cancelled_owned(async move {
+                // A record that is still to be written would pass for a deleted one.
+                listed.cancelled().await;
+                duties.run(own, roster, serving, data_dir).await;
+            })
+        });
+        tasks.part("endpoints", peers, apiserver::Peers::run);
+        if let Some(volumes) = volumes {
+            let with = (self.duties.provisions.subscribe(), provisioner(cluster, volumes)?);
+            tasks.part("local-volumes", with, |(provisions, work), stop| {
+                whenever(provisions, |is_due| *is_due, work, stop)
+            });
+        }
+        self.offer_vip(cluster);
+        if nodes.names().next().is_some() {
+            self.label(cluster, &options.host.labels).await?;
+        }
+        let host = cluster.host.clone();
+        let present = || SocketAddr::new(host.borrow().address, cluster.port);
+        serving.wait_for(|all| all.contains(&record.address) || all.contains(&present())).await?;
+        Ok(())
+    }
+
+    /// The token is cancelled once the roster has a record of this server, which may be an outdated one.
+    async fn put_record(
+        &self,
+        cluster: &ControlPlane,
+        roster: &Roster,
+        record: &Record,
+    ) -> anyhow::Result<CancellationToken> {
+        let listed = CancellationToken::new();
+        if self.is_joining() {
+            // A join does not wait for space: it fails while it has no vote.
+            roster.put(record).await.context("cannot enter the list of servers")?;
+            listed.cancel();
+            return Ok(listed);
+        }
+        let with = (roster.clone(), record.clone(), cluster.host.clone(), listed.clone());
+        now_or_later(
+            &self.presence,
+            "record",
+            with,
+            |(roster, mut record, host, listed)| async move {
+                record.address.set_ip(host.borrow().address);
+                roster.put(&record).await.context("cannot enter the list of servers")?;
+                listed.cancel();
+                anyhow::Ok(())
+            },
+        )
+        .await?;
+        if !listed.is_cancelled() && roster.list().await?.iter().any(|old| old.name == record.name)
+        {
+            listed.cancel();
+        }
+        Ok(listed)
+    }
+
+    async fn label(
+        &self,
+        cluster: &ControlPlane,
+        labels: &[(String, String)],
+    ) -> anyhow::Result<()> {
+        let with =
+            (cluster.admin(), cluster.store.clone(), self.name().to_owned(), labels.to_vec());
+        now_or_later(&self.presence, "labels", with, |(admin, store, name, labels)| async move {
+            // The kubelet cannot register a missing Node meanwhile, so there is nothing to wait for.
+            tokio::select! {
+                biased;
+                () = store.until_read_only() => Err(anyhow::Error::new(store::Error::NoSpace)),
+                labeled = label_node(admin, &name, &labels) => labeled,
+            }
+        })
+        .await
+    }
+
+    /// Only once, so that a deleted token stays deleted.
+    async fn create_agent_token(&self, cluster: &ControlPlane) -> anyhow::Result<()> {
+        let own = Token::read(&self.data_dir.path().join(SERVER_FILE))?;
+        let token = own.for_agents();
+        let is_created = match Token::read(&self.data_dir.path().join(AGENT_FILE)) {
+            Ok(former) => former.secret == token.secret,
+            Err(_) => self.flags.server.is_some() && self.token.is_some(),
+        };
+        let secret = (!is_created).then_some(own.agent_secret()?);
+        let authorities = base::textfile::read(&self.data_dir.pki().join("ca.crt"))?;
+        let file = (self.data_dir.path().join(AGENT_FILE), token, authorities);
+        let with = (cluster.admin(), secret, file);
+        now_or_later(&self.presence, "agent-token", with, |(admin, secret, file)| async move {
+            if let Some(secret) = secret {
+                crate::bootstrap_token::ensure(&admin, &secret).await?;
+            }
+            let (path, token, authorities) = file;
+            token.write(&path, &authorities)
+        })
+        .await
+    }
+
+    async fn listen(
+        &self,
+        cluster: &ControlPlane,
+        tls: &Tls,
+        membership: Membership,
+    ) -> anyhow::Result<()> {
+        let address = SocketAddr::new(self.options.bind_address, cluster.port);
+        let socket = TcpListener::bind(address)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
+        let (apiserver, data_dir) = (cluster.apiserver.clone(), self.data_dir.path().to_owned());
+        let router = Routes { api: apiserver.router(), data_dir, membership }.into_router();
+        let listener = Listener {
+            address,
+            apiserver,
+            router,
+            tls: tls.apiserver.clone(),
+            store: cluster.store.clone(),
+        };
+        cluster.listeners.vital("apiserver", |stop| listener.run(socket, stop));
+        Ok(())
+    }
+
+    /// The address follows Raft's leader, which is replaced much sooner than a Lease expires.
+    fn offer_vip(&self, cluster: &ControlPlane) {
+        let Some((address, interface)) = self.flags.vip.zip(self.vip_interface) else { return };
+        let (name, work) = ("coracle-vip", vip::work(address, interface));
+        match self.member.get() {
+            Some(store) => {
+                self.presence.part(name, (store.leadership(), work), |(leadership, work), stop| {
+                    whenever(leadership, |now| now.leads, work, stop)
+                })
+            }
+            None => lead(&self.presence, name, cluster.admin(), self.name(), &cluster.store, work),
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! `server.json`: facts that a server needs before its store is open.
+
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
+use anyhow::Context;
+use serde::{Deserialize, Serialize};
+
+const FILE: &str = "server.json";
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct State {
+    /// Empty until the server has a store and, if it joins, asks for its vote.
+    pub name: String,
+    pub peer_url: String,
+    /// URLs of the other servers. With them, a server that has lost its store joins again and does not
+    /// found an empty cluster that its agents would believe.
+    pub others: Vec<String>,
+    pub has_joined: bool,
+    /// True from a join until it asks for its vote. The store then has nothing that the others lack.
+    pub has_no_vote: bool,
+    pub is_removed: bool,
+}
+
+impl State {
+    pub fn read(data_dir: &Path) -> anyhow::Result<Self> {
+        let path = data_dir.join(FILE);
+        if !path.exists() {
+            return Ok(Self::default());
+        }
+        let state = serde_json::from_str(&base::textfile::read(&path)?);
+        state.with_context(|| {
+            format!(
+                "{} is damaged; remove it, and start with the server's --node-name",
+                path.display()
+            )
+        })
+    }
+
+    pub fn update(data_dir: &Path, change: impl FnOnce(&mut Self)) -> anyhow::Result<()> {
+        // Several tasks update the file, and a lost `has_no_vote` would set a voter's store aside.
+        static UPDATING: Mutex<()> = Mutex::new(());
+        let _one = UPDATING.lock().unwrap_or_else(PoisonError::into_inner);
+        let old = Self::read(data_dir)?;
+        let mut new = old.clone();
+        change(&mut new);
+        if new != old {
+            let (path, text) = (data_dir.join(FILE), serde_json::to_vec_pretty(&new)?);
+            local::reserve::spend_on(data_dir, || Ok(certs::write_public(&path, &text)?))?;
+        }
+        Ok(())
+    }
+}

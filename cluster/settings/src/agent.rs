@@ -1,0 +1,47 @@
+//! The settings of `coracle agent`.
+
+use std::path::PathBuf;
+
+
+use crate::node::preset::Preset;
+use crate::server::{node_name, server_url};
+use crate::token::TokenFlags;
+
+#[derive(Debug, clap::Args)]
+#[command(mut_args(for_agent))]
+pub struct Arguments {
+    /// Any server of the cluster; the agent learns of the others. Needed at the first start
+    #[arg(long, value_name = "URL", value_parser = server_url)]
+    pub server: Option<String>,
+    #[command(flatten)]
+    pub token: TokenFlags,
+    /// Data directory of the node [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
+    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    pub data_dir: Option<PathBuf>,
+    #[command(flatten)]
+    pub preset: Preset,
+    #[command(flatten)]
+    pub kubelet: crate::kubelet::options::Options,
+    #[command(flatten)]
+    pub translated: crate::cluster_file::KubeletArguments,
+}
+
+/// Gives the kubelet's flags the names of `coracle server`, and withdraws those that `--data-dir` decides.
+fn for_agent(flag: clap::Arg) -> clap::Arg {
+    const UNSET: &str = "\0";
+    let withdrawn = |text: &str| {
+        (text == UNSET)
+            .then(PathBuf::new)
+            .ok_or("an agent keeps this in --data-dir; `coracle kubelet` has the flag")
+    };
+    match flag.get_id().as_str() {
+        "kubeconfig" | "bootstrap_kubeconfig" | "root_dir" => {
+            flag.required(false).hide(true).default_value(UNSET).value_parser(withdrawn)
+        }
+        "hostname_override" => {
+            flag.long("node-name").alias("hostname-override").value_parser(node_name)
+        }
+        "register_with_taints" => flag.long("node-taints").alias("register-with-taints"),
+        _ => flag,
+    }
+}

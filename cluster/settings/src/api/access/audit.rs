@@ -1,0 +1,82 @@
+//! Flags of the audit.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::Context;
+use apiserver::access::{Audit, LogFile, Rotation};
+use local::exit::Usage;
+
+const DAY: Duration = Duration::from_secs(24 * 3600);
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct AuditOptions {
+    /// Audit policy: the requests that are recorded
+    #[arg(long, value_name = "FILE")]
+    audit_policy_file: Option<PathBuf>,
+    /// Audit log, - for standard output
+    #[arg(long, value_name = "FILE")]
+    audit_log_path: Option<PathBuf>,
+    /// Size at which the audit log is rotated, 0 for never
+    #[arg(long, value_name = "MIB", default_value_t = 100, hide_short_help = true)]
+    audit_log_maxsize: u32,
+    /// Rotated audit logs to keep, 0 for all [default: 100]
+    #[arg(long, value_name = "N", hide_short_help = true)]
+    audit_log_maxbackup: Option<usize>,
+    /// Days to keep rotated audit logs, 0 for ever [default: 366]
+    #[arg(long, value_name = "DAYS", hide_short_help = true)]
+    audit_log_maxage: Option<u32>,
+    /// Kubeconfig of a webhook that receives audit events
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    audit_webhook_config_file: Option<PathBuf>,
+    #[arg(skip)]
+    is_hardened: bool,
+}
+
+impl AuditOptions {
+    /// Applies `--hardened`. Its log takes at most 1.1 GiB.
+    pub fn harden(&mut self) {
+        self.is_hardened = true;
+        self.audit_log_maxbackup.get_or_insert(10);
+        self.audit_log_maxage.get_or_insert(30);
+    }
+
+    /// Sets the log's file, unless a flag does, and returns it.
+    pub fn default_log(&mut self, path: PathBuf) -> &Path {
+        self.audit_log_path.get_or_insert(path)
+    }
+
+    pub fn check(&self) -> Result<(), Usage> {
+        let is_sent = self.audit_log_path.is_some() || self.audit_webhook_config_file.is_some();
+        if self.is_hardened || is_sent == self.audit_policy_file.is_some() {
+            return Ok(());
+        }
+        Err(Usage(String::from(if is_sent {
+            "--audit-log-path and --audit-webhook-config-file need --audit-policy-file"
+        } else {
+            "--audit-policy-file needs --audit-log-path or --audit-webhook-config-file"
+        })))
+    }
+
+    pub fn open(&self) -> anyhow::Result<Option<Audit>> {
+        self.check()?;
+        if self.audit_policy_file.is_none() && !self.is_hardened {
+            return Ok(None);
+        }
+        let rotation = Rotation {
+            max_bytes: u64::from(self.audit_log_maxsize) << 20,
+            max_backups: self.audit_log_maxbackup.unwrap_or(100),
+            max_age: DAY * self.audit_log_maxage.unwrap_or(366),
+        };
+        let log = self.audit_log_path.as_deref().map(|path| {
+            LogFile::open(path, rotation)
+                .with_context(|| format!("--audit-log-path: {}", path.display()))
+        });
+        let (log, webhook) = (log.transpose()?, self.audit_webhook_config_file.as_deref());
+        let audit = match &self.audit_policy_file {
+            Some(policy) => Audit::open(policy, log, webhook),
+            None => Audit::hardened(log, webhook),
+        };
+        Ok(Some(audit.context("cannot start the audit")?))
+    }
+}

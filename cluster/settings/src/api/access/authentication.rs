@@ -1,0 +1,194 @@
+//! Flags of authentication by token.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::Context;
+use apiserver::access::{
+    Anonymous, Authentication, Issuer, Providers, ReviewSettings, TokenFile, TokenWebhook,
+};
+use clap::builder::NonEmptyStringValueParser;
+use local::exit::Usage;
+use serde_json::{Value, json};
+
+use super::authorization::WEBHOOK_TIMEOUT;
+use crate::api::contradiction;
+use crate::flags::duration_or_zero;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct AuthenticationOptions {
+    /// AuthenticationConfiguration: OpenID Connect providers, and paths for anonymous requests
+    #[arg(long, value_name = "FILE", conflicts_with = "OidcOptions")]
+    authentication_config: Option<PathBuf>,
+    #[command(flatten)]
+    oidc: OidcOptions,
+    /// Static tokens, in lines of token,user,uid,"group,group"
+    #[arg(long, value_name = "FILE")]
+    token_auth_file: Option<PathBuf>,
+    /// Take requests without credentials as system:anonymous; never with AlwaysAllow [default: true]
+    #[arg(long, value_name = "BOOL", hide_short_help = true)]
+    #[arg(num_args = 0..=1, default_missing_value = "true")]
+    anonymous_auth: Option<bool>,
+    /// Kubeconfig of a webhook that reviews unknown tokens
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    authentication_token_webhook_config_file: Option<PathBuf>,
+    /// Version of its TokenReviews
+    #[arg(long, value_name = "VERSION", hide_short_help = true)]
+    #[arg(default_value = "v1beta1", value_parser = ["v1", "v1beta1"])]
+    authentication_token_webhook_version: String,
+    /// Time for which its answers are remembered
+    #[arg(long, value_name = "DURATION", hide_short_help = true)]
+    #[arg(default_value = "2m", value_parser = duration_or_zero)]
+    authentication_token_webhook_cache_ttl: Duration,
+    /// Issuer of service-account tokens; further ones are accepted [default: https://kubernetes.default.svc]
+    #[arg(long, value_name = "URL", hide_short_help = true, value_parser = NonEmptyStringValueParser::new())]
+    service_account_issuer: Vec<String>,
+    /// Address of their keys in the discovery document [default: at this server]
+    #[arg(long, value_name = "URL", hide_short_help = true)]
+    service_account_jwks_uri: Option<String>,
+    /// Audiences of tokens for this API [default: the issuers]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', hide_short_help = true)]
+    api_audiences: Vec<String>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+#[group(requires_all = ["oidc_issuer_url", "oidc_client_id"])]
+struct OidcOptions {
+    /// OpenID Connect provider whose ID tokens are accepted
+    #[arg(long, value_name = "URL", hide_short_help = true)]
+    oidc_issuer_url: Option<String>,
+    /// Audience of these tokens
+    #[arg(long, value_name = "ID", hide_short_help = true)]
+    oidc_client_id: Option<String>,
+    /// Authorities of the provider's certificate [default: the system's]
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    oidc_ca_file: Option<PathBuf>,
+    /// Claim with the user's name
+    #[arg(long, value_name = "CLAIM", default_value = "sub", hide_short_help = true)]
+    oidc_username_claim: String,
+    /// Prefix of user names, - for none [default: the provider's URL and #, but none for email]
+    #[arg(long, value_name = "TEXT", hide_short_help = true)]
+    oidc_username_prefix: Option<String>,
+    /// Claim with the user's groups
+    #[arg(long, value_name = "CLAIM", hide_short_help = true)]
+    oidc_groups_claim: Option<String>,
+    /// Prefix of groups
+    #[arg(long, value_name = "TEXT", hide_short_help = true)]
+    oidc_groups_prefix: Option<String>,
+    /// Claim that tokens must have; may be given several times
+    #[arg(long, value_name = "CLAIM=VALUE", value_parser = required_claim, hide_short_help = true)]
+    oidc_required_claim: Vec<Value>,
+    /// Accepted signature algorithms
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', hide_short_help = true)]
+    #[arg(default_value = "RS256", value_parser = Providers::ALGORITHMS)]
+    oidc_signing_algs: Vec<String>,
+}
+
+fn required_claim(text: &str) -> Result<Value, &'static str> {
+    let (claim, value) = text.split_once('=').ok_or("CLAIM=VALUE is expected")?;
+    Ok(json!({"claim": claim, "requiredValue": value}))
+}
+
+impl AuthenticationOptions {
+    /// Checks the flags against `--hardened`, and returns the setting that is on.
+    pub fn check_hardened(&self) -> Result<String, Usage> {
+        if self.anonymous_auth == Some(true) {
+            return Err(contradiction("--anonymous-auth=true"));
+        }
+        if self.token_auth_file.is_some() {
+            return Err(contradiction("--token-auth-file"));
+        }
+        Ok(String::from(match (&self.authentication_config, self.anonymous_auth) {
+            (_, Some(_)) => "no anonymous requests",
+            (Some(_), None) => "anonymous requests only for health checks, joins or as configured",
+            (None, None) => "anonymous requests only for health checks and joins",
+        }))
+    }
+
+    /// `anonymous` is the meaning of `--anonymous-auth=true`.
+    pub fn open(&self, anonymous: Anonymous) -> anyhow::Result<Authentication> {
+        let providers = match &self.authentication_config {
+            Some(file) => Some(Providers::follow(file).context("--authentication-config")?),
+            None => self.oidc.open()?,
+        };
+        let anonymous =
+            match (providers.as_ref().and_then(Providers::anonymous), self.anonymous_auth) {
+                (Some(_), Some(_)) => {
+                    let text =
+                        "--authentication-config has `anonymous`, so leave out --anonymous-auth";
+                    return Err(Usage(text.to_owned()).into());
+                }
+                (Some(of_file), None) => of_file,
+                (None, Some(false)) => Anonymous::Only(Vec::new()),
+                (None, Some(true) | None) => anonymous,
+            };
+        let token_file = self.token_auth_file.as_deref().map(TokenFile::read);
+        Ok(Authentication {
+            token_file: token_file.transpose().context("--token-auth-file")?,
+            webhook: self.webhook()?,
+            issuer: self.issuer(),
+            providers,
+            anonymous,
+            ..Authentication::default()
+        })
+    }
+
+    fn webhook(&self) -> anyhow::Result<Option<TokenWebhook>> {
+        let Some(kubeconfig) = &self.authentication_token_webhook_config_file else {
+            return Ok(None);
+        };
+        let webhook = TokenWebhook::open(ReviewSettings {
+            kubeconfig: kubeconfig.clone(),
+            version: self.authentication_token_webhook_version.clone(),
+            timeout: WEBHOOK_TIMEOUT,
+            accepted_ttl: self.authentication_token_webhook_cache_ttl,
+            refused_ttl: self.authentication_token_webhook_cache_ttl,
+        });
+        webhook.map(Some).context("--authentication-token-webhook-config-file")
+    }
+
+    fn issuer(&self) -> Issuer {
+        let mut issuer =
+            Issuer { key_set_url: self.service_account_jwks_uri.clone(), ..Issuer::default() };
+        if let all @ [first, former @ ..] = &self.service_account_issuer[..] {
+            (issuer.name, issuer.former_names, issuer.audiences) =
+                (first.clone(), former.into(), all.into());
+        }
+        if !self.api_audiences.is_empty() {
+            issuer.audiences.clone_from(&self.api_audiences);
+        }
+        issuer
+    }
+}
+
+impl OidcOptions {
+    fn open(&self) -> anyhow::Result<Option<Providers>> {
+        let Some(url) = &self.oidc_issuer_url else { return Ok(None) };
+        let authority = self
+            .oidc_ca_file
+            .as_deref()
+            .map(base::textfile::read)
+            .transpose()
+            .context("--oidc-ca-file")?;
+        let text = |flag: &Option<String>| flag.clone().unwrap_or_default();
+        let prefix = match &*text(&self.oidc_username_prefix) {
+            "" if self.oidc_username_claim != "email" => format!("{url}#"),
+            "-" => String::new(),
+            given => given.to_owned(),
+        };
+        let jwt = json!({
+            "issuer": {"url": url, "audiences": [self.oidc_client_id],
+                "certificateAuthority": text(&authority)},
+            "claimValidationRules": self.oidc_required_claim,
+            "claimMappings": {
+                "username": {"claim": self.oidc_username_claim, "prefix": prefix},
+                "groups": {"claim": text(&self.oidc_groups_claim), "prefix": text(&self.oidc_groups_prefix)},
+            },
+        });
+        let provider = Providers::one(jwt, self.oidc_signing_algs.clone());
+        Ok(Some(
+            provider
+                .map_err(|error| Usage(format!("the flags --oidc-* cannot be used: {error}")))?,
+        ))
+    }
+}

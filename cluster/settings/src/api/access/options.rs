@@ -1,0 +1,128 @@
+//! All groups of flags together, with those of encryption and flow control.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use apiserver::access::{Access, Anonymous, Encryption, Mode, generate_configuration};
+use clap::ArgAction;
+use local::exit::Usage;
+
+use super::audit::AuditOptions;
+use super::authentication::AuthenticationOptions;
+use super::authorization::AuthorizationOptions;
+use super::front_proxy;
+
+/// The file of `up --encrypt-secrets`, in the directory of the PKI.
+const OWN_ENCRYPTION: &str = "encryption.yaml";
+
+/// Paths that need no credentials under `--hardened`: health checks, and the discovery of `kubeadm join`.
+const HARDENED_ANONYMOUS: [&str; 4] =
+    ["/healthz", "/livez", "/readyz", "/api/v1/namespaces/kube-public/configmaps/cluster-info"];
+
+/// To be flattened last: its heading in the help holds for all flags that follow.
+#[derive(Clone, Debug, clap::Args)]
+#[command(next_help_heading = "Security")]
+pub struct AccessOptions {
+    #[command(flatten)]
+    authentication: Box<AuthenticationOptions>,
+    #[command(flatten)]
+    pub authorization: Box<AuthorizationOptions>,
+    #[command(flatten)]
+    pub audit: Box<AuditOptions>,
+    /// EncryptionConfiguration: the resources that are encrypted in the store, and their keys
+    #[arg(long, value_name = "FILE")]
+    pub encryption_provider_config: Option<PathBuf>,
+    /// Read the EncryptionConfiguration again when it changes
+    #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
+    #[arg(default_value = "false", default_missing_value = "true")]
+    encryption_provider_config_automatic_reload: bool,
+    /// Queue requests by FlowSchemas; without it their number is not limited
+    #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
+    #[arg(default_value = "true", default_missing_value = "true")]
+    enable_priority_and_fairness: bool,
+    /// Requests at a time that the priority levels share [default: 400]
+    #[arg(long, value_name = "N", hide_short_help = true)]
+    max_requests_inflight: Option<u32>,
+    /// Added to --max-requests-inflight [default: 200]
+    #[arg(long, value_name = "N", hide_short_help = true)]
+    max_mutating_requests_inflight: Option<u32>,
+    #[arg(skip)]
+    is_hardened: bool,
+}
+
+impl AccessOptions {
+    /// Applies `--hardened`, and returns the setting for anonymous requests.
+    pub fn harden(&mut self) -> anyhow::Result<String> {
+        self.authorization.check_hardened()?;
+        self.audit.harden();
+        self.is_hardened = true;
+        Ok(self.authentication.check_hardened()?)
+    }
+
+    /// Reads the files that the flags name.
+    pub fn open(&self, etcd_prefix: &str) -> anyhow::Result<Access> {
+        let file = self.encryption_provider_config.as_deref();
+        let authorizers = self.authorization.open()?;
+        // As upstream: everybody would be an administrator.
+        let is_open = authorizers.iter().any(|(_, mode)| matches!(mode, Mode::AlwaysAllow));
+        let anonymous = match (is_open, self.is_hardened) {
+            (true, _) => Anonymous::Only(Vec::new()),
+            (false, true) => Anonymous::Only(HARDENED_ANONYMOUS.map(str::to_owned).into()),
+            (false, false) => Anonymous::Everywhere,
+        };
+        Ok(Access {
+            authentication: self.authentication.open(anonymous)?,
+            authorizers,
+            audit: self.audit.open()?,
+            seats: self.seats()?,
+            encryption: file.map(|file| self.encryption(file, etcd_prefix)).transpose()?,
+            ..Access::default()
+        })
+    }
+
+    /// The same with the authorities of a cluster. Once it has a key for Secrets, it always uses it.
+    pub fn open_in(
+        &self,
+        pki: &Path,
+        etcd_prefix: &str,
+        wants_key: bool,
+    ) -> anyhow::Result<Access> {
+        let mut access = self.open(etcd_prefix)?;
+        front_proxy::of_cluster(pki, &mut access.authentication)?;
+        let own = pki.join(OWN_ENCRYPTION);
+        if wants_key && !own.try_exists()? {
+            certs::write_private(&own, generate_configuration().as_bytes())?;
+            // Unlike a certificate, this key cannot be made again after a power failure.
+            for path in [&own, pki] {
+                std::fs::File::open(path)?.sync_all()?;
+            }
+        }
+        if access.encryption.is_none() && own.try_exists()? {
+            access.encryption = Some(self.encryption(&own, etcd_prefix)?);
+        }
+        Ok(access)
+    }
+
+    fn encryption(&self, file: &Path, etcd_prefix: &str) -> anyhow::Result<Encryption> {
+        let mut encryption = Encryption::read(file).context("cannot use the encryption keys")?;
+        encryption.reloads = self.encryption_provider_config_automatic_reload;
+        encryption.etcd_prefix = etcd_prefix.to_owned();
+        Ok(encryption)
+    }
+
+    fn seats(&self) -> Result<Option<usize>, Usage> {
+        let (reads, writes) = (self.max_requests_inflight, self.max_mutating_requests_inflight);
+        let sum = |of_reads, of_writes| {
+            reads.unwrap_or(of_reads).saturating_add(writes.unwrap_or(of_writes))
+        };
+        match self.enable_priority_and_fairness {
+            true if sum(400, 200) > 0 => Ok(Some(sum(400, 200) as usize)),
+            false if sum(0, 0) == 0 => Ok(None),
+            _ => Err(Usage(
+                "--max-requests-inflight and --max-mutating-requests-inflight must add up to more than 0 \
+                 with --enable-priority-and-fairness, and cannot be honoured without it"
+                    .to_owned(),
+            )),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! The choice of admission plug-ins, for `up` and `apiserver`.
+
+use std::path::PathBuf;
+
+use apiserver::admission::{Plugins, Settings};
+use local::exit::Usage;
+
+use super::contradiction;
+
+const EVENT_LIMIT: &str = "EventRateLimit";
+/// Plug-ins that `--hardened` enables.
+const HARDENING: [&str; 2] = ["DenyServiceExternalIPs", EVENT_LIMIT];
+/// Plug-ins without which `--hardened` is refused.
+const ESSENTIAL: [&str; 3] = ["NamespaceLifecycle", "NodeRestriction", "ServiceAccount"];
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct AdmissionPlugins {
+    /// Admission plug-ins to run besides the default ones
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    enable_admission_plugins: Vec<String>,
+    /// Default admission plug-ins to leave out
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    disable_admission_plugins: Vec<String>,
+    /// AdmissionConfiguration: defaults and exemptions of PodSecurity, limits of EventRateLimit, credentials for webhooks
+    #[arg(long, value_name = "FILE")]
+    admission_control_config_file: Option<PathBuf>,
+    #[arg(skip)]
+    is_hardened: bool,
+}
+
+impl AdmissionPlugins {
+    /// Applies `--hardened`, and returns the settings that are on.
+    pub fn harden(&mut self) -> Result<Vec<String>, Usage> {
+        if let Some(name) = ESSENTIAL.into_iter().find(|name| self.is_disabled(name)) {
+            return Err(contradiction(&format!("{name} in --disable-admission-plugins")));
+        }
+        let enabled = HARDENING.into_iter().filter(|name| !self.is_disabled(name));
+        let mut on: Vec<String> = enabled.map(str::to_owned).collect();
+        self.enable_admission_plugins.extend_from_slice(&on);
+        self.is_hardened = true;
+        if !self.is_disabled("PodSecurity") {
+            let has_file = self.admission_control_config_file.is_some();
+            let unless =
+                if has_file { " unless the admission file has other defaults" } else { "" };
+            on.push(format!("Pod Security restricted{unless}"));
+        }
+        Ok(on)
+    }
+
+    fn is_disabled(&self, name: &str) -> bool {
+        self.disable_admission_plugins.iter().any(|disabled| disabled == name)
+    }
+
+    pub fn chosen(&self) -> Result<Plugins, Usage> {
+        let plugins =
+            Plugins::choose(&self.enable_admission_plugins, &self.disable_admission_plugins)
+                .map_err(|error| Usage(error.to_string()))?;
+        let mut settings =
+            if self.is_hardened { Settings::hardened() } else { Settings::default() };
+        if let Some(file) = &self.admission_control_config_file {
+            settings = settings.amended(file).map_err(|error| {
+                Usage(format!("--admission-control-config-file: {:#}", anyhow::Error::from(error)))
+            })?;
+        }
+        if plugins.has(EVENT_LIMIT) != settings.limits_events() && !self.is_disabled(EVENT_LIMIT) {
+            return Err(Usage(format!(
+                "{EVENT_LIMIT} in --enable-admission-plugins and its limits in \
+                 --admission-control-config-file go together; add the one that is missing"
+            )));
+        }
+        Ok(plugins.with(settings))
+    }
+}

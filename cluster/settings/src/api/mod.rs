@@ -1,0 +1,13 @@
+//! The settings of the API server.
+
+pub mod access;
+pub mod admission_plugins;
+pub mod alone;
+mod contradiction;
+pub mod etcd;
+pub mod features;
+pub mod insecure_port;
+pub mod memory_budget;
+pub mod upstream;
+
+pub use self::contradiction::contradiction;

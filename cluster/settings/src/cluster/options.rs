@@ -1,0 +1,342 @@
+//! The flags of `coracle up`.
+
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use certs::x509::KeyAlgorithm;
+use controller_manager::PodRanges;
+use kubelet_lite::RuntimeKind;
+use local::exit::Usage;
+use local::nodes::MAX_NODES;
+
+use crate::api::access::AccessOptions;
+use crate::api::admission_plugins::AdmissionPlugins;
+use crate::api::etcd::EtcdOptions;
+use crate::api::insecure_port::InsecurePort;
+use crate::api::memory_budget::MemoryBudget;
+use crate::flags::duration;
+use crate::node::network::AssignedRanges;
+
+/// Shortest lifetime: a third of it must suffice to reload a renewed certificate.
+const SHORTEST_LIFETIME: Duration = Duration::from_secs(9);
+const LONGEST_LIFETIME: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
+/// Least ratio of an authority's lifetime to that of its certificates. A rollover happens in the last
+/// third; it waits for one certificate lifetime before the new authority signs, and for another until
+/// the old one's certificates have expired.
+const LIFETIME_RATIO: u32 = 6;
+
+/// Arguments of `coracle up`. Its help text is in `cli.rs`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Options {
+    /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
+    #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
+    pub data_dir: Option<PathBuf>,
+    /// Number of nodes. Several run real containers with --runtime containers, and simulate their pods without
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
+    pub nodes: u32,
+    /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
+    #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
+    pub runtime: RuntimeKind,
+    #[command(flatten)]
+    pub per_node: super::node_flags::NodeFlags,
+    #[command(flatten)]
+    pub containers: crate::node::runtime::RuntimeOptions,
+    /// Addresses of all pods: an IPv4 range, and for dual stack an IPv6 range after a comma
+    /// [default: 10.244.0.0/16, or the next that is free here]
+    #[arg(long, alias = "pod-network-cidr", value_name = "CIDR")]
+    pub cluster_cidr: Option<PodRanges>,
+    /// Prefix length of each node's part of the IPv4 range [default: 24]
+    #[arg(long, value_name = "N", requires = "cluster_cidr")]
+    pub node_cidr_mask_size: Option<u8>,
+    #[command(flatten)]
+    pub network: crate::node::network::NetworkOptions,
+    /// Address to listen on
+    #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
+    pub bind_address: IpAddr,
+    /// Port of the Kubernetes API, 0 for a free one [default: 6443, or a free one if it is in use]
+    #[arg(long, value_name = "P")]
+    pub secure_port: Option<u16>,
+    /// Port of the etcd API, 0 for a free one [default: 2379, or a free one if it is in use]
+    #[arg(long, value_name = "P")]
+    pub client_port: Option<u16>,
+    /// Port for other members of the store, 0 for a free one [default: 2380, or a free one if it is
+    /// in use]
+    #[arg(long, value_name = "P")]
+    pub peer_port: Option<u16>,
+    /// Do not listen for etcd clients or peers
+    #[arg(long)]
+    pub no_etcd_listener: bool,
+    #[command(flatten)]
+    pub etcd: EtcdOptions,
+    #[command(flatten)]
+    pub workloads: super::workloads::Workloads,
+    #[command(flatten)]
+    pub parts: super::parts::PartOptions,
+    #[command(flatten)]
+    pub translated: crate::cluster_file::TranslatedFlags,
+    #[command(flatten)]
+    pub preload: super::preload::PreloadOptions,
+    #[command(flatten)]
+    pub services: super::services::ServiceOptions,
+    #[command(flatten)]
+    pub local_registry: super::registry::LocalRegistryOptions,
+    #[command(flatten)]
+    pub metrics: crate::node::metrics::MetricsOptions,
+    #[command(flatten)]
+    pub service_ranges: super::service_ranges::RangeOption,
+    #[command(flatten)]
+    pub insecure: InsecurePort,
+    #[command(flatten)]
+    pub admission: AdmissionPlugins,
+    #[command(flatten)]
+    pub preset: crate::node::preset::Preset,
+    /// The settings that `--hardened` has turned on.
+    #[arg(skip)]
+    pub hardened_settings: Vec<String>,
+    #[command(flatten)]
+    pub settled: super::hardened::Settled,
+    /// Time limit of all requests but watches, logs and streams
+    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration)]
+    pub request_timeout: Duration,
+    /// Algorithm of new keys: RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384
+    ///
+    /// As kubeadm's encryptionAlgorithm. Existing keys are kept until their certificates are renewed.
+    #[arg(long, value_name = "ALGORITHM", default_value = "ECDSA-P256", value_parser = certs::cluster::key_algorithm)]
+    pub key_algorithm: KeyAlgorithm,
+    /// Lifetime of the cluster's own certificates; they are renewed after two thirds of it
+    #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
+    pub cert_lifetime: Duration,
+    /// Lifetime of its authorities; they are replaced after two thirds of it
+    #[arg(long, value_name = "DURATION", default_value = "87600h", value_parser = duration)]
+    pub ca_lifetime: Duration,
+    /// Greatest lifetime of certificates requested through the API
+    #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
+    pub cluster_signing_duration: Duration,
+    /// Use a temporary data directory that is removed at exit
+    #[arg(long, conflicts_with_all = ["data_dir", "memory"])]
+    pub ephemeral: bool,
+    /// Keep the store in memory only: all data is lost when the process ends
+    #[arg(long)]
+    pub memory: bool,
+    #[command(flatten)]
+    pub budget: MemoryBudget,
+    /// Bytes that the store may use before the cluster is read-only, such as 8GiB, or -1 for no quota;
+    /// give all servers the same [default: 2GiB]
+    #[arg(long, value_name = "BYTES", allow_negative_numbers = true, value_parser = quota)]
+    pub quota_backend_bytes: Option<i64>,
+    #[command(flatten)]
+    pub access: AccessOptions,
+    /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
+    #[arg(long, conflicts_with = "encryption_provider_config")]
+    pub encrypt_secrets: bool,
+    #[arg(skip)]
+    pub host: Host,
+}
+
+fn quota(text: &str) -> Result<i64, &'static str> {
+    let size = || i64::try_from(base::memory::parse_size(text)?).ok();
+    text.parse()
+        .ok()
+        .or_else(size)
+        .ok_or("a whole number of bytes, a size such as 8GiB, or -1 is expected")
+}
+
+/// Settings by which a server differs from `coracle up`, which has the default.
+#[derive(Clone, Debug, Default)]
+pub struct Host {
+    /// Name of the node, as the data directory keeps it.
+    pub name: String,
+    pub is_server: bool,
+    pub address: Option<IpAddr>,
+    pub vip: Option<IpAddr>,
+    pub api_names: Vec<String>,
+    pub labels: Vec<(String, String)>,
+    pub taints: Vec<serde_json::Value>,
+    /// The node's pod range if there are other servers; the first chooses its own.
+    pub ranges: Option<AssignedRanges>,
+    pub dns_replicas: Option<dns::addon::Replicas>,
+}
+
+impl Options {
+    /// True if the flags rule out real containers.
+    pub fn is_simulated(&self) -> bool {
+        match self.containers.kind(self.runtime) {
+            RuntimeKind::Auto => self.nodes > 1,
+            RuntimeKind::Hollow | RuntimeKind::None => true,
+            RuntimeKind::Containers | RuntimeKind::Cri => false,
+        }
+    }
+
+    /// True unless the flags rule out further nodes beside one with real containers.
+    pub fn can_share_runtime(&self) -> bool {
+        !self.host.is_server && self.has_built_in_pods()
+    }
+
+    fn has_built_in_pods(&self) -> bool {
+        self.containers.kind(self.runtime) != RuntimeKind::Cri && self.network.cni().is_none()
+    }
+
+    /// Address at which other hosts reach this one.
+    pub fn node_address(&self) -> IpAddr {
+        self.host.address.unwrap_or_else(|| local::address::advertised_address(self.bind_address))
+    }
+
+    /// Refuses combinations of flags that clap cannot detect.
+    pub fn check(&self) -> Result<(), Usage> {
+        self.admission.chosen()?;
+        self.access.audit.check()?;
+        self.translated.check()?;
+        self.parts.check()?;
+        self.preload.check(self.containers.kind(self.runtime))?;
+        self.containers.check(self.runtime)?;
+        self.per_node.check(self.nodes)?;
+        self.check_nodes()?;
+        self.check_lifetimes()?;
+        self.check_pod_ranges().map_err(Usage)?;
+        let of_own_store = [
+            ("--memory", self.memory),
+            ("--quota-backend-bytes", self.quota_backend_bytes.is_some()),
+            ("--client-port", self.client_port.is_some()),
+            ("--peer-port", self.peer_port.is_some()),
+        ];
+        if let Some((flag, _)) = of_own_store.iter().find(|(_, given)| *given)
+            && self.etcd.is_external()
+        {
+            return Err(Usage(format!(
+                "{flag} is for the cluster's own store: leave it out with --etcd-servers"
+            )));
+        }
+        let ports = [
+            ("--secure-port", self.secure_port),
+            ("--insecure-port", Some(self.insecure.insecure_port)),
+            ("--client-port", self.client_port),
+            ("--peer-port", self.peer_port),
+            ("--registry-port", self.local_registry.registry_port),
+        ];
+        for (at, (name, port)) in ports.iter().enumerate() {
+            for (other, taken) in &ports[..at] {
+                if let Some(port) = port.filter(|port| *port != 0 && Some(*port) == *taken) {
+                    return Err(Usage(format!("{name} and {other} are both {port}")));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check_nodes(&self) -> Result<(), Usage> {
+        let (are_several, are_real) = (self.nodes > 1, !self.is_simulated());
+        let has_labels = !self.per_node.node_label.is_empty();
+        let fault = if self.runtime == RuntimeKind::None && (are_several || has_labels) {
+            "--runtime none starts no node, so leave out --nodes and --node-label".to_owned()
+        } else if are_real && self.nodes > MAX_NODES {
+            format!(
+                "--nodes {}: one host runs at most {MAX_NODES} nodes with containers; --runtime hollow \
+                 simulates more",
+                self.nodes
+            )
+        } else if are_real && are_several && !self.has_built_in_pods() {
+            "several real nodes need --runtime containers without --cni-conf-dir; --runtime hollow \
+             simulates them"
+                .to_owned()
+        } else if !are_real && self.per_node.need_containers() {
+            "--publish and --mount need --runtime containers".to_owned()
+        } else if !self.per_node.publish.is_empty() && !self.has_built_in_pods() {
+            "--publish needs --runtime containers without --cni-conf-dir".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(Usage(fault))
+    }
+
+    /// `--cluster-cidr` with `--node-cidr-mask-size`.
+    pub fn pod_ranges(&self) -> Option<PodRanges> {
+        self.cluster_cidr?.divided(self.node_cidr_mask_size).ok()
+    }
+
+    fn check_pod_ranges(&self) -> Result<(), String> {
+        let Some(ranges) = self.cluster_cidr else { return Ok(()) };
+        for services in self.service_ranges.get().iter() {
+            if ranges.iter().any(|pods| pods.contains(&services) || services.contains(&pods)) {
+                return Err(format!("--cluster-cidr overlaps the Services' {services}"));
+            }
+        }
+        ranges.divided(self.node_cidr_mask_size).map(drop)
+    }
+
+    fn check_lifetimes(&self) -> Result<(), Usage> {
+        let bounds = [
+            ("--cert-lifetime", self.cert_lifetime, SHORTEST_LIFETIME, LONGEST_LIFETIME),
+            (
+                "--ca-lifetime",
+                self.ca_lifetime,
+                self.cert_lifetime * LIFETIME_RATIO,
+                LONGEST_LIFETIME,
+            ),
+        ];
+        for (name, lifetime, shortest, longest) in bounds {
+            if lifetime > longest {
+                return Err(Usage(format!("{name} is longer than a hundred years")));
+            }
+            if lifetime < shortest {
+                let least = shortest.as_secs();
+                let reason = if name == "--ca-lifetime" {
+                    "six times --cert-lifetime, so that it can be replaced in time"
+                } else {
+                    "so that it can be reloaded before it expires"
+                };
+                return Err(Usage(format!("{name} has to be at least {least}s, {reason}")));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(arguments: &[&str]) -> Option<String> {
+        let checked = crate::flags::parse(arguments)
+            .and_then(|options: Options| options.check().map_err(|usage| usage.0));
+        checked.err()
+    }
+
+    #[test]
+    fn contradictions_name_their_flags() {
+        assert_eq!(refusal(&[]), None);
+        assert_eq!(refusal(&["--quota-backend-bytes", "-1"]), None);
+        assert_eq!(refusal(&["--quota-backend-bytes", "8GiB", "--memory-budget", "8Mi"]), None);
+        assert_eq!(refusal(&["--cert-lifetime", "9s", "--ca-lifetime", "54s"]), None);
+        assert_eq!(refusal(&["--nodes", "3", "--runtime", "hollow"]), None);
+        assert_eq!(refusal(&["--nodes", "32", "--runtime", "containers"]), None);
+        assert_eq!(refusal(&["--secure-port", "0", "--client-port", "0"]), None);
+        for (arguments, flag) in [
+            (&["--nodes", "33", "--runtime", "containers"][..], "at most 32"),
+            (&["--nodes", "2", "--runtime", "containers", "--cni-conf-dir"], "--cni-conf-dir"),
+            (&["--nodes", "2", "--publish", "8080:80"], "--runtime containers"),
+            (&["--runtime", "none", "--node-label", "a=b"], "--node-label"),
+            (&["--cluster-cidr", "10.1.0.0/25"], "each node gets a /24"),
+            (&["--cluster-cidr", "10.0.0.0/8"], "overlaps"),
+            (&["--nodes", "0"], "--nodes"),
+            (&["--quota-backend-bytes", "1.5G"], "a size such as 8GiB"),
+            (&["--memory-budget", "64"], "write 8MiB or more"),
+            (&["--runtime", "docker"], "docker"),
+            (&["--key-algorithm", "RSA-1024"], "RSA-2048"),
+            (&["--client-port", "6443", "--secure-port", "6443"], "--secure-port"),
+            (&["--ephemeral", "--data-dir", "/tmp/x"], "--data-dir"),
+            (&["--cluster-signing-duration", "soon"], "--cluster-signing-duration"),
+            (&["--ephemeral", "--memory"], "--memory"),
+            (&["--etcd-servers", "http://a:1", "--memory"], "--memory"),
+            (&["--etcd-servers", "http://a:1", "--client-port", "1"], "--client-port"),
+            (&["--etcd-servers", "http://a:1", "--quota-backend-bytes", "1"], "--quota-backend"),
+            (&["--insecure-port", "7", "--secure-port", "7"], "--insecure-port"),
+            (&["--cert-lifetime", "2s"], "--cert-lifetime"),
+            (&["--cert-lifetime", "9s", "--ca-lifetime", "53s"], "--ca-lifetime"),
+            (&["--ca-lifetime", "1000000h"], "--ca-lifetime"),
+        ] {
+            let message = refusal(arguments).unwrap_or_default();
+            assert!(message.contains(flag), "{arguments:?}: {message:?}");
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Flags of upstream's programs, as k3s and kubeadm pass them on, translated for the parts of one process.
+
+use std::path::Path;
+
+use clap::{Args, Command};
+use findings::{Findings, Unread};
+use serde_json::Value;
+
+use super::flags::{Flags, Target};
+use crate::api::features::judge_versions;
+use crate::flags::name_and_value;
+use crate::kubelet::config_file::arguments as arguments_of_file;
+use crate::kubelet::upstream::Setting;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    Kubelet,
+    ApiServer,
+    Controllers,
+    Scheduler,
+    Proxy,
+    Store,
+}
+
+/// Flags of all parts. One that ends in a dash stands for all that begin so.
+const UNREAD: [Unread; 5] = [
+    Unread::tuning("v", "0 1 2"),
+    Unread::tuning("vmodule", ""),
+    Unread::tuning("log-format", "text"),
+    Unread::tuning("log-level", ""),
+    Unread::tuning("logging-format", "text"),
+];
+
+const UNREAD_OF_KUBELET: [Unread; 7] = [
+    Unread::behaviour("address", "0.0.0.0", "all parts listen at --bind-address"),
+    Unread::behaviour("port", "10250", "the kubelet takes 10250, or a free port if that is in use"),
+    Unread::tuning("client-ca-file", "/etc/kubernetes/pki/ca.crt"),
+    Unread::tuning("healthz-bind-address", "127.0.0.1"),
+    Unread::tuning("healthz-port", "10248 0"),
+    // The process renews all of its certificates itself.
+    Unread::tuning("rotate-certificates", "true"),
+    Unread::tuning("rotate-server-certificates", "true false"),
+];
+
+const UNREAD_OF_COMPONENTS: [Unread; 9] = [
+    Unread::behaviour("allocate-node-cidrs", "true", "each node gets a range of --cluster-cidr"),
+    Unread::behaviour("secure-port", "10257 10259", "the usual port is taken, or a free one"),
+    Unread::tuning("cluster-name", "kubernetes"),
+    Unread::tuning("concurrent-", ""),
+    Unread::tuning("kube-api-", ""),
+    // Servers always elect a leader, and `up` needs none.
+    Unread::tuning("leader-elect", "true"),
+    Unread::tuning("leader-elect-", ""),
+    Unread::tuning("node-monitor-period", "5s"),
+    Unread::tuning("use-service-account-credentials", "true"),
+];
+
+/// Flags of kube-controller-manager that a cluster's process has under the same name.
+const OF_CONTROLLERS: [&str; 8] = [
+    "cluster-cidr",
+    "cluster-signing-duration",
+    "controllers",
+    "horizontal-pod-autoscaler-sync-period",
+    "node-cidr-mask-size",
+    "node-monitor-grace-period",
+    "service-cluster-ip-range",
+    "terminated-pod-gc-threshold",
+];
+
+/// Flags of etcd that a cluster's process has under the same name.
+pub(super) const OF_STORE: [&str; 2] = ["memory-budget", "quota-backend-bytes"];
+
+impl Part {
+    /// The part of a flag such as `--kubelet-arg`.
+    pub(super) fn of_flag(name: &str) -> Option<Self> {
+        Some(match name {
+            "kubelet-arg" => Self::Kubelet,
+            "kube-apiserver-arg" => Self::ApiServer,
+            "kube-controller-manager-arg" => Self::Controllers,
+            "kube-scheduler-arg" => Self::Scheduler,
+            "kube-proxy-arg" => Self::Proxy,
+            _ => return None,
+        })
+    }
+
+    fn unread(self, name: &str) -> Option<&'static Unread> {
+        let own: &'static [Unread] = match self {
+            Self::Kubelet => &UNREAD_OF_KUBELET,
+            Self::Controllers | Self::Scheduler => &UNREAD_OF_COMPONENTS,
+            Self::ApiServer | Self::Proxy | Self::Store => &[],
+        };
+        let of_all: &'static [Unread] = &UNREAD;
+        of_all
+            .iter()
+            .chain(own)
+            .find(|row| row.path == name || row.path.ends_with('-') && name.starts_with(row.path))
+    }
+}
+
+impl Flags {
+    /// Adds a flag of upstream's program for `part`.
+    pub fn add_argument(&mut self, field: &str, part: Part, name: &str, value: &str) {
+        if let Some(row) = part.unread(name) {
+            return row.judge(field, value, &mut self.findings);
+        }
+        match (part, name) {
+            (Part::Store, _) => self.add_to_store(field, name, value),
+            (_, "feature-gates") => self.findings.feature_gates(field, value),
+            (Part::ApiServer, "runtime-config") => judge_versions(&mut self.findings, field, value),
+            (Part::Kubelet, "config") => self.add(field, "kubelet-config", value),
+            (Part::Kubelet, _) => self.add_to_kubelet(field, name, value),
+            (Part::ApiServer, _) => self.add_to_api(field, name, value),
+            (Part::Controllers | Part::Scheduler, _) => {
+                self.add_to_component(field, part, name, value)
+            }
+            (Part::Proxy, _) => self.add_own(field, "kube-proxy-arg", &format!("{name}={value}")),
+        }
+    }
+
+    /// Adds a KubeletConfiguration, whose relative paths begin beside `file`. All other settings win over it.
+    pub fn add_kubelet_document(&mut self, field: &str, document: Value, file: &Path) {
+        self.kubelet_documents.push((field.to_owned(), document, file.to_owned()));
+    }
+
+    pub(super) fn read_kubelet_documents(&mut self) {
+        // Of kind's patches the later one wins.
+        while let Some((field, document, file)) = self.kubelet_documents.pop() {
+            let mut own = Findings::default();
+            let words = arguments_of_file(&document, &file, &[], &mut own);
+            self.findings.include(&field, own);
+            for (name, value) in words.iter().map(|word| name_and_value(word)) {
+                // kubeadm always writes an endpoint.
+                let is_overruled = name == "container-runtime-endpoint"
+                    && matches!(self.value("runtime"), Some("containers" | "hollow" | "none"));
+                if !is_overruled && self.value(name).is_none() {
+                    let setting = Setting::all().find(|setting| setting.flag == name);
+                    let path = setting.map_or(name, |setting| setting.field);
+                    self.add_argument(&format!("{field}.{path}"), Part::Kubelet, name, value);
+                }
+            }
+        }
+    }
+
+    fn add_to_kubelet(&mut self, field: &str, name: &str, value: &str) {
+        if let Some(setting) = Setting::all().find(|setting| setting.flag == name)
+            && setting.argument(field, value, &mut self.findings).is_none()
+        {
+            return;
+        }
+        let items = value.split(',').filter(|item| !item.is_empty());
+        match (self.target, name) {
+            (Target::Up, "node-labels") => {
+                items.for_each(|one| self.add_own(field, "node-label", one))
+            }
+            (Target::Up, "register-with-taints") => {
+                items.for_each(|one| self.add_own(field, "node-taint", one))
+            }
+            (Target::Server, "register-with-taints") => self.add_own(field, "node-taints", value),
+            (Target::Server, "hostname-override") => self.add_own(field, "node-name", value),
+            _ if self.find(name).is_some() => self.add_own(field, name, value),
+            _ => self.refuse_of::<crate::kubelet::options::Options>(field, "kubelet", name),
+        }
+    }
+
+    fn add_to_api(&mut self, field: &str, name: &str, value: &str) {
+        let kept = crate::api::upstream::translate(vec![format!("--{name}={value}").into()]);
+        if self.findings.check(field, kept).is_none_or(|kept| kept.is_empty()) {
+            return;
+        }
+        match self.find(name).is_some() {
+            true => self.add_own(field, name, value),
+            false => self.refuse_of::<crate::api::alone::Options>(field, "apiserver", name),
+        }
+    }
+
+    fn add_to_store(&mut self, field: &str, name: &str, value: &str) {
+        if OF_STORE.contains(&name) {
+            return self.add_own(field, name, value);
+        }
+        let taken = OF_STORE.join(" and ");
+        let reason =
+            format!("the built-in store takes only {taken}; remove it, or use etcd.external");
+        self.findings.refuse(field, reason);
+    }
+
+    fn add_to_component(&mut self, field: &str, part: Part, name: &str, value: &str) {
+        let command = if part == Part::Scheduler { "scheduler" } else { "controller-manager" };
+        let line = vec!["coracle".into(), command.into(), format!("--{name}={value}").into()];
+        let kept = crate::component_flags::translate("coracle", line);
+        if self.findings.check(field, kept).is_none_or(|kept| kept.len() < 3) {
+            return;
+        }
+        match (part, name) {
+            (_, "bind-address") => self.add_own(field, &format!("{command}-bind-address"), value),
+            (Part::Scheduler, "config") => self.add_own(field, "scheduler-config", value),
+            (Part::Scheduler, _) => self.refuse_of_component(field, command),
+            (_, "node-cidr-mask-size-ipv4") => self.add_own(field, "node-cidr-mask-size", value),
+            _ if OF_CONTROLLERS.contains(&name) => self.add_own(field, name, value),
+            _ => self.refuse_of_component(field, command),
+        }
+    }
+
+    fn refuse_of_component(&mut self, field: &str, command: &str) {
+        let reason = format!(
+            "it is unknown, or cannot be honoured within one process; leave it out, or run `coracle {command}` alone"
+        );
+        self.findings.refuse(field, reason);
+    }
+
+    /// Refuses a flag that the process lacks. `A` are the flags of the part's own command.
+    fn refuse_of<A: Args>(&mut self, field: &str, command: &str, name: &str) {
+        let alone = A::augment_args(Command::new("alone"));
+        let reason = match alone.get_arguments().any(|flag| flag.get_long() == Some(name)) {
+            true => format!(
+                "it cannot be honoured within one process; leave it out, or run `coracle {command}` alone"
+            ),
+            false => format!("it is unknown or not supported; see `coracle {command} --help`"),
+        };
+        self.findings.refuse(field, reason);
+    }
+}

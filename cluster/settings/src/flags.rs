@@ -1,0 +1,58 @@
+//! Parsers of values that several commands' flags have.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub enum Format {
+    #[default]
+    Text,
+    Json,
+}
+
+/// A duration in Go's syntax that is not zero.
+pub fn duration(text: &str) -> Result<Duration, &'static str> {
+    let parsed = base::duration::parse(text).ok().filter(|duration| !duration.is_zero());
+    parsed.ok_or("a duration such as 8760h or 90m is expected")
+}
+
+pub fn duration_or_zero(text: &str) -> Result<Duration, &'static str> {
+    base::duration::parse(text).or(Err("a duration such as 5m or 90s is expected"))
+}
+
+/// `30000-32767`, or as upstream `30000+2767`.
+pub fn port_range(text: &str) -> Result<RangeInclusive<u16>, String> {
+    let parsed = match (text.split_once('-'), text.split_once('+')) {
+        (Some((first, last)), _) => first.parse().ok().zip(last.parse().ok()),
+        (None, Some((first, more))) => first
+            .parse()
+            .ok()
+            .and_then(|first: u16| Some((first, first.checked_add(more.parse().ok()?)?))),
+        (None, None) => None,
+    };
+    match parsed {
+        Some((first, last)) if 0 < first && first <= last => Ok(first..=last),
+        _ => Err("a range of ports such as 30000-32767 is expected".to_owned()),
+    }
+}
+
+/// The parts of `NAME=VALUE`, as k3s takes a flag for one of its parts: dashes may precede, and a name alone is true.
+pub fn name_and_value(text: &str) -> (&str, &str) {
+    let text = text.trim().trim_start_matches('-');
+    text.split_once('=').unwrap_or((text, "true"))
+}
+
+/// Parses a group of flags as a command that has no others.
+pub fn parse<A: clap::Args>(arguments: &[&str]) -> Result<A, String> {
+    let command = A::augment_args(clap::Command::new("coracle").no_binary_name(true));
+    let matches = command.try_get_matches_from(arguments);
+    matches.and_then(|matches| A::from_arg_matches(&matches)).map_err(|error| error.to_string())
+}
+
+/// Parser of a name that becomes part of a URL.
+pub fn object_name(text: &str) -> Result<String, &'static str> {
+    let is_valid = text.starts_with(char::is_alphanumeric)
+        && text.chars().all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '-' | '.'));
+    is_valid.then(|| text.to_owned()).ok_or("a lower-case DNS name is expected")
+}

@@ -1,0 +1,196 @@
+//! Flags for reserved resources, eviction and the shutdown of the host.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use kubelet_lite::eviction::{self, Amount, Signal, Threshold};
+use kubelet_lite::node::machine::Capacity;
+use kubelet_lite::pod::types::CRITICAL_PRIORITY;
+use kubelet_lite::{KubeletConfig, shutdown};
+use local::exit::Usage;
+use objects::quantity::Quantity;
+
+const SYSTEM_BUS: &str = "/run/dbus/system_bus_socket";
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ResourceOptions {
+    /// Resources that pods cannot request: cpu=500m,memory=1Gi,ephemeral-storage=1Gi
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = reserved)]
+    system_reserved: Vec<Capacity>,
+    /// Added to --system-reserved
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = reserved)]
+    kube_reserved: Vec<Capacity>,
+    /// Thresholds at which pods are evicted at once: memory.available<1Gi,nodefs.available<10%
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = threshold)]
+    eviction_hard: Vec<Threshold>,
+    /// Thresholds at which pods are evicted after a grace period
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = threshold)]
+    eviction_soft: Vec<Threshold>,
+    /// Those grace periods: memory.available=90s
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = grace_period)]
+    eviction_soft_grace_period: Vec<(Signal, Duration)>,
+    /// Longest time for a pod to end at a soft threshold; negative for the pod's own
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, allow_negative_numbers = true)]
+    eviction_max_pod_grace_period: i64,
+    /// Margins above the thresholds at which evictions end: nodefs.available=1Gi
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = margin)]
+    eviction_minimum_reclaim: Vec<(Signal, Amount)>,
+    /// Time for which a pressure condition outlasts its cause [default: 5m, or 30s within `up` and a server]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    eviction_pressure_transition_period: Option<Duration>,
+    /// Time by which a shutdown of the host is delayed to end the pods; needs systemd-logind
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration)]
+    shutdown_grace_period: Duration,
+    /// The last part of that time, in which critical pods end
+    #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration)]
+    shutdown_grace_period_critical_pods: Duration,
+    /// Instead, seconds for the pods from each priority up: 0=60,1000=10
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = stage, conflicts_with = "shutdown_grace_period")]
+    shutdown_grace_period_by_pod_priority: Vec<(i32, u32)>,
+}
+
+impl ResourceOptions {
+    pub fn check(&self) -> Result<(), Usage> {
+        let lacks_period =
+            |soft: &Threshold| find(&self.eviction_soft_grace_period, soft.signal).is_none();
+        let fault = if self.eviction_soft.iter().any(lacks_period) {
+            "each signal of --eviction-soft needs an entry in --eviction-soft-grace-period"
+        } else if self.shutdown_grace_period_critical_pods > self.shutdown_grace_period {
+            "--shutdown-grace-period-critical-pods is a part of --shutdown-grace-period and cannot be longer"
+        } else {
+            return Ok(());
+        };
+        Err(Usage(fault.to_owned()))
+    }
+
+    /// The policy of eviction that `config` has gives the defaults.
+    pub fn apply(&self, config: &mut KubeletConfig) {
+        config.reserved = self.reserved(&config.capacity);
+        config.eviction = self.eviction(config.eviction.clone());
+        config.shutdown = self.shutdown();
+    }
+
+    /// As upstream, hard thresholds count; here only those that are given.
+    fn reserved(&self, capacity: &Capacity) -> Capacity {
+        let sum = |part: fn(&Capacity) -> u64, signal: Option<Signal>| {
+            let hard = self.eviction_hard.iter().filter(|hard| Some(hard.signal) == signal);
+            let hard = hard.map(|hard| hard.minimum.of(part(capacity))).max().unwrap_or(0);
+            self.system_reserved
+                .iter()
+                .chain(&self.kube_reserved)
+                .map(part)
+                .fold(hard, u64::saturating_add)
+        };
+        Capacity {
+            milli_cpu: sum(|one| one.milli_cpu, None),
+            memory_bytes: sum(|one| one.memory_bytes, Some(Signal::Memory)),
+            ephemeral_storage_bytes: sum(|one| one.ephemeral_storage_bytes, Some(Signal::Disk)),
+            pods: 0,
+        }
+    }
+
+    fn eviction(&self, mut policy: eviction::Policy) -> eviction::Policy {
+        if let Some(period) = self.eviction_pressure_transition_period {
+            policy.transition_period = period;
+        }
+        policy.max_pod_grace_seconds = self.eviction_max_pod_grace_period;
+        if !self.eviction_hard.is_empty() {
+            policy.thresholds.clone_from(&self.eviction_hard);
+        }
+        for &soft in &self.eviction_soft {
+            let grace_period = find(&self.eviction_soft_grace_period, soft.signal);
+            policy.thresholds.push(Threshold { grace_period, ..soft });
+        }
+        for rule in &mut policy.thresholds {
+            rule.reclaim =
+                find(&self.eviction_minimum_reclaim, rule.signal).unwrap_or(rule.reclaim);
+        }
+        policy
+    }
+
+    fn shutdown(&self) -> Option<shutdown::Policy> {
+        let periods = [self.shutdown_grace_period, self.shutdown_grace_period_critical_pods];
+        let stages: BTreeMap<_, _> =
+            match periods.map(|time| time.as_secs().try_into().unwrap_or(u32::MAX)) {
+                [0, _] => self.shutdown_grace_period_by_pod_priority.iter().copied().collect(),
+                [whole, critical] => [(0, whole - critical), (CRITICAL_PRIORITY, critical)].into(),
+            };
+        let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_default();
+        let bus = address.split([',', ';']).find_map(|part| part.strip_prefix("unix:path="));
+        (!stages.is_empty())
+            .then(|| shutdown::Policy { stages, bus: bus.unwrap_or(SYSTEM_BUS).into() })
+    }
+}
+
+fn find<T: Copy>(list: &[(Signal, T)], signal: Signal) -> Option<T> {
+    list.iter().find(|entry| entry.0 == signal).map(|entry| entry.1)
+}
+
+fn split(text: &str, sign: char) -> Result<(&str, &str), String> {
+    text.split_once(sign).ok_or_else(|| format!("NAME{sign}VALUE is expected"))
+}
+
+fn threshold(text: &str) -> Result<Threshold, String> {
+    let (signal, amount) = split(text, '<')?;
+    Ok(Threshold::hard(signal.parse()?, amount.parse()?))
+}
+
+fn margin(text: &str) -> Result<(Signal, Amount), String> {
+    let (signal, amount) = split(text, '=')?;
+    Ok((signal.parse()?, amount.parse()?))
+}
+
+fn grace_period(text: &str) -> Result<(Signal, Duration), String> {
+    let (signal, period) = split(text, '=')?;
+    Ok((signal.parse()?, duration(period)?))
+}
+
+fn duration(text: &str) -> Result<Duration, &'static str> {
+    base::duration::parse(text).or(Err("a duration such as 90s is expected"))
+}
+
+fn stage(text: &str) -> Result<(i32, u32), &'static str> {
+    let (priority, seconds) = text.split_once('=').unwrap_or_default();
+    priority.parse().ok().zip(seconds.parse().ok()).ok_or("PRIORITY=SECONDS is expected")
+}
+
+fn reserved(text: &str) -> Result<Capacity, String> {
+    let (name, amount) = split(text, '=')?;
+    let amount = Quantity::parse(amount).ok().filter(|amount| !amount.is_negative());
+    let amount = amount.ok_or("a quantity such as 500m or 1Gi is expected")?;
+    let mut part = Capacity::default();
+    match name {
+        "cpu" => part.milli_cpu = amount.milli_value().unsigned_abs(),
+        "memory" => part.memory_bytes = amount.value().unsigned_abs(),
+        "ephemeral-storage" => part.ephemeral_storage_bytes = amount.value().unsigned_abs(),
+        _ => return Err("only cpu, memory and ephemeral-storage can be reserved".to_owned()),
+    }
+    Ok(part)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::kubelet::options::Cli;
+
+    #[test]
+    fn reservations_add_up_and_periods_are_divided() {
+        let line = "kubelet --kubeconfig=k --system-reserved=cpu=1,memory=1 --kube-reserved=memory=20 \
+            --eviction-hard=memory.available<30% --shutdown-grace-period=30s \
+            --shutdown-grace-period-critical-pods=10s";
+        let options =
+            Cli::try_parse_from(line.split(' ')).expect("accepted").options.common.resources;
+        let capacity = Capacity { memory_bytes: 1000, ..Capacity::default() };
+        assert_eq!(
+            options.reserved(&capacity),
+            Capacity { milli_cpu: 1000, memory_bytes: 321, ..capacity }
+        );
+        assert_eq!(options.eviction(eviction::Policy::keeping_free(0, 0)).thresholds.len(), 1);
+        assert_eq!(
+            options.shutdown().expect("a policy").stages,
+            [(0, 20), (CRITICAL_PRIORITY, 10)].into()
+        );
+    }
+}

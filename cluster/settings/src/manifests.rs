@@ -1,0 +1,179 @@
+//! The objects in the files of `--apply`, read before anything starts.
+
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+use findings::{Findings, Refusals};
+use objects::fields::{items, text};
+use serde_json::Value;
+
+use crate::documents::decode_all;
+
+const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+/// Levels of directories. Links can form a circle.
+const MAX_DEPTH: usize = 16;
+/// Kinds that other objects need.
+const FIRST: [&str; 2] = ["CustomResourceDefinition", "Namespace"];
+
+#[derive(Debug)]
+pub struct Manifest {
+    file: PathBuf,
+    pub(super) object: Value,
+}
+
+impl Manifest {
+    /// Its name, if it is a CustomResourceDefinition.
+    pub fn definition(&self) -> Option<&str> {
+        (text(&self.object, "kind") == FIRST[0]).then(|| text(&self.object, "metadata.name"))
+    }
+}
+
+impl fmt::Display for Manifest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [kind, namespace, name] =
+            ["kind", "metadata.namespace", "metadata.name"].map(|path| text(&self.object, path));
+        let slash = if namespace.is_empty() { "" } else { "/" };
+        write!(f, "{}: {kind} {namespace}{slash}{name}", self.file.display())
+    }
+}
+
+/// Definitions and namespaces come first, and all else in the order of the paths and of the names in a directory.
+pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Refusals> {
+    let (mut all, mut findings) = (Vec::new(), Findings::default());
+    for path in paths {
+        let files = findings.check(path.display(), files(path)).unwrap_or_default();
+        for file in files {
+            all.extend(read_file(&file, &mut findings));
+        }
+    }
+    all.sort_by_key(|one| !FIRST.contains(&text(&one.object, "kind")));
+    findings.finish().map(|_| all)
+}
+
+fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    anyhow::ensure!(
+        !path.to_string_lossy().contains("://"),
+        "addresses are not fetched; download the file, and give its path"
+    );
+    if !std::fs::metadata(path)?.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let found = files_below(path, MAX_DEPTH)?;
+    anyhow::ensure!(!found.is_empty(), "it has no file that ends in .yaml, .yml or .json");
+    Ok(found)
+}
+
+fn files_below(directory: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
+    if depth == 0 {
+        return Err(io::Error::other(format!(
+            "it has more than {MAX_DEPTH} levels of directories"
+        )));
+    }
+    let entries = std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.path()));
+    let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
+    entries.retain(|path| !path.file_name().unwrap_or_default().to_string_lossy().starts_with('.'));
+    entries.sort();
+    let mut found = Vec::new();
+    for path in entries {
+        let ending = path.extension().unwrap_or_default();
+        if path.is_dir() {
+            found.extend(files_below(&path, depth - 1)?);
+        } else if ENDINGS.iter().any(|known| ending.eq_ignore_ascii_case(known)) {
+            found.push(path);
+        }
+    }
+    Ok(found)
+}
+
+fn read_file(file: &Path, findings: &mut Findings) -> Vec<Manifest> {
+    let source = base::textfile::read(file).map_err(|error| base::error::chain(&error));
+    let source = findings.check("", source).unwrap_or_default();
+    let documents = findings.check(file.display(), decode_all(&source)).unwrap_or_default();
+    let mut all = Vec::new();
+    for (index, document) in documents.into_iter().enumerate() {
+        let place = format!("{}: document {}", file.display(), index + 1);
+        for field in &document.duplicate_fields {
+            // kubectl lets it pass, and charts have such fields.
+            tracing::warn!("{place}: {field} is given twice, and the last one counts");
+        }
+        let is_list =
+            text(&document.object, "kind").ends_with("List") && document.object["items"].is_array();
+        let objects =
+            if is_list { items(&document.object, "items").to_vec() } else { vec![document.object] };
+        for object in objects {
+            match fault(&object, file) {
+                Some(fault) => findings.refuse(&place, fault),
+                None => all.push(Manifest { file: file.to_owned(), object }),
+            }
+        }
+    }
+    all
+}
+
+fn fault(object: &Value, file: &Path) -> Option<&'static str> {
+    let [version, kind, namespace, name] =
+        ["apiVersion", "kind", "metadata.namespace", "metadata.name"]
+            .map(|path| text(object, path));
+    if version.starts_with("kustomize.config.k8s.io/")
+        || file.file_stem().is_some_and(|stem| stem == "kustomization")
+    {
+        Some("a kustomization is not built; give the output of `kubectl kustomize`")
+    } else if version.is_empty() || kind.is_empty() {
+        Some("an object with apiVersion and kind is expected")
+    } else if name.is_empty() {
+        Some("metadata.name is needed, because each start applies the object again")
+    } else if [namespace, name].iter().any(|part| part.contains(['/', '?', '#', '%'])) {
+        Some("a name cannot have any of / ? # %")
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn outcome(files: &[(&str, String)]) -> String {
+        let root = tempfile::tempdir().expect("a directory");
+        for (name, content) in files {
+            let path = root.path().join(name);
+            std::fs::create_dir_all(base::file::parent(&path)).expect("made");
+            std::fs::write(path, content).expect("written");
+        }
+        let told = match read(&[root.path().to_owned()]) {
+            Ok(all) => all.iter().map(Manifest::to_string).collect::<Vec<_>>().join("\n"),
+            Err(refusals) => refusals.to_string(),
+        };
+        told.replace(&format!("{}/", root.path().display()), "")
+    }
+
+    fn object(kind: &str, name: &str) -> String {
+        format!("{{apiVersion: v1, kind: {kind}, metadata: {{name: '{name}'}}}}")
+    }
+
+    #[test]
+    fn namespaces_come_first_and_other_files_are_left_out() {
+        let list = format!("{{apiVersion: v1, kind: List, items: [{}]}}", object("Secret", "c"));
+        let found = outcome(&[
+            ("b/x.YML", format!("{}\n---\n{}", object("Pod", "b"), object("Namespace", "n"))),
+            ("a.yaml", object("Pod", "a")),
+            ("c.json", list),
+            ("README.md", "text".to_owned()),
+            (".git/d.yaml", "[".to_owned()),
+        ]);
+        assert_eq!(found, "b/x.YML: Namespace n\na.yaml: Pod a\nb/x.YML: Pod b\nc.json: Secret c");
+    }
+
+    #[test]
+    fn the_faults_of_all_files_come_at_once() {
+        let found = outcome(&[
+            ("a.yaml", "a: [".to_owned()),
+            ("b.yaml", format!("{}\n---\n{}", object("Pod", ""), object("Pod", "a/b"))),
+            ("kustomization.yaml", "resources: []".to_owned()),
+        ]);
+        for part in ["4 settings", "a.yaml: malformed", "b.yaml: document 2", "kubectl kustomize"] {
+            assert!(found.contains(part), "{part}: {found}");
+        }
+        assert!(outcome(&[]).contains("no file that ends in"));
+    }
+}

@@ -1,0 +1,114 @@
+//! Flags for the place of pods' logs, and the end of a node's entries there.
+
+use std::path::{Path, PathBuf};
+
+use clap::ArgAction;
+use local::exit::Usage;
+use rustix::fs::{Access, access};
+
+const SYSTEM: &str = "/var/log";
+pub const PODS: &str = "/var/log/pods";
+const LINKS: &str = "/var/log/containers";
+const NONE: &str = "none";
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct PodLogOptions {
+    /// Directory of pods' log files; `none` keeps them in the data directory [default: /var/log/pods for
+    /// root, else none]
+    #[arg(long, value_name = "DIR", env = "CORACLE_POD_LOGS_DIR", value_parser = directory)]
+    pod_logs_dir: Option<PathBuf>,
+    /// Directory of the links to these files, or `none` [default: /var/log/containers for root, else none]
+    #[arg(long, value_name = "DIR", value_parser = directory)]
+    container_logs_dir: Option<PathBuf>,
+    /// Serve the files of /var/log at the kubelet's /logs/
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
+        default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
+    enable_system_log_handler: bool,
+}
+
+pub fn directory(text: &str) -> Result<PathBuf, String> {
+    match text {
+        NONE => Ok(NONE.into()),
+        _ => std::path::absolute(text).map_err(|error| error.to_string()),
+    }
+}
+
+impl PodLogOptions {
+    /// Refuses a directory that is named and cannot be used.
+    pub fn check(&self) -> Result<(), Usage> {
+        for (flag, given) in
+            [("pod-logs-dir", &self.pod_logs_dir), ("container-logs-dir", &self.container_logs_dir)]
+        {
+            if let Some(path) = chosen(given.as_deref(), None)
+                && let Some(fault) = fault(&path)
+            {
+                return Err(Usage(format!("--{flag}: {fault}: name another directory, or none")));
+            }
+        }
+        let has_links = chosen(self.container_logs_dir.as_deref(), None).is_some();
+        if has_links && self.directories(rustix::process::geteuid().is_root()).0.is_none() {
+            return Err(Usage("--container-logs-dir needs a --pod-logs-dir".to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Of the files and of the links.
+    pub fn directories(&self, is_root: bool) -> (Option<PathBuf>, Option<PathBuf>) {
+        let pods = chosen(self.pod_logs_dir.as_deref(), is_root.then_some(PODS));
+        let links = chosen(self.container_logs_dir.as_deref(), is_root.then_some(LINKS));
+        let links = links.filter(|_| pods.is_some());
+        (pods, links)
+    }
+
+    pub fn system_logs(&self) -> Option<PathBuf> {
+        self.enable_system_log_handler.then(|| SYSTEM.into())
+    }
+
+    /// Logs a warning if a directory is named for a node whose pods write no files.
+    pub fn warn_if_named(&self) {
+        if chosen(self.pod_logs_dir.as_deref(), None).is_some() {
+            tracing::warn!("--pod-logs-dir has no effect: simulated pods write no log files");
+        }
+    }
+}
+
+fn chosen(given: Option<&Path>, default: Option<&str>) -> Option<PathBuf> {
+    given.or(default.map(Path::new)).filter(|path| *path != Path::new(NONE)).map(Path::to_owned)
+}
+
+/// The reason for which this process could not create a directory or write in it.
+pub fn fault(directory: &Path) -> Option<String> {
+    let nearest = directory.ancestors().find(|path| path.exists())?;
+    let reason = match access(nearest, Access::WRITE_OK) {
+        _ if !nearest.is_dir() => "it is no directory".to_owned(),
+        Err(errno) => errno.to_string(),
+        Ok(()) => return None,
+    };
+    Some(format!("{} cannot be written ({reason})", nearest.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_named_directory_must_be_usable() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let below = format!("{}/pods", file.path().display());
+        let beside = format!("{}-pods/new", file.path().display());
+        for (pods, links, refusal) in [
+            (&*beside, NONE, None),
+            (NONE, NONE, None),
+            (&*below, NONE, Some("--pod-logs-dir: ")),
+            (&*beside, &*below, Some("it is no directory")),
+            (NONE, &*beside, Some("needs a --pod-logs-dir")),
+        ] {
+            let flags = ["--pod-logs-dir", pods, "--container-logs-dir", links];
+            let options: PodLogOptions = crate::flags::parse(&flags).expect("accepted");
+            match (options.check(), refusal) {
+                (Err(Usage(message)), Some(part)) => assert!(message.contains(part), "{message}"),
+                (result, _) => assert!(result.is_ok() && refusal.is_none(), "{flags:?}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! The settings of a node's runtime, network and logs.
+
+mod hardening;
+pub mod logs;
+pub mod metrics;
+pub mod network;
+pub mod preset;
+pub mod proxy_arguments;
+pub mod registries;
+pub mod runtime;

@@ -1,0 +1,50 @@
+//! The settings of a node's pod network.
+
+use std::path::PathBuf;
+
+use controller_manager::PodRanges;
+use ipnet::{Ipv4Net, Ipv6Net};
+use network::overlay::SubnetEnv;
+
+/// Flags of `up` and `kubelet`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct NetworkOptions {
+    /// Attach pods by the first CNI configuration in DIR, not to the built-in network [DIR: /etc/cni/net.d]
+    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = "/etc/cni/net.d")]
+    pub cni_conf_dir: Option<PathBuf>,
+    /// Directories of CNI plug-ins, separated by commas
+    #[arg(
+        long,
+        value_name = "DIRS",
+        value_delimiter = ',',
+        default_value = "/opt/cni/bin,/usr/lib/cni",
+        requires = "cni_conf_dir"
+    )]
+    cni_bin_dir: Vec<PathBuf>,
+    /// File that tells the node's range once the cluster spans hosts
+    #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
+    pub subnet_file: PathBuf,
+    /// Password of BGP sessions (TCP-MD5)
+    #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
+    pub bgp_password_file: Option<PathBuf>,
+    /// Add no rules for pods to the firewalls of Docker, ufw, firewalld and others
+    #[arg(long)]
+    pub no_firewall_rules: bool,
+}
+
+impl NetworkOptions {
+    pub fn cni(&self) -> Option<network::cni::Directories> {
+        let programs = self.cni_bin_dir.iter().flat_map(std::path::absolute).collect();
+        Some(network::cni::Directories { config: self.cni_conf_dir.clone()?, programs })
+    }
+}
+
+/// Ranges that the cluster or a flag has decided.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AssignedRanges {
+    pub cluster: Option<PodRanges>,
+    /// This node's `spec.podCIDR`. The first node of a cluster has none yet.
+    pub own: Option<Ipv4Net>,
+    pub own_ipv6: Option<Ipv6Net>,
+    pub others: Vec<Ipv4Net>,
+}

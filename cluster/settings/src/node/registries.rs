@@ -1,0 +1,137 @@
+//! Flags for registries and their credentials, which nodes share with `coracle image pull`.
+
+use std::path::PathBuf;
+
+use container_runtime::image::{Reference, Registries};
+use kubelet_lite::RuntimeKind;
+use kubelet_lite::pod::credentials::{NodeCredentials, ProviderConfig, Providers};
+use local::exit::Usage;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct RegistryOptions {
+    /// Mirrors, TLS and logins of registries, as k3s has them [default: /etc/rancher/k3s/registries.yaml]
+    #[arg(long, value_name = "FILE")]
+    private_registry: Option<PathBuf>,
+    /// A mirror to ask before a registry, such as docker.io=https://mirror.gcr.io; may be repeated
+    #[arg(long, value_name = "REGISTRY=URL", value_parser = mirror)]
+    registry_mirror: Vec<(String, String)>,
+    /// Never ask a registry itself that has mirrors
+    #[arg(long)]
+    disable_default_registry_endpoint: bool,
+    /// Directory with HOST/hosts.toml, as containerd has it [default: /etc/containerd/certs.d, /etc/docker/certs.d]
+    #[arg(long, value_name = "DIR")]
+    registry_hosts_dir: Option<PathBuf>,
+    /// Registries that are not verified and may do without TLS, separated by commas
+    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host)]
+    insecure_registry: Vec<String>,
+    /// CredentialProviderConfig, or a directory of them
+    #[arg(long, value_name = "FILE", value_parser = providers,
+        requires = "image_credential_provider_bin_dir")]
+    image_credential_provider_config: Option<ProviderConfig>,
+    /// Directory of the credential providers' programs
+    #[arg(long, value_name = "DIR", requires = "image_credential_provider_config")]
+    image_credential_provider_bin_dir: Option<PathBuf>,
+}
+
+impl RegistryOptions {
+    /// Reads all settings that a node of this kind would use.
+    pub fn check(&self, kind: RuntimeKind) -> Result<(), Usage> {
+        let checked = self.providers().check();
+        checked.map_err(|fault| Usage(format!("--image-credential-provider-bin-dir: {fault}")))?;
+        let flags = [
+            ("private-registry", self.private_registry.is_some()),
+            ("disable-default-registry-endpoint", self.disable_default_registry_endpoint),
+            ("registry-mirror", !self.registry_mirror.is_empty()),
+            ("registry-hosts-dir", self.registry_hosts_dir.is_some()),
+            ("insecure-registry", !self.insecure_registry.is_empty()),
+        ];
+        let given = flags.into_iter().find_map(|(name, is_given)| is_given.then_some(name));
+        match (kind, given) {
+            (RuntimeKind::Auto | RuntimeKind::Containers, _) => match self.registries().check() {
+                Ok(()) => Ok(()),
+                Err(error) if given.is_some() => Err(Usage(error.to_string())),
+                // Another program's files do not stop the cluster.
+                Err(error) => {
+                    tracing::warn!("pulls may fail: {error}");
+                    Ok(())
+                }
+            },
+            (RuntimeKind::Cri, Some(name)) => Err(Usage(format!(
+                "--{name} is for the built-in runtime: a CRI runtime has its own settings for registries"
+            ))),
+            (RuntimeKind::Hollow | RuntimeKind::None, Some(name)) => {
+                Err(Usage(format!("--{name} needs --runtime containers, not {kind}")))
+            }
+            (RuntimeKind::Cri | RuntimeKind::Hollow | RuntimeKind::None, None) => Ok(()),
+        }
+    }
+
+    /// The settings of the built-in runtime.
+    pub fn registries(&self) -> Registries {
+        Registries {
+            file: self.private_registry.clone(),
+            directories: self.registry_hosts_dir.iter().cloned().collect(),
+            mirrors: self.registry_mirror.clone(),
+            reads_usual_places: true,
+            insecure: self.insecure_registry.clone(),
+            mirrors_only: self.disable_default_registry_endpoint,
+        }
+    }
+
+    pub fn credentials(&self) -> NodeCredentials {
+        NodeCredentials::of_this_host(self.providers())
+    }
+
+    fn providers(&self) -> Providers {
+        match (&self.image_credential_provider_config, &self.image_credential_provider_bin_dir) {
+            (Some(config), Some(directory)) => Providers::new(config, directory),
+            _ => Providers::default(),
+        }
+    }
+}
+
+fn providers(path: &str) -> Result<ProviderConfig, String> {
+    ProviderConfig::read(path.as_ref())
+}
+
+fn mirror(text: &str) -> Result<(String, String), &'static str> {
+    let pair = text.split_once('=').filter(|(_, address)| !address.is_empty());
+    let (registry, address) =
+        pair.ok_or("a pair such as docker.io=https://mirror.gcr.io is expected")?;
+    Ok((if registry == "*" { registry.to_owned() } else { host(registry)? }, address.to_owned()))
+}
+
+fn host(text: &str) -> Result<String, &'static str> {
+    let host = text.strip_prefix("http://").unwrap_or(text).trim_end_matches('/');
+    match Reference::parse(&format!("{host}/team/app")) {
+        Ok(image) if image.registry() == host => Ok(host.to_owned()),
+        _ => Err("a registry as images name it is expected, such as registry.lan:5000"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusals_name_their_flag_or_file() {
+        use RuntimeKind::{Containers, Cri, Hollow};
+
+        for (arguments, kind, expected) in [
+            ("--insecure-registry=10.0.0.0/8", Containers, "such as registry.lan:5000"),
+            ("--insecure-registry=a.lan:5000", Cri, "has its own settings"),
+            ("--registry-mirror=docker.io", Containers, "docker.io=https://"),
+            ("--private-registry=/dev/null --registry-mirror=*=ftp://a", Containers, "ftp://a"),
+            ("--registry-hosts-dir=/", Hollow, "needs --runtime containers"),
+            ("--private-registry=/no/such.yaml", Containers, "cannot read /no/such.yaml"),
+            ("--private-registry=/dev/null --registry-hosts-dir=/no/such", Containers, "/no/such"),
+            ("--image-credential-provider-bin-dir=/", Cri, "--image-credential-provider-config"),
+        ] {
+            let arguments: Vec<&str> = arguments.split(' ').collect();
+            let checked = crate::flags::parse(&arguments)
+                .and_then(|options: RegistryOptions| options.check(kind).map_err(|usage| usage.0));
+            let refusal = checked.err().unwrap_or_default();
+            assert!(refusal.contains(expected), "{arguments:?}: {refusal}");
+        }
+    }
+}

@@ -1,7 +1,0 @@
-//! The refusal of a flag that would undo `--hardened`.
-
-use crate::exit::Usage;
-
-pub fn contradiction(flag: &str) -> Usage {
-    Usage(format!("{flag} contradicts --hardened; leave out one of the two"))
-}

@@ -1,0 +1,107 @@
+//! The controller of `coracle run --controller`, which is restarted when it ends, as in a pod.
+
+use std::convert::Infallible;
+use std::fs::File;
+use std::os::fd::AsFd;
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use local::exit::Usage;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::child::Guarded;
+use super::start::TestCluster;
+use crate::faults::Crash;
+
+/// Pauses before the restart of a controller that has ended by itself: a kubelet's, at the pace of a test.
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// Time from SIGTERM to SIGKILL at the end of a run.
+const GRACE: Duration = Duration::from_secs(2);
+
+pub struct Controller {
+    /// For `sh -c`.
+    line: String,
+    /// Takes its output, and the notes on its restarts.
+    output: File,
+    crashes: mpsc::Receiver<Crash>,
+    process: Option<Guarded>,
+}
+
+impl Controller {
+    /// Without `output` it writes to standard error. The sender is for `Faults`.
+    pub fn new(line: &str, output: Option<File>) -> anyhow::Result<(Self, mpsc::Sender<Crash>)> {
+        let output = match output {
+            Some(file) => file,
+            None => std::io::stderr().as_fd().try_clone_to_owned()?.into(),
+        };
+        let (sender, crashes) = mpsc::channel(1);
+        Ok((Self { line: line.to_owned(), output, crashes, process: None }, sender))
+    }
+
+    /// Starts it again and again. Fails if the shell cannot run it.
+    pub async fn keep_running(&mut self, cluster: &TestCluster) -> anyhow::Result<Infallible> {
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let (started, process) = (Instant::now(), self.start(cluster)?);
+            let process = self.process.insert(process);
+            let code = tokio::select! {
+                code = process.wait() => code?,
+                Some(crash) = self.crashes.recv() => {
+                    self.kill().await?;
+                    self.note("a fault has killed the controller after a write; it starts again")?;
+                    // The request is gone as a rule, with its connection.
+                    crash.send(()).unwrap_or_default();
+                    continue;
+                }
+            };
+            self.kill().await?;
+            let line = &self.line;
+            ensure!(
+                !matches!(code, 126 | 127),
+                Usage(format!("--controller: the shell cannot run `{line}` (exit code {code})"))
+            );
+            self.note(&format!("the controller has ended with code {code}; it starts again"))?;
+            if started.elapsed() > LONGEST_PAUSE {
+                pause = FIRST_PAUSE;
+            }
+            sleep(pause).await;
+            pause = LONGEST_PAUSE.min(2 * pause);
+        }
+    }
+
+    pub async fn stop(mut self) -> anyhow::Result<()> {
+        if let Some(process) = &mut self.process {
+            process.terminate()?;
+            if let Ok(ended) = timeout(GRACE, process.wait()).await {
+                ended?;
+            }
+        }
+        self.kill().await
+    }
+
+    fn start(&self, cluster: &TestCluster) -> anyhow::Result<Guarded> {
+        let mut command = cluster.command("/bin/sh")?;
+        command.arg("-c").arg(&self.line).env("KUBECONFIG", &cluster.controller_kubeconfig);
+        command.stdin(Stdio::null());
+        command.stdout(self.output.try_clone()?).stderr(self.output.try_clone()?);
+        Guarded::in_own_group(&mut command)
+    }
+
+    /// Its whole process group, since `go run` and shells leave the work to a child.
+    async fn kill(&mut self) -> anyhow::Result<()> {
+        match self.process.take() {
+            Some(process) => process.kill().await,
+            None => Ok(()),
+        }
+    }
+
+    fn note(&mut self, text: &str) -> anyhow::Result<()> {
+        use std::io::Write;
+
+        let line = format!("coracle: {text}\n");
+        self.output.write_all(line.as_bytes()).context("cannot write the controller's output")
+    }
+}

@@ -1,0 +1,193 @@
+//! The start of a whole test cluster in this process: a store in memory, the API on loopback, and the controls.
+//!
+//! It keeps nothing, so it has no orderly stop: it ends with its async runtime.
+
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use apiserver::ApiServer;
+use apiserver::access::AuthorityFile;
+use apiserver::admission::Plugins;
+use base::clock::Clock;
+use client::Connector;
+use client::light::ServiceAccount;
+use kube::api::{Api, PostParams, Request};
+use local::address::local_url;
+use local::exit::Usage;
+use run::api::admin;
+use run::api::authority::FilesAuthority;
+use run::manifests;
+use run::supervisor::Supervisor;
+use serde_json::json;
+use store::{Embedded, Store};
+use tokio::net::TcpListener;
+
+use super::credentials::Credentials;
+use super::plan::{CONTROLLER, Plan};
+use super::{Controls, Level, Running, Setup};
+use crate::faults::Faults;
+
+const ADMINISTRATOR: (&str, &[&str]) = ("kubernetes-admin", &["system:masters"]);
+/// The API server adds it to the groups of every certificate.
+const AUTHENTICATED: &str = "system:authenticated";
+const SERVICE_RANGE: &str = "10.96.0.0/16";
+/// Above the API server's limit of 3 MiB for a body.
+const MAX_STORE_REQUEST_BYTES: usize = 4 << 20;
+/// A single member holds no elections, but its requests time out after twice this. Many clusters that start at
+/// once can starve each other for longer than the usual 7 s.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
+/// No pod has to start for a manifest, and a webhook behind a hollow one never answers.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
+/// As upstream's `--cluster-signing-duration`.
+const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
+
+pub struct TestCluster {
+    pub server: String,
+    pub kubeconfig: PathBuf,
+    pub controller_kubeconfig: PathBuf,
+    pub running: Running,
+    supervisor: Supervisor,
+}
+
+impl Plan {
+    /// The setup for [`TestCluster::start`], which a caller may change.
+    pub fn setup(&self, directory: &Path) -> Setup {
+        let mut setup = Setup::new(self.options.level, directory.to_owned());
+        setup.nodes = self.options.nodes.unwrap_or(setup.nodes);
+        setup.rules.clone_from(&self.rules);
+        setup.clock = Clock::adjustable(self.clock_start());
+        setup.faults = Faults::new(self.controller().user, None);
+        setup
+    }
+}
+
+impl TestCluster {
+    /// Returns when the cluster is ready, and all manifests are applied and served.
+    pub async fn start(plan: &Plan, mut setup: Setup) -> anyhow::Result<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
+        let listener = listener.context("cannot listen on 127.0.0.1")?;
+        let saved = plan.state.as_ref().and_then(|state| state.keys.clone());
+        let credentials =
+            Credentials::create(&setup.directory, saved).context("cannot prepare the keys")?;
+        let (server, controller) = (local_url(&listener)?, plan.controller());
+        let groups: Vec<&str> = controller
+            .groups
+            .iter()
+            .map(String::as_str)
+            .filter(|it| *it != AUTHENTICATED)
+            .collect();
+        let kubeconfig = credentials.kubeconfig("admin", &server, ADMINISTRATOR)?;
+        let controller_kubeconfig =
+            credentials.kubeconfig("controller", &server, (&controller.user, &groups))?;
+
+        let supervisor = Supervisor::default();
+        let (store, ranges) = (open_store(plan).await?, SERVICE_RANGE.parse()?);
+        let mut config = apiserver::Config::new(store, ranges, listener.local_addr()?);
+        config.parts = supervisor.health();
+        configure(&mut config, &mut setup, &credentials)?;
+        let controls = Controls::prepare(setup, &mut config)?;
+        let apiserver = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
+        let running = controls.start(&supervisor, &apiserver).await?;
+
+        let (stage, watched) = (supervisor.stage(), apiserver.clone());
+        stage.vital("apiserver", |stop| {
+            stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
+        });
+        let (tls, router) = (credentials.server()?, running.router.clone());
+        let connector = client::connector(apiserver.router());
+        stage.vital("apiserver", async move |stop| {
+            apiserver.serve_router(listener, tls, router, stop).await
+        });
+        preload(plan, &connector).await?;
+        running.states.keep().await?;
+        // The report is about the test, not about its start.
+        drop(running.recorder.take());
+        Ok(Self { server, kubeconfig, controller_kubeconfig, running, supervisor })
+    }
+
+    /// Waits until a part has failed for good.
+    pub async fn failed(&self) -> anyhow::Error {
+        self.supervisor.failed().await
+    }
+}
+
+async fn open_store(plan: &Plan) -> anyhow::Result<Arc<dyn Store>> {
+    let config = store::Config {
+        data_dir: None,
+        max_request_bytes: MAX_STORE_REQUEST_BYTES,
+        cluster: store::Cluster { election_timeout: ELECTION_TIMEOUT, ..store::Cluster::default() },
+        ..store::Config::default()
+    };
+    let store: Arc<dyn Store> = Embedded::open(config).await.context("cannot open the store")?;
+    if let Some(state) = &plan.state {
+        state.load(&*store).await?;
+    }
+    Ok(store)
+}
+
+/// Gives the keys to the API server and the components.
+fn configure(
+    config: &mut apiserver::Config,
+    setup: &mut Setup,
+    credentials: &Credentials,
+) -> anyhow::Result<()> {
+    let authority = FilesAuthority::new(&setup.directory);
+    let clients = certs::Authorities::All(authority.certificates.clone());
+    config.access.authentication.clients = Some(AuthorityFile::open(&clients)?);
+    config.token_keys = Some(credentials.token_keys()?.into());
+    if setup.level != Level::Cluster {
+        // As in envtest: no controller makes the account that it would demand for a pod.
+        config.plugins = Plugins::choose(&[], &["ServiceAccount".to_owned()])?;
+    }
+    setup.keys = Some(credentials.keys.clone());
+    setup.root_ca = Some(credentials.keys.authority_certificate.clone());
+    setup.signing = Some(controller_manager::Signing {
+        authority: Arc::new(authority),
+        duration: SIGNING_DURATION,
+    });
+    Ok(())
+}
+
+/// Applies the manifests, and settles the controller's rights.
+async fn preload(plan: &Plan, connector: &Connector) -> anyhow::Result<()> {
+    let admin = admin(connector);
+    if !plan.manifests.is_empty() {
+        manifests::apply(connector, &plan.manifests, APPLY_TIMEOUT).await?;
+    }
+    for name in plan.manifests.iter().filter_map(settings::manifests::Manifest::definition) {
+        manifests::until_served(&admin, name).await?;
+    }
+    let Some(account) = &plan.options.controller_account else {
+        return grant_everything(&admin).await.context("cannot give the controller its rights");
+    };
+    let accounts: Api<ServiceAccount> = Api::namespaced(admin, &account.namespace);
+    if accounts.get_opt(&account.name).await?.is_none() {
+        anyhow::bail!(Usage(format!(
+            "--controller-account: there is no ServiceAccount {}/{}; give its manifest to --apply",
+            account.namespace, account.name
+        )));
+    }
+    Ok(())
+}
+
+/// By a binding: the group of administrators would also open the controls to the controller.
+async fn grant_everything(admin: &kube::Client) -> anyhow::Result<()> {
+    const GROUP: &str = "rbac.authorization.k8s.io";
+    let binding = json!({
+        "apiVersion": format!("{GROUP}/v1"),
+        "kind": "ClusterRoleBinding",
+        "metadata": {"name": "coracle:test-controller"},
+        "roleRef": {"apiGroup": GROUP, "kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"apiGroup": GROUP, "kind": "User", "name": CONTROLLER}],
+    });
+    let request = Request::new(format!("/apis/{GROUP}/v1/clusterrolebindings"))
+        .create(&PostParams::default(), binding.to_string().into_bytes())?;
+    match admin.request_text(request).await {
+        // A saved state has it already.
+        Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
+        created => Ok(created.map(drop)?),
+    }
+}

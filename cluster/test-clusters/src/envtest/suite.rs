@@ -1,0 +1,73 @@
+//! The servers of a suite: their end with it, and the level that `CORACLE_ENVTEST` chooses.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context;
+use apiserver::access::{DefaultRoles, Mode};
+use clap::ValueEnum;
+use local::exit::Usage;
+use tempfile::TempDir;
+
+use super::folder;
+use crate::cluster::{Controls, Level, Setup};
+
+const VARIABLE: &str = "CORACLE_ENVTEST";
+/// A few round trips between kube-apiserver and etcd on a busy machine.
+const HEAD_START: Duration = Duration::from_millis(20);
+
+/// envtest gives its servers process groups of their own, so nothing else stops them when the suite is killed.
+/// Started from anywhere else, a server outlives its parent.
+pub fn end_with_suite() -> anyhow::Result<()> {
+    if folder::is_origin() { run::host::parent::end_with_parent() } else { Ok(()) }
+}
+
+/// Suites count on their controller to see a pod's `deletionTimestamp` before the pod goes, and to have acted on a
+/// write by the time that they have listed something. Upstream's slower answers leave it the time.
+pub fn head_start() -> Duration {
+    if folder::is_origin() { HEAD_START } else { Duration::ZERO }
+}
+
+/// The level of this API server. `None` is a plain one, without the controls of a test cluster.
+pub fn level() -> Result<Option<Level>, Usage> {
+    if folder::is_origin() {
+        return chosen_level();
+    }
+    if std::env::var_os(VARIABLE).is_some_and(|value| !value.is_empty()) {
+        tracing::warn!("{VARIABLE} has no effect outside of the folder of `coracle envtest`");
+    }
+    Ok(None)
+}
+
+pub(super) fn chosen_level() -> Result<Option<Level>, Usage> {
+    let Some(value) = std::env::var_os(VARIABLE).filter(|value| !value.is_empty()) else {
+        return Ok(None);
+    };
+    let value = value.to_string_lossy();
+    let refusal = |_| Usage(format!("{VARIABLE} is {value:?}; use api, cleanup or cluster"));
+    Level::from_str(&value, false).map(Some).map_err(refusal)
+}
+
+/// Fits a suite's configuration to the level. The directory has to outlive the controls.
+pub fn prepare(
+    level: Level,
+    serving_certificate: &Path,
+    config: &mut apiserver::Config,
+) -> anyhow::Result<(Controls, TempDir)> {
+    // envtest asks for RBAC alone with upstream's roles, which would refuse our components.
+    let access = &mut config.access;
+    if level != Level::Api {
+        access.default_roles = DefaultRoles::All;
+    }
+    let knows_nodes = access.authorizers.iter().any(|(_, mode)| matches!(mode, Mode::Node));
+    if level == Level::Cluster && !knows_nodes {
+        access.authorizers.insert(0, ("node".to_owned(), Mode::Node));
+    }
+    let directory = tempfile::Builder::new().prefix("coracle-envtest-").tempdir();
+    let directory = directory
+        .context("cannot create a temporary directory; choose another place with $TMPDIR")?;
+    let mut setup = Setup::new(level, directory.path().to_owned());
+    // No flag names the authority, and Go's clients accept the certificate in its place.
+    setup.root_ca = Some(base::textfile::read(serving_certificate)?);
+    Ok((Controls::prepare(setup, config)?, directory))
+}

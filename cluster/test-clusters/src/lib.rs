@@ -1,0 +1,18 @@
+//! Test clusters: their start, their controls, the commands that call these, and the folder for envtest.
+
+pub mod clock;
+pub mod cluster;
+mod command;
+mod control_client;
+pub mod envtest;
+pub mod faults;
+pub mod nodes;
+pub mod pods;
+pub mod report;
+pub mod route;
+pub mod rules;
+pub mod state;
+
+pub use self::command::{TestArguments, run};
+pub use self::control_client::ControlClient;
+pub use self::route::Refusal;

@@ -1,0 +1,215 @@
+//! The fields in which two states of an object differ, without the values of Secrets.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value};
+
+use super::model::{Field, Target};
+
+/// Fields that one change lists.
+const MAX_FIELDS: usize = 50;
+/// Characters of a value, a path or a message.
+const MAX_CHARS: usize = 300;
+/// Shown in place of a Secret's value.
+const HIDDEN: &str = "(hidden)";
+
+/// Fields that the server sets with every creation or change, or that the change names anyway.
+const OBVIOUS: [&str; 7] = [
+    "apiVersion",
+    "kind",
+    "metadata.name",
+    "metadata.namespace",
+    "metadata.uid",
+    "metadata.creationTimestamp",
+    "metadata.generation",
+];
+
+/// The fields of a Secret that are shown. Annotations are not among them, since `kubectl apply` copies the
+/// data there.
+const PUBLIC_IN_SECRETS: [&str; 7] = [
+    "type",
+    "immutable",
+    "metadata.generateName",
+    "metadata.labels",
+    "metadata.finalizers",
+    "metadata.ownerReferences",
+    "metadata.deletionTimestamp",
+];
+
+/// Returns the changed fields, and the number of those beyond the limit.
+pub(super) fn changed(object: &Target, old: Option<&Value>, new: &Value) -> (Vec<Field>, usize) {
+    let mut walk = Walk { is_secret: object.is("", "secrets"), fields: Vec::new(), more: 0 };
+    walk.compare("", old, Some(new));
+    (walk.fields, walk.more)
+}
+
+/// Cuts a long text.
+pub(super) fn shortened(text: &str) -> String {
+    local::output::cut(text, MAX_CHARS)
+}
+
+struct Walk {
+    is_secret: bool,
+    fields: Vec<Field>,
+    more: usize,
+}
+
+impl Walk {
+    fn compare(&mut self, path: &str, old: Option<&Value>, new: Option<&Value>) {
+        let [old, new] = [old, new].map(|side| side.filter(|value| !value.is_null()));
+        if old == new || OBVIOUS.contains(&path) {
+            return;
+        }
+        let has_parts = if let (Some(old), Some(new)) = (members(old), members(new)) {
+            let keys: BTreeSet<&String> = old.into_iter().chain(new).flat_map(Map::keys).collect();
+            for key in &keys {
+                let (old, new) =
+                    (old.and_then(|map| map.get(*key)), new.and_then(|map| map.get(*key)));
+                self.compare(&member_path(path, key), old, new);
+            }
+            !keys.is_empty()
+        } else if let (Some(old), Some(new)) = (items(old), items(new)) {
+            self.compare_lists(path, old, new);
+            !old.is_empty() || !new.is_empty()
+        } else {
+            false
+        };
+        if !has_parts {
+            self.add(path, old, new);
+        }
+    }
+
+    /// Pairs items by `name` or `type` where that tells them apart, as with containers and conditions.
+    fn compare_lists(&mut self, path: &str, old: &[Value], new: &[Value]) {
+        let keyed =
+            ["name", "type"].into_iter().find_map(|key| names(old, key).zip(names(new, key)));
+        let Some((old_names, new_names)) = keyed else {
+            for index in 0..old.len().max(new.len()) {
+                self.compare(&format!("{path}[{index}]"), old.get(index), new.get(index));
+            }
+            return;
+        };
+        // A changing order often causes a loop.
+        if !is_same_order(&old_names, &new_names) {
+            let [old, new] = [&old_names, &new_names].map(|names| Value::from(names.join(", ")));
+            self.add(&format!("{path} (order)"), Some(&old), Some(&new));
+        }
+        let added = new_names.iter().filter(|name| !old_names.contains(name));
+        for name in old_names.iter().chain(added) {
+            let find = |names: &[&str]| names.iter().position(|other| other == name);
+            let (old, new) =
+                (find(&old_names).map(|at| &old[at]), find(&new_names).map(|at| &new[at]));
+            self.compare(&format!("{path}[{name}]"), old, new);
+        }
+    }
+
+    fn add(&mut self, path: &str, old: Option<&Value>, new: Option<&Value>) {
+        if self.fields.len() == MAX_FIELDS {
+            self.more += 1;
+            return;
+        }
+        let is_hidden =
+            self.is_secret && !PUBLIC_IN_SECRETS.iter().any(|public| path.starts_with(public));
+        let shown = |value: &Value| match value {
+            _ if is_hidden => Value::from(HIDDEN),
+            Value::String(text) => shortened(text).into(),
+            // Only where a field has changed its type.
+            Value::Array(_) | Value::Object(_) if value.to_string().len() > MAX_CHARS => {
+                shortened(&value.to_string()).into()
+            }
+            _ => value.clone(),
+        };
+        self.fields.push(Field { path: shortened(path), from: old.map(shown), to: new.map(shown) });
+    }
+}
+
+/// `None` unless the value is an object or absent.
+fn members(value: Option<&Value>) -> Option<Option<&Map<String, Value>>> {
+    value.map_or(Some(None), |value| value.as_object().map(Some))
+}
+
+/// `None` unless the value is a list or absent.
+fn items(value: Option<&Value>) -> Option<&[Value]> {
+    match value {
+        None => Some(&[]),
+        Some(value) => value.as_array().map(Vec::as_slice),
+    }
+}
+
+/// The text under `key` of each item, if all differ. Long lists have none, since pairing is quadratic.
+fn names<'a>(items: &'a [Value], key: &str) -> Option<Vec<&'a str>> {
+    if items.len() > MAX_FIELDS {
+        return None;
+    }
+    let names: Vec<&str> =
+        items.iter().map(|item| item.get(key)?.as_str()).collect::<Option<_>>()?;
+    (BTreeSet::from_iter(&names).len() == names.len()).then_some(names)
+}
+
+/// True if the names that both lists have stand in the same order.
+fn is_same_order(old: &[&str], new: &[&str]) -> bool {
+    old.iter().filter(|name| new.contains(name)).eq(new.iter().filter(|name| old.contains(name)))
+}
+
+fn member_path(path: &str, key: &str) -> String {
+    match (path, key.contains(['.', '[', ' '])) {
+        (_, true) => format!("{path}[{key:?}]"),
+        ("", false) => key.to_owned(),
+        (_, false) => format!("{path}.{key}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn lines(resource: &str, old: Option<Value>, new: Value) -> Vec<String> {
+        let object = Target { resource: resource.into(), ..Target::default() };
+        let side = |value: Option<Value>| value.map_or("-".to_owned(), |value| value.to_string());
+        let line = |field: Field| format!("{} {} {}", field.path, side(field.from), side(field.to));
+        changed(&object, old.as_ref(), &new).0.into_iter().map(line).collect()
+    }
+
+    #[test]
+    fn changed_leaves_are_named_by_their_paths() {
+        let (a, b) = (json!({"name": "a"}), json!({"name": "b"}));
+        let rows: [(Value, Value, &[&str]); 8] = [
+            (json!({"a": 1, "b": 2}), json!({"a": 3, "b": 2, "c": null}), &["s.a 1 3"]),
+            (json!({"a": {"b": true}}), json!({"c": {}}), &["s.a.b true -", "s.c - {}"]),
+            (json!({"x.io/y": "1"}), json!({}), &[r#"s["x.io/y"] "1" -"#]),
+            (json!([1]), json!([1, 2]), &["s[1] - 2"]),
+            (json!([a, b]), json!([b]), &[r#"s[a].name "a" -"#]),
+            (json!([a, b]), json!([b, a]), &[r#"s (order) "a, b" "b, a""#]),
+            (json!([{"type": "Up", "n": 1}]), json!([{"type": "Up", "n": 2}]), &["s[Up].n 1 2"]),
+            (json!([1]), json!("one"), &[r#"s [1] "one""#]),
+        ];
+        for (old, new, expected) in rows {
+            assert_eq!(lines("things", Some(json!({"s": old})), json!({"s": new})), expected);
+        }
+    }
+
+    #[test]
+    fn a_secret_shows_its_keys_and_no_values() {
+        let secret = json!({
+            "kind": "Secret",
+            "metadata": {"name": "s", "labels": {"a": "b"}, "annotations": {"copy": "c2VjcmV0"}},
+            "data": {"type": "c2VjcmV0"},
+        });
+        let expected = [
+            r#"data.type - "(hidden)""#,
+            r#"metadata.annotations.copy - "(hidden)""#,
+            r#"metadata.labels.a - "b""#,
+        ];
+        assert_eq!(lines("secrets", None, secret), expected);
+    }
+
+    #[test]
+    fn the_number_of_fields_and_their_length_are_bounded() {
+        let object = json!({"list": vec!["é".repeat(2 * MAX_CHARS); MAX_FIELDS + 7]});
+        let (fields, more) = changed(&Target::default(), None, &object);
+        assert_eq!((fields.len(), more), (MAX_FIELDS, 7));
+        assert_eq!(fields[0].to, Some(json!("é".repeat(MAX_CHARS) + "…")));
+    }
+}

@@ -1,0 +1,28 @@
+//! The report as one page that needs no other file. Its policy lets only its own script and style sheet run.
+
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+use sha2::{Digest, Sha256};
+
+use super::model::Report;
+use super::role;
+
+const PAGE: &str = include_str!("page/page.html");
+const STYLE: &str = include_str!("page/page.css");
+const SCRIPT: &str = include_str!("page/page.js");
+
+pub(super) fn page(report: &Report) -> anyhow::Result<String> {
+    let hash = |source: &str| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(source)));
+    let policy = format!(
+        "default-src 'none'; script-src {}; style-src {}; base-uri 'none'; form-action 'none'; \
+         require-trusted-types-for 'script'",
+        hash(SCRIPT),
+        hash(STYLE)
+    );
+    let data = json!({"report": report, "role": role::yaml(report)?, "dropped": report.dropped.sentences()});
+    // Only `<` can end the element that holds the data. The data comes last, so no marker in it is replaced.
+    let data = data.to_string().replace('<', "\\u003c");
+    let page =
+        PAGE.replace("@POLICY@", &policy).replace("@STYLE@", STYLE).replace("@SCRIPT@", SCRIPT);
+    Ok(page.replace("@DATA@", &data))
+}

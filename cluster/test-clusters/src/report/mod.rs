@@ -1,0 +1,27 @@
+//! The record of what a cluster's clients did, its forms, and the wait until the cluster is quiet.
+//!
+//! ```text
+//! API server ─► recorder ─► observed ─► record ─► model ─► text, JSON, role, html
+//!                  └──────► activity ─► quiet
+//! ```
+
+mod activity;
+mod command;
+mod fields;
+mod html;
+mod loops;
+mod model;
+mod observed;
+mod permissions;
+mod record;
+mod record_test;
+mod recorder;
+mod role;
+mod table;
+mod text;
+
+pub use self::activity::{Activity, Busy, NotQuiet, Work};
+pub use self::command::{QuietCommand, ReportCommand, ReportFile};
+pub use self::model::Report;
+pub use self::recorder::Recorder;
+pub use self::text::print_summary;

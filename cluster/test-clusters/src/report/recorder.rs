@@ -1,0 +1,115 @@
+//! The observer of a test cluster's API server, and its routes.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
+
+use apiserver::intercept::{Exchange, Guard, Observer, Request, note_fault};
+use axum::extract::State;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use local::output::printable;
+use serde::{Deserialize, Serialize};
+
+use super::activity::{Activity, Work};
+use super::model::{Entry, Outcome, Report};
+use super::observed::{Observed, action, is_routine, user_kind};
+use super::record::Record;
+use crate::Refusal;
+use crate::faults::{Fired, Occasion};
+
+/// A handle to the record and the activity of one cluster.
+#[derive(Clone)]
+pub struct Recorder {
+    activity: Activity,
+    record: Arc<Mutex<Record>>,
+}
+
+/// The body of `POST /quiet`.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Wait {
+    pub period: Duration,
+    pub limit: Duration,
+}
+
+impl Recorder {
+    pub fn new(activity: Activity) -> Self {
+        Self { activity, record: Arc::new(Mutex::new(Record::new(SystemTime::now()))) }
+    }
+
+    pub fn report(&self) -> Report {
+        self.record().report(SystemTime::now())
+    }
+
+    /// Returns the report, and begins a new record.
+    pub fn take(&self) -> Report {
+        let now = SystemTime::now();
+        let old = std::mem::replace(&mut *self.record(), Record::new(now));
+        old.report(now)
+    }
+
+    /// Notes a fault as it fires: with the running request, or by itself if it hits the event of a watch.
+    pub fn fault(&self, Fired { at, rule, request }: &Fired) {
+        let text = match &rule.duration {
+            Some(duration) => format!("{} {duration}", rule.fault.name()),
+            None => rule.fault.name().to_owned(),
+        };
+        if rule.fault.occasion() != Occasion::Event {
+            note_fault(text);
+            return;
+        }
+        let (action, faults) = (action(request), vec![text]);
+        self.record().add(Observed {
+            began: *at,
+            kind: user_kind(request),
+            entry: Entry { action, outcome: Outcome::Fault, faults, ..Entry::default() },
+            needed: Vec::new(),
+            lacked: None,
+        });
+    }
+
+    pub fn routes(&self) -> Router {
+        Router::new()
+            .route("/report", get(|State(this): State<Self>| async move { Json(this.report()) }))
+            .route(
+                "/report/take",
+                post(|State(this): State<Self>| async move { Json(this.take()) }),
+            )
+            .route("/quiet", post(quiet))
+            .with_state(self.clone())
+    }
+
+    fn record(&self) -> MutexGuard<'_, Record> {
+        self.record.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+async fn quiet(State(recorder): State<Recorder>, Json(wait): Json<Wait>) -> Result<(), Refusal> {
+    recorder.activity.quiet(wait.period, wait.limit).await.map_err(Refusal::timeout)
+}
+
+impl Observer for Recorder {
+    fn began(&self, request: &Request) -> Option<Guard> {
+        // A relayed request lasts as long as the other end likes.
+        if is_routine(request) || request.verb == "watch" || request.subresource == "proxy" {
+            return None;
+        }
+        let text = printable(&action(request).to_string());
+        let is_read = matches!(request.verb.as_str(), "get" | "list" | "head");
+        let work = if is_read { Work::Other(text) } else { Work::Write(text) };
+        Some(Box::new(self.activity.begin(work)))
+    }
+
+    fn lags(&self, watch: &Request) -> Option<Guard> {
+        if is_routine(watch) {
+            return None;
+        }
+        let text = printable(&format!("{}, which lags", action(watch)));
+        Some(Box::new(self.activity.begin(Work::Other(text))))
+    }
+
+    fn ended(&self, exchange: Exchange) {
+        // Objects are compared outside of the lock.
+        let observed = Observed::from(exchange);
+        self.record().add(observed);
+    }
+}

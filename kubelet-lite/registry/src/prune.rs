@@ -1,0 +1,109 @@
+//! The choice of the manifests that a cluster no longer needs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::SystemTime;
+
+use container_runtime::image::Reference;
+use serde_json::Value;
+
+use crate::error::Error;
+use crate::storage::{Listed, Storage};
+use crate::upload::Upload;
+
+/// Lists of the objects that run images, or may do so later or after a rollback.
+pub const USERS: [&str; 9] = [
+    "/api/v1/pods",
+    "/api/v1/replicationcontrollers",
+    "/apis/apps/v1/controllerrevisions",
+    "/apis/apps/v1/daemonsets",
+    "/apis/apps/v1/deployments",
+    "/apis/apps/v1/replicasets",
+    "/apis/apps/v1/statefulsets",
+    "/apis/batch/v1/cronjobs",
+    "/apis/batch/v1/jobs",
+];
+
+/// Adds every string of `value` that names an image on `localhost`, by any of its addresses and ports. Operators
+/// have such names in variables and arguments too.
+pub fn find_images(value: &Value, found: &mut BTreeSet<Reference>) {
+    match value {
+        Value::Object(fields) => fields.values().for_each(|field| find_images(field, found)),
+        Value::Array(items) => items.iter().for_each(|item| find_images(item, found)),
+        Value::String(text) => {
+            let name = text.rsplit('=').next().unwrap_or_default();
+            let name = name.rsplit("://").next().unwrap_or_default();
+            found.extend(Reference::parse(name).ok().filter(|image| {
+                let host = image.registry().rsplit_once(':');
+                host.is_some_and(|(host, _)| http_client::is_loopback(host))
+            }));
+        }
+        _ => {}
+    }
+}
+
+pub struct Pruned {
+    pub removed: Vec<Listed>,
+    /// Manifests that stay for their age alone.
+    pub young: usize,
+    pub freed_bytes: u64,
+}
+
+/// Removes what was pushed before `limit` and is not `used`. Blocking.
+pub fn prune(
+    storage: &Storage,
+    used: &BTreeSet<Reference>,
+    limit: SystemTime,
+) -> Result<Pruned, Error> {
+    let lock = storage.lock()?;
+    let all = storage.list(&lock)?;
+    let needed = with_dependents(&all, |listed| is_named(listed, used));
+    let kept = with_dependents(&all, |listed| is_named(listed, used) || listed.pushed >= limit);
+    let unused = all.into_iter().enumerate().filter(|(at, _)| !kept.contains(at));
+    let mut removed: Vec<Listed> = unused.map(|(_, listed)| listed).collect();
+    // Indexes first, so that an interruption leaves none without its manifests.
+    removed.sort_by_key(|listed| listed.children.is_empty());
+    for listed in &removed {
+        storage.remove(&lock, listed)?;
+    }
+    let freed_bytes = storage.collect_blobs(&lock, limit)? + Upload::collect(storage, limit)?;
+    Ok(Pruned { removed, young: kept.len() - needed.len(), freed_bytes })
+}
+
+fn is_named(listed: &Listed, used: &BTreeSet<Reference>) -> bool {
+    let mut own = used.iter().filter(|image| image.repository() == listed.repository.as_str());
+    own.any(|image| match image.digest() {
+        Some(digest) => digest == listed.digest.as_str(),
+        None => listed.tags.iter().any(|tag| Some(tag.as_str()) == image.tag()),
+    })
+}
+
+/// The positions of the roots, of the manifests that they list, and of their signatures and other attachments, whose
+/// tags begin with `sha256-<hex>`.
+fn with_dependents(all: &[Listed], is_root: impl Fn(&Listed) -> bool) -> BTreeSet<usize> {
+    let mut belonging: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
+    for (at, listed) in all.iter().enumerate() {
+        let subjects = listed.tags.iter().filter_map(|tag| {
+            tag.as_str().strip_prefix("sha256-").and_then(|rest| rest.split('.').next())
+        });
+        for hex in subjects.chain([listed.digest.hex()]) {
+            belonging.entry((listed.repository.as_str(), hex)).or_default().push(at);
+        }
+    }
+    let mut pending: Vec<usize> = (0..all.len()).filter(|at| is_root(&all[*at])).collect();
+    let mut kept = BTreeSet::new();
+    while let Some(at) = pending.pop() {
+        if kept.insert(at) {
+            let Listed { repository, digest, children, .. } = &all[at];
+            for digest in children.iter().chain([digest]) {
+                let found = belonging.get(&(repository.as_str(), digest.hex()));
+                pending.extend(found.into_iter().flatten());
+            }
+        }
+    }
+    kept
+}
+
+/// Removes the uploads and unused blobs from before `limit`, and returns their bytes. Blocking.
+pub fn sweep(storage: &Storage, limit: SystemTime) -> Result<u64, Error> {
+    Ok(Upload::collect(storage, limit)? + storage.collect_blobs(&storage.lock()?, limit)?)
+}
