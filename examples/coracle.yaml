@@ -1,7 +1,7 @@
 # A cluster of three nodes with an Ingress, a registry and an application: coracle up -d --config examples/coracle.yaml
 #
 # For completion in an editor, run `coracle config schema > coracle.schema.json` and name that file here:
-# yaml-language-server: $schema=../cluster/settings/src/cluster_file/schema.json
+# yaml-language-server: $schema=coracle.schema.json
 apiVersion: coracle.io/v1alpha1
 kind: Cluster
 name: example

@@ -74,7 +74,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
                 .unwrap_or_else(|| exit::of_usage(&error));
         }
     };
-    dispatch(cli, &arguments)
+    dispatch(cli)
 }
 
 /// `coracle ctl --consistency s get a` is accepted, as by etcdctl.
@@ -84,13 +84,13 @@ fn reorder_ctl_flags(mut arguments: Vec<OsString>) -> Vec<OsString> {
     arguments
 }
 
-fn dispatch(cli: Cli, line: &[OsString]) -> ExitCode {
-    if !matches!(cli.command, Command::Testing(_)) {
+fn dispatch(cli: Cli) -> ExitCode {
+    if !matches!(cli.command, Command::Testing(_) | Command::Node(_)) {
         logging::start(&cli.log);
     }
     let result = match cli.command {
         Command::Testing(command) => return test_commands::run(&command, &cli.log),
-        Command::Node(command) => return node::run(*command, line),
+        Command::Node(command) => return node::run(*command, &cli.log),
         // Reached only if options precede the command, as in `coracle --log-level debug store`.
         Command::Store(_) => Err(exit::Usage(
             "put the options after `store`: it takes etcd's, which include --log-level and \

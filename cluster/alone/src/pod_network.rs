@@ -122,9 +122,9 @@ impl Options {
     fn etcd(&self) -> EtcdOptions {
         EtcdOptions {
             etcd_servers: self.etcd_endpoints.clone(),
-            etcd_cafile: self.etcd_cafile.clone(),
-            etcd_certfile: self.etcd_certfile.clone(),
-            etcd_keyfile: self.etcd_keyfile.clone(),
+            etcd_cafile: self.etcd_cafile.clone().map(settings::kinds::Input),
+            etcd_certfile: self.etcd_certfile.clone().map(settings::kinds::Input),
+            etcd_keyfile: self.etcd_keyfile.clone().map(settings::kinds::Input),
             etcd_prefix: self.etcd_prefix.clone(),
         }
     }

@@ -17,3 +17,18 @@ pub fn of_result(result: anyhow::Result<()>) -> ExitCode {
     eprintln!("error: {error:#}");
     if error.is::<Usage>() { usage() } else { ExitCode::FAILURE }
 }
+
+/// The first paragraph: the usage that follows would be of a command line that nobody has typed.
+impl From<clap::Error> for Usage {
+    fn from(error: clap::Error) -> Self {
+        let text = error.to_string();
+        Self(
+            text.trim_start_matches("error: ")
+                .split("\n\n")
+                .next()
+                .unwrap_or_default()
+                .trim_end()
+                .to_owned(),
+        )
+    }
+}

@@ -33,7 +33,19 @@ pub fn recall(data_dir: &Path) -> anyhow::Result<String> {
     Ok(kept.unwrap_or(host))
 }
 
-/// The same for another process than the cluster's, which does without a damaged record.
+/// As [`recall`], unless `--node-name` gives one, which has to be the same.
+pub fn choose(data_dir: &Path, given: Option<&str>) -> anyhow::Result<String> {
+    let Some(given) = given else { return recall(data_dir) };
+    match kept(data_dir)?.filter(|kept| kept != given) {
+        Some(kept) => anyhow::bail!(
+            "the node of {} is called {kept}, and its pods and volumes are bound to that name: leave out --node-name",
+            data_dir.display()
+        ),
+        None => Ok(given.to_owned()),
+    }
+}
+
+/// As [`recall`], for another process than the cluster's, which does without a damaged record.
 pub fn node_name_of(data_dir: &Path) -> String {
     kept(data_dir).ok().flatten().unwrap_or_else(host_name)
 }

@@ -5,7 +5,6 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 
-use crate::command_line::CommandLine;
 use crate::{process, wait};
 
 /// True if systemd manages this host, by the test of sd_booted(3).
@@ -26,20 +25,6 @@ pub fn unit_of(pid: u32) -> Option<String> {
     let groups = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
     let unit = groups.rsplit(['/', '\n']).find(|name| name.ends_with(".service"))?;
     (is_running() && main_pid(unit).ok()? == pid.to_string()).then(|| unit.to_owned())
-}
-
-/// The service of `coracle install` that runs a data directory.
-pub fn installed_for(data_dir: &Path) -> Option<String> {
-    let is_default = crate::data_dir::default_path().is_ok_and(|default| default == data_dir);
-    let runs_it = |unit: &String| {
-        let Ok(text) = std::fs::read_to_string(Path::new("/etc/systemd/system").join(unit)) else {
-            return false;
-        };
-        let line = CommandLine(text.split_whitespace().map(str::to_owned).collect());
-        line.value("--data-dir").map_or(is_default, |given| Path::new(given) == data_dir)
-    };
-    let units = ["server", "agent", "up"].map(|role| format!("coracle-{role}.service"));
-    units.into_iter().filter(|_| is_running()).find(runs_it)
 }
 
 /// Starts a service anew and waits until `is_ready`.

@@ -3,21 +3,27 @@
 use std::path::Path;
 use std::time::Duration;
 
+use local::exit::Usage;
+use settings::Values;
+
 use crate::{backup, cluster, install, restore, upgrade};
 
-/// Facts and functions that the binary provides.
+/// Functions that the binary provides.
 pub struct Host {
-    /// Default name of this host's node.
-    pub node_name: String,
-    /// Parses the words after `coracle` without running them.
-    pub check_arguments: fn(&[String]) -> anyhow::Result<()>,
-    /// Spells flags of `coracle up` in one way: one word each, with the full name and with absolute paths.
-    pub up_flags: fn(&[String]) -> anyhow::Result<Vec<String>>,
-    /// Creates and marks a data directory; refuses one with foreign files.
-    pub claim_data_dir: fn(&Path) -> anyhow::Result<()>,
-    /// Gives a user other than root access to the files of the containers of a data directory. Must be
-    /// called while the process has one thread.
-    pub enter_user_namespace: fn(&Path),
+    /// The description of a command, by its name.
+    pub command: fn(&str) -> clap::Command,
+    /// Prints help or the version and ends the process, if that is what the words after `coracle` ask for.
+    pub answer_help: fn(&clap::Error, &[String]),
+}
+
+impl Host {
+    /// Reads the flags of `command` that another command line contains.
+    pub(crate) fn read(&self, command: &clap::Command, flags: &[String]) -> Result<Values, Usage> {
+        Values::read(command, flags, Path::new(".")).map_err(|error| {
+            (self.answer_help)(&error, &[&[command.get_name().to_owned()], flags].concat());
+            Usage(error.to_string().trim_start_matches("error: ").trim_end().to_owned())
+        })
+    }
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -25,10 +31,17 @@ pub enum Command {
     /// Stop a cluster and its pods; its data stays
     ///
     /// Also stops a `coracle up` in another terminal, and the pods that a killed one has left.
+    #[command(alias = "stop")]
     Down(cluster::Down),
+    /// Start a stopped cluster in the background, with the settings that it had
+    ///
+    /// If there is no cluster yet, this creates one. `coracle up -d` also takes settings.
+    Start(cluster::Start),
     /// List the clusters of this host
+    #[command(alias = "list")]
     Ls(cluster::Listing),
     /// Delete a cluster: its pods, its data and its context
+    #[command(alias = "delete")]
     Rm(cluster::Removal),
     /// Back up a cluster: to one file, or incrementally to a directory or an S3 bucket
     ///
@@ -49,14 +62,15 @@ pub enum Command {
 pub fn run(command: &Command, host: &Host) -> anyhow::Result<()> {
     match command {
         Command::Down(arguments) => arguments.run(),
+        Command::Start(arguments) => arguments.run(),
         Command::Ls(arguments) => arguments.run(),
         Command::Rm(arguments) => arguments.run(),
-        Command::Backup(arguments) => backup::run(arguments, host),
-        Command::Restore(arguments) => restore::run(arguments, host),
+        Command::Backup(arguments) => backup::run(arguments),
+        Command::Restore(arguments) => restore::run(arguments),
         Command::Cluster(arguments) => cluster::run(arguments, host),
         Command::Install(arguments) => arguments.run(host),
         Command::Uninstall(arguments) => arguments.run(),
-        Command::Upgrade(arguments) => upgrade::run(arguments, host),
+        Command::Upgrade(arguments) => upgrade::run(arguments),
     }
 }
 

@@ -12,13 +12,14 @@ use local::files::cannot;
 use local::kubernetes::Api;
 use local::{data_dir, process, systemd};
 use serde::{Deserialize, Serialize};
+use settings::{Record, Role};
 
 #[derive(Deserialize, Serialize)]
 pub struct Instance {
     pub data_dir: PathBuf,
     /// The file from which it starts.
     pub binary: PathBuf,
-    pub arguments: CommandLine,
+    arguments: CommandLine,
     launcher: Launcher,
 }
 
@@ -31,13 +32,14 @@ enum Launcher {
 impl Instance {
     /// Refuses a process that would not come back as it was.
     pub fn of_process(pid: u32, data_dir: &Path) -> anyhow::Result<Self> {
-        let mut arguments = CommandLine::of_process(pid)?;
+        let mut record = record(data_dir)?;
         // A restored server remembers no name.
-        if let Some(name) = data_dir::server_name(data_dir).filter(|_| arguments.has("server")) {
-            arguments.set("--node-name", name);
+        if let Some(name) = data_dir::server_name(data_dir).filter(|_| record.role == Role::Server)
+        {
+            record.set_node_name(&name);
         }
         ensure!(
-            !arguments.has("--memory") && !arguments.has("--ephemeral"),
+            !record.is_temporary(),
             "a restart would delete the data of a cluster with --memory or --ephemeral"
         );
         ensure!(pid != 1, "a restart would end this container; replace the container instead");
@@ -46,15 +48,13 @@ impl Instance {
             Some(unit) => Launcher::Systemd { unit },
             None => background(pid, data_dir)?,
         };
-        // An upgrade saves all this, and an agent that has joined starts without its token.
-        if data_dir::is_agent(data_dir) {
-            arguments.take("--token");
-            if let Launcher::Background { environment, .. } = &mut launcher {
-                let entries = environment.split_inclusive(|byte| *byte == 0);
-                let kept = entries.filter(|entry| !entry.starts_with(b"CORACLE_TOKEN="));
-                *environment = kept.flatten().copied().collect();
-            }
+        // An upgrade saves all this, and a host that has joined starts without its token.
+        if let Launcher::Background { environment, .. } = &mut launcher {
+            let entries = environment.split_inclusive(|byte| *byte == 0);
+            let kept = entries.filter(|entry| !entry.starts_with(b"CORACLE_TOKEN="));
+            *environment = kept.flatten().copied().collect();
         }
+        let arguments = record.command_line(data_dir);
         Ok(Self { data_dir: data_dir.to_owned(), binary, arguments, launcher })
     }
 
@@ -81,6 +81,12 @@ impl Instance {
             }
         }
     }
+}
+
+/// The settings of a data directory's process.
+pub fn record(data_dir: &Path) -> anyhow::Result<Record> {
+    Record::of_directory(data_dir)?
+        .with_context(|| format!("nothing runs in {}", data_dir.display()))
 }
 
 /// A test for the next start of a stopped data directory: a server has written `run.json`, an agent has

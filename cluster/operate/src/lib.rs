@@ -1,8 +1,8 @@
 //! Commands that operate a cluster from outside of its process: backup and restore, named clusters,
 //! systemd units, upgrades.
 //!
-//! They know a cluster by its data directory and the command line of its process, so they also work on
-//! clusters that an earlier release runs. The code is sequential; network calls block.
+//! They know a cluster by its data directory and the settings that its process has recorded there.
+//! The code is sequential; network calls block.
 
 mod backup;
 pub mod cluster;

@@ -13,16 +13,16 @@ use local::data_dir::{self, BOOTSTRAP_KUBECONFIG};
 use local::exit::Usage;
 use local::node_name::{FILE as NAME_FILE, host_name};
 use run::kubelet;
-use settings::agent::Arguments;
+use settings::agent::AgentSettings;
 use settings::node::preset;
 
 use crate::join;
 use crate::token::Token;
 
-pub fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { server, token, data_dir, preset, kubelet: mut options, translated } = arguments;
-    translated.check()?;
-    let path = std::path::absolute(data_dir::or_default(data_dir)?)?;
+pub fn run(record: &settings::Record) -> anyhow::Result<()> {
+    let AgentSettings { server, token, data_dir, preset, kubelet: mut options } =
+        record.settings()?;
+    let path = std::path::absolute(data_dir::or_default(settings::kinds::owned(&data_dir))?)?;
     ensure!(
         !path.join("admin.kubeconfig").exists(),
         "{} belongs to a server, which is a node already; choose another --data-dir",
@@ -75,6 +75,11 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     }
     (options.kubeconfig, options.bootstrap_kubeconfig, options.root_dir) =
         (kubeconfig, Some(bootstrap), path.clone());
+    options.check()?;
+    // A node has to start on a full disk too.
+    if let Err(error) = record.write(&path) {
+        tracing::warn!("the settings are not recorded: {error:#}");
+    }
     let on_bound = move || {
         if let Err(error) = forget_token(&path) {
             tracing::warn!("the join token stays in {BOOTSTRAP_KUBECONFIG}: {error:#}");

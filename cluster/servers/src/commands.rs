@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use base64::Engine;
 use anyhow::{Context, bail, ensure};
 use base64::engine::general_purpose::STANDARD;
 use client::https::{Credentials, Kubeconfig};
@@ -13,24 +14,24 @@ use run::supervisor::Supervisor;
 use run::up::directory::DataDir;
 use run::up::life;
 use serde_json::{Value, json};
-use settings::server::{Arguments, ClusterFlags, Command};
+use settings::server::ServerSettings;
 
+use crate::arguments::{ClusterFlags, Command};
 use crate::protocol::{Listed, call};
 use crate::state::State;
 use crate::{Server, recovery, witness};
 
-pub fn run(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { command, flags, up: mut options } = arguments;
-    if let Some(command) = command {
-        return runtime::serve(perform(command));
-    }
+pub fn manage(command: Command) -> anyhow::Result<()> {
+    runtime::serve(perform(command))
+}
+
+pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let started = Instant::now();
-    options.harden()?;
-    flags.apply(&mut options)?;
+    let ServerSettings { flags, up: mut options } = ServerSettings::of(record)?;
     let data_dir = DataDir::open(&options)?;
     options.harden_in(data_dir.path())?;
     settings::cluster::service_ranges::recall(&mut options, data_dir.path())?;
-    options.host.name = crate::life::name(&flags, data_dir.path())?;
+    options.host.name = crate::life::name(options.node_name.as_deref(), data_dir.path())?;
     run::up::preload::load_images(&options, data_dir.path())?;
     let supervisor = Supervisor::default();
     let server = Server::new(flags, &options, &data_dir, &supervisor)?;

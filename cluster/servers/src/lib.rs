@@ -3,7 +3,10 @@
 //! A server is `coracle up` with three differences: its store has other members, work that must happen
 //! once runs under a Lease, and its pods outlive it. [`life`] has the steps that `up` takes for it.
 
+use self::life::Server;
+
 pub mod agent;
+mod arguments;
 pub mod bootstrap_token;
 mod commands;
 mod duties;
@@ -24,7 +27,8 @@ mod token;
 mod vip;
 pub mod witness;
 
-pub use self::commands::run;
+pub use self::arguments::Arguments;
+pub use self::commands::{manage, run};
 pub use self::protocol::SHARED_FILES;
 pub use self::rotation::{Rotate, file_tokens};
 pub use self::state::State;

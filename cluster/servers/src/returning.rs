@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use base64::Engine;
 use anyhow::Context;
 use axum::http::Request as HttpRequest;
 use base64::engine::general_purpose::STANDARD;

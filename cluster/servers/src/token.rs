@@ -40,7 +40,7 @@ impl Token {
     pub fn of_flags(flags: &TokenFlags) -> anyhow::Result<Option<Token>> {
         match (&flags.token, &flags.token_file) {
             (Some(text), _) => {
-                Ok(Some(Token::parse(text).map_err(|fault| Usage(format!("--token: {fault}")))?))
+                Ok(Some(Token::parse(&text.0).map_err(|fault| Usage(format!("--token: {fault}")))?))
             }
             // The error of a missing file would quote it.
             (None, Some(path)) if !path.exists() && is_token(&path.to_string_lossy()) => {

@@ -3,13 +3,16 @@
 use std::path::PathBuf;
 
 
+use crate::flags::node_name;
+use crate::kinds::Directory;
 use crate::node::preset::Preset;
-use crate::server::{node_name, server_url};
+use crate::server::server_url;
 use crate::token::TokenFlags;
+use crate::{OfRole, Role};
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args(for_agent))]
-pub struct Arguments {
+pub struct AgentSettings {
     /// Any server of the cluster; the agent learns of the others. Needed at the first start
     #[arg(long, value_name = "URL", value_parser = server_url)]
     pub server: Option<String>,
@@ -17,13 +20,15 @@ pub struct Arguments {
     pub token: TokenFlags,
     /// Data directory of the node [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    pub data_dir: Option<PathBuf>,
+    pub data_dir: Option<Directory>,
     #[command(flatten)]
     pub preset: Preset,
     #[command(flatten)]
     pub kubelet: crate::kubelet::options::Options,
-    #[command(flatten)]
-    pub translated: crate::cluster_file::KubeletArguments,
+}
+
+impl OfRole for AgentSettings {
+    const ROLE: Role = Role::Agent;
 }
 
 /// Gives the kubelet's flags the names of `coracle server`, and withdraws those that `--data-dir` decides.
@@ -41,7 +46,15 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
         "hostname_override" => {
             flag.long("node-name").alias("hostname-override").value_parser(node_name)
         }
-        "register_with_taints" => flag.long("node-taints").alias("register-with-taints"),
+        "register_with_taints" => {
+            flag.long("node-taints").alias("register-with-taints").visible_alias("node-taint")
+        }
+        "node_labels" => flag.visible_alias("node-label"),
+        "node_ip" => flag.visible_alias("advertise-address"),
+        "address" => flag.visible_alias("bind-address"),
+        "config" => {
+            flag.help("The cluster's coracle.yaml, or a KubeletConfiguration; flags win over it")
+        }
         _ => flag,
     }
 }

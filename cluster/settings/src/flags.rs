@@ -1,5 +1,6 @@
 //! Parsers of values that several commands' flags have.
 
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -55,4 +56,38 @@ pub fn object_name(text: &str) -> Result<String, &'static str> {
     let is_valid = text.starts_with(char::is_alphanumeric)
         && text.chars().all(|letter| matches!(letter, 'a'..='z' | '0'..='9' | '-' | '.'));
     is_valid.then(|| text.to_owned()).ok_or("a lower-case DNS name is expected")
+}
+
+/// Longest node name: it is also the value of a label.
+const MAX_NAME: usize = 63;
+
+const MAX_DNS_NAME: usize = 253;
+
+pub fn node_name(text: &str) -> Result<String, &'static str> {
+    let is_valid = text.len() <= MAX_NAME && is_dns_name(text);
+    is_valid
+        .then(|| text.to_owned())
+        .ok_or("a lower-case DNS name of at most 63 characters is expected")
+}
+
+pub fn alternative_name(text: &str) -> Result<String, &'static str> {
+    let name = text.to_ascii_lowercase();
+    let is_valid =
+        name.parse::<IpAddr>().is_ok() || is_dns_name(name.strip_prefix("*.").unwrap_or(&name));
+    is_valid.then_some(name).ok_or("a DNS name or an IP address is expected")
+}
+
+fn is_dns_name(text: &str) -> bool {
+    let is_label = |label: &str| {
+        !label.is_empty()
+            && label.trim_matches('-') == label
+            && label.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+    };
+    text.len() <= MAX_DNS_NAME && text.split('.').all(is_label)
+}
+
+pub fn unicast(text: &str) -> Result<IpAddr, &'static str> {
+    let address =
+        text.parse().ok().filter(|ip: &IpAddr| !ip.is_unspecified() && !ip.is_multicast());
+    address.ok_or("the address of one host, such as 10.0.0.1, is expected")
 }

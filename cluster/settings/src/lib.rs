@@ -1,4 +1,16 @@
 //! The settings of a cluster, and the dialects in which users write them. No part runs here.
+//!
+//! ```text
+//! flags ─► Given ─┐                      ┌─► Settings, with a struct for each part ─► the assembly
+//! --kube-*-arg ───┼─► resolve ─► Record ─┤
+//! files ──────────┘                      └─► settings.json ─► backup, restore, upgrade, ls, bundle
+//! ```
+//!
+//! A setting is one field of a part's struct. Its flag, help, field in the file and schema follow from that, and its
+//! type (see [`kinds`]) tells whether a path is anchored, a file backed up or a secret withheld.
+
+// The portable modules also serve the others. The default build finds the code that is really dead.
+#![cfg_attr(not(feature = "node"), allow(dead_code))]
 
 #[cfg(feature = "node")]
 pub mod agent;
@@ -10,14 +22,26 @@ pub mod cluster_file;
 pub mod component_flags;
 pub mod documents;
 pub mod flags;
+pub mod kinds;
 #[cfg(feature = "node")]
 pub mod kubelet;
 pub mod logging;
 pub mod manifests;
 #[cfg(feature = "node")]
 pub mod node;
+#[cfg(feature = "node")]
+mod record;
+#[cfg(feature = "node")]
+mod role;
 pub mod scheduler;
 #[cfg(feature = "node")]
 pub mod server;
 pub mod tls;
 pub mod token;
+pub mod values;
+
+#[cfg(feature = "node")]
+pub use self::record::{NamedInput, Record};
+#[cfg(feature = "node")]
+pub use self::role::{Given, OfRole, Role};
+pub use self::values::Values;

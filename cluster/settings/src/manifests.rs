@@ -18,7 +18,7 @@ const FIRST: [&str; 2] = ["CustomResourceDefinition", "Namespace"];
 #[derive(Debug)]
 pub struct Manifest {
     file: PathBuf,
-    pub(super) object: Value,
+    pub object: Value,
 }
 
 impl Manifest {

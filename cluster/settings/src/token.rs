@@ -1,23 +1,19 @@
 //! The token with which a host joins.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 
-#[derive(clap::Args)]
+use crate::kinds::{Input, Secret};
+
+#[derive(Debug, clap::Args)]
 pub struct TokenFlags {
     /// Join token, from the file server-token, agent-token or witness-token of a server; the first server
     /// takes a random one by default
     #[arg(long, value_name = "TOKEN", env = "CORACLE_TOKEN", hide_env_values = true)]
-    pub token: Option<String>,
+    pub token: Option<Secret>,
     /// File with the token, which keeps it out of the process list
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
-    pub token_file: Option<PathBuf>,
-}
-
-impl std::fmt::Debug for TokenFlags {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("TokenFlags")
-    }
+    pub token_file: Option<Input>,
 }
 
 impl TokenFlags {

@@ -9,8 +9,9 @@ use operate::image;
 use operate::inspect::{bundle, logs, status};
 use run::{clean, kubelet};
 use settings::logging::LogOptions;
+use settings::{Given, OfRole, Record};
 
-use super::{kind, operate, up};
+use super::{kind, operations, up};
 use crate::cli::{self, Cli};
 use crate::exit;
 
@@ -41,9 +42,9 @@ pub enum Command {
     ///
     /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server
     /// and --token. Three servers, or two and a witness, survive the loss of one.
-    Server(Box<settings::server::Arguments>),
+    Server(Box<servers::Arguments>),
     /// Run a node that joins a cluster of servers, by a URL and a token
-    Agent(Box<settings::agent::Arguments>),
+    Agent(Box<Given<settings::agent::AgentSettings>>),
     /// Decide which of two servers goes on alone when they lose each other
     ///
     /// It stores no objects and has no keys of the cluster. Both servers name it with --witness.
@@ -128,8 +129,24 @@ pub fn read_small(arguments: &[OsString]) -> Option<Cli> {
     Some(Cli { log, command: cli::Command::Node(Box::new(command)) })
 }
 
-/// `line` is the whole command line.
-pub fn run(command: Command, line: &[OsString]) -> ExitCode {
+/// Runs a role. Its log starts only now, because a file may have the settings for it.
+pub fn serve(record: &Record, role: fn(&Record) -> anyhow::Result<()>) -> anyhow::Result<()> {
+    run::logging::start(&record.values.part()?);
+    role(record)
+}
+
+fn resolve_and_serve<T: OfRole>(
+    given: Given<T>,
+    role: fn(&Record) -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    serve(&given.resolve()?.record, role)
+}
+
+/// Starts the logging too.
+pub fn run(command: Command, log: &LogOptions) -> ExitCode {
+    if !matches!(command, Command::Up(_) | Command::Server(_) | Command::Agent(_)) {
+        run::logging::start(log);
+    }
     if let Command::Up(_)
     | Command::Server(_)
     | Command::Agent(_)
@@ -139,15 +156,21 @@ pub fn run(command: Command, line: &[OsString]) -> ExitCode {
         run::host::shell::reset();
     }
     exit::of_result(match command {
-        Command::Up(arguments) => up::run(*arguments, line),
+        Command::Up(arguments) => up::run(*arguments),
         Command::Status(arguments) => match status::run(&arguments) {
             Ok(code) => return code,
             Err(error) => Err(error),
         },
         Command::Logs(arguments) => logs::run(&arguments),
         Command::Bundle(arguments) => bundle::run(&arguments),
-        Command::Server(arguments) => servers::run(*arguments),
-        Command::Agent(arguments) => servers::agent::run(*arguments),
+        Command::Server(arguments) => match arguments.command {
+            Some(command) => {
+                run::logging::start(log);
+                servers::manage(command)
+            }
+            None => resolve_and_serve(arguments.given, servers::run),
+        },
+        Command::Agent(arguments) => resolve_and_serve(*arguments, servers::agent::run),
         Command::Witness(arguments) => servers::witness::run(arguments),
         Command::Proxy(options) => alone::proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
@@ -161,7 +184,7 @@ pub fn run(command: Command, line: &[OsString]) -> ExitCode {
         Command::Node(arguments) => operate::node::run(arguments),
         Command::Doctor(arguments) => operate::doctor::run(&arguments),
         Command::Clean(arguments) => clean::run(arguments),
-        Command::Lifecycle(command) => operate::run(&command),
+        Command::Lifecycle(command) => operations::run(&command),
     })
 }
 

@@ -5,7 +5,6 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-use super::operate;
 use crate::exit;
 
 /// Create and use clusters of Coracle with kind's commands
@@ -34,5 +33,5 @@ pub fn run_by_name(line: &[OsString]) -> ExitCode {
 }
 
 pub fn run(arguments: &compat::kind::Arguments) -> ExitCode {
-    compat::kind::run(arguments, &operate::host())
+    compat::kind::run(arguments)
 }

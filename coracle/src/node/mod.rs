@@ -5,7 +5,7 @@ mod go_flags;
 mod kind;
 mod kubeadm;
 mod names;
-mod operate;
+mod operations;
 mod program;
 mod up;
 

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use run::{clean, kubelet, logging};
 
-use super::{go_flags, kind, kubeadm, operate};
+use super::{go_flags, kind, kubeadm, operations};
 use crate::exit;
 
 /// Hidden command that runs the shim process of one pod.
@@ -29,7 +29,7 @@ pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
 /// `None` if the command line goes on to `coracle`.
 pub fn run_by_name(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
     match name {
-        "ezctl" => Some(operate::run_ezctl(arguments.to_vec())),
+        "ezctl" => Some(operations::run_ezctl(arguments.to_vec())),
         "kubeadm" => kubeadm::run_by_name(arguments),
         "kubelet" => Some(run_kubelet(arguments.to_vec())),
         "kube-proxy" => {
@@ -40,17 +40,23 @@ pub fn run_by_name(name: &str, arguments: &[OsString]) -> Option<ExitCode> {
     }
 }
 
-/// Turns Go's flags, cluster files and the kubelet's flags into those that clap knows.
+/// Turns Go's flags and the kubelet's flags into those that clap knows.
 pub fn translate(name: &str, arguments: Vec<OsString>) -> anyhow::Result<Vec<OsString>> {
-    let mut arguments = go_flags::translate(name, arguments);
-    // Upstream's programs have a `--config` of their own.
-    if !name.starts_with("kube") {
-        arguments = settings::cluster_file::expand(arguments)?;
+    let arguments = go_flags::translate(name, arguments);
+    match arguments.get(1).and_then(|command| command.to_str()) {
+        Some("kubelet") => Ok(settings::kubelet::upstream::translate(arguments)?),
+        Some("agent") => {
+            let words =
+                arguments.into_iter().map(OsString::into_string).collect::<Result<Vec<_>, _>>();
+            let words = words.map_err(|word| {
+                exit::Usage(format!("{} is not UTF-8; rename it", word.display()))
+            })?;
+            let (kept, warning) = settings::kubelet::upstream::without_unread(&words)?;
+            warning.iter().for_each(|warning| eprintln!("warning: {warning}"));
+            Ok(kept.into_iter().map(OsString::from).collect())
+        }
+        Some(_) | None => Ok(arguments),
     }
-    if arguments.get(1).is_some_and(|command| command == "kubelet" || command == "agent") {
-        arguments = settings::kubelet::upstream::translate(arguments)?;
-    }
-    Ok(arguments)
 }
 
 fn run_kubelet(arguments: Vec<OsString>) -> ExitCode {

@@ -19,7 +19,7 @@ pub const CLOSING: Option<&str> = Some(
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {}
 
-pub fn run(command: Command, _line: &[OsString]) -> ExitCode {
+pub fn run(command: Command, _log: &settings::logging::LogOptions) -> ExitCode {
     match command {}
 }
 

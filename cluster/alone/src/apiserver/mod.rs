@@ -2,6 +2,5 @@
 
 mod run;
 
-use clap::Parser;
 
 pub use self::run::run;

@@ -21,7 +21,7 @@ pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<Path
     let path = match (&settings.store.data_dir, program) {
         (Some(path), _) => path.clone(),
         (None, ProgramName::Etcd) => PathBuf::from(format!("{}.etcd", settings.store.name)),
-        (None, ProgramName::Coracle) => default_data_dir(&local::data_dir::default_data_dir()?),
+        (None, ProgramName::Coracle) => default_data_dir(&local::data_dir::default_path()?),
     };
     check(&path, settings.requires_certificates())?;
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&path);
@@ -33,7 +33,7 @@ pub fn prepare(settings: &Settings, program: ProgramName) -> anyhow::Result<Path
 /// data directory of `up`; a member that was created there, and not by `up`, is found again.
 fn default_data_dir(cluster: &Path) -> PathBuf {
     let former = cluster.join(STORE);
-    if former.join(IDENTITY).exists() && !local::data_dir::is_data_dir(cluster) {
+    if former.join(IDENTITY).exists() && !local::data_dir::exists(cluster) {
         return former;
     }
     let mut name = cluster.as_os_str().to_owned();
@@ -54,7 +54,7 @@ fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
     if path.join(IDENTITY).exists() {
         let cluster = path
             .parent()
-            .filter(|parent| path.ends_with(STORE) && local::data_dir::is_data_dir(parent));
+            .filter(|parent| path.ends_with(STORE) && local::data_dir::exists(parent));
         if let Some(cluster) = cluster.filter(|_| !guarded) {
             let (cluster, pki) = (cluster.display(), cluster.join("pki/etcd"));
             let pki = pki.display();
@@ -70,7 +70,7 @@ fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    if local::data_dir::is_data_dir(path) {
+    if local::data_dir::exists(path) {
         bail!(
             "{shown} is the data directory of a cluster: start it with `coracle up --data-dir {shown}`, or \
              choose another directory with --data-dir"

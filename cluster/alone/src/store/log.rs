@@ -8,6 +8,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use tracing_subscriber::fmt::time::FormatTime;
 use anyhow::Context;
 use serde_json::Value;
 use tracing::field::{Field, Visit};

@@ -4,7 +4,6 @@ use std::process::ExitCode;
 
 use anyhow::{Context, ensure};
 use local::choice::Places;
-use operate::Host;
 use operate::cluster::{Cluster, Merge};
 
 use super::arguments::{Arguments, Command, Create, Delete, Export, Get, Load};
@@ -19,9 +18,9 @@ pub(super) struct Call {
     pub is_quiet: bool,
 }
 
-pub fn run(arguments: &Arguments, host: &Host) -> ExitCode {
+pub fn run(arguments: &Arguments) -> ExitCode {
     let call = Places::of_user().map(|places| Call { places, is_quiet: arguments.quiet });
-    let Err(error) = call.and_then(|call| call.run(&arguments.command, host)) else {
+    let Err(error) = call.and_then(|call| call.run(&arguments.command)) else {
         return ExitCode::SUCCESS;
     };
     eprintln!("ERROR: {error:#}");
@@ -33,10 +32,10 @@ pub(super) fn context_of(name: &str) -> String {
 }
 
 impl Call {
-    fn run(&self, command: &Command, host: &Host) -> anyhow::Result<()> {
+    fn run(&self, command: &Command) -> anyhow::Result<()> {
         match command {
             Command::Create(Create::Cluster(creation)) => {
-                create::run(self, creation, host).context("failed to create cluster")?;
+                create::run(self, creation).context("failed to create cluster")?;
             }
             Command::Delete(Delete::Cluster { name, file }) => {
                 self.say(&format!("Deleting cluster {:?} ...", name.get()));

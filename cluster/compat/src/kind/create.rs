@@ -2,22 +2,23 @@
 
 use anyhow::{bail, ensure};
 use local::choice::parse_name;
-use operate::Host;
 use operate::cluster::{Cluster, Merge, OnFailure, Request};
-use settings::cluster_file::{self, Translation};
+use settings::Values;
+use settings::cluster_file::{self, Resolved};
+use settings::kinds::Kind;
 
 use super::arguments::Creation;
 use super::command::{Call, context_of};
 use super::node_image;
 
-pub(super) fn run(call: &Call, creation: &Creation, host: &Host) -> anyhow::Result<()> {
+pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
     let config = creation.config.as_deref().map(cluster_file::read).transpose()?;
-    let Translation { name, flags, mut warnings, .. } = config.unwrap_or_default();
+    let Resolved { name, record, mut warnings } = config.unwrap_or_default();
     let name = parse_name(creation.name.or(name.as_deref())).map_err(anyhow::Error::msg)?;
     if let Some(image) = creation.image.as_deref().filter(|image| !image.is_empty()) {
         warnings.extend(node_image::check(image, apiserver::GIT_VERSION)?);
     }
-    let flags = with_real_pods(flags)?;
+    let flags = with_real_pods(record.values)?;
     let cluster = Cluster::new(call.places.named(&name));
     ensure!(
         call.find(&name)?.is_none(),
@@ -39,7 +40,7 @@ pub(super) fn run(call: &Call, creation: &Creation, host: &Host) -> anyhow::Resu
     };
     let on_failure = if creation.retain { OnFailure::Keep } else { OnFailure::Delete };
     let request = Request { flags, context: Some(context.clone()), merge, on_failure };
-    let started = cluster.create(request, host)?;
+    let started = cluster.create(request)?;
     for line in started.ready.iter().chain(&started.notes) {
         call.say(line);
     }
@@ -51,11 +52,9 @@ pub(super) fn run(call: &Call, creation: &Creation, host: &Host) -> anyhow::Resu
 }
 
 /// With `auto`, a host that cannot run containers would simulate them, and tests would pass for nothing.
-fn with_real_pods(mut flags: Vec<String>) -> anyhow::Result<Vec<String>> {
-    flags.retain(|flag| flag != "--runtime=auto");
-    let runtime = flags.iter().find_map(|flag| flag.strip_prefix("--runtime=")).map(str::to_owned);
-    match runtime.as_deref() {
-        None => flags.push("--runtime=containers".to_owned()),
+fn with_real_pods(mut flags: Values) -> anyhow::Result<Values> {
+    match flags.get("runtime") {
+        None | Some("auto") => flags.set("runtime", Kind::Plain, "containers"),
         Some("containers" | "cri") => {}
         Some(other) => {
             bail!("kind's pods are real; for the runtime {other} use `coracle up -d --config`")
@@ -75,8 +74,13 @@ mod tests {
             ("--runtime=hollow", None),
             ("--runtime=none", None),
         ] {
-            let flags = super::with_real_pods(vec![given.to_owned()]).ok();
-            assert_eq!(flags.map(|flags| flags.join(" ")).as_deref(), expected, "{given}");
+            let read = super::Values::read(
+                &settings::Role::Up.command(),
+                &[given.to_owned()],
+                "/".as_ref(),
+            );
+            let flags = super::with_real_pods(read.expect(given)).ok();
+            assert_eq!(flags.map(|flags| flags.words().join(" ")).as_deref(), expected, "{given}");
         }
     }
 }

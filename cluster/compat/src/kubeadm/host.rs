@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use certs::cluster::{LeafSpec, Settings};
 use certs::{ClusterPki, HostNames};
-use objects::fields::{text, text_or};
+use ::objects::fields::{text, text_or};
 
 use super::cluster::{Cluster, code};
 use super::config::{Configuration, texts};

@@ -2,7 +2,7 @@
 
 use client::https::Kubeconfig;
 use local::exit::Usage;
-use objects::fields::{flag, items, text};
+use ::objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::config::{Configuration, Role, texts};

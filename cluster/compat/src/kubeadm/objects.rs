@@ -1,5 +1,6 @@
 //! The objects that kubeadm keeps in a cluster, under its names.
 
+use base64::Engine;
 use anyhow::Context;
 use base64::engine::general_purpose::STANDARD;
 use objects::fields::{items, text};

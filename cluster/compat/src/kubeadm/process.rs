@@ -40,16 +40,8 @@ pub fn is_running(host: &Host) -> bool {
 
 /// The command as a shell takes it.
 pub fn shown(host: &Host, words: &[String]) -> String {
-    let quoted =
-        |word: &String| match word.chars().all(|c| c.is_alphanumeric() || "-_=.,:/".contains(c)) {
-            true => word.clone(),
-            false => format!("'{}'", word.replace('\'', r"'\''")),
-        };
     let directory = format!("--data-dir={}", host.data_dir.display());
-    words
-        .iter()
-        .chain([&directory])
-        .fold("coracle".to_owned(), |line, word| line + " " + &quoted(word))
+    format!("coracle {}", local::command_line::CommandLine([words, &[directory]].concat()))
 }
 
 pub fn start_server(host: &Host, config: &Configuration, words: &[String]) -> anyhow::Result<()> {

@@ -4,11 +4,11 @@ use anyhow::{bail, ensure};
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 use network::cidr::{DEFAULT_CLUSTER_CIDR, overlaps};
-use settings::server::Arguments;
+use settings::server::ServerSettings;
 
 /// `origins` has each flag as `--name=value`, after the field that it comes from.
-pub fn check(arguments: Arguments, origins: &[(String, String)]) -> anyhow::Result<()> {
-    let Arguments { flags, mut up, .. } = arguments;
+pub fn check(all: ServerSettings, origins: &[(String, String)]) -> anyhow::Result<()> {
+    let ServerSettings { flags, mut up } = all;
     up.harden()?;
     if let Err(Usage(message)) = flags.apply(&mut up) {
         bail!("{}", with_fields(&message, origins));

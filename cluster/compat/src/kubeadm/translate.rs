@@ -2,30 +2,17 @@
 
 use std::path::Path;
 
-use anyhow::{Context, bail};
-use clap::Parser;
+use anyhow::bail;
+use local::exit::Usage;
 use objects::fields::{flag, items, text};
 use serde_json::{Value, json};
-use settings::cluster_file::{self, Part, Target};
+use settings::agent::AgentSettings;
+use settings::cluster_file::{self, Outcome, Part};
 use settings::flags::name_and_value;
-use settings::logging::LogOptions;
+use settings::server::ServerSettings;
+use settings::{Record, Values};
 
 use super::config::{Configuration, Role, texts};
-
-/// The command lines that a configuration becomes.
-#[derive(Parser)]
-struct Cli {
-    #[command(flatten)]
-    log: LogOptions,
-    #[command(subcommand)]
-    command: Command,
-}
-
-#[derive(clap::Subcommand)]
-enum Command {
-    Server(Box<settings::server::Arguments>),
-    Agent(Box<settings::agent::Arguments>),
-}
 
 /// Fields of the ClusterConfiguration that are one flag each.
 const PLAIN: [(&str, &str); 8] = [
@@ -65,7 +52,7 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     if config.is_server() {
         add_server_flags(&mut flags, config);
         flags = with_extra_flags(&flags, config)?;
-        add_kubelet_configuration(&mut flags, config, further);
+        add_kubelet_configuration(&mut flags, config, further)?;
     } else {
         for (name, value) in extra(&config.node, KUBELET_FLAGS) {
             flags.0.push((KUBELET_FLAGS.to_owned(), format!("--{name}={value}")));
@@ -74,30 +61,31 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     let name = if config.is_server() { "server" } else { "agent" };
     let words = [name.to_owned()].into_iter().chain(flags.0.iter().map(|(_, flag)| flag.clone()));
     let words: Vec<String> = words.chain(further.iter().cloned()).collect();
-    let line = ["coracle".into()].into_iter().chain(words.iter().map(Into::into)).collect();
-    let line = cluster_file::expand(line)?;
-    let line = if config.is_server() {
-        line
-    } else {
-        settings::kubelet::upstream::translate(line).context(KUBELET_FLAGS)?
+    let reason = match resolve(&words) {
+        Ok(Some(all)) => return super::server_check::check(all, &flags.0).map(|()| words),
+        Ok(None) => return Ok(words),
+        Err(error) => format!("{error:#}"),
     };
-    let error = match Cli::try_parse_from(line).map(|cli| cli.command) {
-        Ok(Command::Server(all)) => {
-            return super::server_check::check(*all, &flags.0).map(|()| words);
-        }
-        Ok(Command::Agent(_)) => return Ok(words),
-        Err(error) => error,
+    let is_named = |flag: &str| {
+        reason.split(['\'', ' ', ':', '=']).any(|word| flag.split('=').next() == Some(word))
     };
-    let error = error.to_string();
-    let reason = error.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
-    let is_named =
-        |flag: &str| reason.split(['\'', ' ']).any(|word| flag.split('=').next() == Some(word));
     let field = flags
         .0
         .iter()
         .rfind(|(_, flag)| is_named(flag))
         .map_or("flags", |(field, _)| field.as_str());
     bail!("{field}: {reason}; see `coracle {name} --help`")
+}
+
+/// The settings of a server; `None` for valid ones of an agent.
+fn resolve(words: &[String]) -> anyhow::Result<Option<ServerSettings>> {
+    let given = Record::unresolved(words, Path::new("."))?;
+    let resolved = cluster_file::resolve(given.role, given.values, Path::new("."))?;
+    resolved.warn();
+    Ok(match resolved.record.role {
+        settings::Role::Agent => resolved.record.settings::<AgentSettings>().map(|_| None)?,
+        _ => Some(resolved.record.settings()?),
+    })
 }
 
 fn extra<'a>(document: &'a Value, path: &str) -> Vec<(&'a str, &'a str)> {
@@ -137,7 +125,7 @@ fn add_server_flags(flags: &mut Flags, config: &Configuration) {
 
 /// A server's flags with those of its parts, none of which may contradict another.
 fn with_extra_flags(flags: &Flags, config: &Configuration) -> anyhow::Result<Flags> {
-    let mut all = cluster_file::Flags::new(Target::Server);
+    let mut all = cluster_file::Flags::new(settings::Role::Server, Path::new("."));
     for (field, word) in &flags.0 {
         let (name, value) = name_and_value(word);
         all.add(field, name, value);
@@ -156,7 +144,7 @@ fn with_extra_flags(flags: &Flags, config: &Configuration) -> anyhow::Result<Fla
             }
         }
     }
-    let (added, verdict) = all.finish();
+    let Outcome { fields: added, verdict, .. } = all.finish();
     for warning in verdict? {
         eprintln!("warning: {warning}");
     }
@@ -164,7 +152,11 @@ fn with_extra_flags(flags: &Flags, config: &Configuration) -> anyhow::Result<Fla
 }
 
 /// Adds what the flags leave open. Workers read the same document and may honour more, so nothing is refused.
-fn add_kubelet_configuration(flags: &mut Flags, config: &Configuration, further: &[String]) {
+fn add_kubelet_configuration(
+    flags: &mut Flags,
+    config: &Configuration,
+    further: &[String],
+) -> anyhow::Result<()> {
     // Defaults need no flag, which an earlier release would refuse after a rollback.
     let usual = [
         ("clusterDNS", json!([config.dns_address().ok()])),
@@ -175,13 +167,19 @@ fn add_kubelet_configuration(flags: &mut Flags, config: &Configuration, further:
         document[*field] = Value::Null;
     }
     let words = flags.0.iter().map(|(_, word)| word).chain(further);
-    let mut own =
-        cluster_file::Flags::new(Target::Server).yielding_to(&Vec::from_iter(words.cloned()));
+    let given = Values::read(
+        &settings::Role::Server.command(),
+        &Vec::from_iter(words.cloned()),
+        Path::new("."),
+    );
+    let mut own = cluster_file::Flags::new(settings::Role::Server, Path::new("."))
+        .yielding_to(given.map_err(Usage::from)?);
     own.add_kubelet_document("KubeletConfiguration", document, Path::new("/kubelet.yaml"));
-    let (added, verdict) = own.finish();
+    let Outcome { fields: added, verdict, .. } = own.finish();
     // The checks of the configuration have told the settings that have no effect.
     if let Err(refusals) = verdict {
         eprintln!("warning: the node of a server does without these: {refusals}");
     }
     flags.0.extend(added);
+    Ok(())
 }

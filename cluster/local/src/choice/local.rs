@@ -4,7 +4,6 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use super::context::{self, Context};
-use crate::command_line::CommandLine;
 use crate::{data_dir, files};
 
 /// Name of the cluster of `coracle up`, and of its context.
@@ -12,6 +11,7 @@ pub const DEFAULT_NAME: &str = "coracle";
 /// As a label of DNS; kind warns above 50.
 const MAX_NAME_BYTES: usize = 63;
 const SETTINGS: &str = "cluster.json";
+const CLUSTERS: &str = "coracle-clusters";
 const DATA: &str = "data";
 
 /// Parser of a cluster's name, for clap.
@@ -50,12 +50,6 @@ impl LocalCluster {
         data_dir::holder(&self.data_dir).is_some()
     }
 
-    /// The value of a flag of its process, while it runs.
-    pub fn running_with(&self, flag: &str) -> Option<String> {
-        let line = CommandLine::of_process(data_dir::holder(&self.data_dir)?).ok()?;
-        line.value(flag).map(str::to_owned)
-    }
-
     /// The administrator's kubeconfig.
     pub fn kubeconfig(&self) -> PathBuf {
         self.data_dir.join(data_dir::KUBECONFIG)
@@ -89,12 +83,18 @@ pub struct Places {
 }
 
 impl Places {
+    /// Those of a service.
+    pub fn of_root() -> Self {
+        let default_data_dir = PathBuf::from(data_dir::OF_ROOT);
+        Self { clusters_dir: default_data_dir.with_file_name(CLUSTERS), default_data_dir }
+    }
+
     /// Those of this user, with `$CORACLE_CLUSTERS_DIR` if it is set.
     pub fn of_user() -> anyhow::Result<Self> {
         let default_data_dir = std::path::absolute(data_dir::default_path()?)?;
         let clusters_dir = match super::flags::variable("CORACLE_CLUSTERS_DIR") {
             Some(given) => std::path::absolute(given)?,
-            None => default_data_dir.with_file_name("coracle-clusters"),
+            None => default_data_dir.with_file_name(CLUSTERS),
         };
         Ok(Self { default_data_dir, clusters_dir })
     }

@@ -1,6 +1,7 @@
 //! A data directory as other processes see it.
 
 pub mod claim;
+mod layout;
 
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::OpenOptionsExt;
@@ -10,8 +11,11 @@ use anyhow::{Context, ensure};
 use serde::Deserialize;
 
 pub use self::claim::*;
+pub use self::layout::{Entry, InBackup, OnRemoval};
 use crate::files::{self, cannot};
 
+/// The default for root, and so for services.
+pub const OF_ROOT: &str = "/var/lib/coracle";
 pub const FORMAT: &str = "format";
 pub const LOCK: &str = "lock";
 pub const STORE: &str = "store";
@@ -34,7 +38,7 @@ pub struct Running {
 /// `/var/lib/coracle` for root, `$XDG_DATA_HOME/coracle` otherwise.
 pub fn default_path() -> anyhow::Result<PathBuf> {
     if nix::unistd::geteuid().is_root() {
-        return Ok(PathBuf::from("/var/lib/coracle"));
+        return Ok(PathBuf::from(OF_ROOT));
     }
     let base = std::env::var_os("XDG_DATA_HOME").map(PathBuf::from).or_else(|| {
         std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".local").join("share"))
@@ -96,4 +100,11 @@ pub fn lock(path: &Path) -> anyhow::Result<File> {
     // A pid left in the file would pass for the holder.
     file.set_len(0).with_context(cannot("write", &name))?;
     Ok(file)
+}
+
+/// The UID of the cluster's namespace `kube-system`. An agent has none, nor has a directory that only an earlier
+/// release has run.
+pub fn identity(path: &Path) -> Option<String> {
+    let text = fs::read_to_string(Entry::Identity.at(path)).ok()?;
+    Some(text.trim().to_owned()).filter(|uid| !uid.is_empty())
 }

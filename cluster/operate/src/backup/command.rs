@@ -14,7 +14,6 @@ use serde_json::json;
 
 use super::Source;
 use super::create::{Backup, Extras};
-use crate::Host;
 use crate::repository::{Location, Repository};
 
 /// Longest pause after a scheduled backup has failed.
@@ -64,7 +63,7 @@ enum Command {
     },
 }
 
-pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match &arguments.command {
         Some(Command::List { location, format }) => list(&location.open()?, *format),
         Some(Command::Verify(source)) => {
@@ -72,11 +71,11 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
             found.map(|found| println!("intact: {found}"))
         }
         Some(Command::Prune { location, keep }) => prune(&location.open()?, *keep),
-        None => create(arguments, host),
+        None => create(arguments),
     }
 }
 
-fn create(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+fn create(arguments: &Arguments) -> anyhow::Result<()> {
     let cluster = match arguments.every {
         // A service starts before its cluster, and must not take another for that reason.
         Some(_) => arguments.choice.named_or_default()?.announce(),
@@ -84,9 +83,9 @@ fn create(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     };
     let data_dir = cluster.data_dir;
     if arguments.extras.volumes {
-        (host.enter_user_namespace)(&data_dir);
+        run::host::rootless::enter_for_files(&local::data_dir::runtime_path(&data_dir));
     }
-    let begin = || Backup::begin(&data_dir, arguments.extras, host);
+    let begin = || Backup::begin(&data_dir, arguments.extras);
     if !arguments.location.is_given() {
         let default = PathBuf::from(format!("coracle-{}.tar.gz", output::stamp()));
         return to_file(&begin()?, arguments.file.as_ref().unwrap_or(&default));

@@ -13,7 +13,6 @@ use tempfile::TempDir;
 use super::archive::{Archive, Owner};
 use super::manifest::{self, CONFIG, DATA, MANIFEST, Manifest, SNAPSHOT};
 use super::snapshot;
-use crate::Host;
 
 /// Entries of a data directory in every backup, beside kubeadm's `*.conf`.
 const ALWAYS: [&str; 7] = [
@@ -49,7 +48,7 @@ pub struct Backup {
 }
 
 impl Backup {
-    pub fn begin(path: &Path, extras: Extras, host: &Host) -> anyhow::Result<Self> {
+    pub fn begin(path: &Path, extras: Extras) -> anyhow::Result<Self> {
         data_dir::require(path)?;
         anyhow::ensure!(!data_dir::is_agent(path), "this is an agent; back up one of the servers");
         let scratch = files::scratch()?;
@@ -59,11 +58,13 @@ impl Backup {
         let status = store::snapshot::status(&file)?;
         let pid = data_dir::holder(path);
         let mut arguments = arguments(path, pid)?;
-        if let Some(name) = data_dir::server_name(path).filter(|name| *name != host.node_name) {
+        if let Some(name) =
+            data_dir::server_name(path).filter(|name| *name != local::node_name::host_name())
+        {
             arguments.set("--node-name", name);
         }
         let config = pid.map(|pid| config_files(&arguments, pid)).unwrap_or_default();
-        let node = data_dir::node_name(path).unwrap_or_else(|| host.node_name.clone());
+        let node = data_dir::node_name(path).unwrap_or_else(local::node_name::host_name);
         let manifest = Manifest {
             format: manifest::FORMAT,
             release: env!("CARGO_PKG_VERSION").to_owned(),

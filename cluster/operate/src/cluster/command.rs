@@ -1,6 +1,6 @@
 //! The command line of `coracle cluster`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
 use local::choice::{LocalCluster, Places, parse_name};
@@ -9,12 +9,15 @@ use local::output::{self, OutputFlag};
 use local::progress::Progress;
 use local::{data_dir, quote};
 use serde_json::json;
+use settings::Role;
+use settings::cluster_file::{self, Resolved};
+use settings::kinds::Kind;
 
 use super::kubeconfig::Current;
 use super::named::Cluster;
 use super::saved::Merge;
 use super::snapshots;
-use super::start::{OnFailure, Request, Started, saved_form};
+use super::start::{OnFailure, Request, Started};
 use crate::Host;
 
 #[derive(Debug, clap::Args)]
@@ -31,14 +34,14 @@ pub struct Arguments {
 enum Command {
     /// Create a cluster and start it
     Create {
-        #[command(flatten)]
-        name: Name,
+        /// Name of the cluster [default: that in the file of --config, else default]
+        #[arg(value_parser = parse_name)]
+        name: Option<String>,
         #[command(flatten)]
         merge: MergeFlags,
-        // The program has put the file's flags in its place by now.
         /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input
-        #[arg(long = "config", value_name = "FILE")]
-        _config: Option<PathBuf>,
+        #[arg(long, value_name = "FILE")]
+        config: Option<PathBuf>,
         /// Flags of `coracle up`, for every start
         #[arg(last = true)]
         flags: Vec<String>,
@@ -108,6 +111,9 @@ struct Change {
     /// Remove a flag, such as --unset ingress; may be repeated
     #[arg(long, value_name = "FLAG", value_delimiter = ',', allow_hyphen_values = true)]
     unset: Vec<String>,
+    /// Settings as a coracle.yaml or in kind's format, - for standard input
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
     #[command(flatten)]
     format: OutputFlag,
     /// Flags of `coracle up`
@@ -130,14 +136,16 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         cluster.start(merge, Current::Switch).map(|started| announce(cluster, &started))
     };
     match &arguments.command {
-        Command::Create { name: Name { name }, merge, flags, .. } => {
-            let (cluster, flags, merge) = (named(name), flags.clone(), merge.get());
+        Command::Create { name, merge, config, flags } => {
+            let resolved = resolve(config.as_deref(), flags, host)?;
+            let name = name.as_deref().or(resolved.name.as_deref()).unwrap_or("default");
+            let (cluster, flags, merge) = (named(name), resolved.record.values, merge.get());
             ensure!(
                 !cluster.exists(),
                 "cluster {name} exists; `coracle cluster start {name}` starts it"
             );
             let request = Request { flags, context: None, merge, on_failure: OnFailure::Delete };
-            cluster.create(request, host).map(|started| announce(&cluster, &started))
+            cluster.create(request).map(|started| announce(&cluster, &started))
         }
         Command::List(format) => list(&places, *format),
         Command::Set(change) => with(&change.name, &|cluster| change.run(cluster, host)),
@@ -156,6 +164,15 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     }
 }
 
+fn resolve(config: Option<&Path>, flags: &[String], host: &Host) -> anyhow::Result<Resolved> {
+    let mut given = host.read(&Role::Up.command(), flags)?;
+    if let Some(file) = config {
+        ensure!(!given.has("config"), "--config is given twice; a cluster has one file");
+        given.set("config", Kind::Input, file.display());
+    }
+    Ok(cluster_file::resolve(Role::Up, given, Path::new(".")).inspect(Resolved::warn)?)
+}
+
 fn announce(cluster: &Cluster, started: &Started) {
     let lines = [started.access(), started.notes.clone()].concat();
     println!("cluster {} runs at {}\n{}", cluster.title(), started.url, lines.join("\n"));
@@ -164,17 +181,18 @@ fn announce(cluster: &Cluster, started: &Started) {
 impl Change {
     /// Prints the flags that the cluster has afterwards.
     fn run(&self, cluster: &Cluster, host: &Host) -> anyhow::Result<()> {
-        let (name, mut flags) = (&self.name, cluster.flags(host)?);
+        let (name, mut flags) = (&self.name, cluster.values(&cluster.settings()?)?);
         for unset in &self.unset {
-            let (flag, before) = (format!("--{}", unset.trim_start_matches('-')), flags.len());
-            flags.retain(|word| local::command_line::flag_name(word) != flag);
+            let flag = unset.trim_start_matches('-');
             ensure!(
-                flags.len() < before,
-                "cluster {name} has no {flag}; `coracle cluster set {name}` prints its flags"
+                flags.take(flag).is_some(),
+                "cluster {name} has no --{flag}; `coracle cluster set {name}` prints its flags"
             );
         }
-        let flags = super::saved::overlay(&flags, &saved_form(&self.flags, host)?.0);
-        match (cluster.local.is_running(), cluster.change(flags.clone(), host)?) {
+        flags.overlay(resolve(self.config.as_deref(), &self.flags, host)?.record.values);
+        let outcome = (cluster.local.is_running(), cluster.change(&flags)?);
+        let flags = flags.words();
+        match outcome {
             (true, true) => {
                 let restart = || cluster.restart(&Merge::Saved, Current::Keep);
                 let started = Progress::during(format!("starting cluster {name}"), restart)?;

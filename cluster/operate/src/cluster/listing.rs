@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use kubelet_lite::RuntimeKind;
 use local::choice::{LocalCluster, Places};
 use local::kubernetes::{Api, elements, text};
 use local::output::{self, OutputFlag};
@@ -95,19 +96,21 @@ fn observe(cluster: &Cluster) -> anyhow::Result<Option<(usize, String)>> {
     Ok(Some((nodes.len(), runtime.to_owned())))
 }
 
-/// Number of nodes and their runtime, as the saved flags have them.
+/// Number of nodes and their runtime, as its next start or else its last one has them.
 fn expect(cluster: &Cluster) -> anyhow::Result<Option<(usize, String)>> {
-    if !cluster.settings_file().exists() {
-        return Ok(None);
-    }
-    let flags = cluster.settings()?.flags;
-    let nodes = flags.value("--nodes").map_or(Ok(1), str::parse::<usize>)?;
-    let runtime = flags.value("--runtime").unwrap_or(if nodes > 1 { "hollow" } else { "auto" });
+    let record = match cluster.settings_file().exists() {
+        true => Some(cluster.record(&cluster.settings()?)?),
+        false => settings::Record::of_directory(&cluster.local.data_dir)?,
+    };
+    let Some(record) = record else { return Ok(None) };
+    let runtime = record.runtime();
     let roster = local::nodes::Roster::read(&cluster.local.data_dir)?;
     let nodes = match runtime {
-        "none" => 0,
-        "auto" | "containers" if roster != Default::default() => roster.neighbours.len() + 1,
-        _ => nodes,
+        RuntimeKind::None => 0,
+        RuntimeKind::Auto | RuntimeKind::Containers if roster != Default::default() => {
+            roster.neighbours.len() + 1
+        }
+        _ => record.nodes(),
     };
-    Ok(Some((nodes, runtime.to_owned())))
+    Ok(Some((nodes, runtime.to_string())))
 }

@@ -3,6 +3,7 @@
 
 mod command;
 mod down;
+mod flags;
 mod kubeconfig;
 mod listing;
 mod named;
@@ -19,4 +20,4 @@ pub use self::named::Cluster;
 pub use self::removal::{ERASER, Removal};
 pub use self::saved::Merge;
 pub use self::start::{OnFailure, Request, Started};
-pub use self::up::Launch;
+pub use self::up::{Launch, Start};

@@ -4,18 +4,15 @@
 //! one that `--data-dir` names, keeps settings, log and snapshots in its data directory.
 
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use local::choice::{DEFAULT_NAME, LocalCluster, Places};
-use local::command_line::CommandLine;
 use local::{data_dir, files, process, quote, sudo, systemd};
 
 use super::kubeconfig::{self, Admin, Current};
-use super::saved::{Merge, Settings};
-use crate::Host;
+use super::saved::{Merge, Saved};
 
 const SETTINGS: &str = "cluster.json";
 
@@ -79,9 +76,9 @@ impl Cluster {
     }
 
     /// Makes the directory of a cluster that does not exist. Refuses one with other files.
-    pub(super) fn prepare(&self, host: &Host) -> anyhow::Result<()> {
+    pub(super) fn prepare(&self) -> anyhow::Result<()> {
         if !self.has_own_directory() {
-            return (host.claim_data_dir)(self.directory());
+            return data_dir::claim(self.directory()).map(drop);
         }
         ensure!(
             files::names(self.directory())?.is_empty(),
@@ -92,12 +89,12 @@ impl Cluster {
     }
 
     /// A cluster that has only run in the foreground has the default.
-    pub(super) fn settings(&self) -> anyhow::Result<Settings> {
+    pub(super) fn settings(&self) -> anyhow::Result<Saved> {
         let file = self.settings_file();
-        if file.exists() { files::read_json(&file) } else { Ok(Settings::default()) }
+        if file.exists() { files::read_json(&file) } else { Ok(Saved::default()) }
     }
 
-    pub(super) fn save(&self, settings: &Settings) -> anyhow::Result<()> {
+    pub(super) fn save(&self, settings: &Saved) -> anyhow::Result<()> {
         files::write(&self.settings_file(), files::PRIVATE, &serde_json::to_vec_pretty(settings)?)
     }
 
@@ -106,7 +103,7 @@ impl Cluster {
         Ok(self.context_in(&self.settings()?))
     }
 
-    pub(super) fn context_in(&self, settings: &Settings) -> String {
+    pub(super) fn context_in(&self, settings: &Saved) -> String {
         let is_of_up = || Places::of_user().is_ok_and(|places| places.of_up() == self.local);
         match &settings.context {
             Some(context) => context.clone(),
@@ -115,32 +112,6 @@ impl Cluster {
                 format!("{DEFAULT_NAME}{}", self.local.data_dir.to_string_lossy().replace('/', "-"))
             }
         }
-    }
-
-    /// Its flags with the ports that they leave open. The usual ports are for the cluster of `coracle up`.
-    pub(super) fn flags_with_ports(&self, settings: &Settings) -> CommandLine {
-        let mut line = settings.flags.clone();
-        let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
-        let last = Some(settings.port).filter(|port| *port != 0).filter(is_free);
-        let any = self.has_own_directory().then_some(0);
-        let of_store = any.filter(|_| !line.has("--etcd-servers"));
-        let ports = [
-            ("--secure-port", last.or(any)),
-            ("--client-port", of_store),
-            ("--peer-port", of_store),
-        ];
-        for (flag, port) in ports {
-            if let Some(port) = port.filter(|_| !line.has(flag)) {
-                line.set(flag, port);
-            }
-        }
-        line
-    }
-
-    /// The words after `coracle` that run it.
-    pub(super) fn arguments(&self, settings: &Settings) -> Vec<String> {
-        let place = format!("--data-dir={}", self.local.data_dir.display());
-        [vec!["up".to_owned(), place], self.flags_with_ports(settings).0].concat()
     }
 
     /// Refuses a process that somebody else has started, and that would not come back as it was.
@@ -193,7 +164,7 @@ impl Cluster {
 
     pub(super) fn merge_context(
         &self,
-        settings: &mut Settings,
+        settings: &mut Saved,
         merge: &Merge,
         current: Current,
     ) -> anyhow::Result<()> {

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use local::command_line::CommandLine;
-use local::command_line::flag_name;
 use local::sudo::SudoUser;
 use serde::{Deserialize, Serialize};
 
@@ -11,7 +10,7 @@ use super::kubeconfig;
 
 #[derive(Clone, Default, Deserialize, Serialize)]
 #[serde(default, rename_all = "camelCase")]
-pub struct Settings {
+pub struct Saved {
     /// Flags of `coracle up`.
     pub flags: CommandLine,
     /// The flags before a change, until the cluster has started with the new ones.
@@ -45,7 +44,7 @@ pub enum Merge {
     Never,
 }
 
-impl Settings {
+impl Saved {
     /// The files in which each start renews the context.
     pub fn kubeconfigs(&self) -> impl Iterator<Item = &PathBuf> {
         self.kubeconfig.iter().chain(&self.user_kubeconfig)
@@ -90,63 +89,22 @@ impl Settings {
     }
 }
 
-/// `saved` with each flag of `given` in the place of all of its name.
-pub fn overlay(saved: &[String], given: &[String]) -> Vec<String> {
-    let is_given = |word: &str| given.iter().any(|other| flag_name(other) == flag_name(word));
-    saved.iter().filter(|word| !is_given(word)).chain(given).cloned().collect()
-}
-
-/// True if the flags say nothing about the cluster itself.
-pub fn are_bare(flags: &[String]) -> bool {
-    flags.iter().all(|word| matches!(flag_name(word), "--log-level" | "--log-format"))
-}
-
-/// The difference in words; `None` if there is none.
-pub fn difference(old: &[String], new: &[String]) -> Option<String> {
-    let only_in = |these: &[String], those: &[String], verb: &str| {
-        let words: Vec<String> =
-            these.iter().filter(|word| !those.contains(word)).cloned().collect();
-        (!words.is_empty()).then(|| format!("{verb} {}", CommandLine(words)))
-    };
-    let changes = [only_in(new, old, "added"), only_in(old, new, "removed")];
-    changes.into_iter().flatten().reduce(|added, removed| format!("{added}; {removed}"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn words(line: &str) -> Vec<String> {
-        line.split_whitespace().map(str::to_owned).collect()
-    }
-
     #[test]
     fn the_file_of_an_earlier_release_opens() -> anyhow::Result<()> {
         let text = r#"{"flags": ["--nodes", "3"], "port": 7, "kubeconfig": "/k"}"#;
-        let settings: Settings = serde_json::from_str(text)?;
-        assert_eq!((settings.flags.value("--nodes"), settings.port), (Some("3"), 7));
+        let settings: Saved = serde_json::from_str(text)?;
+        assert_eq!((settings.flags.to_string().as_str(), settings.port), ("--nodes 3", 7));
         assert_eq!(settings.kubeconfigs().collect::<Vec<_>>(), [Path::new("/k")]);
         Ok(())
     }
 
     #[test]
-    fn a_flag_replaces_all_of_its_name_and_the_change_is_told() {
-        let saved = words("--ingress --label=a --label=b --nodes=3");
-        for (given, expected) in [
-            ("", None),
-            ("--nodes=3 --ingress", None),
-            ("--ingress-http-port=81", Some("added --ingress-http-port=81")),
-            ("--label=b", Some("removed --label=a")),
-            ("--nodes=2", Some("added --nodes=2; removed --nodes=3")),
-        ] {
-            let changed = overlay(&saved, &words(given));
-            assert_eq!(difference(&saved, &changed).as_deref(), expected, "{given}");
-        }
-    }
-
-    #[test]
     fn a_chosen_kubeconfig_is_remembered_and_a_former_one_is_not_forgotten() -> anyhow::Result<()> {
-        let mut settings = Settings::default();
+        let mut settings = Saved::default();
         for merge in [Merge::Into("/a".into()), Merge::Into("/b".into()), Merge::Usual] {
             settings.choose_kubeconfig(&merge)?;
         }

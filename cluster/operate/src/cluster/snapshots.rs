@@ -26,7 +26,10 @@ pub fn save(cluster: &Cluster) -> anyhow::Result<()> {
 /// Leaves the cluster stopped.
 pub fn restore(cluster: &Cluster, name: &Path) -> anyhow::Result<()> {
     let (file, settings) = (cluster.directory().join(DIRECTORY).join(name), cluster.settings()?);
-    ensure!(!settings.flags.has("--etcd-servers"), "restore an external etcd with etcdutl");
+    ensure!(
+        cluster.record(&settings)?.external_etcd()?.is_none(),
+        "restore an external etcd with etcdutl"
+    );
     store::snapshot::status(&file).context("the cluster is left as it is")?;
     cluster.require_own_process()?;
     cluster.stop()?;

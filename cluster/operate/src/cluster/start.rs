@@ -4,22 +4,22 @@ use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context, anyhow, ensure};
-use local::command_line::CommandLine;
 use local::progress::Progress;
 use local::{data_dir, files, process};
+use settings::Values;
 
+use super::flags::{difference, saved_form};
 use super::kubeconfig::Current;
 use super::named::Cluster;
-use super::saved::{Merge, Settings};
-use crate::Host;
+use super::saved::{Merge, Saved};
 
 const READY: &str = "ready in ";
 const EXPORT: &str = "export KUBECONFIG=";
 
 /// A cluster to create.
 pub struct Request {
-    /// Flags of `coracle up`.
-    pub flags: Vec<String>,
+    /// Settings of `coracle up`.
+    pub flags: Values,
     /// Name of its context, in place of the usual one.
     pub context: Option<String>,
     pub merge: Merge,
@@ -62,16 +62,15 @@ impl Started {
 
 impl Cluster {
     /// Creates the cluster and waits until it is ready.
-    pub fn create(&self, request: Request, host: &Host) -> anyhow::Result<Started> {
+    pub fn create(&self, request: Request) -> anyhow::Result<Started> {
         let Request { flags, context, merge, on_failure } = request;
         let (name, start) = (self.title(), self.command("up -d"));
         ensure!(!self.exists(), "cluster {name} exists; {start} starts it");
-        let settings =
-            Settings { flags: saved_form(&flags, host)?, context, ..Settings::default() };
-        (host.check_arguments)(&self.arguments(&settings))?;
+        let settings = Saved { flags: saved_form(&flags)?, context, ..Saved::default() };
+        self.record(&settings)?.check()?;
         // Images and authorities may be put into a data directory before its first start.
         let was_empty = files::names(self.directory())?.is_empty();
-        self.prepare(host)?;
+        self.prepare()?;
         let _lock = self.lock_directory()?;
         ensure!(!self.settings_file().exists(), "cluster {name} exists; {start} starts it");
         self.save(&settings)?;
@@ -89,28 +88,22 @@ impl Cluster {
         Err(error)
     }
 
-    /// Saves other flags, in [`saved_form`], and stops the cluster, whose next start tries them. Returns false
+    /// Saves other flags and stops the cluster, whose next start tries them. Returns false
     /// if they make no difference. The caller has the lock.
-    pub(super) fn change(&self, flags: Vec<String>, host: &Host) -> anyhow::Result<bool> {
+    pub(super) fn change(&self, flags: &Values) -> anyhow::Result<bool> {
         let mut settings = self.settings()?;
-        let Some(difference) = super::saved::difference(&self.flags(host)?, &flags) else {
+        let Some(difference) = difference(&self.values(&settings)?, flags) else {
             return Ok(false);
         };
-        let former = std::mem::replace(&mut settings.flags, CommandLine(flags));
+        let former = std::mem::replace(&mut settings.flags, saved_form(flags)?);
         settings.former_flags.get_or_insert(former);
-        (host.check_arguments)(&self.arguments(&settings))?;
+        self.record(&settings)?.check()?;
         self.require_own_process()?;
         eprintln!("the settings of cluster {} change: {difference}", self.title());
         if self.local.is_running() {
             Progress::during(format!("stopping cluster {}", self.title()), || self.stop())?;
         }
         self.save(&settings).map(|()| true)
-    }
-
-    /// Its flags, one word each. Earlier releases have saved them as they were typed.
-    pub(super) fn flags(&self, host: &Host) -> anyhow::Result<Vec<String>> {
-        (host.up_flags)(&self.settings()?.flags.0)
-            .with_context(files::cannot("use", &self.settings_file()))
     }
 
     /// Starts a cluster that [`Cluster::change`] has stopped, with its former flags if the new ones fail.
@@ -146,11 +139,11 @@ impl Cluster {
     }
 
     /// Goes back to the former flags if the cluster does not start with new ones.
-    fn launch(&self, settings: &mut Settings) -> anyhow::Result<()> {
+    fn launch(&self, settings: &mut Saved) -> anyhow::Result<()> {
         let (log, name) = (&self.local.log, self.title());
         files::optional(fs::rename(log, format!("{}.1", log.display())))?;
         let mut command = process::coracle(&std::env::current_exe()?, &[]);
-        command.args(self.arguments(settings)).current_dir("/");
+        command.args(self.record(settings)?.command_line(&self.local.data_dir).0).current_dir("/");
         let outcome = process::start(&mut command, log, &|| self.announcement().len() > 1);
         let former = settings.former_flags.take();
         let Err(error) = outcome.with_context(|| format!("cannot start cluster {name}")) else {
@@ -169,19 +162,4 @@ impl Cluster {
         let lines = text.lines().skip_while(|line| !line.starts_with(READY));
         lines.take_while(|line| !line.is_empty()).map(str::to_owned).collect()
     }
-}
-
-/// Flags as they are saved: one word each, and independent of the working directory.
-pub(super) fn saved_form(words: &[String], host: &Host) -> anyhow::Result<CommandLine> {
-    let flags = CommandLine((host.up_flags)(words)?);
-    for flag in ["--data-dir", "--ephemeral", "--memory"] {
-        ensure!(
-            !flags.has(flag),
-            "leave out {flag}: a cluster with saved settings keeps its data in its directory"
-        );
-    }
-    for flag in super::up::OWN_FLAGS {
-        ensure!(!flags.has(flag), "leave out {flag}: it is no setting of a cluster");
-    }
-    Ok(flags)
 }

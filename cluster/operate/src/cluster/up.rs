@@ -1,25 +1,23 @@
-//! The flags of `coracle up` that choose a cluster and send it to the background.
+//! The flags of `coracle up` that choose a cluster and send it to the background, and `coracle start`.
 
-use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use local::choice::{CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, Places, parse_name};
-use local::command_line::CommandLine;
-use local::process;
+use local::choice::{
+    CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, Intent, Places, parse_name,
+};
+use local::exit::Usage;
 use local::progress::Progress;
+use settings::cluster_file::Resolved;
+use settings::{Record, Role, Values};
 
+use super::flags::{are_bare, saved_form};
 use super::kubeconfig::{self, Current};
 use super::named::Cluster;
-use super::saved::{Merge, Settings};
-use super::start::{OnFailure, Request, Started, saved_form};
-use crate::Host;
+use super::saved::{Merge, Saved};
+use super::start::{OnFailure, Request, Started};
 
-/// The flags of [`Launch`].
-pub(super) const OWN_FLAGS: [&str; 5] =
-    ["--detach", "--cluster", "--kubeconfig", "--merge-kubeconfig", "--no-merge-kubeconfig"];
-
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct Launch {
     /// Run in the background, and make the cluster kubectl's current context
     ///
@@ -42,12 +40,29 @@ pub struct Launch {
 }
 
 impl Launch {
-    /// Starts the cluster in the background. `words` are all flags of the command.
-    pub fn detach(&self, words: &[String], host: &Host) -> anyhow::Result<()> {
-        let (data_dir, flags) = split((host.up_flags)(words)?);
-        let cluster = self.choose(data_dir)?;
+    /// Starts the cluster in the background.
+    pub fn detach(mut self, resolved: Resolved) -> anyhow::Result<()> {
+        if resolved.record.is_temporary() {
+            anyhow::bail!(Usage(
+                "-d keeps the cluster's data; leave out -d, or memory and ephemeral in the file"
+                    .to_owned()
+            ));
+        }
+        let (data_dir, flags) = self.split(resolved);
+        self.start(self.choose(data_dir)?, flags)
+    }
+
+    /// The data directory, and the other settings. A file's name counts unless the cluster is chosen otherwise.
+    fn split(&mut self, Resolved { mut record, name, .. }: Resolved) -> (Option<PathBuf>, Values) {
+        let data_dir =
+            record.values.take("data-dir").and_then(|mut items| items.pop()).map(PathBuf::from);
+        self.cluster = self.cluster.take().or(name.filter(|_| data_dir.is_none()));
+        (data_dir, record.values)
+    }
+
+    fn start(&self, cluster: Cluster, flags: Values) -> anyhow::Result<()> {
         let started = match cluster.exists() {
-            true => self.resume(&cluster, flags, host)?,
+            true => self.resume(&cluster, flags)?,
             false => {
                 let request = Request {
                     flags,
@@ -56,7 +71,7 @@ impl Launch {
                     on_failure: OnFailure::Delete,
                 };
                 Progress::during(format!("creating cluster {}", cluster.title()), || {
-                    cluster.create(request, host)
+                    cluster.create(request)
                 })?
             }
         };
@@ -64,16 +79,11 @@ impl Launch {
         Ok(())
     }
 
-    fn resume(
-        &self,
-        cluster: &Cluster,
-        given: Vec<String>,
-        host: &Host,
-    ) -> anyhow::Result<Started> {
+    fn resume(&self, cluster: &Cluster, given: Values) -> anyhow::Result<Started> {
         let _lock = cluster.lock()?;
         cluster.require_own_process()?;
         let was_running = cluster.local.is_running();
-        let has_changed = cluster.change(complete(cluster, given, host)?, host)?;
+        let has_changed = cluster.change(&cluster.completed(given)?)?;
         let work = format!("starting cluster {}", cluster.title());
         let _progress = (!cluster.local.is_running()).then(|| Progress::start(work));
         match has_changed && was_running {
@@ -82,28 +92,25 @@ impl Launch {
         }
     }
 
-    /// For a start in the foreground: if a name or saved settings add to `words`, replaces this process
-    /// with one that has them all on its command line, where other commands look for them.
-    pub fn apply(&self, words: &[String], host: &Host) -> anyhow::Result<()> {
-        let (data_dir, given) = split((host.up_flags)(words)?);
-        if given.iter().any(|flag| flag == "--ephemeral" || flag == "--memory") {
-            return Ok(());
+    /// The settings of a start in the foreground, with those that a name or saved settings add.
+    pub fn in_foreground(mut self, resolved: Resolved) -> anyhow::Result<Record> {
+        let plain = resolved.record.clone();
+        if plain.is_temporary() && self.cluster.is_none() {
+            return Ok(plain);
         }
+        let (data_dir, given) = self.split(resolved);
         let is_named = self.cluster.is_some() || data_dir.is_none() && is_set(CLUSTER_VARIABLE);
         let cluster = self.choose(data_dir)?;
-        let adds_settings = super::saved::are_bare(&given) && cluster.settings_file().exists();
+        let adds_settings = are_bare(&given) && cluster.settings_file().exists();
         if !is_named && !adds_settings {
-            return Ok(());
+            return Ok(plain);
         }
-        let flags = saved_form(&complete(&cluster, given, host)?, host)?;
-        let settings = Settings { flags, ..cluster.settings()? };
-        if !is_named && super::saved::are_bare(&cluster.flags_with_ports(&settings).0) {
-            return Ok(());
-        }
-        let arguments = cluster.arguments(&settings);
-        (host.check_arguments)(&arguments)?;
+        let flags = saved_form(&cluster.completed(given)?)?;
+        let settings = Saved { flags, ..cluster.settings()? };
+        let record = cluster.record(&settings)?;
         if !cluster.exists() && cluster.has_own_directory() {
-            cluster.prepare(host)?;
+            record.check()?;
+            cluster.prepare()?;
             cluster.save(&settings)?;
         } else if adds_settings && !settings.flags.0.is_empty() {
             eprintln!(
@@ -112,8 +119,7 @@ impl Launch {
                 settings.flags
             );
         }
-        let error = process::coracle(&std::env::current_exe()?, &[]).args(arguments).exec();
-        Err(error).context("cannot run coracle")
+        Ok(record)
     }
 
     /// Never the cluster of kubectl's context: the same command always starts the same cluster.
@@ -146,25 +152,52 @@ impl Launch {
     }
 }
 
+#[derive(Debug, clap::Args)]
+pub struct Start {
+    /// Name of the cluster, as with --cluster
+    #[arg(value_parser = parse_name)]
+    name: Option<String>,
+    #[command(flatten)]
+    choice: ClusterChoice,
+}
+
+impl Start {
+    pub fn run(&self) -> anyhow::Result<()> {
+        let chosen = self.choice.with_name(self.name.as_deref())?.decide(Intent::Use)?;
+        if chosen.reason.is_explicit() && !Cluster::new(chosen.cluster.clone()).exists() {
+            chosen.require()?;
+        }
+        let cluster = Cluster::new(chosen.announce());
+        let path = &cluster.local.data_dir;
+        if let Some(unit) = crate::install::unit_of(path) {
+            anyhow::bail!(
+                "cluster {} is a service of systemd; `systemctl start {unit}` starts it",
+                cluster.title()
+            );
+        }
+        let last = Record::of_directory(path)?;
+        if let Some(last) = last.as_ref().filter(|last| last.role != Role::Up) {
+            anyhow::bail!(
+                "{} belongs to `coracle {}`; start it with: coracle {}",
+                path.display(),
+                last.role.name(),
+                last.command_line(path)
+            );
+        }
+        // One that has only run in the foreground has no saved settings.
+        let has_saved = cluster.settings_file().exists();
+        ensure!(
+            has_saved || last.is_some() || !cluster.exists(),
+            "the settings of cluster {} are not recorded; start it once with the command that made it",
+            cluster.title()
+        );
+        let flags = last.filter(|_| !has_saved).map(|last| last.for_restore().values);
+        Launch::default().start(cluster, flags.unwrap_or_default())
+    }
+}
+
 fn is_set(variable: &str) -> bool {
     std::env::var_os(variable).is_some_and(|value| !value.is_empty())
-}
-
-/// The data directory, and the flags that are settings of the cluster.
-fn split(flags: Vec<String>) -> (Option<PathBuf>, Vec<String>) {
-    let mut line = CommandLine(flags);
-    let data_dir = line.take("--data-dir").map(PathBuf::from);
-    line.0.retain(|word| !OWN_FLAGS.contains(&local::command_line::flag_name(word)));
-    (data_dir, line.0)
-}
-
-/// The given flags, or the saved ones if none of the given is about the cluster.
-fn complete(cluster: &Cluster, given: Vec<String>, host: &Host) -> anyhow::Result<Vec<String>> {
-    Ok(if super::saved::are_bare(&given) {
-        super::saved::overlay(&cluster.flags(host)?, &given)
-    } else {
-        given
-    })
 }
 
 fn announce(cluster: &Cluster, started: &Started) {

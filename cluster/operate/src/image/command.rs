@@ -132,16 +132,19 @@ fn choose(choice: &ClusterChoice, intent: Intent) -> anyhow::Result<LocalCluster
 /// The data directory that gets images. Tells if no pod would find them there.
 fn choose_to_fill(choice: &ClusterChoice) -> anyhow::Result<PathBuf> {
     let cluster = choose(choice, Intent::Use)?;
-    let endpoint = cluster.running_with("--container-runtime-endpoint");
-    let runtime = cluster.running_with("--runtime");
-    if endpoint.is_some() || runtime.as_deref() == Some("cri") {
-        let endpoint = endpoint.as_deref().unwrap_or("URL");
+    // `--image` calls this while its cluster starts, and has checked the runtime.
+    let is_ready = local::data_dir::running(&cluster.data_dir).is_some();
+    let is_known = is_ready || cluster.is_running() && local::data_dir::is_agent(&cluster.data_dir);
+    let record = if is_known { settings::Record::of_directory(&cluster.data_dir)? } else { None };
+    let record = record.unwrap_or_default();
+    if record.runtime() == RuntimeKind::Cri {
+        let endpoint = record.cri_endpoint().unwrap_or("URL");
         bail!(
             "the pods of this cluster run in a CRI runtime, which has its own images; add \
              --container-runtime-endpoint {endpoint}"
         );
     }
-    if let Some(runtime @ ("hollow" | "none")) = runtime.as_deref() {
+    if let runtime @ (RuntimeKind::Hollow | RuntimeKind::None) = record.runtime() {
         eprintln!("note: the cluster runs with --runtime {runtime}, so its pods use no images");
     }
     // That of a kubelet alone has no mark, but sandboxes.

@@ -150,14 +150,11 @@ impl Bundle {
     }
 
     fn flags(&mut self, cluster: &LocalCluster, pid: Option<u32>) -> anyhow::Result<()> {
-        let pid =
-            pid.with_context(|| format!("no flags and no objects: {cluster} does not run"))?;
-        let line = fs::read(format!("/proc/{pid}/cmdline")).context("cannot read the flags")?;
-        let line = String::from_utf8_lossy(&line);
-        let words: Vec<String> = line.split_terminator('\0').skip(1).map(str::to_owned).collect();
-        let words = self.redactor.flags(&words);
-        self.texts.insert("flags.txt".to_owned(), words.join(" ") + "\n");
-        Ok(())
+        if let Some(record) = settings::Record::of_directory(&cluster.data_dir)? {
+            let words = self.redactor.flags(&record.command_line(&cluster.data_dir).0);
+            self.texts.insert("flags.txt".to_owned(), words.join(" ") + "\n");
+        }
+        pid.map(drop).with_context(|| format!("no objects: {cluster} does not run"))
     }
 
     fn objects(&mut self, cluster: &LocalCluster, report: &Report) -> anyhow::Result<()> {

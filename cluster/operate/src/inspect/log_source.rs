@@ -31,7 +31,7 @@ impl Source {
         let journal = |unit| Self::Journal { unit, cursor: None };
         let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
         let Some(pid) = data_dir::holder(&cluster.data_dir) else {
-            let unit = systemd::installed_for(&cluster.data_dir);
+            let unit = crate::install::unit_of(&cluster.data_dir);
             return unit.map(journal).or(cluster.log.is_file().then_some(file));
         };
         // The file may be that of an earlier run.

@@ -4,18 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use local::choice::{ClusterChoice, Intent, Places, Reason};
-use local::command_line::CommandLine;
 use local::files::{self, cannot};
 use local::systemd::{self, systemctl};
 use local::{data_dir, process};
+use settings::Role;
 
+use super::job::Job;
 use super::unit;
 use crate::{Host, instance};
 
 const ROLES: [&str; 6] = ["server", "agent", "witness", "up", "kubelet", "backup"];
-/// Roles that own a data directory and tell when they are ready.
-const CLUSTER_ROLES: [&str; 3] = ["server", "agent", "up"];
 const BINARY: &str = "/usr/local/bin/coracle";
 const PACKAGED_BINARY: &str = "/usr/bin/coracle";
 
@@ -99,11 +97,11 @@ fn require_root() -> anyhow::Result<()> {
 impl Install {
     pub fn run(&self, host: &Host) -> anyhow::Result<()> {
         let (role, root) = (self.words[0].as_str(), self.root.as_deref());
-        let mut arguments = self.arguments(role, host)?;
-        let token = take_token(&mut arguments, role);
+        ensure!(ROLES.contains(&role), "{role:?} is none of {}", ROLES.join(", "));
+        let job = Job::new(role, &self.words[1..], root, host)?;
         let own = std::env::current_exe()?;
         let binary = if own == Path::new(PACKAGED_BINARY) { PACKAGED_BINARY } else { BINARY };
-        let text = unit::render(role, binary, &arguments);
+        let text = unit::render(role, binary, &job);
         if self.print {
             print!("{text}");
             return Ok(());
@@ -115,77 +113,14 @@ impl Install {
             create_parent(&binary)?;
             files::copy(&process::own_binary(), &binary, files::EXECUTABLE)?;
         }
-        service.write(&text, token.as_deref())?;
+        service.write(&text, job.token.as_deref())?;
         println!("installed {}", service.unit.display());
         if root.is_none() {
             systemctl(&["daemon-reload"])?;
             if !self.no_start {
-                let data_dir = match (arguments.value("--data-dir"), arguments.value("--cluster")) {
-                    (Some(path), _) => PathBuf::from(path),
-                    (None, Some(name)) => Places::of_user()?.named(name).data_dir,
-                    (None, None) => data_dir::default_path()?,
-                };
-                start(&service.name, role, &data_dir)?;
+                start(&service.name, role, &job.data_dir)?;
             }
         }
-        Ok(())
-    }
-
-    /// The checked command line, independent of this shell.
-    fn arguments(&self, role: &str, host: &Host) -> anyhow::Result<CommandLine> {
-        ensure!(ROLES.contains(&role), "{role:?} is none of {}", ROLES.join(", "));
-        (host.check_arguments)(&self.words)?;
-        let mut line = CommandLine(self.words.clone());
-        ensure!(role != "backup" || line.has("--every"), "scheduled backups need --every");
-        ensure!(
-            !line.has("--ephemeral") && !line.has("--memory"),
-            "a service keeps its data; leave out --ephemeral and --memory"
-        );
-        ensure!(
-            role != "up" || !["-d", "--detach", "--cluster"].iter().any(|flag| line.has(flag)),
-            "systemd runs a service in the background, by its --data-dir; leave out -d and --cluster"
-        );
-        if line.value("--repository").is_some_and(|place| place.starts_with("s3://")) {
-            for flag in ["--s3-endpoint", "--s3-credentials-file"] {
-                ensure!(line.has(flag), "a service does not get this environment; add {flag}");
-            }
-        }
-        if role == "backup" {
-            self.fix_cluster(&mut line)?;
-        }
-        let inherited = [
-            ("--data-dir", "CORACLE_DATA_DIR", role != "kubelet" && !line.has("--cluster")),
-            ("--memory-budget", "CORACLE_MEMORY_BUDGET", matches!(role, "up" | "server")),
-            ("--s3-region", "AWS_REGION", role == "backup"),
-            (
-                "--token",
-                "CORACLE_TOKEN",
-                matches!(role, "server" | "agent" | "witness") && !line.has("--token-file"),
-            ),
-        ];
-        for (flag, variable, applies) in inherited {
-            if let Some(value) = std::env::var(variable).ok().filter(|_| applies && !line.has(flag))
-            {
-                line.set(flag, value);
-            }
-        }
-        line.make_paths_absolute()?;
-        Ok(line)
-    }
-
-    /// Writes the chosen cluster into the line: the service has neither this environment nor its context.
-    fn fix_cluster(&self, line: &mut CommandLine) -> anyhow::Result<()> {
-        let data_dir = line.value("--data-dir").map(PathBuf::from);
-        let choice = ClusterChoice { cluster: line.take("--cluster"), data_dir };
-        let chosen = match self.root {
-            // The clusters of this host say nothing about an image of another.
-            Some(_) => choice.named_or_default()?,
-            None => choice.decide(Intent::Use)?,
-        };
-        if !matches!(chosen.reason, Reason::UpRuns | Reason::Default) {
-            line.set("--data-dir", chosen.cluster.data_dir.display());
-        }
-        chosen.announce();
         Ok(())
     }
 
@@ -204,23 +139,21 @@ impl Install {
     }
 }
 
-/// Replaces a token with the name of its file: all users can read units and command lines.
-fn take_token(arguments: &mut CommandLine, role: &str) -> Option<String> {
-    let token = arguments.take("--token")?;
-    arguments.set("--token-file", systemd::installed_token(role).display());
-    Some(token)
-}
-
 /// The role of the installed service that runs a data directory, at the latest after a reboot.
 pub fn role_of(data_dir: &Path) -> Option<&'static str> {
-    CLUSTER_ROLES.into_iter().find(|role| {
+    Role::WITH_DIRECTORY.map(Role::name).into_iter().find(|role| {
         base::textfile::read(&Service::new(None, role).unit)
             .is_ok_and(|text| unit::runs(&text, data_dir))
     })
 }
 
+/// The name of that service, if systemd runs here.
+pub fn unit_of(data_dir: &Path) -> Option<String> {
+    role_of(data_dir).filter(|_| systemd::is_running()).map(|role| Service::new(None, role).name)
+}
+
 fn start(unit: &str, role: &str, path: &Path) -> anyhow::Result<()> {
-    if !CLUSTER_ROLES.contains(&role) {
+    if Role::named(role).is_none() {
         systemd::restart(unit, &|| true)?;
         println!("started; its log: journalctl -u {unit}");
         return Ok(());

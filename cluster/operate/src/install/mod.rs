@@ -1,6 +1,7 @@
 //! `coracle install` and `uninstall`: one systemd service for each role.
 
 mod command;
+mod job;
 mod unit;
 
-pub use self::command::{Install, Uninstall, role_of};
+pub use self::command::{Install, Uninstall, role_of, unit_of};

@@ -2,10 +2,14 @@
 
 use std::path::Path;
 
-use local::command_line::{CommandLine, is_plain};
+use local::command_line::is_plain;
+
+use super::job::Job;
 
 /// First line of our units; files without it are left alone.
 pub const MARK: &str = "# Written by `coracle install`. Put changes into a drop-in: systemctl edit";
+
+const MOUNTS: &str = "RequiresMountsFor=";
 
 const NODE: &str = "\
 # Pods outlive a restart, and have cgroups of their own.
@@ -16,8 +20,10 @@ LimitNOFILE=1048576
 TimeoutStopSec=180
 ";
 
-pub fn render(role: &str, binary: &str, arguments: &CommandLine) -> String {
-    let words = arguments.0.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
+pub fn render(role: &str, binary: &str, job: &Job) -> String {
+    let words = job.line.0.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
+    let mounts: String =
+        [&job.data_dir].into_iter().chain(&job.repository).map(|path| mount(path)).collect();
     let special = match role {
         "backup" => "Nice=10\n",
         "witness" => "",
@@ -29,7 +35,8 @@ pub fn render(role: &str, binary: &str, arguments: &CommandLine) -> String {
 Description=Coracle {role}
 Wants=network-online.target
 After=network-online.target
-StartLimitIntervalSec=0
+# Without its disk, the service would begin anew on the one below.
+{mounts}StartLimitIntervalSec=0
 
 [Service]
 Type=exec
@@ -46,11 +53,21 @@ WantedBy=multi-user.target
     )
 }
 
+fn mount(path: &Path) -> String {
+    let plain = path.components().collect::<std::path::PathBuf>();
+    // Only commands have variables.
+    format!("{MOUNTS}{}\n", quote(&plain.to_string_lossy()).replace("$$", "$"))
+}
+
 /// True if the unit with this text runs a cluster in `data_dir`.
 pub fn runs(text: &str, data_dir: &Path) -> bool {
+    if text.contains(MOUNTS) {
+        return text.contains(&mount(data_dir));
+    }
+    // An earlier release has written it.
     let Some(line) = text.lines().find(|line| line.starts_with("ExecStart=")) else { return false };
     if !line.contains("--data-dir") {
-        return data_dir == Path::new("/var/lib/coracle");
+        return data_dir == Path::new(local::data_dir::OF_ROOT);
     }
     // `install` has made the path absolute, and one word with its flag.
     let plain = data_dir.components().collect::<std::path::PathBuf>();
@@ -83,7 +100,17 @@ mod tests {
             ("server --data-dir=/srv/ab", "/srv/a", false),
             ("server --data-dir=/srv/ab", "/var/lib/coracle", false),
         ] {
-            let text = super::render("up", "/bin/coracle", &line.into());
+            let words = Vec::from_iter(line.split(' ').map(super::quote));
+            let earlier = format!("ExecStart=/bin/coracle {}\n", words.join(" "));
+            assert_eq!(super::runs(&earlier, directory.as_ref()), expected, "{line} {directory}");
+            let own = line.split([' ', '=']).nth(2).unwrap_or("/var/lib/coracle");
+            let job = super::Job {
+                line: line.into(),
+                token: None,
+                data_dir: own.into(),
+                repository: None,
+            };
+            let text = super::render("up", "/bin/coracle", &job);
             assert_eq!(super::runs(&text, directory.as_ref()), expected, "{line} {directory}");
         }
     }

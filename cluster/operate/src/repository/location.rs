@@ -9,6 +9,7 @@ use super::{Repository, s3};
 pub struct Location {
     /// Repository of incremental backups: a directory, or s3://BUCKET/PREFIX
     #[arg(long, value_name = "DIR|URL", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    #[arg(value_hint = clap::ValueHint::AnyPath)]
     repository: Option<String>,
     #[command(flatten)]
     s3: s3::Options,

@@ -10,7 +10,6 @@ use local::{data_dir, files, process};
 
 use super::relocate::Relocation;
 use super::staging::{STAGING, Staging, replace_store};
-use crate::Host;
 use crate::backup::Source;
 use crate::backup::manifest::{CONFIG, Manifest};
 
@@ -28,7 +27,7 @@ pub struct Arguments {
     force: bool,
 }
 
-pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let chosen = match arguments.force {
         true => arguments.choice.decide(Intent::Destroy)?,
         false => arguments.choice.named_or_default()?,
@@ -50,7 +49,7 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
         process::stop_pods(&path)?;
     }
     if manifest.volumes {
-        (host.enter_user_namespace)(&path);
+        run::host::rootless::enter_for_files(&local::data_dir::runtime_path(&path));
     }
     let staging = Staging::begin(&path)?;
     let snapshot = source.read(|stream| {
@@ -66,7 +65,7 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     } else {
         let create = || staging.create_store(&snapshot, &process::own_binary());
         Progress::during("restoring the store", create)?;
-        let kept = data_dir::node_name(&path).unwrap_or_else(|| host.node_name.clone());
+        let kept = data_dir::node_name(&path).unwrap_or_else(local::node_name::host_name);
         let node = manifest.arguments.value("--node-name").unwrap_or(&kept);
         files::write(&staging.entry(data_dir::NODE_NAME), files::PRIVATE, node.as_bytes())?;
         let volumes = files::names(&staging.entry(data_dir::VOLUMES))?;

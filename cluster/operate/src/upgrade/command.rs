@@ -13,7 +13,6 @@ use super::plan::{self, Plan};
 use super::report::{Release, Report, Role};
 use super::step::Step;
 use super::target::{Hosts, Target};
-use crate::Host;
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
@@ -60,12 +59,12 @@ struct Upgrade {
     drain_timeout: Duration,
 }
 
-pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
+pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let hosts = &arguments.hosts;
     let (targets, plan) = match &arguments.command {
         Command::Step { step, binary } => {
             let data_dir = hosts.choice.named_or_default()?.cluster.data_dir;
-            return serde_json::from_str::<Step>(step)?.perform(binary, &data_dir, host);
+            return serde_json::from_str::<Step>(step)?.perform(binary, &data_dir);
         }
         Command::Plan(upgrade) | Command::Apply(upgrade) => plan_upgrade(upgrade, hosts)?,
         Command::Rollback { data } => {

@@ -7,7 +7,6 @@ use local::kubernetes::Api;
 use local::{data_dir, files, process};
 use serde::{Deserialize, Serialize};
 
-use crate::Host;
 use crate::instance::Instance;
 
 /// The directory `upgrade` of a data directory.
@@ -93,9 +92,10 @@ pub struct Report {
 
 impl Report {
     /// Fails unless the host runs and its cluster answers.
-    pub fn current(path: &Path, host: &Host) -> anyhow::Result<Self> {
+    pub fn current(path: &Path) -> anyhow::Result<Self> {
         let pid = running_process(path)?;
-        let arguments = Instance::of_process(pid, path)?.arguments;
+        Instance::of_process(pid, path)?;
+        let record = crate::instance::record(path)?;
         let running = Some(Release::of(&process::binary_of(pid))?);
         if data_dir::is_agent(path) {
             let node = Api::of_agent(path)?.own_node()?;
@@ -103,13 +103,18 @@ impl Report {
         }
         ensure!(data_dir::running(path).is_some(), "no server is ready in {}", path.display());
         Ok(Self {
-            node: arguments.value("--node-name").unwrap_or(&host.node_name).to_owned(),
+            node: data_dir::server_name(path)
+                .unwrap_or_else(|| local::node_name::node_name_of(path)),
             role: Role::Server,
             time: jiff::Timestamp::now().as_millisecond(),
             running,
             saved: None,
-            has_store: !arguments.has("--etcd-servers"),
-            servers: if arguments.has("server") { servers(path)? } else { Vec::new() },
+            has_store: record.external_etcd()?.is_none(),
+            servers: if record.role == settings::Role::Server {
+                servers(path)?
+            } else {
+                Vec::new()
+            },
         })
     }
 

@@ -12,9 +12,9 @@ use store::snapshot::SnapshotFormat;
 
 use super::drain;
 use super::report::{Report, Role, Saved, running_process};
+use crate::backup;
 use crate::instance::Instance;
 use crate::restore::Staging;
-use crate::{Host, backup};
 
 #[derive(Debug, PartialEq, Eq, Deserialize, Serialize)]
 pub enum Step {
@@ -48,15 +48,15 @@ impl std::fmt::Display for Step {
 
 impl Step {
     /// `binary` is the new release, `path` the data directory.
-    pub fn perform(&self, binary: &Path, path: &Path, host: &Host) -> anyhow::Result<()> {
+    pub fn perform(&self, binary: &Path, path: &Path) -> anyhow::Result<()> {
         data_dir::require(path)?;
         let lock = files::open(path)?;
         lock.try_lock().context("another upgrade is at work on this host")?;
         let print = |report: Report| Ok(serde_json::to_writer(std::io::stdout(), &report)?);
         match self {
-            Self::Report => print(Report::current(path, host)?),
+            Self::Report => print(Report::current(path)?),
             Self::ReportForRollback => print(Report::for_rollback(path)?),
-            Self::Save => save(path, host),
+            Self::Save => save(path),
             Self::Drain { node, seconds } => {
                 drain::drain(&Api::of_server(path)?, node, Duration::from_secs(*seconds))
             }
@@ -93,8 +93,8 @@ fn instance(path: &Path) -> anyhow::Result<Instance> {
 }
 
 /// The way back of an earlier upgrade stays until this one is complete.
-fn save(path: &Path, host: &Host) -> anyhow::Result<()> {
-    let (report, next) = (Report::current(path, host)?, Saved::at(path.join("upgrade.next")));
+fn save(path: &Path) -> anyhow::Result<()> {
+    let (report, next) = (Report::current(path)?, Saved::at(path.join("upgrade.next")));
     files::remove(&next.directory)?;
     files::private_directory(&next.directory)?;
     if report.role != Role::Agent {

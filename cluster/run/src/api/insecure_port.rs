@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use anyhow::Context;
 use apiserver::ApiServer;
 use tokio::net::TcpListener;
 

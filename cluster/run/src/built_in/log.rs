@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::sync::LazyLock;
 
+use tracing_subscriber::fmt::FormatFields;
 use kubelet_lite::built_in::Log;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id};

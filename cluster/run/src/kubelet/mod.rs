@@ -5,7 +5,6 @@ mod network;
 mod run;
 mod serving;
 
-use clap::Parser;
 
 pub use self::network::ranges;
 pub use self::run::{Joining, run, run_joining};

@@ -9,7 +9,6 @@ use futures::future::join_all;
 use http_server::budget::Purpose;
 use http_server::{Limits, Security};
 use image_registry::api;
-use image_registry::error::Error;
 use image_registry::port::Loopback;
 use image_registry::prune::sweep;
 use image_registry::storage::Storage;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use container_runtime::cri::{BuiltinNetwork, CgroupDriver, Cri, CriConfig};
 use settings::node::network::{AssignedRanges, NetworkOptions};
-use settings::node::runtime::{CONTAINERD, RuntimeOptions, socket};
+use settings::node::runtime::{CONTAINERD, RuntimeOptions};
 
 use super::plan::NodePlan;
 use super::pod_network::{self, PodNetwork};
@@ -26,9 +26,10 @@ pub async fn cri_node(
     let own = PodNetwork::claim(runtime_dir, assigned, options).await?;
     let socket = runtime.container_runtime_endpoint.clone().unwrap_or_else(|| CONTAINERD.into());
     let network = BuiltinNetwork {
-        config_dir: runtime.cri_cni_conf_dir.clone().unwrap_or_else(|| CNI_CONFIGS.into()),
+        config_dir: settings::kinds::owned(&runtime.cri_cni_conf_dir)
+            .unwrap_or_else(|| CNI_CONFIGS.into()),
         plugin_dirs: match &runtime.cri_cni_bin_dir {
-            Some(directory) => vec![directory.clone()],
+            Some(directory) => vec![directory.to_path_buf()],
             None => CNI_PLUGINS.map(PathBuf::from).into(),
         },
         program: std::env::current_exe().context("cannot find this program's own file")?,

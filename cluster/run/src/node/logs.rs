@@ -4,7 +4,7 @@ use std::path::Path;
 
 use kubelet_lite::layout::Layout;
 use kubelet_lite::logs::place::LogPlace;
-use settings::node::logs::{PODS, PodLogOptions, directory, fault};
+use settings::node::logs::{PODS, PodLogOptions, fault};
 
 use super::pod_network::PodNetwork;
 use crate::host::rootless;

@@ -59,8 +59,8 @@ impl Overlay {
             },
             interfaces: interfaces.map(|address| address.to_string()).into(),
             public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
-            subnet_file: flags.subnet_file.clone(),
-            bgp_password_file: flags.bgp_password_file.clone(),
+            subnet_file: flags.subnet_file.to_path_buf(),
+            bgp_password_file: settings::kinds::owned(&flags.bgp_password_file),
         }
     }
 }

@@ -1,9 +1,7 @@
 //! The parts of a node that lead to its pods: the proxy of Services, network policies and load balancers.
 
-use std::net::Ipv4Addr;
 use std::path::Path;
 
-use ipnet::Ipv4Net;
 use kube::Client;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, load_balancer, policy};

@@ -8,7 +8,7 @@ use dns::addon::{DOMAIN, State};
 use kubelet_lite::ClusterDns;
 use kubelet_lite::built_in::Port;
 use objects::Identity;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tokio::time::timeout;
 
 use super::control_plane::ControlPlane;
@@ -23,7 +23,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// after the cluster is ready, which does not wait for it.
 pub async fn start(
     stage: &Stage,
-    options: &Options,
+    options: &Settings,
     cluster: &ControlPlane,
     node: &NodePlan,
 ) -> Option<ClusterDns> {

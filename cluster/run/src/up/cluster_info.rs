@@ -2,8 +2,10 @@
 //!
 //! Unlike kubeadm's, it comes without a Role for anonymous clients.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::built_in::LABEL;
 use kubelet_lite::node::host::HostState;

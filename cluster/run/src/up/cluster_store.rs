@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use anyhow::Context;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use store::{Embedded, Store};
 
 use super::directory::DataDir;
@@ -19,7 +19,7 @@ pub enum ClusterStore {
 }
 
 impl ClusterStore {
-    pub async fn open(options: &Options, data_dir: &DataDir, urls: &Urls) -> anyhow::Result<Self> {
+    pub async fn open(options: &Settings, data_dir: &DataDir, urls: &Urls) -> anyhow::Result<Self> {
         if options.etcd.is_external() {
             return options.etcd.connect().await.map(Self::External);
         }
@@ -80,7 +80,7 @@ impl ClusterStore {
 }
 
 pub fn member_config(
-    options: &Options,
+    options: &Settings,
     data_dir: &DataDir,
     client_url: Option<String>,
     peer_url: Option<String>,
@@ -97,7 +97,7 @@ pub fn member_config(
     }
 }
 
-pub fn maintenance(options: &Options) -> store::maintenance::Settings {
+pub fn maintenance(options: &Settings) -> store::maintenance::Settings {
     let quota_bytes = options.quota_backend_bytes.unwrap_or_default();
     store::maintenance::Settings { quota_bytes, ..Default::default() }
 }

@@ -5,7 +5,7 @@ use std::time::Instant;
 use async_trait::async_trait;
 use kubelet_lite::RuntimeKind;
 use local::node_name;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use settings::cluster::service_ranges;
 
 use super::cluster_store::ClusterStore;
@@ -23,14 +23,13 @@ use crate::host::rootless;
 use crate::host::signals::Signals;
 use crate::supervisor::{Stage, Supervisor};
 
-pub fn run(mut options: Options) -> anyhow::Result<()> {
+pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let started = Instant::now();
-    options.harden()?;
-    options.check()?;
+    let mut options = Settings::of(record)?;
     let data_dir = DataDir::open(&options)?;
     options.harden_in(data_dir.path())?;
     service_ranges::recall(&mut options, data_dir.path())?;
-    options.host.name = node_name::recall(data_dir.path())?;
+    options.host.name = node_name::choose(data_dir.path(), options.node_name.as_deref())?;
     super::preload::load_images(&options, data_dir.path())?;
     if !rootless::is_root() && !options.is_simulated() && options.runtime != RuntimeKind::Cri {
         // Now, because processes in other users' namespaces cannot be looked at from inside of one.
@@ -51,7 +50,7 @@ pub fn run(mut options: Options) -> anyhow::Result<()> {
 }
 
 struct Alone<'a> {
-    options: &'a Options,
+    options: &'a Settings,
     data_dir: &'a DataDir,
 }
 
@@ -73,13 +72,13 @@ impl Role for Alone<'_> {
         Ok((pki.await?, store))
     }
 
-    async fn node_options(&self, _: &ControlPlane) -> anyhow::Result<Options> {
+    async fn node_options(&self, _: &ControlPlane) -> anyhow::Result<Settings> {
         Ok(self.options.clone())
     }
 
     async fn serve(
         &self,
-        options: &Options,
+        options: &Settings,
         cluster: &ControlPlane,
         nodes: &Nodes,
         _: &Tls,

@@ -11,7 +11,7 @@ use client::Connector;
 use kubelet_lite::RuntimeKind;
 use objects::Identity;
 use prometheus_client::registry::Registry;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use store::Embedded;
 use store::server::{ClientRoutes, ConnectionLimits, serve, serve_peers};
 use tokio::net::TcpListener;
@@ -74,7 +74,7 @@ pub struct ControlPlane {
 impl ControlPlane {
     pub async fn start(
         supervisor: &Supervisor,
-        options: &Options,
+        options: &Settings,
         data_dir: &DataDir,
         sockets: Sockets,
         store: ClusterStore,

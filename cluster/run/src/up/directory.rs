@@ -7,7 +7,7 @@ use anyhow::{Context, bail};
 use local::data_dir::{
     BOOTSTRAP_KUBECONFIG, LOCK, TEMPORARY_FILE, claim, default_path, runtime_path, store_path,
 };
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tempfile::TempDir;
 
 use crate::clean::Reaper;
@@ -22,8 +22,8 @@ pub struct DataDir {
 
 impl DataDir {
     /// Opens and locks the directory named by the options; creates it if missing.
-    pub fn open(options: &Options) -> anyhow::Result<Self> {
-        let chosen = options.data_dir.clone();
+    pub fn open(options: &Settings) -> anyhow::Result<Self> {
+        let chosen = settings::kinds::owned(&options.data_dir);
         let (path, temporary) = match chosen {
             Some(path) => (path, None),
             None if options.ephemeral || options.memory => {
@@ -114,7 +114,7 @@ mod tests {
 
     use super::*;
 
-    fn options(path: &Path) -> Options {
+    fn options(path: &Path) -> Settings {
         settings::flags::parse(&["--data-dir", path.to_str().expect("UTF-8")]).expect("accepted")
     }
 

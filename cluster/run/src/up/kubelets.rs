@@ -45,8 +45,7 @@ impl Launcher {
             read_only: mount.read_only,
         });
         config.mounts = NodeMounts(mounts.collect());
-        let taints = self.flags.node_taint.iter().filter(|one| one.1.is_none_or(|of| of == number));
-        config.taints.extend(taints.map(|(taint, _)| taint.clone()));
+        config.taints.extend(self.flags.taints(number));
         let mut labels = self.flags.labels(number);
         labels.extend(own_labels.clone());
         let is_awaited = config.is_neighbour || !labels.is_empty();

@@ -5,7 +5,7 @@
 use std::time::Instant;
 
 use local::{node_name, reserve};
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use settings::manifests::Manifest;
 
 use super::announce::Announcement;
@@ -39,7 +39,7 @@ pub struct StoppedAtOnce(StopSignal);
 pub fn run(
     role: &dyn Role,
     supervisor: &Supervisor,
-    options: &Options,
+    options: &Settings,
     data_dir: &DataDir,
     started: Instant,
 ) -> anyhow::Result<()> {
@@ -54,7 +54,7 @@ pub fn run(
 struct Life<'a> {
     role: &'a dyn Role,
     supervisor: &'a Supervisor,
-    options: &'a Options,
+    options: &'a Settings,
     data_dir: &'a DataDir,
     started: Instant,
 }
@@ -76,7 +76,7 @@ struct Running {
 
 impl Running {
     /// For `coracle status`.
-    fn facts(&self, options: &Options) -> Facts {
+    fn facts(&self, options: &Settings) -> Facts {
         let ingress = self.services.ingress_urls().into_iter();
         let mut addresses: Vec<Address> = ingress.map(|url| Address::new("Ingress", url)).collect();
         addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
@@ -190,6 +190,13 @@ impl Life<'_> {
         notes.extend(registry.announce(cluster.admin()).await);
         services.start(cluster, &ports.exposure);
         notes.extend(signals.or_stop(preload::apply(cluster, manifests)).await?);
+        // Only now, so that a start with wrong settings does not replace those that have worked.
+        let with = (options.record.clone(), cluster.admin(), data_dir.path().to_owned());
+        space::now_or_later(put_off, "settings", with, |(record, admin, path)| async move {
+            record.write(&path)?;
+            super::identity::record(&admin, &path).await
+        })
+        .await?;
         let kubeconfig = data_dir.kubeconfig();
         let run_file = RunFile {
             pid: std::process::id(),
@@ -262,8 +269,8 @@ impl Life<'_> {
     }
 }
 
-pub fn addressing(options: &Options) -> Addressing {
-    if options.host.address.is_some() || !options.bind_address.is_unspecified() {
+pub fn addressing(options: &Settings) -> Addressing {
+    if options.advertise_address.is_some() || !options.bind_address.is_unspecified() {
         Addressing::Fixed
     } else if options.host.is_server {
         Addressing::WithOthers

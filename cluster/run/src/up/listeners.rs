@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use anyhow::{anyhow, bail};
 use local::address::local_url;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tokio::net::TcpListener;
 
 use super::part_ports::StorePages;
@@ -51,7 +51,7 @@ struct Port {
 }
 
 impl Listeners {
-    pub async fn bind(options: &Options) -> anyhow::Result<Self> {
+    pub async fn bind(options: &Settings) -> anyhow::Result<Self> {
         let ip = options.bind_address;
         let port = |flag, purpose, given, default| Port { flag, purpose, given, default };
         let mut ports = vec![port("--secure-port", "the API", options.secure_port, 6443)];

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use client::{EventRecorder, EventType};
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 
 use super::announce::node_reference;
 use super::api_address;
@@ -32,7 +32,7 @@ impl Maintenance {
     /// the cluster uses.
     pub fn examine_host(
         &self,
-        options: &Options,
+        options: &Settings,
         data_dir: &DataDir,
         nodes: &Nodes,
     ) -> Vec<String> {

@@ -10,6 +10,7 @@ pub mod control_plane;
 pub mod directory;
 mod erasure;
 mod former_nodes;
+mod identity;
 mod kubelets;
 pub mod leading;
 pub mod life;

@@ -12,7 +12,7 @@ use kubelet_lite::runtime::Runtime;
 use kubelet_lite::{KubeletConfig, KubeletServer, RuntimeKind, volume};
 use local::nodes::Roster;
 use network::node_netns;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use settings::node::network::AssignedRanges;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
@@ -52,7 +52,7 @@ pub struct Nodes {
 impl Nodes {
     /// The kubelets wait for `volumes_claimed`, or their pods would use the volumes at a former place.
     pub async fn start(
-        options: &Options,
+        options: &Settings,
         data_dir: &DataDir,
         cluster: &ControlPlane,
         listener: TcpListener,
@@ -111,7 +111,7 @@ impl Nodes {
         Ok(nodes)
     }
 
-    fn new(options: &Options, cluster: &ControlPlane, plans: &[NodePlan]) -> Self {
+    fn new(options: &Settings, cluster: &ControlPlane, plans: &[NodePlan]) -> Self {
         let are_real = plans.iter().any(|plan| plan.is_real);
         let note = match are_real {
             true => rootless::is_entered().then(announce::rootless_note),
@@ -136,7 +136,7 @@ impl Nodes {
     /// Starts the kubelets of `plans` behind one listener. Returns the configuration of the first.
     async fn launch(
         &mut self,
-        options: &Options,
+        options: &Settings,
         data_dir: &DataDir,
         cluster: &ControlPlane,
         plans: &[NodePlan],
@@ -172,7 +172,6 @@ impl Nodes {
                 // Without the first node's records, a private image would pass for an imported one on others.
                 config.pull_records = Some(Arc::new(PullRecords::new(&config.root_dir)));
             }
-            config.taints.clone_from(&options.host.taints);
             config.policy = options.containers.policy();
             config.pod_logs = logs.clone();
             config.certificates.server = Some(data_dir.pki().join("kubelet-server.crt"));
@@ -205,7 +204,7 @@ impl Nodes {
     }
 
     /// True if pods are simulated although no flag asked for it: this host cannot run containers.
-    pub fn fall_back_to_simulation(&self, options: &Options) -> bool {
+    pub fn fall_back_to_simulation(&self, options: &Settings) -> bool {
         let is_automatic = options.runtime == RuntimeKind::Auto && options.nodes == 1;
         is_automatic && !self.are_real
     }
@@ -249,12 +248,12 @@ impl Nodes {
 }
 
 /// Another grace period, or that of a separate controller manager, may count on upstream's heartbeat.
-fn has_usual_grace(options: &Options) -> bool {
+fn has_usual_grace(options: &Settings) -> bool {
     !options.workloads.no_controller_manager && options.parts.node_monitor_grace_period.is_none()
 }
 
 /// A note and no refusal, because the range still serves the nodes that join.
-fn unused_range_note(options: &Options, plans: &[NodePlan]) -> Option<String> {
+fn unused_range_note(options: &Settings, plans: &[NodePlan]) -> Option<String> {
     let has_own_ranges = options.host.ranges.is_none() && plans.iter().any(|plan| !plan.is_real);
     (has_own_ranges && options.cluster_cidr.is_some()).then(|| {
         format!(
@@ -271,7 +270,7 @@ fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
+async fn plan(options: &Settings, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
     let requested = match options.containers.kind(options.runtime) {
         // Scripts rely on that; several real nodes have to be asked for.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
@@ -289,7 +288,7 @@ async fn plan(options: &Options, data_dir: &DataDir) -> anyhow::Result<Vec<NodeP
             // The first node of its cluster has no others to respect.
             let ranges = AssignedRanges { cluster: options.pod_ranges(), ..Default::default() };
             let ranges = options.host.ranges.clone().unwrap_or(ranges);
-            let (directory, Options { containers, network, .. }) = (data_dir.runtime(), options);
+            let (directory, Settings { containers, network, .. }) = (data_dir.runtime(), options);
             Ok(vec![match kind {
                 RuntimeKind::Cri => {
                     crate::node::cri::cri_node(containers, name, &directory, &ranges, network)

@@ -6,7 +6,7 @@ use controller_manager::PodRanges;
 use network::cidr::DEFAULT_CLUSTER_CIDR;
 use objects::Identity;
 use pod_network::bootstrap;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -20,7 +20,7 @@ use crate::supervisor::Stage;
 /// brings up the network between hosts when another node asks for it.
 pub fn start(
     stage: &Stage,
-    options: &Options,
+    options: &Settings,
     cluster: &ControlPlane,
     plans: &[NodePlan],
     runtime_dir: &Path,

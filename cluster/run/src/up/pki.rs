@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use certs::HostNames;
-use certs::cluster::Settings;
-use settings::cluster::options::Options;
+use certs::cluster::Settings as PkiSettings;
+use settings::cluster::Settings;
 
 use super::directory::DataDir;
 pub use super::rotation::PkiConfig;
@@ -23,7 +23,7 @@ pub struct Pki {
 impl Pki {
     /// `server` is the URL in the administrator's kubeconfig.
     pub fn config(
-        options: &Options,
+        options: &Settings,
         data_dir: &DataDir,
         node_address: IpAddr,
         server: String,
@@ -56,14 +56,14 @@ impl Pki {
     }
 }
 
-fn settings(options: &Options) -> Settings {
+fn settings(options: &Settings) -> PkiSettings {
     let span = |lifetime: std::time::Duration| {
         time::Duration::seconds(i64::try_from(lifetime.as_secs()).unwrap_or(i64::MAX))
     };
     let domain = options.parts.kubelet.cluster_domain.as_ref();
     let domain = domain.filter(|domain| *domain != dns::addon::DOMAIN);
     let in_domain = domain.map(|domain| format!("kubernetes.default.svc.{domain}"));
-    Settings {
+    PkiSettings {
         key_algorithm: options.key_algorithm,
         leaf_lifetime: span(options.cert_lifetime),
         authority_lifetime: span(options.ca_lifetime),
@@ -76,6 +76,6 @@ fn settings(options: &Options) -> Settings {
             .chain(in_domain)
             .collect(),
         shares_authorities: options.host.is_server,
-        ..Settings::default()
+        ..PkiSettings::default()
     }
 }

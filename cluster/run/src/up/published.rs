@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use anyhow::Context;
 use network::Protocol;
 use proxy::Published;
+use settings::cluster::Settings;
 use settings::cluster::node_flags::PublishedPort;
-use settings::cluster::options::Options;
 
 use crate::supervisor::Stage;
 
@@ -22,7 +22,7 @@ pub struct Bound(Vec<(Published, u16)>);
 
 impl PublishedPorts {
     /// Fails unless all ports can be had.
-    pub fn of(options: &Options) -> anyhow::Result<Self> {
+    pub fn of(options: &Settings) -> anyhow::Result<Self> {
         let node_ports = &options.parts.service_node_port_range;
         let is_of_service = |port: &PublishedPort| {
             port.host_port == port.node_port && node_ports.contains(&port.node_port)

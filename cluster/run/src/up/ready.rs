@@ -6,7 +6,7 @@ use anyhow::Context;
 use base::stall::{Stalled, pause, unless_stalled};
 use client::light::{Node, ServiceAccount};
 use kube::Api;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until the default namespace accepts pods and every node is Ready, or until the store is read-only
 /// and neither can change.
-pub async fn wait(options: &Options, cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
+pub async fn wait(options: &Settings, cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
     // Both depend on controllers, which can only connect once the cluster is announced.
     if options.workloads.no_controller_manager {
         return Ok(());

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use local::nodes::{DIRECTORY, Roster};
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster_store::ClusterStore;
@@ -19,7 +19,7 @@ use crate::supervisor::Stage;
 /// done: at once, unless a store without space leaves it to a job in `stage`.
 pub async fn claim_volumes(
     stage: &Stage,
-    options: &Options,
+    options: &Settings,
     data_dir: &DataDir,
     store: &ClusterStore,
 ) -> anyhow::Result<CancellationToken> {

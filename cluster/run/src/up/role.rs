@@ -1,7 +1,7 @@
 //! The steps in which a cluster of one process and one of several servers differ.
 
 use async_trait::async_trait;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 
 use super::cluster_store::ClusterStore;
 use super::control_plane::ControlPlane;
@@ -24,12 +24,12 @@ pub trait Role {
     ) -> anyhow::Result<(Pki, ClusterStore)>;
 
     /// The options for the node, completed by what the cluster has decided.
-    async fn node_options(&self, cluster: &ControlPlane) -> anyhow::Result<Options>;
+    async fn node_options(&self, cluster: &ControlPlane) -> anyhow::Result<Settings>;
 
     /// Starts the role's own parts. `options` are those of [`Role::node_options`].
     async fn serve(
         &self,
-        options: &Options,
+        options: &Settings,
         cluster: &ControlPlane,
         nodes: &Nodes,
         tls: &Tls,

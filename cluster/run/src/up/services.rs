@@ -10,7 +10,7 @@ use network::node_netns;
 use objects::Identity;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, ingress, load_balancer, unserved};
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use settings::cluster::service_ranges::RangeOption;
 use settings::cluster::services::ServiceOptions;
 use tokio::net::TcpListener;
@@ -41,7 +41,7 @@ pub struct Services {
 
 impl Services {
     /// Checks the flags and takes the ports, before anything has started.
-    pub async fn bind(all: &Options, tasks: Stage) -> anyhow::Result<Self> {
+    pub async fn bind(all: &Settings, tasks: Stage) -> anyhow::Result<Self> {
         check(all).map_err(|text| Usage(text.to_owned()))?;
         let (options, bind_address) = (all.services.clone(), all.bind_address);
         let mut notes = Vec::new();
@@ -191,7 +191,7 @@ impl Services {
     }
 }
 
-fn check(all: &Options) -> Result<(), &'static str> {
+fn check(all: &Settings) -> Result<(), &'static str> {
     let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
     if all.is_simulated() && (ingress || pool.is_some()) {
         return Err("--ingress and --load-balancer-pool need --runtime containers");

@@ -1,7 +1,7 @@
 //! The choice of controllers, scheduler and volume provisioner in `coracle up`.
 
 use controller_manager::LocalVolumes;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
@@ -24,7 +24,7 @@ pub async fn install_class(volumes: LocalVolumes, admin: kube::Client, stop: Can
 /// run containers.
 pub async fn simulate_add_ons(
     stage: &Stage,
-    options: &Options,
+    options: &Settings,
     cluster: &ControlPlane,
 ) -> anyhow::Result<()> {
     if options.workloads.no_controller_manager {

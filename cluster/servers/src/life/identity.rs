@@ -12,15 +12,15 @@ use store::Embedded;
 use crate::state::State;
 use crate::token::{SERVER_FILE, Token};
 
-pub fn name(flags: &ServerFlags, data_dir: &Path) -> anyhow::Result<String> {
+pub fn name(given: Option<&str>, data_dir: &Path) -> anyhow::Result<String> {
     let (state, path) = (State::read(data_dir)?, data_dir.display());
     ensure!(
         !state.is_removed,
         "the server of {path} was removed from its cluster; join again with another --data-dir"
     );
-    match (&flags.node_name, state.name.as_str()) {
+    match (given, state.name.as_str()) {
         (None, "") => node_name::recall(data_dir),
-        (Some(name), "") => Ok(name.clone()),
+        (Some(name), "") => Ok(name.to_owned()),
         (Some(name), kept) if name != kept => {
             bail!("the server of {path} is called {kept}: leave out --node-name")
         }

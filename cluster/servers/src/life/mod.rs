@@ -25,11 +25,12 @@ use run::up::nodes::Nodes;
 use run::up::pki::{Pki, PkiConfig};
 use run::up::role::Role;
 use run::up::tls::Tls;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use settings::server::ServerFlags;
 use store::Embedded;
 
 pub use self::identity::name;
+use super::token::AGENT_FILE;
 use crate::duties::Duties;
 use crate::protocol::Applicant;
 use crate::roster::Roster;
@@ -42,7 +43,7 @@ const DRAIN_DELAY: Duration = Duration::from_millis(500);
 
 pub struct Server<'a> {
     flags: ServerFlags,
-    options: &'a Options,
+    options: &'a Settings,
     data_dir: &'a DataDir,
     /// As it was before this start.
     state: State,
@@ -64,7 +65,7 @@ impl<'a> Server<'a> {
     /// Checks the flags against the data directory.
     pub fn new(
         flags: ServerFlags,
-        options: &'a Options,
+        options: &'a Settings,
         data_dir: &'a DataDir,
         supervisor: &Supervisor,
     ) -> anyhow::Result<Self> {
@@ -130,7 +131,7 @@ impl<'a> Server<'a> {
     }
 
     fn applicant(&self, port: u16, peer_url: Option<String>) -> Applicant {
-        let Options { etcd, access, .. } = self.options;
+        let Settings { etcd, access, .. } = self.options;
         let given = |is_given: bool| is_given.then(|| "given".to_owned());
         let flags = [
             ("--etcd-servers", given(etcd.is_external())),
@@ -208,7 +209,7 @@ impl Role for Server<'_> {
 
     async fn serve(
         &self,
-        options: &Options,
+        options: &Settings,
         cluster: &ControlPlane,
         nodes: &Nodes,
         tls: &Tls,
@@ -221,7 +222,7 @@ impl Role for Server<'_> {
         !self.is_removed()
     }
 
-    async fn node_options(&self, cluster: &ControlPlane) -> anyhow::Result<Options> {
+    async fn node_options(&self, cluster: &ControlPlane) -> anyhow::Result<Settings> {
         let mut options = self.options.clone();
         options.host.dns_replicas = Some(self.duties.dns_replicas.subscribe());
         let records = Roster(cluster.store.shared()).list().await?;
@@ -242,8 +243,13 @@ impl Role for Server<'_> {
         if options.runtime != RuntimeKind::None {
             let kept = PodNetwork::read(&self.data_dir.runtime())?.map(|kept| kept.pod_cidr);
             options.host.ranges = Some(
-                run::kubelet::ranges(&cluster.admin(), self.name(), &options.host.taints, kept)
-                    .await,
+                run::kubelet::ranges(
+                    &cluster.admin(),
+                    self.name(),
+                    &options.per_node.taints(1),
+                    kept,
+                )
+                .await,
             );
         }
         Ok(options)

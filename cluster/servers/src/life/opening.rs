@@ -1,5 +1,7 @@
 //! A server's start, first half: its member of the store, or the connection to an external etcd.
 
+use std::net::SocketAddr;
+
 use anyhow::bail;
 use run::up::cluster_store::{ClusterStore, member_config};
 use run::up::control_plane::serve_etcd;

@@ -9,7 +9,7 @@ use run::up::leading::{lead, whenever};
 use run::up::nodes::Nodes;
 use run::up::space::now_or_later;
 use run::up::tls::Tls;
-use settings::cluster::options::Options;
+use settings::cluster::Settings;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -27,7 +27,7 @@ impl Server<'_> {
     /// Enters the roster and opens the API's port.
     pub async fn enter_roster(
         &self,
-        options: &Options,
+        options: &Settings,
         cluster: &ControlPlane,
         nodes: &Nodes,
         tls: &Tls,
@@ -88,7 +88,8 @@ impl Server<'_> {
         }
         self.offer_vip(cluster);
         if nodes.names().next().is_some() {
-            self.label(cluster, &options.host.labels).await?;
+            let role = ("node-role.kubernetes.io/control-plane".to_owned(), String::new());
+            self.label(cluster, &[role]).await?;
         }
         let host = cluster.host.clone();
         let present = || SocketAddr::new(host.borrow().address, cluster.port);

@@ -1,11 +1,11 @@
 //! The choice of admission plug-ins, for `up` and `apiserver`.
 
-use std::path::PathBuf;
 
 use apiserver::admission::{Plugins, Settings};
 use local::exit::Usage;
 
 use super::contradiction;
+use crate::kinds::Input;
 
 const EVENT_LIMIT: &str = "EventRateLimit";
 /// Plug-ins that `--hardened` enables.
@@ -23,7 +23,7 @@ pub struct AdmissionPlugins {
     disable_admission_plugins: Vec<String>,
     /// AdmissionConfiguration: defaults and exemptions of PodSecurity, limits of EventRateLimit, credentials for webhooks
     #[arg(long, value_name = "FILE")]
-    admission_control_config_file: Option<PathBuf>,
+    admission_control_config_file: Option<Input>,
     #[arg(skip)]
     is_hardened: bool,
 }

@@ -1,6 +1,5 @@
 //! An external etcd as the store: kube-apiserver's flags for it, and the connection.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,6 +7,8 @@ use anyhow::Context;
 use certs::{Authorities, ClientConfigFiles, Protocol, Trust};
 use store::remote::ConnectError;
 use store::{ClientTls, Prefixed, Remote, Store};
+
+use crate::kinds::{Input, owned};
 
 /// Prefix under which the API server keeps its keys.
 const REGISTRY: &str = "/registry";
@@ -23,13 +24,13 @@ pub struct EtcdOptions {
     pub etcd_servers: Vec<String>,
     /// Authorities of the servers' certificates [default: the system's]
     #[arg(long, value_name = "FILE", requires = "etcd_servers")]
-    pub etcd_cafile: Option<PathBuf>,
+    pub etcd_cafile: Option<Input>,
     /// Client certificate for etcd
     #[arg(long, value_name = "FILE", requires_all = ["etcd_servers", "etcd_keyfile"])]
-    pub etcd_certfile: Option<PathBuf>,
+    pub etcd_certfile: Option<Input>,
     /// Key of --etcd-certfile
     #[arg(long, value_name = "FILE", requires = "etcd_certfile")]
-    pub etcd_keyfile: Option<PathBuf>,
+    pub etcd_keyfile: Option<Input>,
     /// Prefix of the cluster's keys in etcd; another one keeps clusters in one etcd apart
     #[arg(long, value_name = "PATH", default_value = REGISTRY, value_parser = prefix)]
     pub etcd_prefix: String,
@@ -78,10 +79,10 @@ impl EtcdOptions {
             return Ok(None);
         }
         let trust = match &self.etcd_cafile {
-            Some(path) => Trust::Authorities(Authorities::All(path.clone())),
+            Some(path) => Trust::Authorities(Authorities::All(path.to_path_buf())),
             None => Trust::System,
         };
-        let pair = crate::tls::pair(&self.etcd_certfile, &self.etcd_keyfile);
+        let pair = crate::tls::pair(&owned(&self.etcd_certfile), &owned(&self.etcd_keyfile));
         let files = ClientConfigFiles::open("calls to etcd", pair, trust, Protocol::default())?;
         Ok(Some(files.into()))
     }

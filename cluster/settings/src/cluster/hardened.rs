@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::options::Options;
+use super::options::Settings;
 use crate::api::contradiction;
 use crate::node::preset;
 
@@ -24,8 +24,8 @@ pub struct Settled {
     pub service_account_lookup: Option<String>,
 }
 
-impl Options {
-    /// Applies `--hardened` to the other flags. It comes before [`Options::check`].
+impl Settings {
+    /// Applies `--hardened` to the other flags. It comes before [`Settings::check`].
     pub fn harden(&mut self) -> anyhow::Result<()> {
         if !self.preset.hardened {
             return Ok(());
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     fn note(line: &str) -> Result<String, String> {
-        let mut options: Options = crate::flags::parse(&Vec::from_iter(line.split(' ')))?;
+        let mut options: Settings = crate::flags::parse(&Vec::from_iter(line.split(' ')))?;
         options.harden().map_err(|error| error.to_string())?;
         options.check().map_err(|usage| usage.0)?;
         Ok(options.hardened_note().unwrap_or_default())

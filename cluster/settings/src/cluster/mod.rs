@@ -3,10 +3,12 @@
 mod hardened;
 pub mod kept_ranges;
 pub mod node_flags;
-pub mod options;
+mod options;
 mod parts;
 pub mod preload;
 pub mod registry;
 pub mod service_ranges;
 pub mod services;
 mod workloads;
+
+pub use self::options::{Host, Settings};

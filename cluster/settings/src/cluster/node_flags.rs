@@ -15,9 +15,11 @@ use network::Protocol;
 pub struct NodeFlags {
     /// Label for all nodes, or for the one with the number NODE, counted from 1; may be repeated
     #[arg(long, value_name = "KEY=VALUE[@NODE]", value_parser = node_label)]
+    #[arg(visible_alias = "node-labels", value_delimiter = ',')]
     pub node_label: Vec<NodeLabel>,
     /// Taint with which all nodes register, or the one with the number NODE; may be repeated
     #[arg(long, value_name = "KEY=VALUE:EFFECT[@NODE]", value_parser = node_taint)]
+    #[arg(visible_alias = "node-taints", alias = "register-with-taints", value_delimiter = ',')]
     pub node_taint: Vec<(serde_json::Value, Option<u32>)>,
     /// Lead a port of this host to a node port or a pod's hostPort, on the first node or on NODE; may be
     /// repeated
@@ -79,6 +81,12 @@ impl NodeFlags {
     /// True if a flag is given that means nothing to simulated pods.
     pub fn need_containers(&self) -> bool {
         !self.publish.is_empty() || !self.mount.is_empty()
+    }
+
+    /// The taints of the node with this number.
+    pub fn taints(&self, number: u32) -> Vec<serde_json::Value> {
+        let own = self.node_taint.iter().filter(|(_, node)| node.is_none_or(|node| node == number));
+        own.map(|(taint, _)| taint.clone()).collect()
     }
 
     /// The labels of the node with this number. The later of two flags wins.

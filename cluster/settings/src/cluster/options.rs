@@ -1,7 +1,6 @@
-//! The flags of `coracle up`.
+//! The settings of a control plane with its nodes.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use certs::x509::KeyAlgorithm;
@@ -16,7 +15,9 @@ use crate::api::etcd::EtcdOptions;
 use crate::api::insecure_port::InsecurePort;
 use crate::api::memory_budget::MemoryBudget;
 use crate::flags::duration;
+use crate::kinds::Directory;
 use crate::node::network::AssignedRanges;
+use crate::{OfRole, Record, Role};
 
 /// Shortest lifetime: a third of it must suffice to reload a renewed certificate.
 const SHORTEST_LIFETIME: Duration = Duration::from_secs(9);
@@ -26,18 +27,24 @@ const LONGEST_LIFETIME: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 /// the old one's certificates have expired.
 const LIFETIME_RATIO: u32 = 6;
 
-/// Arguments of `coracle up`. Its help text is in `cli.rs`.
+// A doc comment here would become the help of the commands.
 #[derive(Clone, Debug, clap::Args)]
-pub struct Options {
+pub struct Settings {
     /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
-    pub data_dir: Option<PathBuf>,
+    pub data_dir: Option<Directory>,
     /// Number of nodes. Several run real containers with --runtime containers, and simulate their pods without
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
     pub nodes: u32,
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
     #[arg(long, value_name = "auto|containers|cri|hollow|none", default_value = "auto")]
     pub runtime: RuntimeKind,
+    /// Name of this host's node [default: that of the first start, or this host's]
+    #[arg(long, alias = "hostname-override", value_name = "NAME", value_parser = crate::flags::node_name)]
+    pub node_name: Option<String>,
+    /// Address at which other hosts reach this one [default: --bind-address, or that of the default route]
+    #[arg(long, visible_alias = "node-ip", value_name = "IP", value_parser = crate::flags::unicast)]
+    pub advertise_address: Option<IpAddr>,
     #[command(flatten)]
     pub per_node: super::node_flags::NodeFlags,
     #[command(flatten)]
@@ -73,8 +80,6 @@ pub struct Options {
     pub workloads: super::workloads::Workloads,
     #[command(flatten)]
     pub parts: super::parts::PartOptions,
-    #[command(flatten)]
-    pub translated: crate::cluster_file::TranslatedFlags,
     #[command(flatten)]
     pub preload: super::preload::PreloadOptions,
     #[command(flatten)]
@@ -132,6 +137,13 @@ pub struct Options {
     pub encrypt_secrets: bool,
     #[arg(skip)]
     pub host: Host,
+    /// The form in which the process records all this.
+    #[arg(skip)]
+    pub record: Record,
+}
+
+impl OfRole for Settings {
+    const ROLE: Role = Role::Up;
 }
 
 fn quota(text: &str) -> Result<i64, &'static str> {
@@ -148,17 +160,22 @@ pub struct Host {
     /// Name of the node, as the data directory keeps it.
     pub name: String,
     pub is_server: bool,
-    pub address: Option<IpAddr>,
     pub vip: Option<IpAddr>,
     pub api_names: Vec<String>,
-    pub labels: Vec<(String, String)>,
-    pub taints: Vec<serde_json::Value>,
     /// The node's pod range if there are other servers; the first chooses its own.
     pub ranges: Option<AssignedRanges>,
     pub dns_replicas: Option<dns::addon::Replicas>,
 }
 
-impl Options {
+impl Settings {
+    /// Those of `coracle up`, checked, and with `--hardened` applied.
+    pub fn of(record: &Record) -> anyhow::Result<Self> {
+        let mut settings = Self { record: record.clone(), ..record.settings()? };
+        settings.harden()?;
+        settings.check()?;
+        Ok(settings)
+    }
+
     /// True if the flags rule out real containers.
     pub fn is_simulated(&self) -> bool {
         match self.containers.kind(self.runtime) {
@@ -179,14 +196,14 @@ impl Options {
 
     /// Address at which other hosts reach this one.
     pub fn node_address(&self) -> IpAddr {
-        self.host.address.unwrap_or_else(|| local::address::advertised_address(self.bind_address))
+        self.advertise_address
+            .unwrap_or_else(|| local::address::advertised_address(self.bind_address))
     }
 
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
         self.admission.chosen()?;
         self.access.audit.check()?;
-        self.translated.check()?;
         self.parts.check()?;
         self.preload.check(self.containers.kind(self.runtime))?;
         self.containers.check(self.runtime)?;
@@ -226,7 +243,7 @@ impl Options {
 
     fn check_nodes(&self) -> Result<(), Usage> {
         let (are_several, are_real) = (self.nodes > 1, !self.is_simulated());
-        let has_labels = !self.per_node.node_label.is_empty();
+        let has_labels = !self.per_node.node_label.is_empty() && !self.host.is_server;
         let fault = if self.runtime == RuntimeKind::None && (are_several || has_labels) {
             "--runtime none starts no node, so leave out --nodes and --node-label".to_owned()
         } else if are_real && self.nodes > MAX_NODES {
@@ -298,7 +315,7 @@ mod tests {
 
     fn refusal(arguments: &[&str]) -> Option<String> {
         let checked = crate::flags::parse(arguments)
-            .and_then(|options: Options| options.check().map_err(|usage| usage.0));
+            .and_then(|options: Settings| options.check().map_err(|usage| usage.0));
         checked.err()
     }
 

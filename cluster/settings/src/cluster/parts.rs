@@ -2,13 +2,13 @@
 
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use local::exit::Usage;
 use scheduler::configuration::Configuration;
 
 use crate::flags::{duration, duration_or_zero, port_range};
+use crate::kinds::Input;
 use crate::kubelet::common::CommonOptions;
 use crate::scheduler::read_configuration;
 
@@ -23,7 +23,7 @@ pub struct PartOptions {
     #[arg(long, value_name = "FROM-TO", default_value = "30000-32767", value_parser = port_range)]
     pub service_node_port_range: RangeInclusive<u16>,
     /// Further names and addresses in the API's certificate, separated by commas
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::server::alternative_name)]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::flags::alternative_name)]
     pub tls_san: Vec<String>,
     /// Seconds that a watch without `timeoutSeconds` lasts at least [default: 1800]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
@@ -50,7 +50,7 @@ pub struct PartOptions {
     pub controller_manager_bind_address: Option<IpAddr>,
     /// A KubeSchedulerConfiguration, with profiles, the weights of plug-ins and extenders
     #[arg(long, value_name = "FILE", conflicts_with = "no_scheduler")]
-    scheduler_config: Option<PathBuf>,
+    scheduler_config: Option<Input>,
     /// Address of the scheduler's port for metrics and health [default: --bind-address]
     #[arg(long, value_name = "IP", conflicts_with = "no_scheduler")]
     pub scheduler_bind_address: Option<IpAddr>,

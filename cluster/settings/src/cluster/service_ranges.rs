@@ -12,7 +12,7 @@ use network::cidr::{self, DEFAULT_CLUSTER_CIDR, overlaps};
 
 use super::kept_ranges::SERVICE_CIDR;
 use super::kept_ranges::{FLAG, parse, read, write};
-use super::options::Options;
+use super::options::Settings;
 
 /// Number of the address of the Service `kube-dns`, as with kubeadm.
 const DNS_OFFSET: u32 = 10;
@@ -55,7 +55,7 @@ impl RangeOption {
 
 /// A range for a new cluster whose default one would hide machines from this host. Servers keep the default,
 /// because all of a cluster must agree on it before they join.
-fn choose(options: &Options, data_dir: &Path) -> anyhow::Result<Option<ServiceRanges>> {
+fn choose(options: &Settings, data_dir: &Path) -> anyhow::Result<Option<ServiceRanges>> {
     let is_new = !local::data_dir::store_path(data_dir).exists() && !options.etcd.is_external();
     if !is_new || options.is_simulated() || options.host.is_server {
         return Ok(None);
@@ -75,7 +75,7 @@ fn choose(options: &Options, data_dir: &Path) -> anyhow::Result<Option<ServiceRa
 }
 
 /// Reads the ranges of the last start or chooses them, and checks those in force against the pods'.
-pub fn recall(options: &mut Options, data_dir: &Path) -> anyhow::Result<()> {
+pub fn recall(options: &mut Settings, data_dir: &Path) -> anyhow::Result<()> {
     options.service_ranges.kept = match read(data_dir)? {
         None if options.service_ranges.service_cluster_ip_range.is_none() => {
             choose(options, data_dir)?

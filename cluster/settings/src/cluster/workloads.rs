@@ -4,7 +4,7 @@ use std::path::Path;
 
 use controller_manager::LocalVolumes;
 
-use super::options::Options;
+use super::options::Settings;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Workloads {
@@ -22,7 +22,7 @@ pub struct Workloads {
     pub terminated_pod_gc_threshold: Option<usize>,
 }
 
-impl Options {
+impl Settings {
     pub fn local_volumes(&self, data_dir: &Path) -> Option<LocalVolumes> {
         let is_on = !self.workloads.no_local_volumes && !self.workloads.no_controller_manager;
         is_on.then(|| LocalVolumes {

@@ -1,58 +1,32 @@
-//! The flags that a translation collects, each checked alone so that a refusal can name the field that it comes from.
+//! The settings that a dialect yields, each checked alone so that a refusal can name the field that it comes from.
 
 use std::path::{Path, PathBuf};
 
 use clap::error::ErrorKind;
-use clap::{Arg, ArgAction, Args, Command, ValueHint};
+use clap::{Arg, ArgAction, Command};
 use findings::{Findings, Refusals};
 use serde_json::Value;
 
 use super::parts::Part;
-use crate::cluster::preload::is_archive;
 use crate::flags::name_and_value;
+use crate::kinds::{Kind, anchored};
 use crate::kubelet::config_file::read as read_file;
 use crate::kubelet::upstream::without_flag;
-use crate::logging::LogOptions;
+use crate::{Role, Values};
 
 /// Flags of the command line that add to a file's, where all others replace them.
 const ADDING: [&str; 3] = ["apply", "image", "kube-proxy-arg"];
-/// Flags whose file need not exist yet.
-const OUTPUTS: [&str; 3] = ["audit-log-path", "pod-manifest-path", "subnet-file"];
-
-/// The command that gets the flags.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
-    Up,
-    Server,
-}
-
-impl Target {
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Up => "up",
-            Self::Server => "server",
-        }
-    }
-
-    pub(super) fn command(self) -> Command {
-        let command = LogOptions::augment_args(Command::new(self.name()).no_binary_name(true));
-        let mut command = match self {
-            Self::Up => crate::cluster::options::Options::augment_args(command),
-            Self::Server => crate::server::Arguments::augment_args(command),
-        };
-        command.build();
-        command
-    }
-}
 
 pub struct Flags {
-    pub(super) target: Target,
+    pub(super) role: Role,
     command: Command,
-    /// The start of relative paths. Without one, paths stay as they are, and are not looked at.
-    directory: Option<PathBuf>,
-    /// Flags of the command line, as `--name=value`.
-    winners: Vec<String>,
-    /// Each as one word, after its field.
+    /// The start of relative paths.
+    directory: PathBuf,
+    /// True if an input that is missing is refused.
+    pub(super) needs_inputs: bool,
+    /// The settings of sources with precedence.
+    winners: Values,
+    values: Values,
     added: Vec<(String, String)>,
     /// Each a field, a KubeletConfiguration and its file. All other settings win over them, so they are read last.
     pub(super) kubelet_documents: Vec<(String, Value, PathBuf)>,
@@ -61,16 +35,24 @@ pub struct Flags {
     pub(super) remarks: Vec<String>,
 }
 
-/// The flags without the refused ones, each after its field, and the warnings or the refusals.
-pub type Outcome = (Vec<(String, String)>, Result<Vec<String>, Refusals>);
+pub struct Outcome {
+    /// Without the refused ones.
+    pub values: Values,
+    /// Each field with the flag that it stands for.
+    pub fields: Vec<(String, String)>,
+    /// The warnings, or the refusals.
+    pub verdict: Result<Vec<String>, Refusals>,
+}
 
 impl Flags {
-    pub fn new(target: Target) -> Self {
+    pub fn new(role: Role, directory: &Path) -> Self {
         Self {
-            target,
-            command: target.command(),
-            directory: None,
-            winners: Vec::new(),
+            role,
+            command: role.command(),
+            directory: directory.to_owned(),
+            needs_inputs: false,
+            winners: Values::default(),
+            values: Values::default(),
             added: Vec::new(),
             kubelet_documents: Vec::new(),
             findings: Findings::default(),
@@ -78,33 +60,19 @@ impl Flags {
         }
     }
 
-    /// Leaves out the flags that the words of a command line have.
-    pub fn yielding_to(mut self, words: &[String]) -> Self {
-        for (at, word) in words.iter().enumerate() {
-            let Some(given) = word.strip_prefix("--") else { continue };
-            let next = words.get(at + 1).map_or("", String::as_str);
-            let (name, value) = given.split_once('=').unwrap_or((given, next));
-            let name = self.find(name).and_then(Arg::get_long).unwrap_or(name).to_owned();
-            self.winners.push(format!("--{name}={value}"));
-        }
-        self
-    }
-
-    pub(super) fn set_directory(&mut self, directory: PathBuf) {
-        self.directory = Some(directory);
+    /// Leaves out the settings that `winners` has.
+    pub fn yielding_to(self, winners: Values) -> Self {
+        Self { winners, ..self }
     }
 
     pub(super) fn find(&self, name: &str) -> Option<&Arg> {
-        self.command.get_arguments().find(|flag| {
-            flag.get_long() == Some(name)
-                || flag.get_all_aliases().is_some_and(|aliases| aliases.contains(&name))
-        })
+        find(&self.command, name)
     }
 
-    /// The value of a flag of the command line, or of one that was added.
+    /// The value of a setting that wins, or of one that was added.
     pub(super) fn value(&self, name: &str) -> Option<&str> {
-        let all = self.winners.iter().chain(self.added.iter().map(|(_, word)| word));
-        all.map(|word| name_and_value(word)).find(|flag| flag.0 == name).map(|flag| flag.1)
+        let name = self.find(name)?.get_long()?;
+        self.winners.get(name).or(self.values.get(name))
     }
 
     /// Adds a flag of the command. A switch takes `true` or `false`.
@@ -123,79 +91,76 @@ impl Flags {
     fn add_kubelet_file(&mut self, field: &str, path: &str) {
         let file = self.path(path);
         if let Some(document) = self.findings.check(field, read_file(&file)) {
-            let file = std::path::absolute(&file).unwrap_or(file);
             self.kubelet_documents.push((field.to_owned(), document, file));
         }
     }
 
     /// As [`Self::add`], for a flag that needs no translation.
     pub(super) fn add_own(&mut self, field: &str, name: &str, value: &str) {
-        let Some(flag) = self.find(name).cloned() else {
-            let command = self.target.name();
-            let reason = format!("there is no flag --{name}; see `coracle {command} --help-all`");
-            return self.findings.refuse(field, reason);
-        };
+        let Some(flag) = self.find(name).cloned() else { return self.lack(field, name) };
         let name = flag.get_long().unwrap_or(name);
-        let is_named = |word: &str| name_and_value(word).0 == name;
-        if !ADDING.contains(&name) && self.winners.iter().any(|word| is_named(word)) {
+        if !ADDING.contains(&name) && self.winners.has(name) {
             return;
         }
-        let word = match (flag.get_action().takes_values(), value) {
-            (true, _) => format!("--{name}={}", self.resolved(&flag, value)),
-            (false, "true") => format!("--{name}"),
+        // Nodes with numbers are those of the control plane's host.
+        if self.role == Role::Agent && name.starts_with("node-") && value.contains('@') {
+            return self.findings.ignore(field);
+        }
+        let mut new = Values::default();
+        match (flag.get_action().takes_values(), value) {
+            (true, _) | (false, "true") => new.add(&flag, value, &self.directory),
             (false, "false") => return,
             (false, _) => return self.findings.refuse(field, "true or false is expected"),
-        };
-        // The kubelet and the API share one list of cipher suites, which must not grow by the other's.
-        let may_repeat =
-            matches!(flag.get_action(), ArgAction::Append) && name != "tls-cipher-suites";
-        let rival = self.added.iter().find(|(_, other)| !may_repeat && is_named(other));
-        if self.added.iter().any(|(_, other)| *other == word) {
+        }
+        let words = new.words();
+        if words.iter().all(|word| self.added.iter().any(|(_, other)| other == word)) {
             return;
         }
-        let contradiction = rival.map(|(other, theirs)| {
-            format!("it contradicts {other} ({theirs}); one process has one value, so keep one")
-        });
-        match contradiction.or_else(|| self.fault(&flag, &word)) {
+        match self.contradiction(&flag, name).or_else(|| self.fault(&flag, &new)) {
             Some(reason) => self.findings.refuse(field, reason),
-            None => self.added.push((field.to_owned(), word)),
+            None => {
+                self.added.extend(words.into_iter().map(|word| (field.to_owned(), word)));
+                self.values.append(new);
+            }
         }
     }
 
-    fn fault(&mut self, flag: &Arg, word: &str) -> Option<String> {
-        let (name, value) = name_and_value(word);
-        let is_read = self.directory.is_some() && is_file(flag) && !OUTPUTS.contains(&name);
-        if is_read && !value.contains("://") && !Path::new(value).exists() {
-            return Some(format!("{value} does not exist"));
+    /// Judges a setting that the role does not have. An agent shares its file with the servers.
+    fn lack(&mut self, field: &str, name: &str) {
+        if self.role == Role::Agent && find(&Role::Server.command(), name).is_some() {
+            return self.findings.ignore(field);
         }
-        let error = self.command.try_get_matches_from_mut([word]).err()?;
+        let reason =
+            format!("there is no flag --{name}; see `coracle {} --help-all`", self.role.name());
+        self.findings.refuse(field, reason);
+    }
+
+    fn contradiction(&self, flag: &Arg, name: &str) -> Option<String> {
+        // The kubelet and the API share one list of cipher suites, which must not grow by the other's.
+        let may_repeat =
+            matches!(flag.get_action(), ArgAction::Append) && name != "tls-cipher-suites";
+        let (other, theirs) =
+            self.added.iter().find(|(_, other)| !may_repeat && name_and_value(other).0 == name)?;
+        let theirs = if Kind::of(flag) == Kind::Secret { name } else { theirs };
+        Some(format!("it contradicts {other} ({theirs}); one process has one value, so keep one"))
+    }
+
+    fn fault(&mut self, flag: &Arg, new: &Values) -> Option<String> {
+        let input = new
+            .get(flag.get_long()?)
+            .filter(|_| self.needs_inputs && Kind::of(flag) == Kind::Input);
+        if let Some(path) = input.filter(|path| !path.contains("://") && !Path::new(path).exists())
+        {
+            return Some(format!("{path} does not exist"));
+        }
+        let error = self.command.try_get_matches_from_mut(new.words()).err()?;
         matches!(error.kind(), ErrorKind::ValueValidation | ErrorKind::InvalidValue)
             .then(|| without_flag(&error.to_string()))
     }
 
-    /// The value with absolute paths.
-    fn resolved(&self, flag: &Arg, value: &str) -> String {
-        let Some(directory) = &self.directory else { return value.to_owned() };
-        let has_paths = match flag.get_long() {
-            Some("image") => is_archive(value, directory),
-            _ => is_path(flag),
-        };
-        // Such flags also take words for standard output and for no directory, and sockets as URLs.
-        if !has_paths || matches!(value, "" | "-" | "none") || value.contains("://") {
-            return value.to_owned();
-        }
-        let parts = value.split(|sign: char| Some(sign) == flag.get_value_delimiter());
-        parts.map(|part| self.path(part).display().to_string()).collect::<Vec<_>>().join(",")
-    }
-
-    /// A path as the file means it. No shell has replaced its `~`.
+    /// A path as the file means it.
     pub(super) fn path(&self, text: &str) -> PathBuf {
-        let in_home = text.strip_prefix("~/").zip(std::env::var_os("HOME"));
-        match (in_home, &self.directory) {
-            (Some((rest, home)), _) => Path::new(&home).join(rest),
-            (None, Some(directory)) => directory.join(text.strip_prefix("./").unwrap_or(text)),
-            (None, None) => PathBuf::from(text),
-        }
+        anchored(text, &self.directory)
     }
 
     /// A file's value as a flag takes it.
@@ -214,20 +179,16 @@ impl Flags {
 
     pub fn finish(mut self) -> Outcome {
         self.read_kubelet_documents();
-        let Self { added, findings, remarks, .. } = self;
+        let Self { values, added, findings, remarks, .. } = self;
         let warning = findings.finish().map(|ignored| ignored.warning());
-        (added, warning.map(|warning| remarks.into_iter().chain(warning).collect()))
+        let verdict = warning.map(|warning| remarks.into_iter().chain(warning).collect());
+        Outcome { values, fields: added, verdict }
     }
 }
 
-pub(super) fn is_path(flag: &Arg) -> bool {
-    is_file(flag)
-        || matches!(
-            flag.get_value_hint(),
-            ValueHint::AnyPath | ValueHint::FilePath | ValueHint::DirPath
-        )
-}
-
-fn is_file(flag: &Arg) -> bool {
-    flag.get_value_names().into_iter().flatten().any(|name| name.as_str().starts_with("FILE"))
+fn find<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
+    command.get_arguments().find(|flag| {
+        flag.get_long() == Some(name)
+            || flag.get_all_aliases().is_some_and(|aliases| aliases.contains(&name))
+    })
 }

@@ -1,20 +1,18 @@
-//! A cluster from a file: `coracle.yaml`, kind's configuration and the flags of single parts, all translated into
-//! flags of `coracle up` or `coracle server`.
-//!
-//! [`expand`] replaces them in the words of the command line, before clap parses those. A command that saves its flags
-//! (`up -d`, `cluster create`) takes them from these words, never from `std::env::args`.
+//! The dialects of the settings: `coracle.yaml`, kind's configuration, a KubeletConfiguration and the flags of
+//! upstream's components. [`resolve`] puts them below the flags of a command line.
 
-mod command_line;
 mod flags;
 mod kind;
 mod native;
 mod parts;
+mod schema;
+mod sources;
 #[cfg(test)]
 mod tests;
 mod translation;
 
-pub use self::command_line::{KubeletArguments, TranslatedFlags, expand};
-pub use self::flags::{Flags, Target};
-pub use self::native::SCHEMA;
+pub use self::flags::{Flags, Outcome};
 pub use self::parts::Part;
-pub use self::translation::{Translation, is_cluster_file, read, source, validate};
+pub use self::schema::schema;
+pub use self::sources::{KubeletSources, Resolved, Sources, for_service, resolve};
+pub use self::translation::{is_cluster_file, read, source, validate};

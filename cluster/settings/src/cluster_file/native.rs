@@ -1,12 +1,10 @@
-//! The fields of `coracle.yaml`. `schema.json` describes them for editors.
+//! The fields of `coracle.yaml`. `flags` takes every setting, and the others are names for the usual ones.
 
 use serde_json::Value;
 
 use super::flags::Flags;
 use super::parts::Part;
 
-/// The JSON schema of the file.
-pub const SCHEMA: &str = include_str!("schema.json");
 pub(super) const API_VERSION: &str = "coracle.io/v1alpha1";
 
 #[derive(Clone, Copy)]

@@ -6,7 +6,8 @@ use clap::{Args, Command};
 use findings::{Findings, Unread};
 use serde_json::Value;
 
-use super::flags::{Flags, Target};
+use super::flags::Flags;
+use crate::Role;
 use crate::api::features::judge_versions;
 use crate::flags::name_and_value;
 use crate::kubelet::config_file::arguments as arguments_of_file;
@@ -100,6 +101,15 @@ impl Part {
 impl Flags {
     /// Adds a flag of upstream's program for `part`.
     pub fn add_argument(&mut self, field: &str, part: Part, name: &str, value: &str) {
+        match (self.role, part) {
+            (Role::Agent, Part::Kubelet) if name != "config" && self.find(name).is_some() => {
+                return self.add_own(field, name, value);
+            }
+            (Role::Agent, Part::ApiServer | Part::Controllers | Part::Scheduler | Part::Store) => {
+                return self.findings.ignore(field);
+            }
+            _ => {}
+        }
         if let Some(row) = part.unread(name) {
             return row.judge(field, value, &mut self.findings);
         }
@@ -132,10 +142,18 @@ impl Flags {
                 // kubeadm always writes an endpoint.
                 let is_overruled = name == "container-runtime-endpoint"
                     && matches!(self.value("runtime"), Some("containers" | "hollow" | "none"));
-                if !is_overruled && self.value(name).is_none() {
+                // Taints for single nodes leave room for those of all.
+                let is_open = self.value(name).is_none()
+                    || name == "register-with-taints" && self.role == Role::Up;
+                if !is_overruled && is_open {
                     let setting = Setting::all().find(|setting| setting.flag == name);
                     let path = setting.map_or(name, |setting| setting.field);
-                    self.add_argument(&format!("{field}.{path}"), Part::Kubelet, name, value);
+                    self.add_argument(
+                        format!("{field}.{path}").trim_start_matches('.'),
+                        Part::Kubelet,
+                        name,
+                        value,
+                    );
                 }
             }
         }
@@ -148,15 +166,10 @@ impl Flags {
             return;
         }
         let items = value.split(',').filter(|item| !item.is_empty());
-        match (self.target, name) {
-            (Target::Up, "node-labels") => {
-                items.for_each(|one| self.add_own(field, "node-label", one))
+        match name {
+            "node-labels" | "register-with-taints" => {
+                items.for_each(|one| self.add_own(field, name, one))
             }
-            (Target::Up, "register-with-taints") => {
-                items.for_each(|one| self.add_own(field, "node-taint", one))
-            }
-            (Target::Server, "register-with-taints") => self.add_own(field, "node-taints", value),
-            (Target::Server, "hostname-override") => self.add_own(field, "node-name", value),
             _ if self.find(name).is_some() => self.add_own(field, name, value),
             _ => self.refuse_of::<crate::kubelet::options::Options>(field, "kubelet", name),
         }

@@ -1,11 +1,11 @@
 //! Flags of a kubelet that mean the same when it runs alone and within `up` or a server.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
 
 use kubelet_lite::{ClusterDns, KubeletConfig, StaticPods};
 
 use super::resources::ResourceOptions;
+use crate::kinds::{Input, OptionalInput, owned};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct CommonOptions {
@@ -20,10 +20,10 @@ pub struct CommonOptions {
     pub cluster_domain: Option<String>,
     /// Resolver configuration that pods inherit [default: the host's]
     #[arg(long, value_name = "FILE", value_parser = existing)]
-    pub resolv_conf: Option<PathBuf>,
+    pub resolv_conf: Option<Input>,
     /// Manifest, or directory of manifests, of static pods
-    #[arg(long, value_name = "FILE|DIR", value_parser = super::options::absolute)]
-    pub pod_manifest_path: Option<PathBuf>,
+    #[arg(long, value_name = "FILE|DIR", value_parser = |text: &str| std::path::absolute(text).map(OptionalInput))]
+    pub pod_manifest_path: Option<OptionalInput>,
     #[command(flatten)]
     pub resources: ResourceOptions,
 }
@@ -34,11 +34,11 @@ impl CommonOptions {
         if let Some(pods) = self.max_pods {
             config.capacity.pods = pods;
         }
-        config.resolv_conf.clone_from(&self.resolv_conf);
+        config.resolv_conf = owned(&self.resolv_conf);
         if let Some(path) = self.pod_manifest_path.as_ref().filter(|path| !path.exists()) {
             tracing::warn!("no static pods until {} exists", path.display());
         }
-        config.static_pods = self.pod_manifest_path.clone().map(|path| StaticPods { path, admit });
+        config.static_pods = owned(&self.pod_manifest_path).map(|path| StaticPods { path, admit });
         self.resources.apply(config);
     }
 
@@ -59,9 +59,9 @@ fn domain(text: &str) -> Result<String, &'static str> {
     is_valid.then_some(name).ok_or("a DNS name such as cluster.local is expected")
 }
 
-fn existing(path: &str) -> std::io::Result<PathBuf> {
+fn existing(path: &str) -> std::io::Result<Input> {
     std::fs::metadata(path)?;
-    std::path::absolute(path)
+    std::path::absolute(path).map(Input)
 }
 
 /// Defaults and validates a static pod as the API would.

@@ -21,9 +21,12 @@ const UNREAD_KEYS: [Unread; 3] = [
 ];
 
 pub fn read(file: &Path) -> anyhow::Result<Value> {
-    let source = base::textfile::read(file)?;
-    let decoded = decode(Format::Yaml, findings::without_last_mark(&source).as_bytes());
-    let object = decoded.map_err(|error| anyhow!(syntax_error(&source, error)))?.object;
+    parse(&base::textfile::read(file)?)
+}
+
+pub fn parse(source: &str) -> anyhow::Result<Value> {
+    let decoded = decode(Format::Yaml, findings::without_last_mark(source).as_bytes());
+    let object = decoded.map_err(|error| anyhow!(syntax_error(source, error)))?.object;
     ensure!(
         (text(&object, "apiVersion"), text(&object, "kind")) == (API_VERSION, KIND),
         "`apiVersion: {API_VERSION}` and `kind: {KIND}` are expected"

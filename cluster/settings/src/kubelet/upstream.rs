@@ -74,8 +74,25 @@ pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
     Ok(kept)
 }
 
-/// The arguments for clap, and the warning.
-fn settle(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Option<String>), Usage> {
+/// As [`translate`], for a command that reads `--config` itself. Also returns the warning.
+pub fn without_unread(words: &[String]) -> Result<(Vec<String>, Option<String>), Usage> {
+    let Sorted { kept, file, findings, .. } = sort(words.iter().map(OsString::from).collect())?;
+    let ignored = findings.finish().map_err(|refusals| Usage(refusals.to_string()))?;
+    let kept = kept.iter().map(|word| word.to_string_lossy().into_owned());
+    let file = file.map(|file| format!("--config={}", file.display()));
+    Ok((kept.chain(file).collect(), ignored.warning()))
+}
+
+/// A command line without the flags that this program lacks, and without `--config`.
+struct Sorted {
+    kept: Vec<OsString>,
+    file: Option<PathBuf>,
+    /// Names of the flags that win over the file.
+    given: Vec<String>,
+    findings: Findings,
+}
+
+fn sort(arguments: Vec<OsString>) -> Result<Sorted, Usage> {
     let (mut kept, mut file, mut given) = (Vec::new(), None, Vec::new());
     let mut findings = Findings::default();
     let mut arguments = arguments.into_iter().peekable();
@@ -91,6 +108,10 @@ fn settle(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Option<String>), U
         given.push(name.to_owned());
         if name == "config" {
             file = Some(PathBuf::from(value().ok_or(Usage("--config needs a file".to_owned()))?));
+        } else if name.ends_with("-arg") && inline.is_none() {
+            // Its value may look like a flag.
+            kept.push(argument);
+            kept.extend(arguments.next());
         } else if let Some(setting) =
             Setting::all().find(|one| one.flag == name && one.unread.is_some())
         {
@@ -105,6 +126,12 @@ fn settle(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Option<String>), U
             kept.push(argument);
         }
     }
+    Ok(Sorted { kept, file, given, findings })
+}
+
+/// The arguments for clap, and the warning.
+fn settle(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Option<String>), Usage> {
+    let Sorted { mut kept, file, given, mut findings } = sort(arguments)?;
     let origin = file.as_ref().map(|file| format!("--config {}: ", file.display()));
     let origin = origin.unwrap_or_default();
     if let Some(file) = file {
@@ -117,9 +144,9 @@ fn settle(arguments: Vec<OsString>) -> Result<(Vec<OsString>, Option<String>), U
     Ok((kept, ignored.warning().map(|warning| format!("{origin}{warning}"))))
 }
 
-/// A negative number is a value.
+/// A negative number is a value, and so is standard input.
 fn is_flag(argument: &str) -> bool {
-    argument.starts_with('-') && argument.parse::<i64>().is_err()
+    argument.starts_with('-') && argument != "-" && argument.parse::<i64>().is_err()
 }
 
 #[cfg(test)]

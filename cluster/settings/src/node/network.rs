@@ -1,17 +1,18 @@
 //! The settings of a node's pod network.
 
-use std::path::PathBuf;
 
 use controller_manager::PodRanges;
 use ipnet::{Ipv4Net, Ipv6Net};
 use network::overlay::SubnetEnv;
+
+use crate::kinds::{Directory, Input, Output, owned};
 
 /// Flags of `up` and `kubelet`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NetworkOptions {
     /// Attach pods by the first CNI configuration in DIR, not to the built-in network [DIR: /etc/cni/net.d]
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = "/etc/cni/net.d")]
-    pub cni_conf_dir: Option<PathBuf>,
+    pub cni_conf_dir: Option<Directory>,
     /// Directories of CNI plug-ins, separated by commas
     #[arg(
         long,
@@ -20,13 +21,13 @@ pub struct NetworkOptions {
         default_value = "/opt/cni/bin,/usr/lib/cni",
         requires = "cni_conf_dir"
     )]
-    cni_bin_dir: Vec<PathBuf>,
+    cni_bin_dir: Vec<Directory>,
     /// File that tells the node's range once the cluster spans hosts
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
-    pub subnet_file: PathBuf,
+    pub subnet_file: Output,
     /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE", conflicts_with = "cni_conf_dir")]
-    pub bgp_password_file: Option<PathBuf>,
+    pub bgp_password_file: Option<Input>,
     /// Add no rules for pods to the firewalls of Docker, ufw, firewalld and others
     #[arg(long)]
     pub no_firewall_rules: bool,
@@ -34,8 +35,9 @@ pub struct NetworkOptions {
 
 impl NetworkOptions {
     pub fn cni(&self) -> Option<network::cni::Directories> {
-        let programs = self.cni_bin_dir.iter().flat_map(std::path::absolute).collect();
-        Some(network::cni::Directories { config: self.cni_conf_dir.clone()?, programs })
+        let programs =
+            self.cni_bin_dir.iter().flat_map(|one| std::path::absolute(&one.0)).collect();
+        Some(network::cni::Directories { config: owned(&self.cni_conf_dir)?, programs })
     }
 }
 

@@ -1,17 +1,18 @@
 //! Flags for registries and their credentials, which nodes share with `coracle image pull`.
 
-use std::path::PathBuf;
 
 use container_runtime::image::{Reference, Registries};
 use kubelet_lite::RuntimeKind;
 use kubelet_lite::pod::credentials::{NodeCredentials, ProviderConfig, Providers};
 use local::exit::Usage;
 
+use crate::kinds::{Directory, Input, OptionalInput, owned};
+
 #[derive(Clone, Debug, clap::Args)]
 pub struct RegistryOptions {
     /// Mirrors, TLS and logins of registries, as k3s has them [default: /etc/rancher/k3s/registries.yaml]
     #[arg(long, value_name = "FILE")]
-    private_registry: Option<PathBuf>,
+    private_registry: Option<Input>,
     /// A mirror to ask before a registry, such as docker.io=https://mirror.gcr.io; may be repeated
     #[arg(long, value_name = "REGISTRY=URL", value_parser = mirror)]
     registry_mirror: Vec<(String, String)>,
@@ -20,7 +21,7 @@ pub struct RegistryOptions {
     disable_default_registry_endpoint: bool,
     /// Directory with HOST/hosts.toml, as containerd has it [default: /etc/containerd/certs.d, /etc/docker/certs.d]
     #[arg(long, value_name = "DIR")]
-    registry_hosts_dir: Option<PathBuf>,
+    registry_hosts_dir: Option<OptionalInput>,
     /// Registries that are not verified and may do without TLS, separated by commas
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host)]
     insecure_registry: Vec<String>,
@@ -30,7 +31,7 @@ pub struct RegistryOptions {
     image_credential_provider_config: Option<ProviderConfig>,
     /// Directory of the credential providers' programs
     #[arg(long, value_name = "DIR", requires = "image_credential_provider_config")]
-    image_credential_provider_bin_dir: Option<PathBuf>,
+    image_credential_provider_bin_dir: Option<Directory>,
 }
 
 impl RegistryOptions {
@@ -69,8 +70,8 @@ impl RegistryOptions {
     /// The settings of the built-in runtime.
     pub fn registries(&self) -> Registries {
         Registries {
-            file: self.private_registry.clone(),
-            directories: self.registry_hosts_dir.iter().cloned().collect(),
+            file: owned(&self.private_registry),
+            directories: Vec::from_iter(owned(&self.registry_hosts_dir)),
             mirrors: self.registry_mirror.clone(),
             reads_usual_places: true,
             insecure: self.insecure_registry.clone(),

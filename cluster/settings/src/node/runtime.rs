@@ -13,6 +13,7 @@ use local::exit::Usage;
 use super::hardening::HardeningOptions;
 use super::logs::PodLogOptions;
 use super::registries::RegistryOptions;
+use crate::kinds::Directory;
 
 pub const CONTAINERD: &str = "/run/containerd/containerd.sock";
 const LIMITED_SWAP: &str = "LimitedSwap";
@@ -30,10 +31,10 @@ pub struct RuntimeOptions {
     pub cgroup_driver: String,
     /// A CRI runtime's CNI configurations, where the built-in network is added [default: /etc/cni/net.d]
     #[arg(long, value_name = "DIR", conflicts_with = "cni_conf_dir")]
-    pub cri_cni_conf_dir: Option<PathBuf>,
+    pub cri_cni_conf_dir: Option<Directory>,
     /// Its CNI plug-ins, where this program is linked [default: /opt/cni/bin, /usr/lib/cni]
     #[arg(long, value_name = "DIR", conflicts_with = "cni_conf_dir")]
-    pub cri_cni_bin_dir: Option<PathBuf>,
+    pub cri_cni_bin_dir: Option<Directory>,
     /// Start containers with runc or crun: all, or those of a RuntimeClass handler; may be repeated
     #[arg(long, value_name = "[HANDLER=]PROGRAM", value_parser = handler)]
     oci_runtime: Vec<(String, PathBuf)>,

@@ -5,7 +5,6 @@ use std::path::Path;
 use jiff::{SignedDuration, Timestamp};
 use local::exit::Usage;
 use objects::Identity;
-use run::manifests;
 use serde_json::Value;
 use settings::manifests::Manifest;
 

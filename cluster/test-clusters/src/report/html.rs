@@ -1,5 +1,6 @@
 //! The report as one page that needs no other file. Its policy lets only its own script and style sheet run.
 
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 use sha2::{Digest, Sha256};

@@ -14,7 +14,6 @@ mod model;
 mod observed;
 mod permissions;
 mod record;
-mod record_test;
 mod recorder;
 mod role;
 mod table;

@@ -4,8 +4,8 @@ use apiserver::intercept::{Check, Exchange, Request, Write};
 use bytes::Bytes;
 use serde_json::json;
 
+use super::super::text::{summary, whole};
 use super::*;
-use crate::text::{summary, whole};
 
 const START: SystemTime = SystemTime::UNIX_EPOCH;
 

@@ -63,7 +63,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
             read.with_context(|| path.display().to_string())?.validate()?;
             println!("ok");
         }
-        Command::Schema => print!("{}", cluster_file::SCHEMA),
+        Command::Schema => println!("{:#}", cluster_file::schema()),
         Command::Migrate { old_config, new_config } => {
             let all = documents(&base::textfile::read(&old_config)?)
                 .with_context(|| old_config.display().to_string())?;

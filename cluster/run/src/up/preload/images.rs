@@ -7,12 +7,12 @@ use anyhow::Context;
 use container_runtime::image::Store;
 use local::data_dir::images_path;
 use local::process;
-use settings::cluster::options::Options;
-use settings::cluster::preload::{Image, image};
+use settings::cluster::Settings;
+use settings::cluster::preload::Image;
 
 /// Runs `coracle image import` for each. It has to come before this process enters a user namespace, in which
 /// Docker and Podman would take the user for root.
-pub fn load_images(options: &Options, data_dir: &Path) -> anyhow::Result<()> {
+pub fn load_images(options: &Settings, data_dir: &Path) -> anyhow::Result<()> {
     let images = &options.preload.image;
     if options.is_simulated() && !images.is_empty() {
         tracing::warn!("--image has no effect: no node runs containers");

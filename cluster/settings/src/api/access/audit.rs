@@ -7,16 +7,18 @@ use anyhow::Context;
 use apiserver::access::{Audit, LogFile, Rotation};
 use local::exit::Usage;
 
+use crate::kinds::{Input, Output};
+
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct AuditOptions {
     /// Audit policy: the requests that are recorded
     #[arg(long, value_name = "FILE")]
-    audit_policy_file: Option<PathBuf>,
+    audit_policy_file: Option<Input>,
     /// Audit log, - for standard output
     #[arg(long, value_name = "FILE")]
-    audit_log_path: Option<PathBuf>,
+    audit_log_path: Option<Output>,
     /// Size at which the audit log is rotated, 0 for never
     #[arg(long, value_name = "MIB", default_value_t = 100, hide_short_help = true)]
     audit_log_maxsize: u32,
@@ -28,7 +30,7 @@ pub struct AuditOptions {
     audit_log_maxage: Option<u32>,
     /// Kubeconfig of a webhook that receives audit events
     #[arg(long, value_name = "FILE", hide_short_help = true)]
-    audit_webhook_config_file: Option<PathBuf>,
+    audit_webhook_config_file: Option<Input>,
     #[arg(skip)]
     is_hardened: bool,
 }
@@ -43,7 +45,7 @@ impl AuditOptions {
 
     /// Sets the log's file, unless a flag does, and returns it.
     pub fn default_log(&mut self, path: PathBuf) -> &Path {
-        self.audit_log_path.get_or_insert(path)
+        &self.audit_log_path.get_or_insert(Output(path)).0
     }
 
     pub fn check(&self) -> Result<(), Usage> {

@@ -1,6 +1,5 @@
 //! Flags of authentication by token.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -14,24 +13,25 @@ use serde_json::{Value, json};
 use super::authorization::WEBHOOK_TIMEOUT;
 use crate::api::contradiction;
 use crate::flags::duration_or_zero;
+use crate::kinds::Input;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct AuthenticationOptions {
     /// AuthenticationConfiguration: OpenID Connect providers, and paths for anonymous requests
     #[arg(long, value_name = "FILE", conflicts_with = "OidcOptions")]
-    authentication_config: Option<PathBuf>,
+    authentication_config: Option<Input>,
     #[command(flatten)]
     oidc: OidcOptions,
     /// Static tokens, in lines of token,user,uid,"group,group"
     #[arg(long, value_name = "FILE")]
-    token_auth_file: Option<PathBuf>,
+    token_auth_file: Option<Input>,
     /// Take requests without credentials as system:anonymous; never with AlwaysAllow [default: true]
     #[arg(long, value_name = "BOOL", hide_short_help = true)]
     #[arg(num_args = 0..=1, default_missing_value = "true")]
     anonymous_auth: Option<bool>,
     /// Kubeconfig of a webhook that reviews unknown tokens
     #[arg(long, value_name = "FILE", hide_short_help = true)]
-    authentication_token_webhook_config_file: Option<PathBuf>,
+    authentication_token_webhook_config_file: Option<Input>,
     /// Version of its TokenReviews
     #[arg(long, value_name = "VERSION", hide_short_help = true)]
     #[arg(default_value = "v1beta1", value_parser = ["v1", "v1beta1"])]
@@ -62,7 +62,7 @@ struct OidcOptions {
     oidc_client_id: Option<String>,
     /// Authorities of the provider's certificate [default: the system's]
     #[arg(long, value_name = "FILE", hide_short_help = true)]
-    oidc_ca_file: Option<PathBuf>,
+    oidc_ca_file: Option<Input>,
     /// Claim with the user's name
     #[arg(long, value_name = "CLAIM", default_value = "sub", hide_short_help = true)]
     oidc_username_claim: String,
@@ -138,7 +138,7 @@ impl AuthenticationOptions {
             return Ok(None);
         };
         let webhook = TokenWebhook::open(ReviewSettings {
-            kubeconfig: kubeconfig.clone(),
+            kubeconfig: kubeconfig.to_path_buf(),
             version: self.authentication_token_webhook_version.clone(),
             timeout: WEBHOOK_TIMEOUT,
             accepted_ttl: self.authentication_token_webhook_cache_ttl,

@@ -1,6 +1,5 @@
 //! Flags of authorization.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +9,7 @@ use local::exit::Usage;
 
 use crate::api::contradiction;
 use crate::flags::duration_or_zero;
+use crate::kinds::Input;
 
 /// Time limit of a webhook that flags describe, as upstream.
 pub const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -22,10 +22,10 @@ pub struct AuthorizationOptions {
     /// AuthorizationConfiguration: the same, with several webhooks and their conditions
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     #[arg(conflicts_with_all = ["authorization_mode", "authorization_webhook_config_file"])]
-    authorization_config: Option<PathBuf>,
+    authorization_config: Option<Input>,
     /// Kubeconfig of the mode Webhook
     #[arg(long, value_name = "FILE", hide_short_help = true)]
-    authorization_webhook_config_file: Option<PathBuf>,
+    authorization_webhook_config_file: Option<Input>,
     /// Version of its SubjectAccessReviews
     #[arg(long, value_name = "VERSION", hide_short_help = true)]
     #[arg(default_value = "v1beta1", value_parser = ["v1", "v1beta1"])]
@@ -81,7 +81,7 @@ impl AuthorizationOptions {
                 .map_err(|error| Usage(format!("--authorization-mode: {error}")))?);
         };
         let webhook = AuthorizationWebhook::open(ReviewSettings {
-            kubeconfig: kubeconfig.clone(),
+            kubeconfig: kubeconfig.to_path_buf(),
             version: self.authorization_webhook_version.clone(),
             timeout: WEBHOOK_TIMEOUT,
             accepted_ttl: self.authorization_webhook_cache_authorized_ttl,

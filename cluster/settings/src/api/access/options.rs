@@ -1,6 +1,6 @@
 //! All groups of flags together, with those of encryption and flow control.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::Context;
 use apiserver::access::{Access, Anonymous, Encryption, Mode, generate_configuration};
@@ -11,6 +11,7 @@ use super::audit::AuditOptions;
 use super::authentication::AuthenticationOptions;
 use super::authorization::AuthorizationOptions;
 use super::front_proxy;
+use crate::kinds::Input;
 
 /// The file of `up --encrypt-secrets`, in the directory of the PKI.
 const OWN_ENCRYPTION: &str = "encryption.yaml";
@@ -31,7 +32,7 @@ pub struct AccessOptions {
     pub audit: Box<AuditOptions>,
     /// EncryptionConfiguration: the resources that are encrypted in the store, and their keys
     #[arg(long, value_name = "FILE")]
-    pub encryption_provider_config: Option<PathBuf>,
+    pub encryption_provider_config: Option<Input>,
     /// Read the EncryptionConfiguration again when it changes
     #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
     #[arg(default_value = "false", default_missing_value = "true")]

@@ -9,9 +9,10 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::cluster::{Mount, on_host, redirected};
-use crate::cluster_file::flags::{Flags, is_path};
+use crate::cluster_file::flags::Flags;
 use crate::cluster_file::parts::{OF_STORE, Part};
 use crate::documents::decode_all;
+use crate::kinds::Kind;
 
 const COMPONENTS: [(&str, Part); 3] = [
     ("apiServer", Part::ApiServer),
@@ -203,7 +204,8 @@ impl Patches<'_> {
 
     /// A flag's value with the host's path in the place of a node's.
     fn host_value(&mut self, field: &str, name: &str, value: String) -> String {
-        let is_path = name == "config" || self.flags.find(name).is_some_and(is_path);
+        let is_path =
+            name == "config" || self.flags.find(name).is_some_and(|flag| Kind::of(flag).is_path());
         if !is_path || !value.starts_with('/') {
             return value;
         }

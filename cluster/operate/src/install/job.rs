@@ -1,0 +1,128 @@
+//! The command of a service: checked, and independent of the shell in which it was typed.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::ensure;
+use local::choice::{ClusterChoice, Intent, Places, Reason};
+use local::command_line::{CommandLine, flag_name};
+use local::{data_dir, systemd};
+use settings::kinds::Kind;
+use settings::kubelet::upstream;
+use settings::{Role, Values, cluster_file};
+
+use crate::Host;
+
+pub struct Job {
+    pub line: CommandLine,
+    /// For a file of its own, because all users can read units and command lines.
+    pub token: Option<String>,
+    pub data_dir: PathBuf,
+    /// The directory of its backups.
+    pub repository: Option<PathBuf>,
+}
+
+impl Job {
+    /// `root` is the image of another host, if the service is for one.
+    pub fn new(
+        role: &str,
+        flags: &[String],
+        root: Option<&Path>,
+        host: &Host,
+    ) -> anyhow::Result<Self> {
+        ensure!(
+            role != "up"
+                || !flags
+                    .iter()
+                    .any(|word| ["-d", "--detach", "--cluster"].contains(&flag_name(word))),
+            "systemd runs a service in the background, by its --data-dir; leave out -d and --cluster"
+        );
+        let (flags, warning) = match role {
+            "agent" | "kubelet" => upstream::without_unread(flags)?,
+            _ => (flags.to_vec(), None),
+        };
+        warning.iter().for_each(|warning| eprintln!("warning: {warning}"));
+        let command = Role::named(role).map_or_else(|| (host.command)(role), Role::command);
+        let mut values = host.read(&command, &flags)?;
+        let mut resolved = match Role::named(role) {
+            Some(role) => resolve(role, &mut values)?,
+            None => {
+                let mut words = Vec::from_iter(flags.iter().map(Into::into));
+                if role == "kubelet" {
+                    words = upstream::translate(words)?;
+                }
+                let parsed = command.clone().no_binary_name(true).try_get_matches_from(words);
+                parsed.map_err(local::exit::Usage::from)?;
+                if role == "backup" {
+                    settle_backup(&mut values, root)?;
+                }
+                values.clone()
+            }
+        };
+        let mut inherited = resolved.left_to_environment(&command);
+        if resolved.has("token-file") {
+            inherited.take("token");
+        }
+        values.overlay(inherited.clone());
+        resolved.overlay(inherited);
+        let token = values.take("token").and_then(|mut items| items.pop());
+        if token.is_some() {
+            values.set("token-file", Kind::Input, systemd::installed_token(role).display());
+        }
+        let default = if role == "kubelet" { "/var/lib/kubelet" } else { data_dir::OF_ROOT };
+        Ok(Self {
+            line: CommandLine([vec![role.to_owned()], values.words()].concat()),
+            token,
+            data_dir: resolved
+                .get("data-dir")
+                .or(resolved.get("root-dir"))
+                .unwrap_or(default)
+                .into(),
+            repository: resolved
+                .get("repository")
+                .filter(|place| place.starts_with('/'))
+                .map(PathBuf::from),
+        })
+    }
+}
+
+/// Leaves in `values` what the unit keeps, and returns all settings that follow from that.
+fn resolve(role: Role, values: &mut Values) -> anyhow::Result<Values> {
+    let (resolved, kept) = cluster_file::for_service(role, values.clone(), Path::new("."))?;
+    *values = kept;
+    resolved.warn();
+    let mut record = resolved.record;
+    ensure!(!record.is_temporary(), "a service keeps its data; leave out --ephemeral and --memory");
+    record.check()?;
+    if let Some(name) = resolved.name.filter(|_| role == Role::Up && !record.values.has("data-dir"))
+    {
+        record.values.set(
+            "data-dir",
+            Kind::Directory,
+            Places::of_root().named(&name).data_dir.display(),
+        );
+        values.set("cluster", Kind::Plain, name);
+    }
+    Ok(record.values)
+}
+
+/// Names the chosen cluster: the service has neither this environment nor its context.
+fn settle_backup(values: &mut Values, root: Option<&Path>) -> anyhow::Result<()> {
+    ensure!(values.has("every"), "scheduled backups need --every");
+    if values.get("repository").is_some_and(|place| place.starts_with("s3://")) {
+        for name in ["s3-endpoint", "s3-credentials-file"] {
+            ensure!(values.has(name), "a service does not get this environment; add --{name}");
+        }
+    }
+    let cluster = values.take("cluster").and_then(|mut names| names.pop());
+    let choice = ClusterChoice { cluster, data_dir: values.get("data-dir").map(PathBuf::from) };
+    let chosen = match root {
+        // The clusters of this host say nothing about an image of another.
+        Some(_) => choice.named_or_default()?,
+        None => choice.decide(Intent::Use)?,
+    };
+    if !matches!(chosen.reason, Reason::UpRuns | Reason::Default) {
+        values.set("data-dir", Kind::Directory, chosen.cluster.data_dir.display());
+    }
+    chosen.announce();
+    Ok(())
+}

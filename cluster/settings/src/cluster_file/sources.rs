@@ -1,0 +1,144 @@
+//! The sources of settings, and their precedence.
+
+use std::path::Path;
+
+use local::exit::Usage;
+
+use super::flags::Flags;
+use super::translation::{is_cluster, is_of_kind, source, translate};
+use crate::kinds::Input;
+use crate::{Record, Role, Values};
+
+const ARGUMENTS: [&str; 4] =
+    ["kubelet-arg", "kube-apiserver-arg", "kube-controller-manager-arg", "kube-scheduler-arg"];
+
+// The flags that `resolve` replaces. A doc comment would become that of the command.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Sources {
+    /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input; flags win over it
+    #[arg(long, value_name = "FILE")]
+    config: Option<Input>,
+    #[command(flatten)]
+    kubelet: KubeletSources,
+    /// A flag of kube-apiserver, such as oidc-client-id=kubectl; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
+    kube_apiserver_arg: Vec<String>,
+    /// A flag of kube-controller-manager, such as node-monitor-grace-period=20s; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
+    kube_controller_manager_arg: Vec<String>,
+    /// A flag of kube-scheduler, such as config=scheduler.yaml; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
+    kube_scheduler_arg: Vec<String>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct KubeletSources {
+    /// A KubeletConfiguration; flags win over it
+    #[arg(long, value_name = "FILE")]
+    kubelet_config: Option<Input>,
+    /// A flag of the kubelet, such as max-pods=250; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
+    kubelet_arg: Vec<String>,
+}
+
+#[derive(Debug, Default)]
+pub struct Resolved {
+    pub record: Record,
+    /// Name of the cluster, if its file has one.
+    pub name: Option<String>,
+    /// Settings that have no effect here.
+    pub warnings: Vec<String>,
+}
+
+impl Resolved {
+    pub fn warn(&self) {
+        self.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+    }
+
+    /// Adds the settings that `fill` finds and that are still open. `origin` begins each message.
+    pub(super) fn add_below(
+        &mut self,
+        origin: &str,
+        directory: &Path,
+        fill: impl FnOnce(&mut Flags),
+    ) -> Result<(), Usage> {
+        let mut flags =
+            Flags::new(self.record.role, directory).yielding_to(self.record.values.clone());
+        fill(&mut flags);
+        let outcome = flags.finish();
+        let warnings = outcome.verdict.map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
+        self.warnings.extend(warnings.iter().map(|warning| format!("{origin}{warning}")));
+        let above = std::mem::replace(&mut self.record.values, outcome.values);
+        self.record.values.append(above);
+        Ok(())
+    }
+
+    /// `given` with the settings that these flags of it stand for.
+    fn expanding(
+        role: Role,
+        mut given: Values,
+        names: &[&str],
+        directory: &Path,
+    ) -> Result<Self, Usage> {
+        let found = Vec::from_iter(names.iter().filter_map(|name| Some((name, given.take(name)?))));
+        let mut resolved = Self { record: Record { role, values: given }, ..Self::default() };
+        if !found.is_empty() {
+            resolved.add_below("", directory, |flags| {
+                for (name, items) in found {
+                    items.iter().for_each(|item| flags.add(&format!("--{name}"), name, item));
+                }
+            })?;
+        }
+        Ok(resolved)
+    }
+}
+
+/// The settings of flags that were typed in `directory`. Plain flags win over the components' own, those over
+/// `--kubelet-config`, and all over `--config`.
+pub fn resolve(role: Role, mut given: Values, directory: &Path) -> Result<Resolved, Usage> {
+    let file = given.take("config").and_then(|mut files| files.pop());
+    let names = [&["kubelet-config"], &ARGUMENTS[..]].concat();
+    let mut resolved = Resolved::expanding(role, given, &names, directory)?;
+    let Some(file) = file else { return Ok(resolved) };
+    let (path, origin) = (Path::new(&file), format!("--config {file}: "));
+    let text = source(path)?;
+    if role == Role::Agent && !is_cluster(&text) {
+        let document = crate::kubelet::config_file::parse(&text);
+        let document = document.map_err(|fault| Usage(format!("{origin}{fault:#}")))?;
+        resolved.add_below(&origin, directory, |flags| {
+            flags.add_kubelet_document("", document, path)
+        })?;
+        return Ok(resolved);
+    }
+    translate(&text, path, directory, &mut resolved)?;
+    if role == Role::Server && resolved.name.is_some() {
+        resolved.warnings.push("the file's name has no effect on a server".to_owned());
+    }
+    Ok(resolved)
+}
+
+/// The resolved settings, and those for a unit. The unit keeps the names of files, so that each start reads them,
+/// unless they mean the same only here and now: a pipe, or kind's file with paths from the working directory.
+pub fn for_service(
+    role: Role,
+    given: Values,
+    directory: &Path,
+) -> Result<(Resolved, Values), Usage> {
+    let resolved = resolve(role, given.clone(), directory)?;
+    let is_lasting = |file: &str| {
+        let is_stream =
+            ["/dev/stdin", "/dev/fd/", "/proc/"].iter().any(|place| file.starts_with(place));
+        !is_stream
+            && Path::new(file).is_file()
+            && base::textfile::read(Path::new(file)).is_ok_and(|text| !is_of_kind(&text))
+    };
+    let kept = match ["config", "kubelet-config"]
+        .iter()
+        .filter_map(|name| given.get(name))
+        .all(is_lasting)
+    {
+        true => Resolved::expanding(role, given, &ARGUMENTS, directory)?.record.values,
+        false => resolved.record.values.clone(),
+    };
+    Ok((resolved, kept))
+}

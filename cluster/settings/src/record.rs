@@ -1,0 +1,217 @@
+//! The resolved settings of a process, and their copy in its data directory.
+//!
+//! Commands that operate a cluster read this alone. It needs neither the files from which it was resolved nor
+//! those that it names, so it also serves on a host that has lost them.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use kubelet_lite::RuntimeKind;
+use local::command_line::CommandLine;
+use local::data_dir::{self, Entry};
+use local::exit::Usage;
+use local::{files, reserve};
+use serde::{Deserialize, Serialize};
+
+use crate::agent::AgentSettings;
+use crate::api::etcd::EtcdOptions;
+use crate::cluster::Settings;
+use crate::kinds::Kind;
+use crate::role::{OfRole, Role};
+use crate::server::ServerSettings;
+use crate::values::Values;
+
+const FORMAT: u32 = 1;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+pub struct Record {
+    pub role: Role,
+    #[serde(rename = "settings")]
+    pub values: Values,
+}
+
+#[derive(Deserialize, Serialize)]
+struct File {
+    format: u32,
+    /// The writer. After a rollback, a release runs that leaves the file as it is.
+    pid: u32,
+    #[serde(flatten)]
+    record: Record,
+}
+
+impl Record {
+    /// The settings of the process of a data directory, or else of the last one that was ready. `None` if only an
+    /// earlier release has run there, and has ended.
+    pub fn of_directory(path: &Path) -> anyhow::Result<Option<Self>> {
+        let name = Entry::Settings.at(path);
+        let file = name.exists().then(|| files::read_json::<File>(&name)).transpose();
+        let file = file
+            .context("the cluster's settings are not known; its next start records them again")?;
+        let is_known = file.as_ref().is_none_or(|file| file.format == FORMAT);
+        ensure!(is_known, "{} is of a later release; use that one", name.display());
+        match data_dir::holder(path) {
+            Some(pid) if file.as_ref().is_none_or(|file| file.pid != pid) => {
+                let record = Self::of_process(pid);
+                record
+                    .map(Some)
+                    .with_context(|| format!("cannot tell the settings of process {pid}"))
+            }
+            _ => Ok(file.map(|file| file.record)),
+        }
+    }
+
+    /// For a process without a record: one of an earlier release, or one that is starting.
+    fn of_process(pid: u32) -> anyhow::Result<Self> {
+        let directory = std::fs::read_link(format!("/proc/{pid}/cwd"))?;
+        let given = Self::unresolved(&CommandLine::of_process(pid)?.0, &directory)?;
+        ensure!(
+            given.values.get("config") != Some("-"),
+            "it has read them from standard input; restart it"
+        );
+        Ok(crate::cluster_file::resolve(given.role, given.values, &directory)?
+            .record
+            .without_secrets())
+    }
+
+    /// The words after `coracle`, as typed in `directory`. Files of settings are not read.
+    pub fn unresolved(words: &[String], directory: &Path) -> anyhow::Result<Self> {
+        let found = words.iter().enumerate().find_map(|(at, word)| Some((at, Role::named(word)?)));
+        let (at, role) = found.context("the command is none of up, server and agent")?;
+        let mut flags = [&words[..at], &words[at + 1..]].concat();
+        if role == Role::Agent {
+            flags = crate::kubelet::upstream::without_unread(&flags)?.0;
+        }
+        Ok(Self {
+            role,
+            values: Values::read(&role.command(), &flags, directory).map_err(Usage::from)?,
+        })
+    }
+
+    /// Records them for this process, with those of its variables and without secrets.
+    pub fn write(&self, path: &Path) -> anyhow::Result<()> {
+        let mut record = self.clone();
+        record.values.overlay(self.values.left_to_environment(&self.role.command()));
+        let file =
+            File { format: FORMAT, pid: std::process::id(), record: record.without_secrets() };
+        let text = serde_json::to_vec_pretty(&file)?;
+        reserve::spend_on(path, || files::write(&Entry::Settings.at(path), files::PRIVATE, &text))
+    }
+
+    fn without_secrets(mut self) -> Self {
+        self.values.0.retain(|_, value| value.kind != Kind::Secret);
+        self
+    }
+
+    /// The role's struct. Variables and defaults give what is open.
+    pub fn settings<T: OfRole>(&self) -> Result<T, Usage> {
+        Ok(T::from_arg_matches(&T::ROLE.command().try_get_matches_from(self.values.words())?)?)
+    }
+
+    /// The checks of a start that need no data directory.
+    pub fn check(&self) -> anyhow::Result<()> {
+        match self.role {
+            Role::Up => Settings::of(self).map(drop),
+            Role::Server => ServerSettings::of(self).map(drop),
+            Role::Agent => Ok(self.settings::<AgentSettings>()?.kubelet.check()?),
+        }
+    }
+
+    /// The words after `coracle` that start the same cluster in `data_dir`, from any working directory.
+    pub fn command_line(&self, data_dir: &Path) -> CommandLine {
+        let mut values = self.values.clone();
+        values.take("data-dir");
+        let place = format!("--data-dir={}", data_dir.display());
+        CommandLine([vec![self.role.name().to_owned()], values.words(), vec![place]].concat())
+    }
+
+    /// True if the objects end with the process.
+    pub fn is_temporary(&self) -> bool {
+        self.values.has("memory") || self.values.has("ephemeral")
+    }
+
+    /// `None` if the store is in the process.
+    pub fn external_etcd(&self) -> Result<Option<EtcdOptions>, Usage> {
+        Ok(Some(self.values.part()?).filter(EtcdOptions::is_external))
+    }
+
+    pub fn encryption_config(&self) -> Option<&Path> {
+        self.values.get("encryption-provider-config").map(Path::new)
+    }
+
+    pub fn node_name(&self) -> Option<&str> {
+        self.values.get("node-name")
+    }
+
+    pub fn set_node_name(&mut self, name: &str) {
+        self.values.set("node-name", Kind::Plain, name);
+    }
+
+    pub fn nodes(&self) -> usize {
+        self.values.get("nodes").and_then(|text| text.parse().ok()).unwrap_or(1)
+    }
+
+    pub fn cri_endpoint(&self) -> Option<&str> {
+        self.values.get("container-runtime-endpoint")
+    }
+
+    /// `Auto` if the host decides.
+    pub fn runtime(&self) -> RuntimeKind {
+        match self
+            .values
+            .get("runtime")
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(RuntimeKind::Auto)
+        {
+            RuntimeKind::Auto if self.cri_endpoint().is_some() => RuntimeKind::Cri,
+            RuntimeKind::Auto if self.values.has("oci-runtime") => RuntimeKind::Containers,
+            RuntimeKind::Auto if self.nodes() > 1 => RuntimeKind::Hollow,
+            kind => kind,
+        }
+    }
+
+    /// The settings for a restored directory, which has its join behind it and keeps its data.
+    pub fn for_restore(mut self) -> Self {
+        for name in ["server", "token-file", "replace", "memory", "ephemeral", "data-dir"] {
+            self.values.take(name);
+        }
+        self.without_secrets()
+    }
+
+    /// The files and directories that the cluster reads.
+    pub fn inputs(&self) -> Vec<NamedInput> {
+        let mut all = Vec::new();
+        for (name, value) in &self.values.0 {
+            let is_input = matches!(value.kind, Kind::Input | Kind::OptionalInput | Kind::Image);
+            let paths = value
+                .items
+                .iter()
+                .enumerate()
+                .filter(|(_, item)| is_input && item.starts_with('/'));
+            let (setting, kind) = (name, value.kind);
+            all.extend(paths.map(|(index, path)| NamedInput {
+                setting: setting.clone(),
+                index,
+                kind,
+                path: path.into(),
+            }));
+        }
+        all
+    }
+
+    /// Gives one of [`Self::inputs`] another path.
+    pub fn move_input(&mut self, input: &NamedInput, to: &Path) {
+        let value = self.values.0.get_mut(&input.setting);
+        if let Some(item) = value.and_then(|value| value.items.get_mut(input.index)) {
+            *item = to.display().to_string();
+        }
+    }
+}
+
+/// A path, and the item of a setting that names it.
+#[derive(Clone, Debug)]
+pub struct NamedInput {
+    pub setting: String,
+    pub index: usize,
+    pub kind: Kind,
+    pub path: PathBuf,
+}

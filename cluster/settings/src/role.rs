@@ -1,0 +1,94 @@
+//! The roles of a process, and the flags with which each is started.
+
+use std::marker::PhantomData;
+use std::path::Path;
+
+use clap::{ArgMatches, Args, Command, FromArgMatches};
+use local::exit::Usage;
+use serde::{Deserialize, Serialize};
+
+use crate::agent::AgentSettings;
+use crate::cluster::Settings;
+use crate::cluster_file::{self, KubeletSources, Resolved, Sources};
+use crate::logging::LogOptions;
+use crate::server::ServerSettings;
+use crate::values::{Values, partial};
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Role {
+    #[default]
+    Up,
+    Server,
+    Agent,
+}
+
+impl Role {
+    /// The roles that own a data directory.
+    pub const WITH_DIRECTORY: [Self; 3] = [Self::Server, Self::Agent, Self::Up];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Up => "up",
+            Self::Server => "server",
+            Self::Agent => "agent",
+        }
+    }
+
+    pub fn named(name: &str) -> Option<Self> {
+        Self::WITH_DIRECTORY.into_iter().find(|role| role.name() == name)
+    }
+
+    fn augment(self, command: Command) -> Command {
+        match self {
+            Self::Up => Settings::augment_args(Sources::augment_args(command)),
+            Self::Server => ServerSettings::augment_args(Sources::augment_args(command)),
+            Self::Agent => AgentSettings::augment_args(KubeletSources::augment_args(command)),
+        }
+    }
+
+    /// All its settings, and the flags that name their sources.
+    pub fn command(self) -> Command {
+        let command = Command::new(self.name()).bin_name(format!("coracle {}", self.name()));
+        self.augment(LogOptions::augment_args(command.no_binary_name(true)))
+    }
+}
+
+/// The struct with all settings of a role.
+pub trait OfRole: Args {
+    const ROLE: Role;
+}
+
+/// The part of `T` that a command line gives. It has the flags of `T`, and becomes one with its files.
+#[derive(Clone, Debug)]
+pub struct Given<T>(Values, PhantomData<T>);
+
+impl<T: OfRole> Given<T> {
+    /// Reads the files. Warnings go to standard error, because a file may choose the log.
+    pub fn resolve(self) -> Result<Resolved, Usage> {
+        cluster_file::resolve(T::ROLE, self.0, Path::new(".")).inspect(Resolved::warn)
+    }
+}
+
+impl<T: OfRole> Args for Given<T> {
+    fn augment_args(command: Command) -> Command {
+        let flags = command.get_arguments().map(clap::Arg::get_id);
+        let others =
+            Vec::from_iter(flags.chain(command.get_groups().map(clap::ArgGroup::get_id)).cloned());
+        partial(T::ROLE.augment(command), &others)
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl<T: OfRole> FromArgMatches for Given<T> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        Ok(Self(Values::of_matches(&T::ROLE.command(), matches, Path::new("."))?, PhantomData))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|new| *self = new)
+    }
+}
