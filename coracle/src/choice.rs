@@ -30,7 +30,7 @@ impl ctl::Clusters for LocalClusters {
 }
 
 fn for_ctl(chosen: Chosen) -> ctl::Choice {
-    ctl::Choice { message: chosen.to_string(), data_dir: chosen.cluster.data_dir }
+    ctl::Choice { message: chosen.message(), data_dir: chosen.cluster.data_dir }
 }
 
 pub fn for_certs(

@@ -52,6 +52,7 @@ mod saved_states;
 mod security;
 mod servers;
 mod services;
+mod settings;
 mod several_nodes;
 mod small_machines;
 mod streams;

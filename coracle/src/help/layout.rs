@@ -1,16 +1,17 @@
 //! The order of commands and flags on the pages. Names are separated by spaces.
 
-/// The commands on the first page.
+/// The commands. The first screen has the first [`COMMON_GROUPS`], and `--help-all` all.
 pub const GROUPS: [(&str, &str); 8] = [
-    ("Everyday", "up down ls rm status logs image registry node"),
-    ("Testing", "run test-cluster test envtest"),
-    ("Finding faults", "doctor explain bundle clean"),
-    ("Several hosts", "server agent witness token install uninstall"),
-    ("Operating", "cluster backup restore upgrade certs ctl"),
-    ("kubeadm's and kind's commands", "init join reset config kind"),
+    ("Everyday", "up down ls rm status logs doctor image node"),
+    ("Testing", "run test envtest"),
+    ("Servers", "server agent token install backup restore upgrade"),
+    ("More for clusters", "start config registry explain bundle clean test-cluster"),
+    ("More for servers", "uninstall witness certs ctl"),
+    ("kubeadm's, kind's and kubeasz's commands", "init join reset kind cluster"),
     ("One part alone", "store apiserver controller-manager scheduler kubelet proxy dns network"),
     ("This program", "completion version"),
 ];
+pub const COMMON_GROUPS: usize = 3;
 
 /// The commands whose page has only the common flags, unless `--help-all` asks for it.
 pub const ABRIDGED: [&str; 3] = ["up", "server", "agent"];
@@ -24,8 +25,8 @@ const COMMON: [(&str, &str); 11] = [
     ),
     (
         "server",
-        "config server token token-file node-name advertise-address tls-san vip witness node-labels \
-         node-taints data-dir runtime ingress hardened bind-address secure-port",
+        "config server token token-file node-name advertise-address tls-san vip witness node-label \
+         node-taint data-dir runtime ingress hardened bind-address secure-port",
     ),
     (
         "agent",
@@ -85,7 +86,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ),
     (
         "Listeners",
-        "address port bind-address secure-port insecure-port client-port peer-port healthz-* metrics-* \
+        "address advertise-address port bind-address secure-port insecure-port client-port peer-port healthz-* metrics-* \
          profiling listen-*",
     ),
     (

@@ -22,7 +22,7 @@ pub struct Page {
 pub struct Section {
     pub heading: String,
     pub entries: Vec<Entry>,
-    /// True for flags that few users need.
+    /// True for flags and commands that few users need.
     pub is_rare: bool,
 }
 
@@ -73,9 +73,12 @@ fn commands(at: &Position<'_>) -> Vec<Section> {
         let entries = at.children().into_iter().map(|child| entry(child.command));
         return vec![section("Commands", entries.collect())];
     }
-    let groups = layout::GROUPS.iter().map(|(heading, names)| {
+    let groups = layout::GROUPS.iter().enumerate().map(|(number, (heading, names))| {
         let named = names.split_whitespace().filter_map(|name| at.command.find_subcommand(name));
-        section(heading, named.map(entry).collect())
+        Section {
+            is_rare: number >= layout::COMMON_GROUPS,
+            ..section(heading, named.map(entry).collect())
+        }
     });
     groups.collect()
 }
@@ -138,6 +141,9 @@ fn entry(argument: &Arg) -> Entry {
 /// Values, default and variable. The variable's value is left out: it may be a token.
 fn facts(argument: &Arg) -> String {
     let mut facts = String::new();
+    if let Some(names) = argument.get_visible_aliases().filter(|names| !names.is_empty()) {
+        facts += &format!(" [also: --{}]", names.join(", --"));
+    }
     if argument.get_action().takes_values() {
         let values = argument.get_possible_values();
         let values = values.iter().filter(|value| !value.is_hide_set());

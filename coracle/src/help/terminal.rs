@@ -81,9 +81,13 @@ fn render(page: &Page, extent: Extent, width: usize) -> String {
         blocks.push(block);
     }
     if !rare.is_empty() {
-        let count: usize = rare.iter().map(|section| section.entries.len()).sum();
         let topics: Vec<&str> = rare.iter().map(|section| section.heading.as_str()).collect();
-        let hint = format!("--help-all shows {count} more flags: {}.", topics.join("; "));
+        let terms = Vec::from_iter(
+            rare.iter().flat_map(|section| &section.entries).map(|entry| &entry.term),
+        );
+        let what =
+            if terms.iter().all(|term| term.starts_with('-')) { "flags" } else { "commands" };
+        let hint = format!("--help-all shows {} more {what}: {}.", terms.len(), topics.join("; "));
         blocks.push(wrap(&hint, width).join("\n"));
     }
     blocks.extend((!page.closing.is_empty()).then(|| wrap(&page.closing, width).join("\n")));
@@ -142,6 +146,15 @@ mod tests {
             let page = text(&root, &locate(&root, &[command]), Extent::Normal);
             assert!(page.lines().count() <= 90, "{page}");
         }
+    }
+
+    #[test]
+    fn the_first_screen_has_at_most_twenty_commands() {
+        let root = crate::cli::description();
+        let page = text(&root, &Position::root(&root), Extent::Normal);
+        let shown =
+            root.get_subcommands().filter(|one| page.contains(&format!("\n  {} ", one.get_name())));
+        assert!((10..=20).contains(&shown.count()) && page.contains("more commands"), "{page}");
     }
 
     #[test]

@@ -42,7 +42,7 @@ fn wanted(root: &clap::Command, words: &[&str]) -> Option<Kind> {
         (Some(Some("cluster")), ..) => Some(Kind::Cluster),
         (Some(Some("node")), ..) => Some(Kind::Node),
         (Some(_), ..) => None,
-        (None, "down" | "rm", 0) => Some(Kind::Cluster),
+        (None, "start" | "down" | "rm", 0) => Some(Kind::Cluster),
         (None, "node stop" | "node start" | "node rm", 0) => Some(Kind::Node),
         (None, "image remove", _) | (None, "image export", 0) => Some(Kind::Image),
         (None, "logs", 0) => Some(Kind::Part),

@@ -37,8 +37,8 @@ pub trait Clusters {
 
 pub struct Choice {
     pub data_dir: PathBuf,
-    /// Tells the user which cluster is taken, and why.
-    pub message: String,
+    /// Tells the user which cluster is taken, and why. `None` if there is only one.
+    pub message: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,8 +91,11 @@ impl Finder<'_> {
 
     fn take(&self, choice: &Choice, global: &Global) -> anyhow::Result<Option<Found>> {
         let found = read(&choice.data_dir)?;
-        if found.is_some() && self.is_speaking(global) {
-            eprintln!("{}", choice.message);
+        if found.is_some()
+            && self.is_speaking(global)
+            && let Some(message) = &choice.message
+        {
+            eprintln!("{message}");
         }
         Ok(found)
     }
@@ -105,7 +108,7 @@ impl Finder<'_> {
 
 fn at(directory: &Path, reason: &str) -> Choice {
     let message = format!("using the cluster in {} ({reason})", directory.display());
-    Choice { data_dir: directory.to_owned(), message }
+    Choice { data_dir: directory.to_owned(), message: Some(message) }
 }
 
 fn ambiguous(directories: &[PathBuf]) -> Usage {

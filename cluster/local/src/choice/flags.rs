@@ -130,9 +130,16 @@ impl Chosen {
         Ok(())
     }
 
-    /// Tells the choice, and the warning if there is one, on standard error.
+    /// The lines that tell the choice; `None` if there is no other cluster that could be meant.
+    pub fn message(&self) -> Option<String> {
+        let known = Places::of_user().and_then(|places| places.list()).unwrap_or_default();
+        let has_rival = known.iter().any(|other| other.data_dir != self.cluster.data_dir);
+        (has_rival || self.warning.is_some()).then(|| self.to_string())
+    }
+
+    /// Prints [`Self::message`] on standard error.
     pub fn announce(self) -> LocalCluster {
-        eprintln!("{self}");
+        self.message().inspect(|message| eprintln!("{message}"));
         self.cluster
     }
 }

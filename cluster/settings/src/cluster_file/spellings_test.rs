@@ -1,0 +1,130 @@
+//! The property that every setting resolves to the same value in each of its spellings, for every role.
+//!
+//! The settings come from their declarations, so a new one is covered at once.
+
+use std::path::Path;
+
+use clap::error::ErrorKind;
+use clap::{Arg, Command};
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use serde_json::json;
+
+use super::native::{FIELDS, Shape};
+use super::{for_service, resolve};
+use crate::kinds::{Kind, is};
+use crate::{Record, Role, Values};
+
+/// Each setting takes at least one of these.
+const SAMPLES: &str = "7 90s true false a a=b a=b:NoSchedule 10.1.0.0/16 10.0.0.9 https://a:1 a.lan:1 8080:80 \
+    31000-31999 64MiB hollow RSA-2048 VersionTLS13 TLS_AES_128_GCM_SHA256 unix:///s a=/bin/sh cpu=1 0=60 \
+    memory.available<1Gi memory.available=1Gi memory.available=9s a.lan=https://b proxy-mode=ipvs";
+const PROVIDERS: &str = "{apiVersion: kubelet.config.k8s.io/v1, kind: CredentialProviderConfig, providers: [{name: p, \
+    matchImages: [a.lan], defaultCacheDuration: 1m, apiVersion: credentialprovider.kubelet.k8s.io/v1}]}";
+
+fn settings(command: &Command) -> impl Iterator<Item = (&str, &Arg)> {
+    let is_source = |name: &str| matches!(name, "config" | "kubelet-config") || name.ends_with("-arg") && name != "kube-proxy-arg";
+    let named = command.get_arguments().filter_map(|flag| Some((flag.get_long()?, flag)));
+    named.filter(move |(name, flag)| !is_source(name) && !flag.is_hide_set())
+}
+
+/// A value that the setting takes. `HERE` stands for the way to the directory with the file `in`.
+fn sample(flag: &Arg, random: &mut StdRng) -> String {
+    let mut alone = Command::new("alone").arg(Arg::new("value").value_parser(flag.get_value_parser().clone()));
+    let mut is_taken = |text: &String| {
+        let refusal = alone.try_get_matches_from_mut(["alone", text]).err().map(|error| error.kind());
+        !matches!(refusal, Some(ErrorKind::ValueValidation | ErrorKind::InvalidValue))
+    };
+    match Kind::of(flag) {
+        _ if !flag.get_action().takes_values() => "true".to_owned(),
+        _ if flag.get_id() == "mount" => "HERE/in:/in".to_owned(),
+        kind if kind.is_path() || kind == Kind::Image => "HERE/in".to_owned(),
+        _ => {
+            let listed = flag.get_possible_values().into_iter().map(|one| one.get_name().to_owned());
+            let all = SAMPLES.split(' ').map(str::to_owned).chain(listed).filter(&mut is_taken);
+            Vec::from_iter(all).choose(random).unwrap_or_else(|| panic!("no sample fits {}", flag.get_id())).clone()
+        }
+    }
+}
+
+fn read(role: Role, words: &[String], directory: &Path) -> Values {
+    Values::read(&role.command(), words, directory).unwrap_or_else(|error| panic!("{words:?}: {error}"))
+}
+
+/// The command lines for `root` that say the same. Their files lie in `root/project`, beside the file `in`.
+fn spellings(flag: &Arg, name: &str, value: &str, root: &Path) -> anyhow::Result<Vec<Vec<String>>> {
+    let (typed, filed) = (value.replace("HERE", "project"), value.replace("HERE", "."));
+    let (mut lines, mut documents) = (Vec::new(), Vec::new());
+    for name in flag.get_all_aliases().unwrap_or_default().into_iter().chain([name]) {
+        lines.push(match flag.get_action().takes_values() {
+            false => vec![format!("--{name}")],
+            true if flag.is_require_equals_set() => vec![format!("--{name}={typed}")],
+            true => vec![format!("--{name}"), typed.clone()],
+        });
+        documents.push(json!({"flags": {name: filed}}));
+    }
+    for (path, _) in FIELDS.iter().filter(|(_, shape)| matches!(shape, Shape::One(own) | Shape::Each(own) if *own == name)) {
+        documents.push(path.rsplit('.').fold(json!(filed), |inner, key| json!({key: inner})));
+    }
+    let declares = |part: fn(Command) -> Command| part(Command::new("part")).get_arguments().any(|own| own.get_long() == Some(name));
+    for (is_own, argument, section) in [
+        (declares(<crate::api::access::AccessOptions as clap::Args>::augment_args), "kube-apiserver-arg", "apiServer"),
+        (declares(<crate::kubelet::common::CommonOptions as clap::Args>::augment_args), "kubelet-arg", "kubelet"),
+    ] {
+        lines.extend(is_own.then(|| vec![format!("--{argument}"), format!("{name}={typed}")]));
+        documents.extend(is_own.then(|| json!({section: {"args": {name: filed}}})));
+    }
+    for (number, mut document) in documents.into_iter().enumerate() {
+        document["apiVersion"] = super::native::API_VERSION.into();
+        document["kind"] = "Cluster".into();
+        std::fs::write(root.join(format!("project/{number}")), document.to_string())?;
+        lines.push(vec![format!("--config=project/{number}")]);
+    }
+    Ok(lines)
+}
+
+#[test]
+fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record() -> anyhow::Result<()> {
+    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(1), |seed| seed.parse())?;
+    let (mut random, root, elsewhere) = (StdRng::seed_from_u64(seed), tempfile::tempdir()?, Path::new("/"));
+    let (root, project) = (root.path(), root.path().join("project"));
+    std::fs::create_dir(&project)?;
+    std::fs::write(project.join("in"), PROVIDERS)?;
+    for role in Role::WITH_DIRECTORY {
+        for (name, flag) in settings(&role.command()) {
+            let value = sample(flag, &mut random);
+            // A file has another default for it.
+            let runtime = Vec::from_iter((name != "runtime").then(|| "--runtime=none".to_owned()));
+            let mut expected = Record { role, values: read(role, &runtime, elsewhere) };
+            expected.values.add(flag, &value.replace("HERE", &project.to_string_lossy()), elsewhere);
+            for line in spellings(flag, name, &value, root)? {
+                let case = format!("seed {seed}: {role:?} {name}={value} as {line:?}");
+                let given = read(role, &[line, runtime.clone()].concat(), root);
+                let (resolved, unit) = for_service(role, given, root).expect(&case);
+                assert_eq!(resolved.record, expected, "{case}");
+                for words in [unit.words(), resolved.record.values.words()] {
+                    assert_eq!(resolve(role, read(role, &words, elsewhere), elsewhere)?.record, expected, "{case}");
+                }
+            }
+            expected.write(root)?;
+            if Kind::of(flag) == Kind::Secret {
+                expected.values.take(name);
+            }
+            let recorded = Record::of_directory(root)?.expect("written");
+            assert_eq!(recorded.values.0.get(name), expected.values.0.get(name), "{name}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn every_path_has_a_type_that_tells_its_use() {
+    for role in Role::WITH_DIRECTORY {
+        for (name, flag) in settings(&role.command()) {
+            let form = flag.get_value_names().into_iter().flatten().next().map_or("", |form| form.as_str());
+            let is_typed = Kind::of(flag).is_path() && !is::<std::path::PathBuf>(flag);
+            assert!(is_typed || !form.starts_with("FILE") && !form.starts_with("DIR"), "--{name}");
+        }
+    }
+}

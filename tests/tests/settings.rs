@@ -1,0 +1,137 @@
+//! The property that settings in any spelling give the same cluster: typed, as a unit, and from a backup.
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+use serde_json::{Value, json};
+use tests::{Shell, eventually};
+
+const FILES: &str = r#"mkdir -p project/deploy; cd project
+echo '{apiVersion: v1, kind: ConfigMap, metadata: {name: shop}}' >deploy/shop.yaml
+echo 'sesame,robot,1,system:masters' >'the tokens'
+echo '{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets],
+  providers: [{aesgcm: {keys: [{name: k, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}]}]}' >keys.yaml
+echo '{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration}' >scheduler.yaml"#;
+
+/// Each with its value, in which `./` begins a path, and with the beginning of another spelling.
+const SETTINGS: [(&str, &str, &str); 10] = [
+    ("apply", "./deploy", "--apply "),
+    ("token-auth-file", "./the tokens", "--kube-apiserver-arg token-auth-file="),
+    (
+        "encryption-provider-config",
+        "./keys.yaml",
+        "--kube-apiserver-arg=encryption-provider-config=",
+    ),
+    ("scheduler-config", "./scheduler.yaml", "--kube-scheduler-arg config="),
+    ("max-pods", "17", "--kubelet-arg max-pods="),
+    ("node-label", "tier=gold", "--node-labels "),
+    ("node-name", "edge", "--kubelet-arg hostname-override="),
+    ("service-cluster-ip-range", "10.7.0.0/16", "--service-cidr "),
+    (
+        "terminated-pod-gc-threshold",
+        "5",
+        "--kube-controller-manager-arg terminated-pod-gc-threshold=",
+    ),
+    ("memory-budget", "16MiB", "CORACLE_MEMORY_BUDGET="),
+];
+
+/// Needs the static token and the key of Secrets, and puts back what the next start has to apply.
+const EFFECTS: &str = r#"k="kubectl --server https://127.0.0.1:6443 --certificate-authority data/pki/ca.crt --token sesame"
+$k get secret s -o 'jsonpath={.data.k} '
+$k get node edge -o 'jsonpath={.status.capacity.pods} {.metadata.labels.tier} '
+$k get service kubernetes -o 'jsonpath={.spec.clusterIP} '
+$k delete configmap shop -o name"#;
+
+/// The variables and the words of a command with each setting in one of its spellings.
+fn spell(shell: &Shell, role: &str, random: &mut StdRng) -> (String, String) {
+    let mut file =
+        json!({"apiVersion": "coracle.io/v1alpha1", "kind": "Cluster", "runtime": "hollow"});
+    let (mut variables, mut words) =
+        (String::new(), format!("{role} --data-dir data --config project/c.yaml"));
+    for (name, value, other) in SETTINGS {
+        let typed =
+            value.replace("./", ["project/", "$HOME/project/"].choose(random).expect("two"));
+        match random.random_range(0..3) {
+            0 => file["flags"][name] = value.into(),
+            1 => words += &format!(" --{name}=\"{typed}\""),
+            _ if other.starts_with("--") => words += &format!(" {other}\"{typed}\""),
+            _ => variables += &format!("{other}{typed}"),
+        }
+    }
+    std::fs::write(shell.home().join("project/c.yaml"), file.to_string()).expect("written");
+    (variables, words)
+}
+
+/// Runs a cluster, checks the effects of its settings, and returns their record. `first` runs once it is ready.
+fn observe(shell: &Shell, command: &str, first: &str) -> Value {
+    shell.ok(&format!(": >log; ({command}) >log 2>&1 </dev/null &"));
+    eventually(command, || shell.run("grep -qE '^(ready in|error)' log").succeeded());
+    let effects = shell.run(&format!("{first}\n{EFFECTS}"));
+    shell.run("coracle down --data-dir data");
+    assert!(
+        effects.stdout.ends_with("dg== 17 gold 10.7.0.1 configmap/shop\n"),
+        "{command}: {effects:?}\n{}",
+        shell.ok("cat log")
+    );
+    serde_json::from_str::<Value>(&shell.ok("cat data/settings.json")).expect("JSON")["settings"]
+        .take()
+}
+
+fn is_the_same_cluster_in_every_way(role: &str) {
+    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
+    let (shell, mut random) = (Shell::new(), StdRng::seed_from_u64(seed + role.len() as u64));
+    shell.ok(FILES);
+    let (variables, words) = spell(&shell, role, &mut random);
+    let secret =
+        "kubectl --kubeconfig data/admin.kubeconfig create secret generic s --from-literal k=v";
+    let typed = observe(&shell, &format!("{variables} coracle {words}"), secret);
+
+    let (variables, words) = spell(&shell, role, &mut random);
+    let unit = shell.ok(&format!(
+        "{variables} coracle install --print {words} | sed -n 's,^ExecStart=[^ ]*,coracle,p'"
+    ));
+    let backup = "coracle backup --data-dir data - >backup.tar.gz";
+    assert_eq!(observe(&shell, &format!("cd /; {unit}"), backup), typed, "{unit}");
+
+    shell.ok("rm -r data project; coracle backup verify backup.tar.gz");
+    let printed =
+        shell.ok("coracle restore backup.tar.gz --data-dir data | sed -n 's/^start it with: //p'");
+    let restored = observe(&shell, &format!("cd /; {printed}"), "");
+    for (name, value) in typed.as_object().expect("a map") {
+        let compared = if value["kind"] == "input" { "kind" } else { "items" };
+        assert_eq!(restored[name][compared], value[compared], "{name}: {printed}");
+    }
+}
+
+#[test]
+fn the_settings_of_up_survive_a_unit_and_a_backup() {
+    is_the_same_cluster_in_every_way("up");
+}
+
+#[test]
+fn the_settings_of_a_server_survive_a_unit_and_a_backup() {
+    is_the_same_cluster_in_every_way("server");
+}
+
+#[test]
+fn a_store_in_memory_is_neither_upgraded_nor_installed_whatever_names_it() {
+    let shell = Shell::new().with_data_dir("/var/lib/coracle");
+    shell.ok("echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster, runtime: none, flags: {memory: true}}' >c.yaml");
+    shell.refuses("coracle install --print up --config c.yaml", "--memory");
+    shell.ok("coracle up --config c.yaml >log 2>&1 </dev/null &");
+    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.refuses("rm c.yaml; coracle upgrade plan", "would delete the data");
+}
+
+#[test]
+fn start_stop_and_delete_keep_the_settings_and_do_not_name_the_only_cluster() {
+    let shell = Shell::new();
+    shell.ok("coracle up --runtime hollow --nodes 2 >log 2>&1 </dev/null &");
+    eventually("the start", || shell.run("grep -q '^ready in' log").succeeded());
+    shell.refuses("coracle start typo", "there is no cluster typo");
+    let told = shell.ok("exec 2>&1; coracle stop; coracle start; kubectl get nodes; coracle ctl get a; coracle delete");
+    assert!(
+        told.contains("hollow-2") && told.contains("deleted cluster") && !told.contains("using "),
+        "{told}"
+    );
+}
