@@ -9,6 +9,8 @@ mod schema;
 mod sources;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod spellings_test;
 mod translation;
 
 pub use self::flags::{Flags, Outcome};

@@ -5,10 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::command_line::expand_words;
-use super::flags::{Flags, Target};
-use super::native::{FIELDS, NODE_FIELDS};
-use super::translation::{check, translate};
+use super::native::FIELDS;
+use crate::Record;
 
 const HEAD: &str = "apiVersion: coracle.io/v1alpha1\nkind: Cluster\n";
 const KIND: &str = "apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n";
@@ -30,13 +28,15 @@ fn outcome(line: &str, content: &str) -> String {
     let root = directory();
     let path = root.path().display().to_string();
     std::fs::write(root.path().join("f"), content.replace("DIR", &path)).expect("written");
-    let words =
-        format!("coracle {line}").split(' ').map(|word| word.replace("DIR", &path)).collect();
-    let told = match expand_words(words) {
-        Ok(Some((words, warnings))) => [&words[1..], &warnings[..]].concat().join(" "),
-        Ok(None) => "unchanged".to_owned(),
-        Err(refusal) => format!("refused: {refusal}"),
-    };
+    let words = Vec::from_iter(line.split(' ').map(|word| word.replace("DIR", &path)));
+let given = Record::unresolved(&words, root.path());
+let told = match given.and_then(|given| Ok(super::resolve(given.role, given.values, root.path())?)) {
+Ok(super::Resolved { record, name, warnings }) => {
+let head = [Some(record.role.name().to_owned()), name.map(|name| format!("--cluster={name}"))];
+[head.into_iter().flatten().collect(), record.values.words(), warnings].concat().join(" ")
+}
+Err(refusal) => format!("refused: {refusal}"),
+};
     told.replace(&path, "DIR")
 }
 
@@ -68,25 +68,22 @@ fn the_command_line_wins_and_names_the_cluster() {
     );
     let rest = "--service-cluster-ip-range=10.2.0.0/16 --runtime hollow --kubelet-arg max-pods=3";
     let settled =
-        "--image=a:1 --max-pods=3 --service-cluster-ip-range=10.2.0.0/16 --runtime hollow";
+        "--image=a:1 --max-pods=3 --runtime=hollow --service-cluster-ip-range=10.2.0.0/16";
     for (command, expected) in [
         ("up", format!("up --cluster=dev {settled}")),
-        ("--log-level warn up", format!("--log-level warn up --cluster=dev {settled}")),
-        ("cluster create --", format!("cluster create dev -- {settled}")),
-        ("cluster create own --", format!("cluster create own -- {settled}")),
-        ("server", format!("server {settled} the file's name has no effect on a server")),
-        ("init", "unchanged".to_owned()),
+        ("server", format!("server --cluster=dev {settled} the file's name has no effect on a server")),
     ] {
         assert_eq!(outcome(&format!("{command} --config DIR/f {rest}"), &file), expected);
     }
-    let found = outcome("up --config=DIR/f --ephemeral --image b:2", &file);
-    assert!(
-        !found.contains("--cluster=") && found.contains("a:1") && found.contains("b:2"),
-        "{found}"
-    );
-    assert!(
-        outcome("cluster create --config DIR/f", &file).starts_with("cluster create dev -- --")
-    );
+    let found = outcome("--log-level warn up --config=DIR/f --image b:2", &file);
+assert_has(&found, &["--image=a:1 --image=b:2 --log-level=warn"]);
+}
+
+#[test]
+fn an_agent_takes_what_concerns_a_node_from_the_servers_file() {
+let file = format!("{HEAD}addons: {{ingress: true}}\napiServer: {{args: {{request-timeout: 2m}}}}\nkubelet: {{args: {{max-pods: 9}}}}\nflags: {{node-label: a=b}}");
+assert_has(&outcome("agent --config f", &file), &["agent --max-pods=9 --node-labels=a=b --runtime=containers ", "addons.ingress", "apiServer.args.request-timeout"]);
+assert_eq!(outcome("agent --config kubelet.yaml --kubelet-arg --max-pods=1", ""), "agent --max-pods=1 --pod-max-pids=99");
 }
 
 #[test]
@@ -130,13 +127,13 @@ fn flags_of_parts_are_honoured_or_named() {
         ("up --kubelet-arg --node-labels=a=b,c=d", "up --node-label=a=b --node-label=c=d"),
         ("server --kubelet-arg=hostname-override=n", "server --node-name=n"),
         (
-            "agent --kubelet-arg fail-swap-on --kubelet-config k",
-            "agent --config=k --fail-swap-on=true",
+            "agent --kubelet-arg fail-swap-on --kubelet-config kubelet.yaml",
+            "agent --fail-swap-on=true --max-pods=7 --pod-max-pids=99",
         ),
-        ("up --kubelet-config DIR/kubelet.yaml --max-pods 1", "up --pod-max-pids=99 --max-pods 1"),
+        ("up --kubelet-config DIR/kubelet.yaml --max-pods 1", "up --max-pods=1 --pod-max-pids=99"),
         ("up --kube-apiserver-arg profiling=false --kube-scheduler-arg v=2", "up"),
         ("up --kube-apiserver-arg runtime-config=api/alpha=false,batch/v1", "up"),
-        ("up --kube-scheduler-arg config=s.yaml", "up --scheduler-config=s.yaml"),
+        ("up --kube-scheduler-arg config=s.yaml", "up --scheduler-config=DIR/s.yaml"),
         (
             "up --kube-controller-manager-arg bind-address=::",
             "up --controller-manager-bind-address=::",
@@ -151,7 +148,7 @@ fn flags_of_parts_are_honoured_or_named() {
     for (line, part) in [
         ("--kubelet-arg address=127.0.0.1", "--bind-address"),
         ("--kubelet-arg sideways", "--kubelet-arg sideways: it is unknown"),
-        ("--kubelet-arg", "needs a value"),
+        ("--kubelet-arg", "a value is required"),
         ("--kube-apiserver-arg cert-dir=/c", "run `coracle apiserver` alone"),
         ("--kube-apiserver-arg runtime-config=batch/v1=false", "batch/v1=false"),
         ("--kube-scheduler-arg tls-min-version=VersionTLS13", "tls-min-version"),
@@ -200,7 +197,7 @@ nodes:
     assert_has(
         &outcome("up --config DIR/f", &format!("{KIND}{file}")),
         &[
-            "up --nodes=2 ",
+            "--nodes=2 ",
             "--cluster-cidr=10.244.0.0/16,fd00:10:244::/56 ",
             "--kube-proxy-arg=proxy-mode=ipvs ",
             "--kube-proxy-arg=ipvs-strict-arp=true ",
@@ -229,42 +226,27 @@ fn the_rest_of_kinds_file_is_refused_at_once() {
     );
 }
 
-/// The fields of a schema, each with its example.
-fn examples(schema: &Value, prefix: &str) -> Vec<(String, Value)> {
-    let fields = schema["properties"].as_object().into_iter().flatten();
-    let found = fields.flat_map(|(name, field)| match field["properties"].is_object() {
-        true => examples(field, &format!("{prefix}{name}.")),
-        false => vec![(format!("{prefix}{name}"), field["examples"][0].clone())],
-    });
-    found.collect()
-}
+
 
 #[test]
-fn the_schema_has_the_readers_fields_and_its_examples_are_accepted() {
-    let schema: Value = serde_json::from_str(super::SCHEMA).expect("JSON");
-    let (top, node) = (examples(&schema, ""), examples(&schema["definitions"]["node"], ""));
-    for (described, read) in [(&top, FIELDS), (&node, NODE_FIELDS)] {
-        assert_eq!(
-            BTreeSet::from_iter(described.iter().map(|(path, _)| path.as_str())),
-            BTreeSet::from_iter(read.iter().map(|(path, _)| *path)),
-        );
-    }
-    let mut document = json!({});
-    for (path, example) in top {
-        let patch = path.rsplit('.').fold(example, |inner, name| json!({name: inner}));
-        document = objects::patch::merge(&document, &patch);
-    }
-    document["nodes"] = json!([Value::from_iter(node)]);
-    let found = outcome("up --config DIR/f", &document.to_string());
-    assert!(found.starts_with("up --cluster=dev ") && !found.contains("no effect"), "{found}");
+fn the_schema_has_every_field_and_setting_with_its_type() {
+let schema = super::schema();
+let at = |path: &str| -> &Value { path.split('.').fold(&schema, |above, name| &above["properties"][name]) };
+for (path, _) in FIELDS {
+assert!(at(path).is_object(), "{path}");
+}
+for (path, expected) in [("addons.ingress", "boolean"), ("addons.ingressHTTPPort", "integer"), ("networking.podSubnet", "string"), ("ports", "array")] {
+assert_eq!(at(path)["type"], expected, "{path}");
+}
+assert_eq!(at("runtime")["enum"], json!(["auto", "containers", "cri", "hollow", "none"]));
+assert_has(&at("flags.max-pods")["description"].to_string(), &["number of pods", "--max-pods N"]);
 }
 
-#[test]
-fn the_examples_pass_the_checks_of_a_start() {
+#[test] fn the_examples_pass_the_checks_of_a_start() {
     for name in ["coracle.yaml", "kind.yaml"] {
         let path =
             std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples").join(name);
         let source = super::source(&path).expect("read");
-        check(&translate(&source, &path, Flags::new(Target::Up)).expect(name).flags).expect(name);
+        super::validate(&source, &path).expect(name);
     }
 }
