@@ -21,7 +21,7 @@ const PACKAGED_BINARY: &str = "/usr/bin/coracle";
 pub struct Install {
     /// Write the files under this directory, for an image of a host, and start nothing
     #[arg(long, value_name = "DIR")]
-    root: Option<PathBuf>,
+    pub(super) root: Option<PathBuf>,
     /// Enable the service for the next boot without starting it
     #[arg(long)]
     no_start: bool,
@@ -30,7 +30,7 @@ pub struct Install {
     print: bool,
     /// server, agent, witness, up, kubelet or backup, followed by the flags of that command
     #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
-    words: Vec<String>,
+    pub(super) words: Vec<String>,
 }
 
 #[derive(Debug, clap::Args)]
@@ -95,10 +95,14 @@ fn require_root() -> anyhow::Result<()> {
 }
 
 impl Install {
+    pub(super) fn starts(&self) -> bool {
+        self.root.is_none() && !self.no_start && !self.print
+    }
+
     pub fn run(&self, host: &Host) -> anyhow::Result<()> {
         let (role, root) = (self.words[0].as_str(), self.root.as_deref());
         ensure!(ROLES.contains(&role), "{role:?} is none of {}", ROLES.join(", "));
-        let job = Job::new(role, &self.words[1..], root, host)?;
+        let job = Job::new(self, host)?;
         let own = std::env::current_exe()?;
         let binary = if own == Path::new(PACKAGED_BINARY) { PACKAGED_BINARY } else { BINARY };
         let text = unit::render(role, binary, &job);

@@ -10,6 +10,7 @@ use settings::kinds::Kind;
 use settings::kubelet::upstream;
 use settings::{Role, Values, cluster_file};
 
+use super::Install;
 use crate::Host;
 
 pub struct Job {
@@ -22,13 +23,9 @@ pub struct Job {
 }
 
 impl Job {
-    /// `root` is the image of another host, if the service is for one.
-    pub fn new(
-        role: &str,
-        flags: &[String],
-        root: Option<&Path>,
-        host: &Host,
-    ) -> anyhow::Result<Self> {
+    pub fn new(install: &Install, host: &Host) -> anyhow::Result<Self> {
+        let (role, flags, root) =
+            (install.words[0].as_str(), &install.words[1..], install.root.as_deref());
         ensure!(
             role != "up"
                 || !flags
@@ -44,7 +41,7 @@ impl Job {
         let command = Role::named(role).map_or_else(|| (host.command)(role), Role::command);
         let mut values = host.read(&command, &flags)?;
         let mut resolved = match Role::named(role) {
-            Some(role) => resolve(role, &mut values)?,
+            Some(role) => resolve(role, &mut values, install)?,
             None => {
                 let mut words = Vec::from_iter(flags.iter().map(Into::into));
                 if role == "kubelet" {
@@ -86,13 +83,20 @@ impl Job {
 }
 
 /// Leaves in `values` what the unit keeps, and returns all settings that follow from that.
-fn resolve(role: Role, values: &mut Values) -> anyhow::Result<Values> {
+fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result<Values> {
     let (resolved, kept) = cluster_file::for_service(role, values.clone(), Path::new("."))?;
     *values = kept;
     resolved.warn();
     let mut record = resolved.record;
     ensure!(!record.is_temporary(), "a service keeps its data; leave out --ephemeral and --memory");
-    record.check()?;
+    // A host that is only prepared may get its files, and root, later.
+    if role == Role::Up || install.starts() {
+        record.check()?;
+    } else {
+        role.command()
+            .try_get_matches_from(record.values.words())
+            .map_err(local::exit::Usage::from)?;
+    }
     if let Some(name) = resolved.name.filter(|_| role == Role::Up && !record.values.has("data-dir"))
     {
         record.values.set(
