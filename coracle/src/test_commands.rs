@@ -50,11 +50,9 @@ pub fn read(arguments: &[OsString]) -> Option<Cli> {
 /// Starts the logging too.
 pub fn run(command: &Command, log: &LogOptions) -> ExitCode {
     match command {
-        Command::Run(arguments) => test_clusters::cluster::run(arguments, log),
-        Command::TestCluster(options) => {
-            logging::start(log);
-            exit::of_result(test_clusters::cluster::serve(options))
-        }
+        Command::Run(arguments) => test_clusters::cluster::run(arguments)
+            .unwrap_or_else(|error| exit::of_result(Err(error))),
+        Command::TestCluster(options) => exit::of_result(test_clusters::cluster::serve(options)),
         Command::Test(arguments) => {
             logging::start(log);
             exit::of_result(test_clusters::run(arguments))

@@ -1,7 +1,7 @@
 //! The composition of the parts into what the commands run.
 //!
-//! `up` runs a control plane with its nodes, and `kubelet` a node that joins. Below them lie `node` and `api`, which set
-//! parts up, `built_in`, which shows them as pods, and `supervisor` and `host`.
+//! `up` runs a control plane with its nodes, and `kubelet` a node that joins. Below them lie `assembly`, `node` and
+//! `api`, which set parts up, `built_in`, which shows them as pods, and `supervisor` and `host`.
 //!
 //! The modules without `cfg` also build for macOS, and must not use the others.
 
@@ -9,6 +9,7 @@
 #![cfg_attr(not(feature = "node"), allow(dead_code))]
 
 pub mod api;
+pub mod assembly;
 #[cfg(feature = "node")]
 pub mod built_in;
 #[cfg(feature = "node")]

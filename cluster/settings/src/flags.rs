@@ -4,7 +4,6 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
     #[default]
@@ -49,6 +48,18 @@ pub fn parse<A: clap::Args>(arguments: &[&str]) -> Result<A, String> {
     let command = A::augment_args(clap::Command::new("coracle").no_binary_name(true));
     let matches = command.try_get_matches_from(arguments);
     matches.and_then(|matches| A::from_arg_matches(&matches)).map_err(|error| error.to_string())
+}
+
+/// The flag with this name or alias.
+pub(crate) fn find<'a>(command: &'a clap::Command, name: &str) -> Option<&'a clap::Arg> {
+    command.get_arguments().find(|flag| {
+        flag.get_long() == Some(name)
+            || flag.get_all_aliases().is_some_and(|aliases| aliases.contains(&name))
+    })
+}
+
+pub(crate) fn declares<A: clap::Args>(name: &str) -> bool {
+    find(&A::augment_args(clap::Command::new("coracle")), name).is_some()
 }
 
 /// Parser of a name that becomes part of a URL.

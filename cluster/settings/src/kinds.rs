@@ -43,6 +43,8 @@ paths! {
     Output,
     /// A directory of the host, which no backup holds.
     Directory,
+    /// Another program's socket. Its URL is always absolute, so it counts as plain.
+    Socket,
 }
 
 /// An owned copy of an optional path, as the parts' configurations take it.
@@ -142,4 +144,19 @@ pub fn is_archive(value: &str, directory: &Path) -> bool {
     value.starts_with(['/', '.', '~'])
         || ARCHIVE_ENDINGS.iter().any(|ending| value.ends_with(ending))
         || directory.join(value).is_file()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Role;
+
+    #[test]
+    fn each_path_of_a_role_tells_its_kind() {
+        for role in Role::WITH_DIRECTORY.into_iter().chain([Role::Test]) {
+            for flag in role.command().get_arguments().filter(|flag| !flag.is_hide_set()) {
+                assert!(!is::<PathBuf>(flag), "{role:?}: {}", flag.get_id());
+            }
+        }
+    }
 }

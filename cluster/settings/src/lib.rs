@@ -15,33 +15,28 @@
 #[cfg(feature = "node")]
 pub mod agent;
 pub mod api;
-#[cfg(feature = "node")]
 pub mod cluster;
-#[cfg(feature = "node")]
 pub mod cluster_file;
 pub mod component_flags;
+pub mod controllers;
 pub mod documents;
 pub mod flags;
 pub mod kinds;
-#[cfg(feature = "node")]
 pub mod kubelet;
 pub mod logging;
 pub mod manifests;
 #[cfg(feature = "node")]
 pub mod node;
-#[cfg(feature = "node")]
 mod record;
-#[cfg(feature = "node")]
 mod role;
 pub mod scheduler;
 #[cfg(feature = "node")]
 pub mod server;
+pub mod test_cluster;
 pub mod tls;
 pub mod token;
 pub mod values;
 
-#[cfg(feature = "node")]
 pub use self::record::{NamedInput, Record};
-#[cfg(feature = "node")]
 pub use self::role::{Given, OfRole, Role};
 pub use self::values::Values;

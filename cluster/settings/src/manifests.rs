@@ -4,16 +4,33 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
 use findings::{Findings, Refusals};
+use local::exit::Usage;
 use objects::fields::{items, text};
 use serde_json::Value;
 
 use crate::documents::decode_all;
+use crate::kinds::Input;
 
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 /// Levels of directories. Links can form a circle.
 const MAX_DEPTH: usize = 16;
 /// Kinds that other objects need.
 const FIRST: [&str; 2] = ["CustomResourceDefinition", "Namespace"];
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Manifests {
+    /// Apply a manifest, or all in a directory, at each start and before the cluster is ready; may be repeated
+    #[arg(long, value_name = "FILE|DIR")]
+    apply: Vec<Input>,
+}
+
+impl Manifests {
+    /// The objects of all files, in the order in which they are applied.
+    pub fn read(&self) -> Result<Vec<Manifest>, Usage> {
+        read(&Vec::from_iter(self.apply.iter().map(|path| path.to_path_buf())))
+            .map_err(|refusals| Usage(format!("--apply: {refusals}")))
+    }
+}
 
 #[derive(Debug)]
 pub struct Manifest {

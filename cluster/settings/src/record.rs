@@ -13,11 +13,14 @@ use local::exit::Usage;
 use local::{files, reserve};
 use serde::{Deserialize, Serialize};
 
+#[cfg(feature = "node")]
 use crate::agent::AgentSettings;
 use crate::api::etcd::EtcdOptions;
+#[cfg(feature = "node")]
 use crate::cluster::Settings;
 use crate::kinds::Kind;
 use crate::role::{OfRole, Role};
+#[cfg(feature = "node")]
 use crate::server::ServerSettings;
 use crate::values::Values;
 
@@ -108,8 +111,10 @@ impl Record {
     }
 
     /// The checks of a start that need no data directory.
+    #[cfg(feature = "node")]
     pub fn check(&self) -> anyhow::Result<()> {
         match self.role {
+            Role::Test => crate::test_cluster::TestSettings::of(self).map(drop),
             Role::Up => Settings::of(self).map(drop),
             Role::Server => ServerSettings::of(self).map(drop),
             Role::Agent => Ok(self.settings::<AgentSettings>()?.kubelet.check()?),

@@ -7,11 +7,17 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use local::exit::Usage;
 use serde::{Deserialize, Serialize};
 
+#[cfg(feature = "node")]
 use crate::agent::AgentSettings;
+#[cfg(feature = "node")]
 use crate::cluster::Settings;
-use crate::cluster_file::{self, KubeletSources, Resolved, Sources};
+#[cfg(feature = "node")]
+use crate::cluster_file::KubeletSources;
+use crate::cluster_file::{self, Resolved, Sources};
 use crate::logging::LogOptions;
+#[cfg(feature = "node")]
 use crate::server::ServerSettings;
+use crate::test_cluster::TestSettings;
 use crate::values::{Values, partial};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -21,6 +27,8 @@ pub enum Role {
     Up,
     Server,
     Agent,
+    /// `run` and `test-cluster`.
+    Test,
 }
 
 impl Role {
@@ -32,6 +40,7 @@ impl Role {
             Self::Up => "up",
             Self::Server => "server",
             Self::Agent => "agent",
+            Self::Test => "run",
         }
     }
 
@@ -41,8 +50,14 @@ impl Role {
 
     fn augment(self, command: Command) -> Command {
         match self {
+            Self::Test => TestSettings::augment_args(Sources::augment_args(command)),
+            #[cfg(not(feature = "node"))]
+            Self::Up | Self::Server | Self::Agent => command,
+            #[cfg(feature = "node")]
             Self::Up => Settings::augment_args(Sources::augment_args(command)),
+            #[cfg(feature = "node")]
             Self::Server => ServerSettings::augment_args(Sources::augment_args(command)),
+            #[cfg(feature = "node")]
             Self::Agent => AgentSettings::augment_args(KubeletSources::augment_args(command)),
         }
     }

@@ -1,23 +1,35 @@
 //! The settings of the scheduler.
 
-use std::path::Path;
-
 use local::exit::Usage;
 use scheduler::configuration::Configuration;
 
-/// The file of `--config`, or the defaults.
-pub fn read_configuration(path: Option<&Path>) -> anyhow::Result<Configuration> {
-    let Some(path) = path else { return Ok(Configuration::default()) };
-    let text = base::textfile::read(path)?;
-    let decoded = objects::decode::decode(
-        objects::decode::Format::Yaml,
-        findings::without_last_mark(&text).as_bytes(),
-    );
-    let refused = |fault: String| Usage(format!("--config {}: {fault}", path.display()));
-    let document = decoded.map_err(|error| refused(findings::syntax_error(&text, error)))?.object;
-    let read = Configuration::from_value(document).map_err(|all| refused(all.to_string()))?;
-    if let Some(warning) = read.ignored.warning() {
-        tracing::warn!("--config {}: {warning}", path.display());
+use crate::kinds::Input;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct SchedulerSettings {
+    /// A KubeSchedulerConfiguration, with profiles, the weights of plug-ins and extenders
+    #[arg(long, value_name = "FILE")]
+    scheduler_config: Option<Input>,
+}
+
+impl SchedulerSettings {
+    /// The file, or the defaults.
+    pub fn read(&self) -> anyhow::Result<Configuration> {
+        let Some(path) = self.scheduler_config.as_deref() else {
+            return Ok(Configuration::default());
+        };
+        let text = base::textfile::read(path)?;
+        let decoded = objects::decode::decode(
+            objects::decode::Format::Yaml,
+            findings::without_last_mark(&text).as_bytes(),
+        );
+        let refused = |fault: String| Usage(format!("--config {}: {fault}", path.display()));
+        let document =
+            decoded.map_err(|error| refused(findings::syntax_error(&text, error)))?.object;
+        let read = Configuration::from_value(document).map_err(|all| refused(all.to_string()))?;
+        if let Some(warning) = read.ignored.warning() {
+            tracing::warn!("--config {}: {warning}", path.display());
+        }
+        Ok(read)
     }
-    Ok(read)
 }

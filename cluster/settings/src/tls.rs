@@ -18,15 +18,6 @@ pub fn server(
     purpose: &'static str,
     pair: PairFiles,
     client_ca: Option<PathBuf>,
-) -> Result<LiveServer, certs::Error> {
-    server_with(purpose, pair, client_ca, Protocol::default())
-}
-
-/// [`server`] with chosen versions and cipher suites.
-pub fn server_with(
-    purpose: &'static str,
-    pair: PairFiles,
-    client_ca: Option<PathBuf>,
     protocol: Protocol,
 ) -> Result<LiveServer, certs::Error> {
     let clients = client_ca.map(|path| ClientFiles {
@@ -38,25 +29,37 @@ pub fn server_with(
     Ok(LiveServer::new(files, None))
 }
 
-/// The choice of `--tls-min-version` and `--tls-cipher-suites`, whose names [`cipher_suite`] has checked.
-pub fn protocol(oldest: Option<TlsVersion>, suites: &[String]) -> Protocol {
-    // No suite of TLS 1.2 is left then: a listener for front proxies takes over the suites, not the versions.
-    let of_tls13 = ["TLS_AES_128_GCM_SHA256".to_owned()];
-    let suites = if oldest == Some(TlsVersion::Tls13) { &of_tls13[..] } else { suites };
-    let protocol = Protocol::new(oldest.unwrap_or(TlsVersion::Tls12), None, suites)
-        .expect("the flag's parser knows each suite, and TLS 1.3 is always offered");
-    for suite in protocol.left_out() {
-        tracing::warn!("--tls-cipher-suites: {suite} is weak and is not offered");
-    }
-    protocol
+#[derive(Clone, Debug, clap::Args)]
+pub struct TlsSettings {
+    /// Cipher suites of TLS 1.2 that the API and the kubelet of this process accept [default: all safe ones]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = cipher_suite)]
+    tls_cipher_suites: Vec<String>,
+    /// Oldest version of TLS that they accept: VersionTLS12 or VersionTLS13 [default: VersionTLS12]
+    #[arg(long, value_name = "VERSION", value_parser = tls_version)]
+    tls_min_version: Option<TlsVersion>,
 }
 
-pub fn cipher_suite(text: &str) -> Result<String, String> {
+impl TlsSettings {
+    pub fn protocol(&self) -> Protocol {
+        let (oldest, suites) = (self.tls_min_version, &self.tls_cipher_suites);
+        // No suite of TLS 1.2 is left then: a listener for front proxies takes over the suites, not the versions.
+        let of_tls13 = ["TLS_AES_128_GCM_SHA256".to_owned()];
+        let suites = if oldest == Some(TlsVersion::Tls13) { &of_tls13[..] } else { suites };
+        let protocol = Protocol::new(oldest.unwrap_or(TlsVersion::Tls12), None, suites)
+            .expect("the flag's parser knows each suite, and TLS 1.3 is always offered");
+        for suite in protocol.left_out() {
+            tracing::warn!("--tls-cipher-suites: {suite} is weak and is not offered");
+        }
+        protocol
+    }
+}
+
+fn cipher_suite(text: &str) -> Result<String, String> {
     let known = Protocol::new(TlsVersion::Tls12, None, &[text.to_owned()]);
     known.map(|_| text.to_owned()).map_err(|error| error.to_string())
 }
 
-pub fn tls_version(text: &str) -> Result<TlsVersion, &'static str> {
+fn tls_version(text: &str) -> Result<TlsVersion, &'static str> {
     match text {
         "VersionTLS12" => Ok(TlsVersion::Tls12),
         "VersionTLS13" => Ok(TlsVersion::Tls13),

@@ -14,10 +14,10 @@ pub const GROUPS: [(&str, &str); 8] = [
 pub const COMMON_GROUPS: usize = 3;
 
 /// The commands whose page has only the common flags, unless `--help-all` asks for it.
-pub const ABRIDGED: [&str; 3] = ["up", "server", "agent"];
+pub const ABRIDGED: [&str; 5] = ["up", "server", "agent", "run", "test-cluster"];
 
 /// The flags that come first, by command.
-const COMMON: [(&str, &str); 11] = [
+const COMMON: [(&str, &str); 13] = [
     (
         "up",
         "detach cluster config nodes runtime ingress registry publish image apply data-dir ephemeral memory bind-address secure-port \
@@ -36,6 +36,12 @@ const COMMON: [(&str, &str); 11] = [
         "apiserver",
         "etcd-servers cert-dir bind-address secure-port advertise-address service-cluster-ip-range",
     ),
+    (
+        "run",
+        "config crds apply nodes level rules from clock-start controller-account controller seeds seed keep-going \
+         run-timeout report cluster-log",
+    ),
+    ("test-cluster", "config crds apply nodes level rules from clock-start controller-account"),
     ("controller-manager", "kubeconfig controllers leader-elect"),
     ("scheduler", "kubeconfig config leader-elect"),
     (

@@ -5,11 +5,9 @@
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use apiserver::ApiServer;
 use apiserver::access::{Access, AuthorityFile, DefaultRoles};
 use certs::x509::{Certificate, PrivateKey};
 use certs::{
@@ -17,6 +15,7 @@ use certs::{
 };
 use local::address::{listen, local_url};
 use local::node_name::host_name;
+use run::assembly;
 use run::host::signals::Signals;
 use run::supervisor::Supervisor;
 use settings::api::alone::Options;
@@ -31,7 +30,6 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
     if let Some(warning) = options.features.judge()?.warning() {
         tracing::warn!("{warning}");
     }
-    options.budget.warn_of_excess();
     envtest::end_with_suite()?;
     run::host::runtime::serve(serve(options, started))
 }
@@ -47,12 +45,12 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
     let tls = tls(options, advertised).context("cannot use the certificates")?;
     let kubelets = kubelet_client(options).context("cannot use the certificates for kubelets")?;
     let supervisor = Supervisor::default();
-    let mut config = signals.or_stop(configure(options, &supervisor, advertised, kubelets)).await?;
+    let mut config = signals.or_stop(configure(options, advertised, kubelets)).await?;
     let certificate = options.serving_pair().certificate;
     let prepared = level.map(|level| envtest::prepare(level, &certificate, &mut config));
     let (controls, _directory) = prepared.transpose()?.unzip();
     let starting = async {
-        let server = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
+        let server = assembly::api::start(&options.api, &supervisor, config).await?;
         let controls = match controls {
             Some(controls) => Some(controls.start(&supervisor, &server).await?),
             None => None,
@@ -66,17 +64,10 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
             "--service-cluster-ip-range differs from the ServiceCIDR kubernetes, {ranges}"
         );
     }
-    let (stage, serving, watched) = (supervisor.stage(), server.clone(), server.clone());
-    stage.vital("apiserver", async move |stop| {
-        serving.serve_router(listener, tls, router, stop).await
-    });
-    stage.vital("apiserver", |stop| {
-        stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
-    });
+    let stage = supervisor.stage();
+    assembly::api::serve(&stage, server.clone(), listener, tls, router);
+    assembly::api::supervise(&stage, server.clone(), insecure);
     stage.part("endpoints", server.peers(), apiserver::Peers::run);
-    if let Some(insecure) = insecure {
-        run::api::insecure_port::serve(&stage, server.clone(), insecure);
-    }
     announce(started.elapsed(), &url, options.insecure.note());
     let stop = async {
         if let Some(controls) = &controls {
@@ -91,7 +82,6 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
 /// Waits for etcd.
 async fn configure(
     options: &Options,
-    supervisor: &Supervisor,
     advertised: SocketAddr,
     kubelets: Option<LiveClient>,
 ) -> anyhow::Result<apiserver::Config> {
@@ -108,18 +98,11 @@ async fn configure(
     let store = options.etcd.connect().await?;
     Ok(apiserver::Config {
         access,
-        node_ports: options.service_node_port_range.clone(),
-        plugins: options.admission.chosen()?,
         kubelet_client_tls: kubelets,
         proxy_client_tls,
         token_keys,
         shares_store: true,
-        parts: supervisor.health(),
-        min_request_timeout: Duration::from_secs(options.min_request_timeout.into()),
-        request_timeout: options.request_timeout,
-        memory_budget: options.budget.get(),
         head_start: envtest::head_start(),
-        compaction_interval: options.etcd_compaction_interval,
         ..apiserver::Config::new(store, options.service_cluster_ip_range, advertised)
     })
 }
@@ -132,9 +115,9 @@ fn is_certificate_of(certificate: &Path, key: &Path) -> Option<bool> {
 }
 
 fn access(options: &Options) -> anyhow::Result<Access> {
-    let mut access = options.access.open(&options.etcd.etcd_prefix)?;
+    let mut access = options.api.access.open(&options.etcd.etcd_prefix)?;
     // An installer that chooses the authorizers also binds its own components.
-    if options.access.authorization.is_given() {
+    if options.api.access.authorization.is_given() {
         access.default_roles = DefaultRoles::Upstream;
     }
     let settings = &mut access.authentication;
@@ -154,8 +137,8 @@ fn tls(options: &Options, advertised: SocketAddr) -> Result<LiveServer, certs::E
         let hosts = [&hosts[..], &[advertised.ip().to_string()]].concat();
         pair = certs::self_signed_at(pair, &hosts, SELF_SIGNED_YEARS)?;
     }
-    let protocol = settings::tls::protocol(options.tls_min_version, &options.tls_cipher_suites);
-    settings::tls::server_with("the API", pair, options.client_ca_file.clone(), protocol)
+    let protocol = options.tls.protocol();
+    settings::tls::server("the API", pair, options.client_ca_file.clone(), protocol)
 }
 
 fn kubelet_client(options: &Options) -> Result<Option<LiveClient>, certs::Error> {

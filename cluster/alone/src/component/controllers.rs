@@ -1,16 +1,14 @@
 //! `coracle controller-manager`.
 
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use certs::x509::Certificate;
 use client::https::Kubeconfig;
-use controller_manager::{Authority, Config, PodRanges, Signing};
+use controller_manager::{Authority, Config};
 use local::exit::Usage;
 use run::api::authority::FilesAuthority;
-use settings::flags::duration;
+use settings::controllers::ControllerSettings;
 
 use super::accounts;
 use super::election::Election;
@@ -36,18 +34,11 @@ pub struct Options {
 
 #[derive(Debug, clap::Args)]
 struct Controllers {
-    /// Controllers to run: `*` for all, NAME adds one, -NAME removes one
-    #[arg(long, value_name = "LIST", default_value = "*", value_delimiter = ',')]
-    controllers: Vec<String>,
+    #[command(flatten)]
+    common: ControllerSettings,
     /// Give each node a range of --cluster-cidr [default: false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     allocate_node_cidrs: Option<bool>,
-    /// IPv4 range of all pods, and for dual stack an IPv6 range after a comma
-    #[arg(long, value_name = "CIDR")]
-    cluster_cidr: Option<PodRanges>,
-    /// Prefix length of a node's IPv4 range [default: 24]
-    #[arg(long, alias = "node-cidr-mask-size-ipv4", value_name = "N", requires = "cluster_cidr")]
-    node_cidr_mask_size: Option<u8>,
     /// Run each controller as its own service account [default: false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     use_service_account_credentials: Option<bool>,
@@ -69,18 +60,6 @@ struct Controllers {
     /// Key of that authority
     #[arg(long, value_name = "FILE", requires = "cluster_signing_cert_file")]
     cluster_signing_key_file: Option<PathBuf>,
-    /// Greatest lifetime of the certificates that it signs
-    #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
-    cluster_signing_duration: Duration,
-    /// Time without a heartbeat after which a node is unreachable
-    #[arg(long, value_name = "DURATION", default_value = "50s", value_parser = duration)]
-    node_monitor_grace_period: Duration,
-    /// Number of finished pods to keep, 0 for all
-    #[arg(long, value_name = "N", default_value_t = 12_500)]
-    terminated_pod_gc_threshold: usize,
-    /// Interval between two rounds of an autoscaler
-    #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = duration)]
-    horizontal_pod_autoscaler_sync_period: Duration,
 }
 
 pub fn run(options: Options) -> anyhow::Result<()> {
@@ -96,39 +75,26 @@ pub fn run(options: Options) -> anyhow::Result<()> {
 }
 
 impl Controllers {
-    fn pod_range(&self) -> Result<Option<PodRanges>, Usage> {
-        match (self.allocate_node_cidrs.unwrap_or(false), self.cluster_cidr) {
-            (false, None) => Ok(None),
-            (true, Some(ranges)) => {
-                ranges.divided(self.node_cidr_mask_size).map(Some).map_err(Usage)
-            }
-            _ => Err(Usage(
-                "give both --allocate-node-cidrs and --cluster-cidr, or neither".to_owned(),
-            )),
-        }
-    }
-
     fn config(self, kubeconfig: &Kubeconfig) -> anyhow::Result<Config> {
-        for services in &self.service_cluster_ip_range {
-            let mut pods = self.cluster_cidr.into_iter().flat_map(PodRanges::iter);
-            if let Some(pods) = pods.find(|pods| pods.contains(services) || services.contains(pods))
-            {
-                let fault = format!(
-                    "--cluster-cidr {pods} overlaps --service-cluster-ip-range {services}; change one"
-                );
-                return Err(Usage(fault).into());
-            }
-        }
+        self.common.check_ranges(self.service_cluster_ip_range)?;
+        anyhow::ensure!(
+            self.allocate_node_cidrs.unwrap_or(false) == self.common.cluster_cidr.is_some(),
+            Usage("give both --allocate-node-cidrs and --cluster-cidr, or neither".to_owned())
+        );
         if let Some(name) = &self.cluster_name {
             tracing::info!("managing the cluster {name:?}");
         }
-        let mut config = Config::new(match self.use_service_account_credentials {
+        let connector = match self.use_service_account_credentials {
             Some(true) => accounts::connector(kubeconfig, PROGRAM)?,
             Some(false) | None => kubeconfig.connector(PROGRAM)?,
-        });
-        config.disabled = controller_manager::unselected(&self.controllers)
-            .map_err(|fault| Usage(format!("--controllers: {fault}")))?;
-        config.cluster_cidr.send_replace(self.pod_range()?);
+        };
+        let files = self.cluster_signing_cert_file.zip(self.cluster_signing_key_file);
+        let signer = files.map(|(certificates, key)| FilesAuthority { certificates, key });
+        if let Some(Err(fault)) = signer.as_ref().map(Authority::current) {
+            anyhow::bail!("--cluster-signing-cert-file: {fault}");
+        }
+        let mut config = run::assembly::controllers(&self.common, connector, signer)?;
+        config.cluster_cidr.send_replace(self.common.pod_ranges());
         let roots = match &self.root_ca_file {
             Some(path) => base::textfile::read(path).context("--root-ca-file")?,
             None => kubeconfig.authority_pem()?,
@@ -139,20 +105,10 @@ impl Controllers {
             "--root-ca-file is published: remove its key"
         );
         config.root_ca = Some(tokio::sync::watch::channel(roots).1);
-        if let Some((certificates, key)) =
-            self.cluster_signing_cert_file.zip(self.cluster_signing_key_file)
-        {
-            let authority = Arc::new(FilesAuthority { certificates, key });
-            authority.current().map_err(|fault| anyhow!("--cluster-signing-cert-file: {fault}"))?;
-            config.signing = Some(Signing { authority, duration: self.cluster_signing_duration });
-        }
         if let Some(key) = self.service_account_private_key_file {
             let keys = certs::LiveTokenKeys::of_files(key, Vec::new());
             config.token_keys = Some(keys.context("--service-account-private-key-file")?);
         }
-        config.timings.node_grace = self.node_monitor_grace_period;
-        config.timings.terminated_pod_threshold = self.terminated_pod_gc_threshold;
-        config.timings.autoscaler_period = self.horizontal_pod_autoscaler_sync_period;
         Ok(config)
     }
 }

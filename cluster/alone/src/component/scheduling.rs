@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use client::https::Kubeconfig;
 use local::exit::Usage;
-use settings::scheduler::read_configuration;
+use settings::scheduler::SchedulerSettings;
 
 use super::election::Election;
 use super::run::Replica;
@@ -14,14 +14,13 @@ const PROGRAM: &str = "kube-scheduler";
 const PORT: u16 = run::api::component_pages::SCHEDULER_PORT;
 
 #[derive(Debug, clap::Args)]
-#[command(args_override_self = true)]
+#[command(args_override_self = true, mut_arg("scheduler_config", |flag| flag.long("config")))]
 pub struct Options {
     /// Kubeconfig with the server and the credentials [default: the one named in --config]
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
-    /// A KubeSchedulerConfiguration, with profiles and the weights of plug-ins
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
+    #[command(flatten)]
+    common: SchedulerSettings,
     #[command(flatten)]
     election: Election,
     #[command(flatten)]
@@ -29,9 +28,9 @@ pub struct Options {
 }
 
 pub fn run(options: Options) -> anyhow::Result<()> {
-    let file = read_configuration(options.config.as_deref())?;
-    let election = options.election.config(PROGRAM, file.leader_election)?;
-    let path = options.kubeconfig.or(file.client_connection.kubeconfig);
+    let mut file = options.common.read()?;
+    let election = options.election.config(PROGRAM, std::mem::take(&mut file.leader_election))?;
+    let path = options.kubeconfig.or(file.client_connection.kubeconfig.take());
     let path = path.ok_or_else(|| {
         Usage("give --kubeconfig, or clientConnection.kubeconfig in --config".to_owned())
     })?;
@@ -39,11 +38,8 @@ pub fn run(options: Options) -> anyhow::Result<()> {
     let replica =
         Replica { program: PROGRAM, kubeconfig, port: options.port, default_port: PORT, election };
     replica.run(Box::new(move |metrics, cancel| {
-        let mut config = scheduler::Config::new(kubeconfig.connector(PROGRAM)?);
-        config.profiles = file.profiles;
-        config.extenders = file.extenders;
-        config.metrics = Some(scheduler::Metrics::register(metrics));
-        config.percentage_of_nodes_to_score = file.percentage_of_nodes_to_score;
+        let metrics = Some(scheduler::Metrics::register(metrics));
+        let config = run::assembly::scheduler(&file, kubeconfig.connector(PROGRAM)?, metrics);
         Ok(Box::pin(scheduler::run(config, cancel)))
     }))
 }

@@ -76,7 +76,7 @@ impl SecurePort {
 
     fn tls(&self) -> Result<LiveServer, certs::Error> {
         if let Some(pair) = tls::pair(&self.tls_cert_file, &self.tls_private_key_file) {
-            return tls::server("the secure port", pair, None);
+            return tls::server("the secure port", pair, None, certs::Protocol::default());
         }
         let authority = Authority::generate("localhost-ca")?;
         let pair = authority.issue(&Leaf {

@@ -13,7 +13,8 @@ pub fn check(all: ServerSettings, origins: &[(String, String)]) -> anyhow::Resul
     if let Err(Usage(message)) = flags.apply(&mut up) {
         bail!("{}", with_fields(&message, origins));
     }
-    let has_default = up.cluster_cidr.is_none() && up.runtime != RuntimeKind::None;
+    let has_default =
+        up.parts.controllers.cluster_cidr.is_none() && up.runtime != RuntimeKind::None;
     ensure!(
         !(has_default && overlaps(&DEFAULT_CLUSTER_CIDR, &up.service_ranges.v4())),
         "networking.serviceSubnet: it overlaps the pods' default range {DEFAULT_CLUSTER_CIDR}; change it, or set networking.podSubnet"

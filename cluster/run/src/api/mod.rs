@@ -4,6 +4,5 @@ mod admin;
 pub mod authority;
 pub mod component_pages;
 pub mod delegation;
-pub mod insecure_port;
 
 pub use self::admin::admin;

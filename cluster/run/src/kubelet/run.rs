@@ -19,6 +19,7 @@ use kubelet_lite::node::host::HostState;
 use kubelet_lite::{ClusterDns, Kubelet, KubeletConfig, Nodes, RuntimeKind, eviction};
 use local::address::{advertised_address, listen};
 use local::node_name::{certified_name, host_name};
+use settings::kinds::owned;
 use settings::kubelet::options::Options;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -120,7 +121,7 @@ impl Node<'_> {
         let disk = config.capacity.ephemeral_storage_bytes;
         config.eviction = eviction::Policy::keeping_free(disk, MIN_FREE_DISK_BYTES);
         config.eviction.transition_period = PRESSURE_TRANSITION_PERIOD;
-        self.options.common.apply(&mut config);
+        crate::assembly::kubelet(&self.options.common, &mut config);
         let logs = &self.options.containers.logs;
         if runs_containers {
             let (place, note) =
@@ -212,11 +213,10 @@ impl Node<'_> {
     fn config(&self, plan: NodePlan, client: Client, port: u16) -> KubeletConfig {
         let connector: client::Connector = Arc::new(move |_identity| client.clone());
         let root = self.options.root_dir.clone();
-        let mut config = plan.kubelet(connector, root, &self.host, port);
-        config.policy = self.options.containers.policy();
+        let mut config = plan.kubelet(&self.options.containers, connector, root, &self.host, port);
         let requested = Store::server(&self.paths.certificates).current_path();
         let requested = self.options.rotate_server_certificates.then_some(requested);
-        config.certificates.server = self.options.tls_cert_file.clone().or(requested);
+        config.certificates.server = owned(&self.options.tls_cert_file).or(requested);
         config.certificates.client = Some(Store::client(&self.paths.certificates).current_path());
         config.labels = self.options.labels();
         config.local_volumes = std::path::absolute(config.root_dir.join("volumes"))
@@ -239,18 +239,8 @@ impl Node<'_> {
                     kept,
                 )
                 .await;
-                if kind == RuntimeKind::Cri {
-                    return crate::node::cri::cri_node(
-                        containers,
-                        self.name.clone(),
-                        &runtime_dir,
-                        &assigned,
-                        network,
-                    )
-                    .await;
-                }
-                containers_node(self.name.clone(), &runtime_dir, &assigned, network, containers)
-                    .await
+                let name = self.name.clone();
+                containers_node(kind, name, &runtime_dir, &assigned, network, containers).await
             }
             RuntimeKind::Hollow => {
                 let range = self.options.pod_cidr.unwrap_or_else(|| hollow_range(&self.name));
@@ -298,12 +288,9 @@ impl Node<'_> {
         let serving = Serving {
             listener,
             nodes,
-            authorities: self
-                .options
-                .client_ca_file
-                .clone()
+            authorities: owned(&self.options.client_ca_file)
                 .unwrap_or_else(|| self.paths.authority()),
-            protocol: self.options.containers.hardening.protocol(),
+            protocol: self.options.containers.hardening.tls.protocol(),
             cert_dir: self.paths.certificates.clone(),
             hosts: [self.name.clone(), self.address().to_string()],
         };

@@ -49,7 +49,7 @@ impl Serving {
     ) -> anyhow::Result<impl Future<Output = ()> + use<>> {
         let listener = TcpListener::from_std(self.listener.as_fd().try_clone_to_owned()?.into())?;
         let (clients, protocol) = (Some(self.authorities.clone()), self.protocol.clone());
-        let tls = settings::tls::server_with("the kubelet", pair, clients, protocol);
+        let tls = settings::tls::server("the kubelet", pair, clients, protocol);
         Ok(KubeletServer::serve(listener, tls.context("cannot serve")?, self.nodes.clone(), stop))
     }
 

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use container_runtime::cri::{BuiltinNetwork, CgroupDriver, Cri, CriConfig};
+use settings::kinds::owned;
 use settings::node::network::{AssignedRanges, NetworkOptions};
 use settings::node::runtime::{CONTAINERD, RuntimeOptions};
 
@@ -24,7 +25,7 @@ pub async fn cri_node(
     options: &NetworkOptions,
 ) -> anyhow::Result<NodePlan> {
     let own = PodNetwork::claim(runtime_dir, assigned, options).await?;
-    let socket = runtime.container_runtime_endpoint.clone().unwrap_or_else(|| CONTAINERD.into());
+    let socket = owned(&runtime.container_runtime_endpoint).unwrap_or_else(|| CONTAINERD.into());
     let network = BuiltinNetwork {
         config_dir: settings::kinds::owned(&runtime.cri_cni_conf_dir)
             .unwrap_or_else(|| CNI_CONFIGS.into()),
@@ -40,7 +41,7 @@ pub async fn cri_node(
         node_dir: std::path::absolute(runtime_dir)?,
     };
     let config = CriConfig {
-        image_socket: runtime.image_service_endpoint.as_ref().unwrap_or(&socket).clone(),
+        image_socket: runtime.image_service_endpoint.as_deref().unwrap_or(&socket).to_owned(),
         runtime_socket: socket.clone(),
         cgroup_driver: if runtime.cgroup_driver == "systemd" {
             CgroupDriver::Systemd

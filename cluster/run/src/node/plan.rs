@@ -35,9 +35,10 @@ pub struct NodePlan {
 }
 
 impl NodePlan {
-    /// The kubelet's configuration before flags change it. `port` is that of its server.
+    /// The kubelet's configuration, for [`crate::assembly::kubelet`]. `port` is that of its server.
     pub fn kubelet(
         &self,
+        options: &RuntimeOptions,
         connector: Connector,
         root: PathBuf,
         host: &HostWatch,
@@ -46,6 +47,7 @@ impl NodePlan {
         let (name, address) = (self.name.clone(), host.borrow().address);
         let mut config =
             KubeletConfig::new(name, connector, self.runtime.clone(), root, address, port);
+        config.policy = options.policy();
         config.host = Some(host.clone());
         config.pod_cidr.clone_from(&self.pod_cidr);
         config.ipv6_beside = network::interfaces::ipv6_beside;
@@ -73,12 +75,16 @@ pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
 
 /// A node that runs real containers, with images and sandboxes in `runtime_dir`.
 pub async fn containers_node(
+    kind: RuntimeKind,
     name: String,
     runtime_dir: &Path,
     assigned: &AssignedRanges,
     options: &NetworkOptions,
     runtime: &RuntimeOptions,
 ) -> anyhow::Result<NodePlan> {
+    if kind == RuntimeKind::Cri {
+        return super::cri::cri_node(runtime, name, runtime_dir, assigned, options).await;
+    }
     super::moved_pods::stop_moved_pods(runtime_dir).await?;
     let network = PodNetwork::claim(runtime_dir, assigned, options).await?;
     let shim = std::env::current_exe().context("cannot find this program's own file")?;

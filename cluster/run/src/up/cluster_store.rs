@@ -92,7 +92,7 @@ pub fn member_config(
         peer_urls: peer_url.into_iter().collect(),
         max_request_bytes: MAX_REQUEST_BYTES,
         maintenance: maintenance(options),
-        memory_budget: options.budget.get(),
+        memory_budget: options.api.budget.get(),
         ..store::Config::default()
     }
 }

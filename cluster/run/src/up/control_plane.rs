@@ -3,7 +3,6 @@
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use anyhow::Context;
 use apiserver::ApiServer;
 use certs::LiveTokenKeys;
 use certs::rotation::Expiry;
@@ -28,6 +27,7 @@ use super::tls::Tls;
 use crate::api::admin;
 use crate::api::authority::FilesAuthority;
 use crate::api::component_pages::{CONTROLLERS_PORT, SCHEDULER_PORT};
+use crate::assembly;
 use crate::built_in::{Board, CONTROLLERS, Kind, SCHEDULER, workloads};
 use crate::host::watch::HostWatch;
 use crate::supervisor::{Stage, Supervisor};
@@ -83,16 +83,12 @@ impl ControlPlane {
     ) -> anyhow::Result<Self> {
         let Sockets { node_address, host, port, apiserver: listener, insecure, etcd } = sockets;
         let prefix = &options.etcd.etcd_prefix;
-        let mut config = apiserver::Config {
-            plugins: options.admission.chosen()?,
-            access: options.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
+        let config = apiserver::Config {
+            access: options.api.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
             kubelet_client_tls: Some(tls.kubelet_client.clone()),
             proxy_client_tls: Some(tls.proxy_client.clone()),
             resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
-            request_timeout: options.request_timeout,
-            memory_budget: options.budget.get(),
             store_quota: cluster_store::maintenance(options).quota().unwrap_or(u64::MAX),
-            parts: supervisor.health(),
             shares_store: options.host.is_server,
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
@@ -102,9 +98,8 @@ impl ControlPlane {
                 SocketAddr::new(node_address, port),
             )
         };
-        options.parts.tune_api(&mut config);
         let scheduling = options.parts.scheduler()?;
-        let apiserver = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
+        let apiserver = assembly::api::start(&options.api, supervisor, config).await?;
         options.service_ranges.confirm(data_dir.path(), &apiserver)?;
         let connector = client::connector(apiserver.router());
 
@@ -127,18 +122,12 @@ impl ControlPlane {
                 components.part(name, work, |work, stop| work(stop));
             }
         };
-        if !options.workloads.no_controller_manager {
-            let mut controllers = controller_manager::Config::new(connector.clone());
+        if !options.parts.no_controller_manager {
+            let signer = Some(FilesAuthority::new(&data_dir.pki()));
+            let mut controllers =
+                assembly::controllers(&options.parts.controllers, connector.clone(), signer)?;
             controllers.cluster_cidr = cluster_cidr.clone();
-            if let Some(threshold) = options.workloads.terminated_pod_gc_threshold {
-                controllers.timings.terminated_pod_threshold = threshold;
-            }
-            options.parts.tune_controllers(&mut controllers)?;
             controllers.root_ca = Some(pki.roots);
-            controllers.signing = Some(controller_manager::Signing {
-                authority: Arc::new(FilesAuthority::new(&data_dir.pki())),
-                duration: options.cluster_signing_duration,
-            });
             // A server's provisioner stays with its data, wherever the Lease goes.
             controllers.local_volumes =
                 options.local_volumes(data_dir.path()).filter(|_| !options.host.is_server);
@@ -153,41 +142,27 @@ impl ControlPlane {
             };
             let work: Work =
                 Arc::new(move |stop| Box::pin(control(controllers.clone(), beside.clone(), stop)));
-            let address = options.parts.controller_manager_bind_address;
+            let address = options.controller_manager_bind_address;
             start(&CONTROLLERS, (address, CONTROLLERS_PORT), metrics, work);
         }
-        if !options.workloads.no_scheduler {
+        if !options.parts.no_scheduler {
             let (connector, mut metrics) = (connector.clone(), Registry::default());
             let series = is_real.then(|| scheduler::Metrics::register(&mut metrics));
             let work: Work = Arc::new(move |stop| {
-                let mut config = scheduler::Config::new(connector.clone());
-                config.metrics.clone_from(&series);
-                config.profiles.clone_from(&scheduling.profiles);
-                config.extenders.clone_from(&scheduling.extenders);
-                config.percentage_of_nodes_to_score = scheduling.percentage_of_nodes_to_score;
+                let config = assembly::scheduler(&scheduling, connector.clone(), series.clone());
                 Box::pin(scheduler::run(config, stop))
             });
-            start(
-                &SCHEDULER,
-                (options.parts.scheduler_bind_address, SCHEDULER_PORT),
-                metrics,
-                work,
-            );
+            start(&SCHEDULER, (options.scheduler_bind_address, SCHEDULER_PORT), metrics, work);
         }
 
         let listeners = supervisor.stage();
-        let (watched, api) = (store.clone(), apiserver.clone());
+        let watched = store.clone();
         listeners.vital("store", |stop| {
             stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
         });
-        listeners.vital("apiserver", |stop| {
-            stop.run_until_cancelled_owned(async move { Err(api.failed().await) })
-        });
+        assembly::api::supervise(&listeners, apiserver.clone(), insecure);
         if let (Some(etcd), ClusterStore::Member(store)) = (etcd, &store) {
             serve_etcd(&listeners, etcd, store, tls);
-        }
-        if let Some(insecure) = insecure {
-            crate::api::insecure_port::serve(&listeners, apiserver.clone(), insecure);
         }
         let started = Self {
             supervisor: supervisor.clone(),
@@ -220,8 +195,8 @@ impl ControlPlane {
     /// Serves the API on a listener.
     pub fn serve_on(&self, listener: TcpListener, tls: &Tls) {
         let (apiserver, tls) = (self.apiserver.clone(), tls.apiserver.clone());
-        self.listeners
-            .vital("apiserver", async move |stop| apiserver.serve(listener, tls, stop).await);
+        let router = apiserver.router();
+        assembly::api::serve(&self.listeners, apiserver, listener, tls, router);
     }
 
     pub async fn stop(self) {

@@ -9,6 +9,7 @@ use kubelet_lite::volume::node_mounts::{NodeMount, NodeMounts};
 use kubelet_lite::{Kubelet, KubeletConfig, NodeHandle};
 use serde_json::{Value, json};
 use settings::cluster::node_flags::NodeFlags;
+use settings::cluster::node_marks::NodeMarks;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +23,7 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Launcher {
     pub admin: kube::Client,
     pub flags: NodeFlags,
+    pub marks: NodeMarks,
     /// Kubelets wait for it, or their pods would use the volumes at a former place.
     pub volumes_claimed: CancellationToken,
     /// Has [`MAX_STARTING`] permits.
@@ -45,8 +47,8 @@ impl Launcher {
             read_only: mount.read_only,
         });
         config.mounts = NodeMounts(mounts.collect());
-        config.taints.extend(self.flags.taints(number));
-        let mut labels = self.flags.labels(number);
+        config.taints.extend(self.marks.taints(number));
+        let mut labels = self.marks.labels(number);
         labels.extend(own_labels.clone());
         let is_awaited = config.is_neighbour || !labels.is_empty();
         let kubelet = Kubelet::new(config);

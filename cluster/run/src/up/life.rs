@@ -87,7 +87,7 @@ impl Running {
         Facts {
             addresses,
             store: self.cluster.store.member(),
-            memory_budget: Some(options.budget.get()),
+            memory_budget: Some(options.api.budget.get()),
         }
     }
 }
@@ -97,8 +97,7 @@ impl Life<'_> {
         // Installed first: Ctrl-C during the start must also stop in order.
         let mut signals = Signals::install()?.with_hangup()?;
         let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
-        self.options.budget.warn_of_excess();
-        let manifests = self.options.preload.manifests()?;
+        let manifests = self.options.preload.manifests.read()?;
         let mut running = self.start(&mut signals).await?;
         endpoint.tell(running.facts(self.options));
         let outcome = tokio::select! {

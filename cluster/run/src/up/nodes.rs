@@ -79,6 +79,7 @@ impl Nodes {
         let launcher = Launcher {
             admin: cluster.admin(),
             flags: options.per_node.clone(),
+            marks: options.parts.marks.clone(),
             volumes_claimed: volumes_claimed.clone(),
             turns: Arc::new(Semaphore::new(MAX_STARTING)),
         };
@@ -161,10 +162,16 @@ impl Nodes {
                 1 => data_dir.kubelet(),
                 _ => data_dir.kubelet().join(&plan.name),
             };
-            let mut config = plan.kubelet(cluster.connector.clone(), root, &cluster.host, port);
+            let mut config = plan.kubelet(
+                &options.containers,
+                cluster.connector.clone(),
+                root,
+                &cluster.host,
+                port,
+            );
             config.cluster_dns =
                 super::cluster_dns::start(&self.kubelets, options, cluster, plan).await;
-            options.parts.kubelet.apply(&mut config);
+            crate::assembly::kubelet(&options.parts.kubelet, &mut config);
             config.local_volumes = options.local_volumes(data_dir.path()).map(|own| own.directory);
             if plan.is_real {
                 config.built_in = Some(Arc::new(cluster.board.clone()));
@@ -172,7 +179,6 @@ impl Nodes {
                 // Without the first node's records, a private image would pass for an imported one on others.
                 config.pull_records = Some(Arc::new(PullRecords::new(&config.root_dir)));
             }
-            config.policy = options.containers.policy();
             config.pod_logs = logs.clone();
             config.certificates.server = Some(data_dir.pki().join("kubelet-server.crt"));
             if first.is_none() {
@@ -249,13 +255,14 @@ impl Nodes {
 
 /// Another grace period, or that of a separate controller manager, may count on upstream's heartbeat.
 fn has_usual_grace(options: &Settings) -> bool {
-    !options.workloads.no_controller_manager && options.parts.node_monitor_grace_period.is_none()
+    !options.parts.no_controller_manager
+        && options.parts.controllers.node_monitor_grace_period.is_none()
 }
 
 /// A note and no refusal, because the range still serves the nodes that join.
 fn unused_range_note(options: &Settings, plans: &[NodePlan]) -> Option<String> {
     let has_own_ranges = options.host.ranges.is_none() && plans.iter().any(|plan| !plan.is_real);
-    (has_own_ranges && options.cluster_cidr.is_some()).then(|| {
+    (has_own_ranges && options.parts.controllers.cluster_cidr.is_some()).then(|| {
         format!(
             "--cluster-cidr and --node-cidr-mask-size have no effect on these simulated nodes: each \
              has a /24 of {HOLLOW_NETWORK}; for more pods than that holds, raise --nodes"
@@ -286,16 +293,13 @@ async fn plan(options: &Settings, data_dir: &DataDir) -> anyhow::Result<Vec<Node
         RuntimeKind::None => Ok(Vec::new()),
         kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
             // The first node of its cluster has no others to respect.
-            let ranges = AssignedRanges { cluster: options.pod_ranges(), ..Default::default() };
+            let ranges = AssignedRanges {
+                cluster: options.parts.controllers.pod_ranges(),
+                ..Default::default()
+            };
             let ranges = options.host.ranges.clone().unwrap_or(ranges);
             let (directory, Settings { containers, network, .. }) = (data_dir.runtime(), options);
-            Ok(vec![match kind {
-                RuntimeKind::Cri => {
-                    crate::node::cri::cri_node(containers, name, &directory, &ranges, network)
-                        .await?
-                }
-                _ => containers_node(name, &directory, &ranges, network, containers).await?,
-            }])
+            Ok(vec![containers_node(kind, name, &directory, &ranges, network, containers).await?])
         }
         RuntimeKind::Hollow => {
             Ok(match options.host.ranges.as_ref().and_then(|ranges| ranges.own) {

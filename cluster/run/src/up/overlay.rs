@@ -26,7 +26,7 @@ pub fn start(
     runtime_dir: &Path,
 ) {
     let kept = PodNetwork::read(runtime_dir).ok().flatten();
-    let range = options.pod_ranges().or(kept.as_ref().map(PodNetwork::ranges));
+    let range = options.parts.controllers.pod_ranges().or(kept.as_ref().map(PodNetwork::ranges));
     let own = plans.iter().find(|plan| plan.is_real).map(|plan| plan.name.clone());
     let overlay = own.clone().zip(kept).map(|(node_name, network)| Overlay {
         flags: options.network.clone(),

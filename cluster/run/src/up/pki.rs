@@ -39,7 +39,7 @@ impl Pki {
             kubeconfig: data_dir.kubeconfig(),
             kubeconfig_copy: KubeconfigCopy::for_sudo_user(data_dir.path()),
             server,
-            protocol: options.containers.hardening.protocol(),
+            protocol: options.containers.hardening.tls.protocol(),
         }
     }
 
@@ -68,7 +68,6 @@ fn settings(options: &Settings) -> PkiSettings {
         leaf_lifetime: span(options.cert_lifetime),
         authority_lifetime: span(options.ca_lifetime),
         api_names: options
-            .parts
             .tls_san
             .iter()
             .chain(&options.host.api_names)

@@ -23,7 +23,7 @@ pub struct Bound(Vec<(Published, u16)>);
 impl PublishedPorts {
     /// Fails unless all ports can be had.
     pub fn of(options: &Settings) -> anyhow::Result<Self> {
-        let node_ports = &options.parts.service_node_port_range;
+        let node_ports = &options.api.service_node_port_range;
         let is_of_service = |port: &PublishedPort| {
             port.host_port == port.node_port && node_ports.contains(&port.node_port)
         };

@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// and neither can change.
 pub async fn wait(options: &Settings, cluster: &ControlPlane, nodes: &Nodes) -> anyhow::Result<()> {
     // Both depend on controllers, which can only connect once the cluster is announced.
-    if options.workloads.no_controller_manager {
+    if options.parts.no_controller_manager {
         return Ok(());
     }
     let client = cluster.admin();

@@ -11,7 +11,7 @@ use objects::Identity;
 use proxy::config::ConfigMap;
 use proxy::{Embedding, Notices, ingress, load_balancer, unserved};
 use settings::cluster::Settings;
-use settings::cluster::service_ranges::RangeOption;
+use settings::cluster::kept_ranges::RangeOption;
 use settings::cluster::services::ServiceOptions;
 use tokio::net::TcpListener;
 

@@ -27,10 +27,10 @@ pub async fn simulate_add_ons(
     options: &Settings,
     cluster: &ControlPlane,
 ) -> anyhow::Result<()> {
-    if options.workloads.no_controller_manager {
+    if options.parts.no_controller_manager {
         return Ok(());
     }
-    if !options.workloads.no_local_volumes
+    if !options.parts.no_local_volumes
         && let Err(error) = controller_manager::install_hollow_class(&cluster.admin()).await
     {
         let error = base::error::chain(&error);

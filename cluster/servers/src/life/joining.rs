@@ -22,8 +22,8 @@ impl Server<'_> {
             return Ok(());
         }
         let options = self.options;
-        options.admission.chosen()?;
-        options.access.open(&options.etcd.etcd_prefix)?;
+        options.api.admission.chosen()?;
+        options.api.access.open(&options.etcd.etcd_prefix)?;
         if options.containers.kind(options.runtime) == RuntimeKind::Containers {
             runtime_kind(RuntimeKind::Containers)?;
         }
@@ -33,7 +33,7 @@ impl Server<'_> {
     pub(super) fn check_pod_ranges(&self, other: &Record) -> anyhow::Result<()> {
         let range = other.cluster_cidr;
         ensure!(
-            self.options.pod_ranges().is_none_or(|own| own == range),
+            self.options.parts.controllers.pod_ranges().is_none_or(|own| own == range),
             "this cluster's pods have {range}: leave out --cluster-cidr"
         );
         Ok(())

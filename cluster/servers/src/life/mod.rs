@@ -232,7 +232,7 @@ impl Role for Server<'_> {
         };
         let range = known.cluster_cidr;
         self.check_pod_ranges(known)?;
-        options.cluster_cidr = Some(range);
+        options.parts.controllers.cluster_cidr = Some(range);
         if known.vip != self.flags.vip {
             tracing::warn!(
                 "server {} has another --vip; the address is only reliable if all have it",
@@ -246,7 +246,7 @@ impl Role for Server<'_> {
                 run::kubelet::ranges(
                     &cluster.admin(),
                     self.name(),
-                    &options.per_node.taints(1),
+                    &options.parts.marks.taints(1),
                     kept,
                 )
                 .await,

@@ -37,7 +37,8 @@ impl Server<'_> {
             PodNetwork::read(&self.data_dir.runtime())?.filter(|_| nodes.run_containers());
         let volumes = options.local_volumes(self.data_dir.path()).filter(|_| network.is_some());
         let own = self.applicant(cluster.port, None);
-        let range = options.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
+        let range =
+            options.parts.controllers.pod_ranges().or(network.as_ref().map(PodNetwork::ranges));
         let record = Record {
             name: self.name().to_owned(),
             address: own.address,

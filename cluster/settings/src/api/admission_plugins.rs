@@ -1,5 +1,4 @@
-//! The choice of admission plug-ins, for `up` and `apiserver`.
-
+//! The choice of admission plug-ins.
 
 use apiserver::admission::{Plugins, Settings};
 use local::exit::Usage;
@@ -45,6 +44,12 @@ impl AdmissionPlugins {
             on.push(format!("Pod Security restricted{unless}"));
         }
         Ok(on)
+    }
+
+    pub fn disable_unless_enabled(&mut self, name: &str) {
+        if self.enable_admission_plugins.iter().all(|enabled| enabled != name) {
+            self.disable_admission_plugins.push(name.to_owned());
+        }
     }
 
     fn is_disabled(&self, name: &str) -> bool {

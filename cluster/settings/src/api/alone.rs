@@ -1,25 +1,20 @@
 //! Flags of `coracle apiserver`, with the names and defaults of kube-apiserver's.
 
 use std::net::{IpAddr, SocketAddr};
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use apiserver::ServiceRanges;
-use certs::{PairFiles, TlsVersion};
+use certs::PairFiles;
 use clap::Parser;
 use local::address::advertised_address;
 use local::exit::Usage;
 
-use super::access::{AccessOptions, FrontProxyOptions};
-use super::admission_plugins::AdmissionPlugins;
+use super::access::FrontProxyOptions;
 use super::etcd::EtcdOptions;
 use super::features::FeatureOptions;
 use super::insecure_port::InsecurePort;
-use super::memory_budget::MemoryBudget;
-use crate::flags::{duration, duration_or_zero, port_range};
 use crate::logging::LogOptions;
-use crate::tls::{cipher_suite, pair, tls_version};
+use crate::tls::pair;
 
 #[derive(Clone, Debug, clap::Args)]
 // As with Go's flags, the last value counts.
@@ -27,9 +22,6 @@ use crate::tls::{cipher_suite, pair, tls_version};
 pub struct Options {
     #[command(flatten)]
     pub etcd: EtcdOptions,
-    /// Interval at which old versions are removed from etcd, 0 for never
-    #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration_or_zero)]
-    pub etcd_compaction_interval: Duration,
     /// Address to listen on
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     pub bind_address: IpAddr,
@@ -38,8 +30,6 @@ pub struct Options {
     pub secure_port: u16,
     #[command(flatten)]
     pub insecure: InsecurePort,
-    #[command(flatten)]
-    pub admission: AdmissionPlugins,
     #[command(flatten)]
     pub features: FeatureOptions,
     /// Address at which nodes and pods reach this server [default: --bind-address, or that of the
@@ -52,12 +42,8 @@ pub struct Options {
     /// Key of --tls-cert-file
     #[arg(long, value_name = "FILE", requires = "tls_cert_file")]
     pub tls_private_key_file: Option<PathBuf>,
-    /// Cipher suites of TLS 1.2 that are accepted [default: all safe ones]
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = cipher_suite)]
-    pub tls_cipher_suites: Vec<String>,
-    /// Oldest version of TLS that is accepted: VersionTLS12 or VersionTLS13 [default: VersionTLS12]
-    #[arg(long, value_name = "VERSION", value_parser = tls_version)]
-    pub tls_min_version: Option<TlsVersion>,
+    #[command(flatten)]
+    pub tls: crate::tls::TlsSettings,
     /// Directory of the self-signed certificate
     #[arg(long, value_name = "DIR", default_value = "/var/run/kubernetes")]
     pub cert_dir: PathBuf,
@@ -73,9 +59,6 @@ pub struct Options {
     /// Range of Service addresses; for dual stack one of each family, the default family first
     #[arg(long, value_name = "CIDR[,CIDR]", default_value = "10.0.0.0/24")]
     pub service_cluster_ip_range: ServiceRanges,
-    /// Range of the ports of Services of type NodePort
-    #[arg(long, value_name = "FROM-TO", default_value = "30000-32767", value_parser = port_range)]
-    pub service_node_port_range: RangeInclusive<u16>,
     /// Client certificate for kubelets; without it logs cannot be read
     #[arg(long, value_name = "FILE", requires = "kubelet_client_key")]
     pub kubelet_client_certificate: Option<PathBuf>,
@@ -91,16 +74,8 @@ pub struct Options {
     /// Authorities of the kubelets' certificates [default: any certificate is accepted]
     #[arg(long, value_name = "FILE")]
     pub kubelet_certificate_authority: Option<PathBuf>,
-    /// Seconds that a watch without `timeoutSeconds` lasts at least
-    #[arg(long, value_name = "SECONDS", default_value_t = 1800, value_parser = clap::value_parser!(u32).range(1..))]
-    pub min_request_timeout: u32,
-    /// Time limit of all requests but watches, logs and streams
-    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration)]
-    pub request_timeout: Duration,
     #[command(flatten)]
-    pub budget: MemoryBudget,
-    #[command(flatten)]
-    pub access: AccessOptions,
+    pub api: super::ApiSettings,
     #[command(flatten)]
     pub front_proxy: FrontProxyOptions,
 }
@@ -108,8 +83,7 @@ pub struct Options {
 impl Options {
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
-        self.admission.chosen()?;
-        self.access.audit.check()?;
+        self.api.check()?;
         if !self.etcd.is_external() {
             return Err(Usage(
                 "--etcd-servers is needed, as in --etcd-servers=https://127.0.0.1:2379; `coracle up` \
@@ -188,9 +162,9 @@ mod tests {
             "--advertise-address=192.0.2.1",
         ]);
         let options = options.expect("accepted");
-        assert_eq!(options.service_node_port_range, 30_000..=30_010);
+        assert_eq!(options.api.service_node_port_range, 30_000..=30_010);
         assert_eq!(options.etcd.etcd_servers.len(), 2, "lists grow");
-        assert!(options.etcd_compaction_interval.is_zero());
+        assert!(options.api.etcd_compaction_interval.is_zero());
         assert_eq!(options.advertised(7), SocketAddr::from(([192, 0, 2, 1], 7)));
         for (arguments, part) in [
             (&[][..], "--etcd-servers"),

@@ -3,6 +3,7 @@
 pub mod access;
 pub mod admission_plugins;
 pub mod alone;
+mod common;
 mod contradiction;
 pub mod etcd;
 pub mod features;
@@ -10,4 +11,5 @@ pub mod insecure_port;
 pub mod memory_budget;
 pub mod upstream;
 
+pub use self::common::ApiSettings;
 pub use self::contradiction::contradiction;

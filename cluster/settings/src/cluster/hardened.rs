@@ -36,13 +36,13 @@ impl Settings {
         if self.local_registry.registry {
             return Err(contradiction("--registry").into());
         }
-        self.encrypt_secrets = self.access.encryption_provider_config.is_none();
+        self.encrypt_secrets = self.api.access.encryption_provider_config.is_none();
         let encryption =
             if self.encrypt_secrets { "Secrets encrypted" } else { "encryption as configured" };
-        let mut on = vec![encryption.to_owned(), self.access.harden()?];
-        on.extend(self.admission.harden()?);
+        let mut on = vec![encryption.to_owned(), self.api.access.harden()?];
+        on.extend(self.api.admission.harden()?);
         on.extend(preset::harden(&mut self.containers));
-        self.workloads.terminated_pod_gc_threshold.get_or_insert(FINISHED_PODS);
+        self.parts.controllers.terminated_pod_gc_threshold.get_or_insert(FINISHED_PODS);
         self.metrics.is_hardened = true;
         self.hardened_settings = on;
         Ok(())
@@ -53,7 +53,7 @@ impl Settings {
         if !self.preset.hardened {
             return Ok(());
         }
-        let log = self.access.audit.default_log(data_dir.join("audit/audit.log"));
+        let log = self.api.access.audit.default_log(data_dir.join("audit/audit.log"));
         self.hardened_settings.push(format!("audit log {}", log.display()));
         preset::close(data_dir)
     }

@@ -1,4 +1,4 @@
-//! The data directory's record of the ranges of Service addresses.
+//! The ranges of Service addresses, and the data directory's record of them.
 //!
 //! The truth is the ServiceCIDR `kubernetes`. The data directory has a copy of what the flag said, because
 //! the certificates need the first address before the store is open.
@@ -8,7 +8,7 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use apiserver::ServiceRanges;
+use apiserver::{ApiServer, ServiceRanges};
 use ipnet::{IpNet, Ipv4Net};
 
 const FILE: &str = "service-ranges";
@@ -16,6 +16,46 @@ pub const FLAG: &str = "--service-cluster-ip-range";
 
 /// Smallest range that keeps the address of `kube-dns` from other Services.
 const MAX_PREFIX_LEN: u8 = 27;
+
+/// Number of the address of the Service `kube-dns`, as with kubeadm.
+const DNS_OFFSET: u32 = 10;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct RangeOption {
+    /// Addresses of Services: an IPv4 range, and for dual stack an IPv6 one, which can be added later
+    /// [default: as at the last start, or 10.96.0.0/12 unless this host routes a part of it]
+    #[arg(long, alias = "service-cidr", value_name = "CIDR[,CIDR]", value_parser = parse)]
+    pub service_cluster_ip_range: Option<ServiceRanges>,
+    #[arg(skip)]
+    pub(super) kept: Option<ServiceRanges>,
+}
+
+impl RangeOption {
+    pub fn get(&self) -> ServiceRanges {
+        self.service_cluster_ip_range.or(self.kept).unwrap_or(SERVICE_CIDR.into())
+    }
+
+    pub fn v4(&self) -> Ipv4Net {
+        self.get().v4().expect("`parse` lets none pass without")
+    }
+
+    pub fn dns_address(&self) -> Ipv4Addr {
+        self.v4().network().saturating_add(DNS_OFFSET)
+    }
+
+    /// Compares the ranges with the cluster's, and keeps them for the next start.
+    pub fn confirm(&self, data_dir: &Path, server: &ApiServer) -> anyhow::Result<()> {
+        match (self.service_cluster_ip_range, server.other_service_ranges()) {
+            (Some(_), Some(own)) => bail!(
+                "this cluster's Services have {own}: give that to {FLAG}, or use another --data-dir"
+            ),
+            (None, Some(own)) => tracing::warn!("this cluster's Services need {FLAG} {own}"),
+            (Some(given), None) if Some(given) != self.kept => write(data_dir, given)?,
+            (_, None) => {}
+        }
+        Ok(())
+    }
+}
 
 pub fn parse(text: &str) -> anyhow::Result<ServiceRanges> {
     let ranges: ServiceRanges = text.parse()?;

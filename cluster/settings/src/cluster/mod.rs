@@ -1,14 +1,23 @@
 //! The settings of a control plane with its nodes.
 
+#[cfg(feature = "node")]
 mod hardened;
 pub mod kept_ranges;
+#[cfg(feature = "node")]
 pub mod node_flags;
+pub mod node_marks;
+#[cfg(feature = "node")]
 mod options;
 mod parts;
+#[cfg(feature = "node")]
 pub mod preload;
+#[cfg(feature = "node")]
 pub mod registry;
+#[cfg(feature = "node")]
 pub mod service_ranges;
+#[cfg(feature = "node")]
 pub mod services;
-mod workloads;
 
+#[cfg(feature = "node")]
 pub use self::options::{Host, Settings};
+pub use self::parts::PartOptions;

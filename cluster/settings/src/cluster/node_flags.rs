@@ -1,26 +1,16 @@
-//! The flags of `coracle up` for single nodes: labels, published ports and mounts.
-//!
-//! Each ends in `@NODE`, the node's number: 1 is the first, which has the control plane, and `--nodes` the last.
+//! The published ports and the mounts of single nodes.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
 use std::num::NonZeroU16;
 use std::path::{Component, Path, PathBuf};
 
 use local::exit::Usage;
-use local::nodes::label;
 use network::Protocol;
+
+use super::node_marks::{at_node, check_numbers};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct NodeFlags {
-    /// Label for all nodes, or for the one with the number NODE, counted from 1; may be repeated
-    #[arg(long, value_name = "KEY=VALUE[@NODE]", value_parser = node_label)]
-    #[arg(visible_alias = "node-labels", value_delimiter = ',')]
-    pub node_label: Vec<NodeLabel>,
-    /// Taint with which all nodes register, or the one with the number NODE; may be repeated
-    #[arg(long, value_name = "KEY=VALUE:EFFECT[@NODE]", value_parser = node_taint)]
-    #[arg(visible_alias = "node-taints", alias = "register-with-taints", value_delimiter = ',')]
-    pub node_taint: Vec<(serde_json::Value, Option<u32>)>,
     /// Lead a port of this host to a node port or a pod's hostPort, on the first node or on NODE; may be
     /// repeated
     #[arg(long, value_name = "[IP:]HOSTPORT:NODEPORT[/udp][@NODE]", value_parser = published_port)]
@@ -29,14 +19,6 @@ pub struct NodeFlags {
     #[arg(long, value_name = "HOSTPATH:NODEPATH[:ro][@NODE]", value_parser = node_mount)]
     #[arg(value_hint = clap::ValueHint::AnyPath)]
     pub mount: Vec<NodeMount>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct NodeLabel {
-    pub key: String,
-    pub value: String,
-    /// `None` for all nodes.
-    pub node: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,15 +43,8 @@ pub struct NodeMount {
 impl NodeFlags {
     /// Refuses a node beyond `--nodes`, and a mount of nothing.
     pub fn check(&self, nodes: u32) -> Result<(), Usage> {
-        let labelled = self.node_label.iter().map(|label| ("--node-label", label.node));
-        let published = self.publish.iter().map(|port| ("--publish", Some(port.node)));
-        let mounted = self.mount.iter().map(|mount| ("--mount", mount.node));
-        let tainted = self.node_taint.iter().map(|(_, node)| ("--node-taint", *node));
-        for (flag, node) in labelled.chain(tainted).chain(published).chain(mounted) {
-            if let Some(node) = node.filter(|node| *node > nodes) {
-                return Err(Usage(format!("{flag} names node {node}: that needs --nodes {node}")));
-            }
-        }
+        check_numbers("--publish", self.publish.iter().map(|port| port.node), nodes)?;
+        check_numbers("--mount", self.mount.iter().filter_map(|mount| mount.node), nodes)?;
         match self.mount.iter().find(|mount| !mount.host_path.exists()) {
             Some(NodeMount { host_path, .. }) => {
                 Err(Usage(format!("--mount: {} does not exist: create it", host_path.display())))
@@ -82,40 +57,6 @@ impl NodeFlags {
     pub fn need_containers(&self) -> bool {
         !self.publish.is_empty() || !self.mount.is_empty()
     }
-
-    /// The taints of the node with this number.
-    pub fn taints(&self, number: u32) -> Vec<serde_json::Value> {
-        let own = self.node_taint.iter().filter(|(_, node)| node.is_none_or(|node| node == number));
-        own.map(|(taint, _)| taint.clone()).collect()
-    }
-
-    /// The labels of the node with this number. The later of two flags wins.
-    pub fn labels(&self, number: u32) -> BTreeMap<String, String> {
-        let own = self.node_label.iter().filter(|one| one.node.is_none_or(|node| node == number));
-        own.map(|label| (label.key.clone(), label.value.clone())).collect()
-    }
-}
-
-/// Splits `@NODE` off. A path may have an `@` of its own.
-fn at_node(text: &str) -> Result<(&str, Option<u32>), String> {
-    match text.rsplit_once('@').filter(|(_, node)| !node.contains(['/', ':'])) {
-        None => Ok((text, None)),
-        Some((rest, node)) => match node.parse::<u32>() {
-            Ok(number @ 1..) => Ok((rest, Some(number))),
-            _ => Err(format!("@{node}: the number of a node is expected, 1 for the first")),
-        },
-    }
-}
-
-/// Parser of `--node-label`, for clap.
-pub fn node_label(text: &str) -> Result<NodeLabel, String> {
-    let (text, node) = at_node(text)?;
-    label(text).map(|(key, value)| NodeLabel { key, value, node })
-}
-
-fn node_taint(text: &str) -> Result<(serde_json::Value, Option<u32>), String> {
-    let (text, node) = at_node(text)?;
-    Ok((crate::kubelet::options::taint(text)?, node))
 }
 
 /// Parser of `--publish`, for clap. An IPv6 address stands in brackets.
@@ -168,12 +109,12 @@ pub fn node_mount(text: &str) -> Result<NodeMount, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
 
     fn outcome(arguments: &[&str]) -> String {
-        let checked = crate::flags::parse(arguments).and_then(|flags: NodeFlags| {
-            flags.check(2).map_err(|usage| usage.0)?;
-            Ok(format!("{flags:?} {:?}", flags.labels(2)))
+        let checked = crate::flags::parse(arguments).and_then(|all: crate::cluster::Settings| {
+            let (flags, marks) = (all.per_node, all.parts.marks);
+            flags.check(2).and(marks.check(2)).map_err(|usage| usage.0)?;
+            Ok(format!("{flags:?} {:?}", marks.labels(2)))
         });
         checked.unwrap_or_else(|refusal| refusal)
     }

@@ -1,19 +1,18 @@
 //! The settings of a control plane with its nodes.
 
 use std::net::IpAddr;
+use std::path::Path;
 use std::time::Duration;
 
 use certs::x509::KeyAlgorithm;
-use controller_manager::PodRanges;
+use controller_manager::LocalVolumes;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 use local::nodes::MAX_NODES;
 
-use crate::api::access::AccessOptions;
-use crate::api::admission_plugins::AdmissionPlugins;
+use crate::api::ApiSettings;
 use crate::api::etcd::EtcdOptions;
 use crate::api::insecure_port::InsecurePort;
-use crate::api::memory_budget::MemoryBudget;
 use crate::flags::duration;
 use crate::kinds::Directory;
 use crate::node::network::AssignedRanges;
@@ -49,13 +48,6 @@ pub struct Settings {
     pub per_node: super::node_flags::NodeFlags,
     #[command(flatten)]
     pub containers: crate::node::runtime::RuntimeOptions,
-    /// Addresses of all pods: an IPv4 range, and for dual stack an IPv6 range after a comma
-    /// [default: 10.244.0.0/16, or the next that is free here]
-    #[arg(long, alias = "pod-network-cidr", value_name = "CIDR")]
-    pub cluster_cidr: Option<PodRanges>,
-    /// Prefix length of each node's part of the IPv4 range [default: 24]
-    #[arg(long, value_name = "N", requires = "cluster_cidr")]
-    pub node_cidr_mask_size: Option<u8>,
     #[command(flatten)]
     pub network: crate::node::network::NetworkOptions,
     /// Address to listen on
@@ -71,13 +63,20 @@ pub struct Settings {
     /// in use]
     #[arg(long, value_name = "P")]
     pub peer_port: Option<u16>,
+    /// Further names and addresses in the API's certificate, separated by commas
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::flags::alternative_name)]
+    pub tls_san: Vec<String>,
+    /// Address of the controller manager's port for metrics and health [default: --bind-address]
+    #[arg(long, value_name = "IP", conflicts_with = "no_controller_manager")]
+    pub controller_manager_bind_address: Option<IpAddr>,
+    /// Address of the scheduler's port for metrics and health [default: --bind-address]
+    #[arg(long, value_name = "IP", conflicts_with = "no_scheduler")]
+    pub scheduler_bind_address: Option<IpAddr>,
     /// Do not listen for etcd clients or peers
     #[arg(long)]
     pub no_etcd_listener: bool,
     #[command(flatten)]
     pub etcd: EtcdOptions,
-    #[command(flatten)]
-    pub workloads: super::workloads::Workloads,
     #[command(flatten)]
     pub parts: super::parts::PartOptions,
     #[command(flatten)]
@@ -89,11 +88,9 @@ pub struct Settings {
     #[command(flatten)]
     pub metrics: crate::node::metrics::MetricsOptions,
     #[command(flatten)]
-    pub service_ranges: super::service_ranges::RangeOption,
+    pub service_ranges: super::kept_ranges::RangeOption,
     #[command(flatten)]
     pub insecure: InsecurePort,
-    #[command(flatten)]
-    pub admission: AdmissionPlugins,
     #[command(flatten)]
     pub preset: crate::node::preset::Preset,
     /// The settings that `--hardened` has turned on.
@@ -101,9 +98,6 @@ pub struct Settings {
     pub hardened_settings: Vec<String>,
     #[command(flatten)]
     pub settled: super::hardened::Settled,
-    /// Time limit of all requests but watches, logs and streams
-    #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration)]
-    pub request_timeout: Duration,
     /// Algorithm of new keys: RSA-2048, RSA-3072, RSA-4096, ECDSA-P256 or ECDSA-P384
     ///
     /// As kubeadm's encryptionAlgorithm. Existing keys are kept until their certificates are renewed.
@@ -115,23 +109,18 @@ pub struct Settings {
     /// Lifetime of its authorities; they are replaced after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "87600h", value_parser = duration)]
     pub ca_lifetime: Duration,
-    /// Greatest lifetime of certificates requested through the API
-    #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
-    pub cluster_signing_duration: Duration,
     /// Use a temporary data directory that is removed at exit
     #[arg(long, conflicts_with_all = ["data_dir", "memory"])]
     pub ephemeral: bool,
     /// Keep the store in memory only: all data is lost when the process ends
     #[arg(long)]
     pub memory: bool,
-    #[command(flatten)]
-    pub budget: MemoryBudget,
     /// Bytes that the store may use before the cluster is read-only, such as 8GiB, or -1 for no quota;
     /// give all servers the same [default: 2GiB]
     #[arg(long, value_name = "BYTES", allow_negative_numbers = true, value_parser = quota)]
     pub quota_backend_bytes: Option<i64>,
     #[command(flatten)]
-    pub access: AccessOptions,
+    pub api: ApiSettings,
     /// Encrypt Secrets in the store from now on, with a key in <data-dir>/pki/encryption.yaml
     #[arg(long, conflicts_with = "encryption_provider_config")]
     pub encrypt_secrets: bool,
@@ -202,15 +191,14 @@ impl Settings {
 
     /// Refuses combinations of flags that clap cannot detect.
     pub fn check(&self) -> Result<(), Usage> {
-        self.admission.chosen()?;
-        self.access.audit.check()?;
-        self.parts.check()?;
+        self.api.check()?;
+        self.parts.check(self.nodes)?;
         self.preload.check(self.containers.kind(self.runtime))?;
         self.containers.check(self.runtime)?;
         self.per_node.check(self.nodes)?;
         self.check_nodes()?;
         self.check_lifetimes()?;
-        self.check_pod_ranges().map_err(Usage)?;
+        self.parts.controllers.check_ranges(self.service_ranges.get().iter())?;
         let of_own_store = [
             ("--memory", self.memory),
             ("--quota-backend-bytes", self.quota_backend_bytes.is_some()),
@@ -243,7 +231,7 @@ impl Settings {
 
     fn check_nodes(&self) -> Result<(), Usage> {
         let (are_several, are_real) = (self.nodes > 1, !self.is_simulated());
-        let has_labels = !self.per_node.node_label.is_empty() && !self.host.is_server;
+        let has_labels = !self.parts.marks.node_label.is_empty() && !self.host.is_server;
         let fault = if self.runtime == RuntimeKind::None && (are_several || has_labels) {
             "--runtime none starts no node, so leave out --nodes and --node-label".to_owned()
         } else if are_real && self.nodes > MAX_NODES {
@@ -266,19 +254,12 @@ impl Settings {
         Err(Usage(fault))
     }
 
-    /// `--cluster-cidr` with `--node-cidr-mask-size`.
-    pub fn pod_ranges(&self) -> Option<PodRanges> {
-        self.cluster_cidr?.divided(self.node_cidr_mask_size).ok()
-    }
-
-    fn check_pod_ranges(&self) -> Result<(), String> {
-        let Some(ranges) = self.cluster_cidr else { return Ok(()) };
-        for services in self.service_ranges.get().iter() {
-            if ranges.iter().any(|pods| pods.contains(&services) || services.contains(&pods)) {
-                return Err(format!("--cluster-cidr overlaps the Services' {services}"));
-            }
-        }
-        ranges.divided(self.node_cidr_mask_size).map(drop)
+    pub fn local_volumes(&self, data_dir: &Path) -> Option<LocalVolumes> {
+        let is_on = !self.parts.no_local_volumes && !self.parts.no_controller_manager;
+        is_on.then(|| LocalVolumes {
+            node: self.host.name.clone(),
+            directory: data_dir.join("volumes"),
+        })
     }
 
     fn check_lifetimes(&self) -> Result<(), Usage> {

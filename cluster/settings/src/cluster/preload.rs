@@ -6,15 +6,12 @@ use container_runtime::image::Reference;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 
-use crate::kinds::Input;
-use crate::kinds::is_archive;
-use crate::manifests::Manifest;
+use crate::kinds::{Input, is_archive};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PreloadOptions {
-    /// Apply a manifest, or all in a directory, at each start and before the cluster is ready; may be repeated
-    #[arg(long, value_name = "FILE|DIR")]
-    apply: Vec<Input>,
+    #[command(flatten)]
+    pub manifests: crate::manifests::Manifests,
     /// Load an image archive, or an image of Docker or Podman, on all nodes at each start; may be repeated
     #[arg(long, value_name = "ARCHIVE|NAME", value_parser = image)]
     pub image: Vec<Image>,
@@ -29,12 +26,6 @@ impl PreloadOptions {
             ));
         }
         Ok(())
-    }
-
-    /// The objects of all files, in the order in which they are applied.
-    pub fn manifests(&self) -> Result<Vec<Manifest>, Usage> {
-        crate::manifests::read(&Vec::from_iter(self.apply.iter().map(|path| path.to_path_buf())))
-            .map_err(|refusals| Usage(format!("--apply: {refusals}")))
     }
 }
 

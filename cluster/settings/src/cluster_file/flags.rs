@@ -2,17 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 use findings::{Findings, Refusals};
 use serde_json::Value;
 
 use super::parts::Part;
-use crate::flags::name_and_value;
+use crate::flags::{find, name_and_value};
 use crate::kinds::{Kind, anchored};
 use crate::kubelet::config_file::read as read_file;
-use crate::kubelet::upstream::without_flag;
-use crate::{Role, Values};
+use crate::kubelet::upstream::value_fault;
+use crate::{Role, Values, test_cluster};
 
 /// Flags of the command line that add to a file's, where all others replace them.
 const ADDING: [&str; 3] = ["apply", "image", "kube-proxy-arg"];
@@ -97,8 +96,17 @@ impl Flags {
 
     /// As [`Self::add`], for a flag that needs no translation.
     pub(super) fn add_own(&mut self, field: &str, name: &str, value: &str) {
-        let Some(flag) = self.find(name).cloned() else { return self.lack(field, name) };
-        let name = flag.get_long().unwrap_or(name);
+        let flag = self.find(name).cloned();
+        let name = flag.as_ref().and_then(Arg::get_long).unwrap_or(name);
+        if self.role == Role::Test {
+            if test_cluster::is_agreed(name, value) {
+                return;
+            }
+            if test_cluster::has_no_effect(name, value, self.value("level")) {
+                return self.findings.ignore(field);
+            }
+        }
+        let Some(flag) = &flag else { return self.lack(field, name) };
         if !ADDING.contains(&name) && self.winners.has(name) {
             return;
         }
@@ -108,7 +116,7 @@ impl Flags {
         }
         let mut new = Values::default();
         match (flag.get_action().takes_values(), value) {
-            (true, _) | (false, "true") => new.add(&flag, value, &self.directory),
+            (true, _) | (false, "true") => new.add(flag, value, &self.directory),
             (false, "false") => return,
             (false, _) => return self.findings.refuse(field, "true or false is expected"),
         }
@@ -116,7 +124,7 @@ impl Flags {
         if words.iter().all(|word| self.added.iter().any(|(_, other)| other == word)) {
             return;
         }
-        match self.contradiction(&flag, name).or_else(|| self.fault(&flag, &new)) {
+        match self.contradiction(flag, name).or_else(|| self.fault(flag, &new)) {
             Some(reason) => self.findings.refuse(field, reason),
             None => {
                 self.added.extend(words.into_iter().map(|word| (field.to_owned(), word)));
@@ -130,8 +138,9 @@ impl Flags {
         if self.role == Role::Agent && find(&Role::Server.command(), name).is_some() {
             return self.findings.ignore(field);
         }
+        let lack = if self.role == Role::Test { "a test cluster has" } else { "there is" };
         let reason =
-            format!("there is no flag --{name}; see `coracle {} --help-all`", self.role.name());
+            format!("{lack} no flag --{name}; see `coracle {} --help-all`", self.role.name());
         self.findings.refuse(field, reason);
     }
 
@@ -153,9 +162,7 @@ impl Flags {
         {
             return Some(format!("{path} does not exist"));
         }
-        let error = self.command.try_get_matches_from_mut(new.words()).err()?;
-        matches!(error.kind(), ErrorKind::ValueValidation | ErrorKind::InvalidValue)
-            .then(|| without_flag(&error.to_string()))
+        value_fault(self.command.try_get_matches_from_mut(new.words()))
     }
 
     /// A path as the file means it.
@@ -184,11 +191,4 @@ impl Flags {
         let verdict = warning.map(|warning| remarks.into_iter().chain(warning).collect());
         Outcome { values, fields: added, verdict }
     }
-}
-
-fn find<'a>(command: &'a Command, name: &str) -> Option<&'a Arg> {
-    command.get_arguments().find(|flag| {
-        flag.get_long() == Some(name)
-            || flag.get_all_aliases().is_some_and(|aliases| aliases.contains(&name))
-    })
 }

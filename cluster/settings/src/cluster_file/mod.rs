@@ -2,6 +2,7 @@
 //! upstream's components. [`resolve`] puts them below the flags of a command line.
 
 mod flags;
+#[cfg(feature = "node")]
 mod kind;
 mod native;
 mod parts;
@@ -17,4 +18,6 @@ pub use self::flags::{Flags, Outcome};
 pub use self::parts::Part;
 pub use self::schema::schema;
 pub use self::sources::{KubeletSources, Resolved, Sources, for_service, resolve};
-pub use self::translation::{is_cluster_file, read, source, validate};
+#[cfg(feature = "node")]
+pub use self::translation::validate;
+pub use self::translation::{is_cluster_file, read, source};

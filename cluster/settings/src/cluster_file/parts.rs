@@ -2,14 +2,15 @@
 
 use std::path::Path;
 
-use clap::{Args, Command};
+use clap::Args;
 use findings::{Findings, Unread};
 use serde_json::Value;
 
 use super::flags::Flags;
 use crate::Role;
 use crate::api::features::judge_versions;
-use crate::flags::name_and_value;
+use crate::controllers::ControllerSettings;
+use crate::flags::{declares, name_and_value};
 use crate::kubelet::config_file::arguments as arguments_of_file;
 use crate::kubelet::upstream::Setting;
 
@@ -54,18 +55,6 @@ const UNREAD_OF_COMPONENTS: [Unread; 9] = [
     Unread::tuning("leader-elect-", ""),
     Unread::tuning("node-monitor-period", "5s"),
     Unread::tuning("use-service-account-credentials", "true"),
-];
-
-/// Flags of kube-controller-manager that a cluster's process has under the same name.
-const OF_CONTROLLERS: [&str; 8] = [
-    "cluster-cidr",
-    "cluster-signing-duration",
-    "controllers",
-    "horizontal-pod-autoscaler-sync-period",
-    "node-cidr-mask-size",
-    "node-monitor-grace-period",
-    "service-cluster-ip-range",
-    "terminated-pod-gc-threshold",
 ];
 
 /// Flags of etcd that a cluster's process has under the same name.
@@ -144,7 +133,7 @@ impl Flags {
                     && matches!(self.value("runtime"), Some("containers" | "hollow" | "none"));
                 // Taints for single nodes leave room for those of all.
                 let is_open = self.value(name).is_none()
-                    || name == "register-with-taints" && self.role == Role::Up;
+                    || name == "register-with-taints" && matches!(self.role, Role::Up | Role::Test);
                 if !is_overruled && is_open {
                     let setting = Setting::all().find(|setting| setting.flag == name);
                     let path = setting.map_or(name, |setting| setting.field);
@@ -170,8 +159,11 @@ impl Flags {
             "node-labels" | "register-with-taints" => {
                 items.for_each(|one| self.add_own(field, name, one))
             }
-            _ if self.find(name).is_some() => self.add_own(field, name, value),
-            _ => self.refuse_of::<crate::kubelet::options::Options>(field, "kubelet", name),
+            #[cfg(feature = "node")]
+            _ if self.role != Role::Test && self.find(name).is_none() => {
+                self.refuse_of::<crate::kubelet::options::Options>(field, "kubelet", name)
+            }
+            _ => self.add_own(field, name, value),
         }
     }
 
@@ -180,7 +172,7 @@ impl Flags {
         if self.findings.check(field, kept).is_none_or(|kept| kept.is_empty()) {
             return;
         }
-        match self.find(name).is_some() {
+        match self.role == Role::Test || self.find(name).is_some() {
             true => self.add_own(field, name, value),
             false => self.refuse_of::<crate::api::alone::Options>(field, "apiserver", name),
         }
@@ -207,8 +199,8 @@ impl Flags {
             (_, "bind-address") => self.add_own(field, &format!("{command}-bind-address"), value),
             (Part::Scheduler, "config") => self.add_own(field, "scheduler-config", value),
             (Part::Scheduler, _) => self.refuse_of_component(field, command),
-            (_, "node-cidr-mask-size-ipv4") => self.add_own(field, "node-cidr-mask-size", value),
-            _ if OF_CONTROLLERS.contains(&name) => self.add_own(field, name, value),
+            (_, "service-cluster-ip-range") => self.add_own(field, name, value),
+            _ if declares::<ControllerSettings>(name) => self.add_own(field, name, value),
             _ => self.refuse_of_component(field, command),
         }
     }
@@ -222,8 +214,7 @@ impl Flags {
 
     /// Refuses a flag that the process lacks. `A` are the flags of the part's own command.
     fn refuse_of<A: Args>(&mut self, field: &str, command: &str, name: &str) {
-        let alone = A::augment_args(Command::new("alone"));
-        let reason = match alone.get_arguments().any(|flag| flag.get_long() == Some(name)) {
+        let reason = match declares::<A>(name) {
             true => format!(
                 "it cannot be honoured within one process; leave it out, or run `coracle {command}` alone"
             ),

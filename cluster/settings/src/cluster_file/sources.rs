@@ -97,7 +97,16 @@ impl Resolved {
 /// `--kubelet-config`, and all over `--config`.
 pub fn resolve(role: Role, mut given: Values, directory: &Path) -> Result<Resolved, Usage> {
     let file = given.take("config").and_then(|mut files| files.pop());
-    let names = [&["kubelet-config"], &ARGUMENTS[..]].concat();
+    let mut names = [&["kubelet-config"], &ARGUMENTS[..]].concat();
+    if role == Role::Test {
+        if file.as_deref() == Some("-") {
+            return Err(Usage(
+                "--config: standard input has another use here; give a file".to_owned(),
+            ));
+        }
+        // The parts' structs bring some along, which get the warning as they do in a file.
+        names.extend(crate::test_cluster::moot());
+    }
     let mut resolved = Resolved::expanding(role, given, &names, directory)?;
     let Some(file) = file else { return Ok(resolved) };
     let (path, origin) = (Path::new(&file), format!("--config {file}: "));

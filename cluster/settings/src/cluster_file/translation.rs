@@ -10,8 +10,12 @@ use objects::fields::text;
 use serde_json::Value;
 
 use super::flags::Flags;
+#[cfg(feature = "node")]
+use super::kind;
+use super::native;
 use super::sources::Resolved;
-use super::{kind, native};
+use crate::Role;
+#[cfg(feature = "node")]
 use crate::cluster::Settings;
 use crate::documents::decode_all;
 
@@ -85,18 +89,28 @@ pub(super) fn translate(
         for field in &only.duplicate_fields {
             flags.findings.refuse(field, "it is given twice; keep one");
         }
-        let version = if is_kinds { kind::API_VERSION } else { native::API_VERSION };
+        let (version, read): (_, fn(&Value, &mut Flags)) = match is_kinds {
+            false => (native::API_VERSION, native::translate),
+            #[cfg(feature = "node")]
+            true => (kind::API_VERSION, kind::translate),
+            #[cfg(not(feature = "node"))]
+            true => {
+                let reason = "kind's files need the feature `node`; write a coracle.yaml";
+                return flags.findings.refuse("apiVersion", reason);
+            }
+        };
         for (field, expected) in [("apiVersion", version), ("kind", "Cluster")] {
             if text(&document, field) != expected {
                 flags.findings.refuse(field, format!("write `{field}: {expected}`"));
             }
         }
         named = name(&document["name"], flags);
-        match is_kinds {
-            true => kind::translate(&document, flags),
-            false => native::translate(&document, flags),
-        }
-        if ["runtime", "container-runtime-endpoint"].iter().all(|name| flags.value(name).is_none())
+        read(&document, flags);
+        if flags.role == Role::Test {
+            named.iter().for_each(|_| flags.findings.ignore("name"));
+        } else if ["runtime", "container-runtime-endpoint"]
+            .iter()
+            .all(|name| flags.value(name).is_none())
         {
             flags.add("runtime", "runtime", "containers");
         }
@@ -127,6 +141,7 @@ fn name(value: &Value, flags: &mut Flags) -> Option<String> {
 }
 
 /// Makes the checks of a start that need no cluster, and prints the command that the file stands for.
+#[cfg(feature = "node")]
 pub fn validate(source: &str, path: &Path) -> anyhow::Result<()> {
     let mut resolved = Resolved::default();
     translate(source, path, Path::new("."), &mut resolved)?;
@@ -135,7 +150,7 @@ pub fn validate(source: &str, path: &Path) -> anyhow::Result<()> {
     let check = || {
         let settings = Settings::of(&record)?;
         settings.parts.scheduler()?;
-        anyhow::Ok(settings.preload.manifests()?)
+        anyhow::Ok(settings.preload.manifests.read()?)
     };
     check().map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;
     let words =

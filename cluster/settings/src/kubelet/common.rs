@@ -1,11 +1,12 @@
-//! Flags of a kubelet that mean the same when it runs alone and within `up` or a server.
+//! Flags of a kubelet that mean the same wherever it runs.
 
 use std::net::IpAddr;
 
-use kubelet_lite::{ClusterDns, KubeletConfig, StaticPods};
+#[cfg(feature = "node")]
+use kubelet_lite::ClusterDns;
 
 use super::resources::ResourceOptions;
-use crate::kinds::{Input, OptionalInput, owned};
+use crate::kinds::{Input, OptionalInput};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct CommonOptions {
@@ -29,20 +30,8 @@ pub struct CommonOptions {
 }
 
 impl CommonOptions {
-    /// Sets all but DNS.
-    pub fn apply(&self, config: &mut KubeletConfig) {
-        if let Some(pods) = self.max_pods {
-            config.capacity.pods = pods;
-        }
-        config.resolv_conf = owned(&self.resolv_conf);
-        if let Some(path) = self.pod_manifest_path.as_ref().filter(|path| !path.exists()) {
-            tracing::warn!("no static pods until {} exists", path.display());
-        }
-        config.static_pods = owned(&self.pod_manifest_path).map(|path| StaticPods { path, admit });
-        self.resources.apply(config);
-    }
-
     /// The cluster's DNS with the changes of the flags.
+    #[cfg(feature = "node")]
     pub fn dns(&self, of_cluster: Option<ClusterDns>) -> Option<ClusterDns> {
         let (address, domain) = of_cluster.map(|dns| (dns.address, dns.domain)).unzip();
         let domain = self.cluster_domain.clone().or(domain);
@@ -62,14 +51,4 @@ fn domain(text: &str) -> Result<String, &'static str> {
 fn existing(path: &str) -> std::io::Result<Input> {
     std::fs::metadata(path)?;
     std::path::absolute(path).map(Input)
-}
-
-/// Defaults and validates a static pod as the API would.
-fn admit(pod: &mut serde_json::Value) -> Result<(), String> {
-    let rows = ::resources::resource::builtin();
-    let row = rows.into_iter().find(|row| row.kind == "Pod").expect("the table has pods");
-    row.strategy.default(pod);
-    let faults = objects::validation::metadata::validate(pod, true, row.name_check);
-    let first = faults.into_iter().chain(row.validate(pod)).next();
-    first.map_or(Ok(()), |fault| Err(fault.to_string()))
 }

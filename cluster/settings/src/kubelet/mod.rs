@@ -2,6 +2,7 @@
 
 pub mod common;
 pub mod config_file;
+#[cfg(feature = "node")]
 pub mod options;
 mod resources;
 pub mod upstream;

@@ -10,8 +10,10 @@ use ipnet::Ipv4Net;
 use kubelet_lite::RuntimeKind;
 use kubelet_lite::certificate::Paths;
 use local::exit::Usage;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use crate::cluster::node_marks::taint;
+use crate::kinds::{Directory, Input, owned};
 use crate::logging::LogOptions;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -27,8 +29,8 @@ pub struct Options {
     #[arg(long, value_name = "DIR", value_parser = absolute, default_value = "/var/lib/kubelet")]
     pub root_dir: PathBuf,
     /// Directory of its certificates [default: pki in the root directory]
-    #[arg(long, value_name = "DIR", value_parser = absolute)]
-    pub cert_dir: Option<PathBuf>,
+    #[arg(long, value_name = "DIR", value_parser = |text: &str| absolute(text).map(Directory))]
+    pub cert_dir: Option<Directory>,
     /// Name of the node [default: this host's]
     #[arg(long, value_name = "NAME")]
     pub hostname_override: Option<String>,
@@ -72,17 +74,17 @@ pub struct Options {
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     pub rotate_server_certificates: bool,
     /// Serving certificate, instead of one requested from the cluster
-    #[arg(long, value_name = "FILE", value_parser = absolute, requires = "tls_private_key_file")]
-    pub tls_cert_file: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", value_parser = |text: &str| absolute(text).map(Input), requires = "tls_private_key_file")]
+    pub tls_cert_file: Option<Input>,
     /// Key of --tls-cert-file
-    #[arg(long, value_name = "FILE", value_parser = absolute, requires = "tls_cert_file")]
-    pub tls_private_key_file: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", value_parser = |text: &str| absolute(text).map(Input), requires = "tls_cert_file")]
+    pub tls_private_key_file: Option<Input>,
     /// Authorities of the clients of this kubelet [default: the cluster's authority]
-    #[arg(long, value_name = "FILE", value_parser = absolute)]
-    pub client_ca_file: Option<PathBuf>,
+    #[arg(long, value_name = "FILE", value_parser = |text: &str| absolute(text).map(Input))]
+    pub client_ca_file: Option<Input>,
     /// KubeletConfiguration, as kubeadm writes it; flags win over it
     #[arg(long, value_name = "FILE")]
-    pub config: Option<PathBuf>,
+    pub config: Option<Input>,
     /// Port of /healthz over plain HTTP, 0 for none
     #[arg(long, value_name = "P", default_value_t = 0)]
     pub healthz_port: u16,
@@ -130,13 +132,13 @@ impl Options {
         Paths {
             kubeconfig: self.kubeconfig.clone(),
             bootstrap_kubeconfig: self.bootstrap_kubeconfig.clone(),
-            certificates: self.cert_dir.clone().unwrap_or_else(|| self.root_dir.join("pki")),
+            certificates: owned(&self.cert_dir).unwrap_or_else(|| self.root_dir.join("pki")),
         }
     }
 
     /// Serving certificate and key given by flags.
     pub fn own_pair(&self) -> Option<PairFiles> {
-        crate::tls::pair(&self.tls_cert_file, &self.tls_private_key_file)
+        crate::tls::pair(&owned(&self.tls_cert_file), &owned(&self.tls_private_key_file))
     }
 
     pub fn labels(&self) -> BTreeMap<String, String> {
@@ -154,18 +156,6 @@ pub fn label(text: &str) -> Result<(String, String), String> {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => Err("a label such as tier=gold is expected".to_owned()),
     }
-}
-
-pub fn taint(text: &str) -> Result<Value, String> {
-    const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
-    let expected =
-        || format!("a taint such as key=value:NoSchedule is expected, with one of {EFFECTS:?}");
-    let (key, effect) = text.rsplit_once(':').ok_or_else(expected)?;
-    let (key, value) = key.split_once('=').unwrap_or((key, ""));
-    if key.is_empty() || !EFFECTS.contains(&effect) {
-        return Err(expected());
-    }
-    Ok(json!({"key": key, "value": value, "effect": effect}))
 }
 
 /// Command line under the name `kubelet`.

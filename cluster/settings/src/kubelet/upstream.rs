@@ -3,12 +3,14 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+#[cfg(feature = "node")]
 use clap::CommandFactory;
 use clap::error::ErrorKind;
 use findings::{Findings, Unread};
 use local::exit::Usage;
 
 use super::config_file;
+#[cfg(feature = "node")]
 use super::options::Cli;
 
 /// A line of `settings.txt`.
@@ -44,24 +46,25 @@ impl Setting {
             return None;
         }
         let argument = format!("--{}={value}", self.flag);
-        match Cli::command().try_get_matches_from(["kubelet", &argument]) {
-            Err(error)
-                if matches!(error.kind(), ErrorKind::ValueValidation | ErrorKind::InvalidValue) =>
-            {
-                findings.refuse(name, without_flag(&error.to_string()));
-                None
-            }
-            _ => Some(argument),
+        #[cfg(feature = "node")]
+        if let Some(fault) =
+            value_fault(Cli::command().try_get_matches_from(["kubelet", &argument]))
+        {
+            findings.refuse(name, fault);
+            return None;
         }
+        Some(argument)
     }
 }
 
 /// The first paragraph of clap's refusal of a value, without the name of the flag.
-pub fn without_flag(message: &str) -> String {
+pub fn value_fault(parsed: Result<clap::ArgMatches, clap::Error>) -> Option<String> {
+    let kinds = [ErrorKind::ValueValidation, ErrorKind::InvalidValue];
+    let message = parsed.err().filter(|error| kinds.contains(&error.kind()))?.to_string();
     let message = message.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
     let (value, rest) = message.split_once(" for '--").unwrap_or((message, ""));
     let advice = rest.split_once('\'').unwrap_or_default().1;
-    format!("{value}{}", advice.replace("\n  ", " "))
+    Some(format!("{value}{}", advice.replace("\n  ", " ")))
 }
 
 /// Checks and drops the flags that this program lacks, and replaces `--config` by the file's settings.

@@ -4,14 +4,11 @@ use std::num::NonZeroU32;
 use std::path::Path;
 use std::time::Duration;
 
-use certs::{Protocol, TlsVersion};
 use clap::{ArgAction, value_parser};
 use client::EventRate;
 use container_runtime::containers::MAX_PIDS;
 use kubelet_lite::pod::policy::Policy;
 use local::exit::Usage;
-
-use crate::tls::{cipher_suite, tls_version};
 
 /// The values that upstream's kubelet sets, or with `--protect-kernel-defaults` insists on.
 const KERNEL_SETTINGS: [(&str, &str); 6] = [
@@ -41,12 +38,8 @@ pub struct HardeningOptions {
     /// Events that it writes at once before --event-qps applies
     #[arg(long, value_name = "N", default_value = "100")]
     pub event_burst: NonZeroU32,
-    /// Cipher suites of TLS 1.2 that the kubelet, and an API in the same process, accept [default: all safe ones]
-    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = cipher_suite)]
-    pub tls_cipher_suites: Vec<String>,
-    /// Oldest version of TLS that they accept: VersionTLS12 or VersionTLS13 [default: VersionTLS12]
-    #[arg(long, value_name = "VERSION", value_parser = tls_version)]
-    pub tls_min_version: Option<TlsVersion>,
+    #[command(flatten)]
+    pub tls: crate::tls::TlsSettings,
 }
 
 impl HardeningOptions {
@@ -71,11 +64,6 @@ impl HardeningOptions {
                 .map(|per_second| EventRate { per_second, burst: self.event_burst }),
             ..Policy::default()
         }
-    }
-
-    /// Versions and cipher suites of the listeners.
-    pub fn protocol(&self) -> Protocol {
-        crate::tls::protocol(self.tls_min_version, &self.tls_cipher_suites)
     }
 }
 

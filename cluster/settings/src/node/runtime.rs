@@ -13,7 +13,7 @@ use local::exit::Usage;
 use super::hardening::HardeningOptions;
 use super::logs::PodLogOptions;
 use super::registries::RegistryOptions;
-use crate::kinds::Directory;
+use crate::kinds::{Directory, Socket};
 
 pub const CONTAINERD: &str = "/run/containerd/containerd.sock";
 const LIMITED_SWAP: &str = "LimitedSwap";
@@ -21,11 +21,11 @@ const LIMITED_SWAP: &str = "LimitedSwap";
 #[derive(Clone, Debug, clap::Args)]
 pub struct RuntimeOptions {
     /// Socket of a CRI runtime; implies --runtime cri [default: unix:///run/containerd/containerd.sock]
-    #[arg(long, value_name = "URL", value_parser = socket)]
-    pub container_runtime_endpoint: Option<PathBuf>,
+    #[arg(long, value_name = "URL", value_parser = |text: &str| socket(text).map(Socket))]
+    pub container_runtime_endpoint: Option<Socket>,
     /// Socket of its image service, if that is another
-    #[arg(long, value_name = "URL", value_parser = socket)]
-    pub image_service_endpoint: Option<PathBuf>,
+    #[arg(long, value_name = "URL", value_parser = |text: &str| socket(text).map(Socket))]
+    pub image_service_endpoint: Option<Socket>,
     /// cgroup driver of a CRI runtime that does not tell its own
     #[arg(long, value_name = "NAME", default_value = "cgroupfs", value_parser = ["cgroupfs", "systemd"])]
     pub cgroup_driver: String,

@@ -9,7 +9,9 @@ use client::Connector;
 use client::light::ServiceAccount;
 use kube::Api;
 use run::api::admin;
+use run::assembly;
 use run::supervisor::{Stage, Supervisor};
+use scheduler::configuration::Configuration;
 use tokio::sync::{Mutex, watch};
 
 use super::nodes::Nodes;
@@ -23,35 +25,39 @@ pub const CHECK_INTERVAL: Duration = Duration::from_millis(2);
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub struct Components {
-    level: Level,
     supervisor: Supervisor,
     connector: Connector,
     controllers: controller_manager::Config,
+    has_controllers: bool,
+    scheduler: Option<Arc<Configuration>>,
     nodes: Option<Arc<Nodes>>,
     running: Mutex<Option<Stage>>,
 }
 
 impl Components {
     pub fn new(
-        setup: &Setup,
+        setup: &mut Setup,
         supervisor: &Supervisor,
         connector: &Connector,
         nodes: Option<Arc<Nodes>>,
     ) -> anyhow::Result<Self> {
-        let mut controllers = controller_manager::Config::new(connector.clone());
-        if setup.level == Level::Cleanup {
-            controllers.disabled =
-                controller_manager::unselected(&CLEANUP_CONTROLLERS.map(String::from))
-                    .map_err(anyhow::Error::msg)?;
+        let Setup { level, parts, signer, .. } = setup;
+        if *level == Level::Cleanup {
+            parts.controllers.controllers = CLEANUP_CONTROLLERS.map(String::from).into();
         }
+        let has_controllers = *level != Level::Api && !parts.no_controller_manager;
+        let has_scheduler = *level == Level::Cluster && !parts.no_scheduler;
+        let scheduler = has_scheduler.then(|| parts.scheduler()).transpose()?.map(Arc::new);
+        let mut controllers =
+            assembly::controllers(&parts.controllers, connector.clone(), signer.take())?;
         // There is no second API server that would have to learn of the deletion.
         controllers.timings.namespace_deletion_delay = Duration::ZERO;
         controllers.clock = setup.clock.clone();
         controllers.has_hollow_pods = nodes.is_some();
         controllers.root_ca = setup.root_ca.clone().map(|pem| watch::channel(pem).1);
-        controllers.signing.clone_from(&setup.signing);
         Ok(Self {
-            level: setup.level,
+            has_controllers,
+            scheduler,
             supervisor: supervisor.clone(),
             connector: connector.clone(),
             controllers,
@@ -63,23 +69,27 @@ impl Components {
     /// Returns once the default namespace accepts pods and the nodes are Ready.
     pub async fn start(&self) -> anyhow::Result<()> {
         let stage = self.supervisor.stage();
-        if self.level != Level::Api {
+        if self.has_controllers {
             stage.part(
                 "kube-controller-manager",
                 self.controllers.clone(),
                 controller_manager::run,
             );
         }
-        if self.level == Level::Cluster {
-            let parts = (self.connector.clone(), self.controllers.clock.clone());
-            stage.part("kube-scheduler", parts, |(connector, clock), stop| {
-                let config = scheduler::Config { clock, ..scheduler::Config::new(connector) };
+        if let Some(file) = self.scheduler.clone() {
+            let parts = (file, self.connector.clone(), self.controllers.clock.clone());
+            stage.part("kube-scheduler", parts, |(file, connector, clock), stop| {
+                let config =
+                    scheduler::Config { clock, ..assembly::scheduler(&file, connector, None) };
                 scheduler::run(config, stop)
             });
         }
         *self.running.lock().await = Some(stage);
         let Some(nodes) = &self.nodes else { return Ok(()) };
         nodes.start().await?;
+        if !self.has_controllers {
+            return Ok(());
+        }
         let accounts: Api<ServiceAccount> = Api::namespaced(admin(&self.connector), "default");
         let ready = async {
             while accounts.get("default").await.is_err() || !nodes.are_ready().await {

@@ -12,8 +12,10 @@ use axum::Router;
 use base::clock::Clock;
 use jiff::SignedDuration;
 use local::exit::Usage;
+use run::api::authority::FilesAuthority;
 use run::supervisor::Supervisor;
 use serde_json::Value;
+use settings::cluster::PartOptions;
 use store::Store;
 
 use super::Level;
@@ -29,13 +31,14 @@ use crate::state::{Keys, States};
 /// The choices of the command that starts a test cluster.
 pub struct Setup {
     pub level: Level,
+    pub parts: PartOptions,
     /// Number of nodes at the level `cluster`.
     pub nodes: u32,
     /// For the files of hollow nodes. The caller removes it.
     pub directory: PathBuf,
     /// PEM of the authority of the API server's certificate, for `kube-root-ca.crt`.
     pub root_ca: Option<String>,
-    pub signing: Option<controller_manager::Signing>,
+    pub signer: Option<FilesAuthority>,
     /// The keys that go into saved states.
     pub keys: Option<Keys>,
     /// The rules document of the start.
@@ -47,7 +50,7 @@ pub struct Setup {
 }
 
 impl Setup {
-    pub fn new(level: Level, directory: PathBuf) -> Self {
+    pub fn new(level: Level, parts: PartOptions, directory: PathBuf) -> Self {
         let clock = Clock::adjustable(SignedDuration::ZERO);
         let faults = Faults::new(CONTROLLER.to_owned(), None);
         Self {
@@ -57,7 +60,8 @@ impl Setup {
             nodes: 1,
             directory,
             root_ca: None,
-            signing: None,
+            signer: None,
+            parts,
             keys: None,
             rules: None,
         }
@@ -82,7 +86,7 @@ pub struct Running {
 }
 
 impl Controls {
-    /// Changes `config`, which has to be complete otherwise.
+    /// Gives `config` the clock and the way to the nodes.
     pub fn prepare(setup: Setup, config: &mut apiserver::Config) -> anyhow::Result<Self> {
         let kubelet_tls = (setup.level == Level::Cluster).then(KubeletTls::generate).transpose()?;
         if let Some(tls) = &kubelet_tls {
@@ -99,11 +103,12 @@ impl Controls {
         supervisor: &Supervisor,
         apiserver: &ApiServer,
     ) -> anyhow::Result<Running> {
-        let Self { setup, store, kubelet_tls, activity } = self;
+        let Self { mut setup, store, kubelet_tls, activity } = self;
         let connector = client::connector(apiserver.router());
         let nodes =
             kubelet_tls.map(|tls| Arc::new(Nodes::new(&setup, supervisor, &connector, tls)));
-        let components = Arc::new(Components::new(&setup, supervisor, &connector, nodes.clone())?);
+        let components =
+            Arc::new(Components::new(&mut setup, supervisor, &connector, nodes.clone())?);
 
         let states =
             States::new(store, components.clone(), setup.clock.clone(), setup.keys.clone());

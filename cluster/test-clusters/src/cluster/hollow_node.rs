@@ -5,7 +5,8 @@ use std::net::Ipv4Addr;
 use kubelet_lite::node::machine::Capacity;
 use objects::fields::{items, text};
 use objects::quantity::Quantity;
-use serde_json::Value;
+use serde_json::{Value, json};
+use settings::cluster::node_marks::NodeMarks;
 
 use crate::Refusal;
 use crate::nodes::{NewNode, NodeState};
@@ -70,6 +71,9 @@ impl HollowNode {
         let capacity = Capacity {
             milli_cpu: amount(text(node, "status.capacity.cpu"), Quantity::milli_value)?,
             memory_bytes: amount(text(node, "status.capacity.memory"), Quantity::value)?,
+            pods: amount(text(node, "status.capacity.pods"), Quantity::value)
+                .and_then(|pods| pods.try_into().ok())
+                .unwrap_or(CAPACITY.pods),
             ..CAPACITY
         };
         let is_unreachable = items(node, "status.conditions")
@@ -77,6 +81,22 @@ impl HollowNode {
             .any(|one| text(one, "type") == "Ready" && text(one, "status") == "Unknown");
         let state = if is_unreachable { NodeState::Stopped } else { NodeState::Running };
         Some((Self { name: text(node, "metadata.name").to_owned(), range, capacity }, state))
+    }
+
+    /// Its Node with the labels and taints of the settings, in which `@2` is `node-2`. The taints of `saved` stay.
+    pub fn object(&self, marks: &NodeMarks, saved: Option<&Value>) -> Value {
+        let number = self.name.strip_prefix("node-").and_then(|it| it.parse().ok()).unwrap_or(0);
+        let new = marks.taints(number);
+        let mut taints = saved.map(|node| items(node, "spec.taints").to_vec()).unwrap_or_default();
+        taints.retain(|old| {
+            new.iter().all(|new| new["key"] != old["key"] || new["effect"] != old["effect"])
+        });
+        taints.extend(new);
+        json!({
+            "apiVersion": "v1", "kind": "Node",
+            "metadata": {"name": self.name, "labels": marks.labels(number)},
+            "spec": {"podCIDR": self.pod_cidr(), "taints": taints},
+        })
     }
 
     pub fn pod_cidr(&self) -> String {
@@ -94,7 +114,6 @@ fn amount(text: &str, unit: fn(&Quantity) -> i64) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
 
     use super::*;
 

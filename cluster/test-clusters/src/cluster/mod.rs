@@ -19,7 +19,9 @@ mod seeds;
 mod serve;
 mod start;
 
+pub use settings::test_cluster::Level;
+
 pub use self::controls::{Controls, Running, Setup};
-pub use self::options::{Level, TestClusterOptions};
+pub use self::options::TestClusterOptions;
 pub use self::run::{RunArguments, run};
 pub use self::serve::serve;

@@ -22,6 +22,7 @@ use run::api::admin;
 use run::node_objects::{delete_objects, set_conditions};
 use run::supervisor::{Stage, Supervisor};
 use serde_json::{Value, json};
+use settings::cluster::PartOptions;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 
@@ -38,6 +39,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub struct Nodes {
     pub rules: Rules,
+    parts: PartOptions,
     directory: PathBuf,
     clock: Clock,
     supervisor: Supervisor,
@@ -96,6 +98,7 @@ impl Nodes {
             State { first_count: Some(setup.nodes), server: None, members: BTreeMap::new() };
         Self {
             rules: Rules::default(),
+            parts: setup.parts.clone(),
             directory: setup.directory.join("nodes"),
             clock: setup.clock.clone(),
             supervisor: supervisor.clone(),
@@ -113,10 +116,17 @@ impl Nodes {
         let objects = self.objects().await?;
         let mut nodes: Vec<_> = objects.iter().filter_map(HollowNode::of_object).collect();
         if let Some(count) = state.first_count.take() {
-            controller_manager::install_hollow_class(&self.admin).await?;
+            if !self.parts.no_local_volumes {
+                controller_manager::install_hollow_class(&self.admin).await?;
+            }
             let missing = (count as usize).saturating_sub(nodes.len());
             let new = HollowNode::free(&objects).take(missing);
             nodes.extend(new.map(|node| (node, NodeState::Running)));
+            for (node, _) in &nodes {
+                self.mark(node, &objects)
+                    .await
+                    .context("cannot set --node-label and --node-taint")?;
+            }
         }
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let (port, stage) = (listener.local_addr()?.port(), self.supervisor.stage());
@@ -167,6 +177,21 @@ impl Nodes {
         Ok(items(&list, "items").to_vec())
     }
 
+    /// With the administrator's rights, and before the kubelet starts, so that no pod sees the Node without them.
+    async fn mark(&self, node: &HollowNode, saved: &[Value]) -> kube::Result<()> {
+        let marks = &self.parts.marks;
+        if marks.node_label.is_empty() && marks.node_taint.is_empty() {
+            return Ok(());
+        }
+        let saved = saved.iter().find(|saved| saved["metadata"]["name"] == node.name);
+        let (object, path) = (node.object(marks, saved), format!("{NODES}/{}", node.name));
+        let _: Value = match saved {
+            Some(_) => rest::patch(&self.admin, &path, rest::PatchKind::Merge, &object).await?,
+            None => rest::create(&self.admin, NODES, &object).await?,
+        };
+        Ok(())
+    }
+
     fn member(&self, node: &HollowNode, port: u16) -> Member {
         let runtime = Hollow::with_clock(node.range, RANGE_PREFIX, self.clock.clone());
         let runtime = Arc::new(runtime.with_rules(self.rules.clone()));
@@ -176,6 +201,7 @@ impl Nodes {
         config.pod_cidr = node.pod_cidr();
         config.capacity = node.capacity.clone();
         config.clock = self.clock.clone();
+        run::assembly::kubelet(&self.parts.kubelet, &mut config);
         Member { kubelet: Kubelet::new(config), running: None }
     }
 
@@ -243,11 +269,8 @@ impl Fleet for Nodes {
             )));
         }
         // The API checks the name, and a kubelet may not give itself every label.
-        let object = json!({
-            "apiVersion": "v1", "kind": "Node",
-            "metadata": {"name": node.name, "labels": request.labels},
-            "spec": {"podCIDR": node.pod_cidr()},
-        });
+        let own = json!({"metadata": {"labels": request.labels}});
+        let object = objects::patch::merge(&node.object(&self.parts.marks, None), &own);
         rest::create::<Value>(&self.admin, NODES, &object).await.map_err(refusal)?;
         let mut member = self.member(&node, port);
         member.start(&self.supervisor);

@@ -6,9 +6,11 @@ use jiff::{SignedDuration, Timestamp};
 use local::exit::Usage;
 use objects::Identity;
 use serde_json::Value;
+use settings::Record;
 use settings::manifests::Manifest;
+use settings::test_cluster::TestSettings;
 
-use super::{Level, TestClusterOptions};
+use super::TestClusterOptions;
 use crate::state::State;
 
 /// The user of the controller's kubeconfig, unless it is a ServiceAccount.
@@ -16,6 +18,7 @@ pub const CONTROLLER: &str = "controller";
 
 pub struct Plan {
     pub options: TestClusterOptions,
+    pub settings: TestSettings,
     /// Those of `--crds`, then those of `--apply`.
     pub manifests: Vec<Manifest>,
     pub rules: Option<Value>,
@@ -23,26 +26,23 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub fn read(options: &TestClusterOptions) -> Result<Self, Usage> {
-        if options.nodes.is_some() && options.level != Level::Cluster {
-            return Err(Usage("--nodes needs --level cluster".to_owned()));
-        }
-        if options.rules.as_deref() == Some(Path::new("-")) {
-            return Err(Usage(
-                "--rules: standard input has another use here; give a file".to_owned(),
-            ));
-        }
+    pub fn read(options: &TestClusterOptions, record: &Record) -> anyhow::Result<Self> {
+        let settings = TestSettings::of(record)?;
+        anyhow::ensure!(
+            options.rules.as_deref() != Some(Path::new("-")),
+            Usage("--rules: standard input has another use here; give a file".to_owned())
+        );
         let refused = |flag: &str, error: anyhow::Error| Usage(format!("{flag}: {error:#}"));
         let mut all = Vec::new();
         for path in &options.crds {
             all.extend(definitions(path).map_err(|error| refused("--crds", error))?);
         }
-        let applied = settings::manifests::read(&options.apply);
-        all.extend(applied.map_err(|refusals| refused("--apply", refusals.into()))?);
+        all.extend(settings.manifests.read()?);
         let rules = options.rules.as_deref().map(crate::rules::read).transpose();
         let state = options.from.as_deref().map(State::read).transpose();
         Ok(Self {
             options: options.clone(),
+            settings,
             manifests: all,
             rules: rules.map_err(|error| refused("--rules", error))?,
             state: state.map_err(|error| refused("--from", error))?,

@@ -7,9 +7,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context;
-use local::exit::{self, Usage};
+use local::exit::Usage;
 use run::host::runtime;
-use settings::logging::LogOptions;
+use settings::Record;
 use tokio::process::Command;
 
 use super::child::Guarded;
@@ -44,30 +44,25 @@ pub struct RunArguments {
 }
 
 /// Starts the logging itself, because standard error is the command's.
-pub fn run(arguments: &RunArguments, logging: &LogOptions) -> ExitCode {
-    let log = match ClusterLog::start(arguments.cluster_log.as_deref(), logging) {
-        Ok(log) => log,
-        Err(error) => return exit::of_result(Err(error)),
-    };
-    match arguments.run() {
-        Ok(code) => ExitCode::from(code),
-        Err(error) => {
-            if !error.is::<Usage>() {
-                log.show();
-            }
-            exit::of_result(Err(error))
+pub fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
+    let record = arguments.cluster.given.clone().resolve()?.record;
+    let log = ClusterLog::start(arguments.cluster_log.as_deref(), &record.values.part()?)?;
+    arguments.run(&record).map(ExitCode::from).inspect_err(|error| {
+        if !error.is::<Usage>() {
+            log.show();
         }
-    }
+    })
 }
 
 impl RunArguments {
-    fn run(&self) -> anyhow::Result<u8> {
+    fn run(&self, record: &Record) -> anyhow::Result<u8> {
         if let Some(trial) = Trial::of_process()? {
-            let mut plan = Plan::read(&TestClusterOptions { rules: None, ..self.cluster.clone() })?;
+            let mut plan =
+                Plan::read(&TestClusterOptions { rules: None, ..self.cluster.clone() }, record)?;
             plan.rules = Some(trial.order.rules.clone());
             return self.once(&plan, Some(&trial));
         }
-        let plan = Plan::read(&self.cluster)?;
+        let plan = Plan::read(&self.cluster, record)?;
         if !self.seeds.is_search() {
             return self.once(&plan, None);
         }

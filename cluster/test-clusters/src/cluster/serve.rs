@@ -18,7 +18,9 @@ use super::start::TestCluster;
 
 pub fn serve(options: &TestClusterOptions) -> anyhow::Result<()> {
     parent::end_with_parent()?;
-    let plan = Plan::read(options)?;
+    let record = options.given.clone().resolve()?.record;
+    run::logging::start(&record.values.part()?);
+    let plan = Plan::read(options, &record)?;
     let scratch = Scratch::create()?;
     runtime::serve_small(async {
         let mut signals = Signals::install()?.with_hangup()?;

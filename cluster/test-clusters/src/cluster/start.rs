@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use apiserver::ApiServer;
 use apiserver::access::AuthorityFile;
-use apiserver::admission::Plugins;
 use base::clock::Clock;
 use client::Connector;
 use client::light::ServiceAccount;
@@ -19,15 +17,15 @@ use local::address::local_url;
 use local::exit::Usage;
 use run::api::admin;
 use run::api::authority::FilesAuthority;
-use run::manifests;
 use run::supervisor::Supervisor;
+use run::{assembly, manifests};
 use serde_json::json;
 use store::{Embedded, Store};
 use tokio::net::TcpListener;
 
 use super::credentials::Credentials;
 use super::plan::{CONTROLLER, Plan};
-use super::{Controls, Level, Running, Setup};
+use super::{Controls, Running, Setup};
 use crate::faults::Faults;
 
 const ADMINISTRATOR: (&str, &[&str]) = ("kubernetes-admin", &["system:masters"]);
@@ -41,8 +39,6 @@ const MAX_STORE_REQUEST_BYTES: usize = 4 << 20;
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// No pod has to start for a manifest, and a webhook behind a hollow one never answers.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
-/// As upstream's `--cluster-signing-duration`.
-const SIGNING_DURATION: Duration = Duration::from_secs(365 * 24 * 3600);
 
 pub struct TestCluster {
     pub server: String,
@@ -55,8 +51,9 @@ pub struct TestCluster {
 impl Plan {
     /// The setup for [`TestCluster::start`], which a caller may change.
     pub fn setup(&self, directory: &Path) -> Setup {
-        let mut setup = Setup::new(self.options.level, directory.to_owned());
-        setup.nodes = self.options.nodes.unwrap_or(setup.nodes);
+        let mut setup =
+            Setup::new(self.settings.level, self.settings.parts.clone(), directory.to_owned());
+        setup.nodes = self.settings.nodes.unwrap_or(setup.nodes);
         setup.rules.clone_from(&self.rules);
         setup.clock = Clock::adjustable(self.clock_start());
         setup.faults = Faults::new(self.controller().user, None);
@@ -84,23 +81,26 @@ impl TestCluster {
             credentials.kubeconfig("controller", &server, (&controller.user, &groups))?;
 
         let supervisor = Supervisor::default();
-        let (store, ranges) = (open_store(plan).await?, SERVICE_RANGE.parse()?);
+        let given = plan.settings.service_ranges.service_cluster_ip_range;
+        let (store, ranges) = (open_store(plan).await?, given.unwrap_or(SERVICE_RANGE.parse()?));
         let mut config = apiserver::Config::new(store, ranges, listener.local_addr()?);
-        config.parts = supervisor.health();
+        // Only encryption reads the prefix, and there is none.
+        config.access = plan.settings.api.access.open("")?;
         configure(&mut config, &mut setup, &credentials)?;
         let controls = Controls::prepare(setup, &mut config)?;
-        let apiserver = Arc::new(ApiServer::new(config).await.context("cannot start the API")?);
+        let apiserver = assembly::api::start(&plan.settings.api, &supervisor, config).await?;
+        if let Some(saved) = given.and_then(|_| apiserver.other_service_ranges()) {
+            anyhow::bail!(Usage(format!(
+                "--from: the state's Services have {saved}; give that to --service-cluster-ip-range"
+            )));
+        }
         let running = controls.start(&supervisor, &apiserver).await?;
 
-        let (stage, watched) = (supervisor.stage(), apiserver.clone());
-        stage.vital("apiserver", |stop| {
-            stop.run_until_cancelled_owned(async move { Err(watched.failed().await) })
-        });
+        let stage = supervisor.stage();
+        assembly::api::supervise(&stage, apiserver.clone(), None);
         let (tls, router) = (credentials.server()?, running.router.clone());
         let connector = client::connector(apiserver.router());
-        stage.vital("apiserver", async move |stop| {
-            apiserver.serve_router(listener, tls, router, stop).await
-        });
+        assembly::api::serve(&stage, apiserver, listener, tls, router);
         preload(plan, &connector).await?;
         running.states.keep().await?;
         // The report is about the test, not about its start.
@@ -117,6 +117,7 @@ impl TestCluster {
 async fn open_store(plan: &Plan) -> anyhow::Result<Arc<dyn Store>> {
     let config = store::Config {
         data_dir: None,
+        memory_budget: plan.settings.api.budget.get(),
         max_request_bytes: MAX_STORE_REQUEST_BYTES,
         cluster: store::Cluster { election_timeout: ELECTION_TIMEOUT, ..store::Cluster::default() },
         ..store::Config::default()
@@ -138,16 +139,9 @@ fn configure(
     let clients = certs::Authorities::All(authority.certificates.clone());
     config.access.authentication.clients = Some(AuthorityFile::open(&clients)?);
     config.token_keys = Some(credentials.token_keys()?.into());
-    if setup.level != Level::Cluster {
-        // As in envtest: no controller makes the account that it would demand for a pod.
-        config.plugins = Plugins::choose(&[], &["ServiceAccount".to_owned()])?;
-    }
     setup.keys = Some(credentials.keys.clone());
     setup.root_ca = Some(credentials.keys.authority_certificate.clone());
-    setup.signing = Some(controller_manager::Signing {
-        authority: Arc::new(authority),
-        duration: SIGNING_DURATION,
-    });
+    setup.signer = Some(authority);
     Ok(())
 }
 

@@ -66,7 +66,8 @@ pub fn prepare(
     let directory = tempfile::Builder::new().prefix("coracle-envtest-").tempdir();
     let directory = directory
         .context("cannot create a temporary directory; choose another place with $TMPDIR")?;
-    let mut setup = Setup::new(level, directory.path().to_owned());
+    let defaults = settings::Values::default().part()?;
+    let mut setup = Setup::new(level, defaults, directory.path().to_owned());
     // No flag names the authority, and Go's clients accept the certificate in its place.
     setup.root_ca = Some(base::textfile::read(serving_certificate)?);
     Ok((Controls::prepare(setup, config)?, directory))
