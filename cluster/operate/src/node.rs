@@ -3,7 +3,7 @@
 use anyhow::ensure;
 use local::choice::{ClusterChoice, Intent, LocalCluster};
 use local::output::{self, OutputFlag};
-use run::up::neighbours::control::{Connection, Request};
+use run::endpoint::{NodeClient, NodeRequest};
 
 /// Arguments of `coracle node`. Its help text is in `cli.rs`.
 #[derive(Debug, clap::Args)]
@@ -51,11 +51,11 @@ pub fn run(arguments: NodeArguments) -> anyhow::Result<()> {
     let (intent, request) = match command {
         NodeCommand::List { format } => return list(&choice.existing(Intent::Use)?, format),
         NodeCommand::Add { label } => {
-            (Intent::Use, Request::Add { labels: label.into_iter().collect() })
+            (Intent::Use, NodeRequest::Add { labels: label.into_iter().collect() })
         }
-        NodeCommand::Start { node } => (Intent::Use, Request::Start { node }),
-        NodeCommand::Stop { node } => (Intent::Disrupt, Request::Stop { node }),
-        NodeCommand::Rm { node } => (Intent::Disrupt, Request::Remove { node }),
+        NodeCommand::Start { node } => (Intent::Use, NodeRequest::Start { node }),
+        NodeCommand::Stop { node } => (Intent::Disrupt, NodeRequest::Stop { node }),
+        NodeCommand::Rm { node } => (Intent::Disrupt, NodeRequest::Remove { node }),
     };
     let cluster = choice.existing(intent)?;
     ensure!(
@@ -63,7 +63,7 @@ pub fn run(arguments: NodeArguments) -> anyhow::Result<()> {
         "{cluster} is stopped or still starting; start it with `coracle up -d {}`",
         cluster.flag()
     );
-    println!("{}", Connection::open(&cluster.data_dir)?.send(&request)?);
+    println!("{}", NodeClient::open(&cluster.data_dir)?.send(&request)?);
     Ok(())
 }
 
@@ -74,7 +74,7 @@ fn is_ready(cluster: &LocalCluster) -> bool {
 fn list(cluster: &LocalCluster, format: OutputFlag) -> anyhow::Result<()> {
     if is_ready(cluster) {
         // The directory does not know the nodes of any other kind of cluster.
-        Connection::open(&cluster.data_dir)?;
+        NodeClient::open(&cluster.data_dir)?;
     }
     let nodes = local::nodes::list(cluster)?;
     if format.is_json() {

@@ -16,6 +16,7 @@ pub mod built_in;
 pub mod checkup;
 #[cfg(feature = "node")]
 pub mod clean;
+pub mod control;
 #[cfg(feature = "node")]
 pub mod endpoint;
 pub mod host;

@@ -7,9 +7,10 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use certs::ServerTrust;
 use client::https::Kubeconfig;
+use run::control::Refusal;
 
 use crate::protocol::{
-    AUTHORITY, Accepted, Applicant, Authority, Keys, Refused, SHARED_FILES, call, refused,
+    AUTHORITY, Accepted, Applicant, Authority, Keys, SHARED_FILES, call, refused,
 };
 use crate::token::Token;
 
@@ -26,7 +27,7 @@ pub async fn retry<T>(
     let begun = Instant::now();
     for server in servers.iter().cycle() {
         match attempt(server).await {
-            Err(error) if !error.is::<Refused>() && begun.elapsed() < JOIN_TIMEOUT => {
+            Err(error) if !error.is::<Refusal>() && begun.elapsed() < JOIN_TIMEOUT => {
                 tracing::warn!("cannot join {server} yet: {error:#}");
                 tokio::time::sleep(RETRY_PAUSE.mul_f64(1.0 + rand::random::<f64>())).await;
             }

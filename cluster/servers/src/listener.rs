@@ -10,12 +10,12 @@ use std::time::Duration;
 use apiserver::ApiServer;
 use axum::Router;
 use certs::LiveServer;
+use run::control::PREFIX;
 use run::up::cluster_store::ClusterStore;
 use tokio::net::TcpListener;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::protocol::ROOT;
 use crate::roster::catch_up;
 
 /// Time without a leader that an election may take; also the interval of probes of an external etcd.
@@ -82,8 +82,8 @@ impl Listener {
 /// The part of a path of the server's own routes that the audit records. Only a server's name may follow the
 /// route: `authority/` is followed by the id of a token, or by a whole token that was mistaken for it.
 fn recorded_path(path: &str) -> Option<&str> {
-    match path.strip_prefix(ROOT)?.split_once('/') {
-        None | Some(("servers", _)) => Some(path),
+    match path.strip_prefix(PREFIX)?.strip_prefix('/')?.split_once('/') {
+        None | Some(("servers" | "process", _)) => Some(path),
         Some((_, rest)) => Some(&path[..path.len() - rest.len()]),
     }
 }

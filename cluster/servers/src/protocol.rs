@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use axum::http::Request;
+use run::control::{PREFIX, Refusal};
 use serde::{Deserialize, Serialize};
 
-pub const ROOT: &str = "/coracle/v1/";
 /// Purpose of the signature of [`Authority`].
 pub const AUTHORITY: &str = "authority";
 /// Longer than the two changes of members that a replacement takes.
@@ -66,15 +66,9 @@ pub struct Listed {
 }
 
 /// A server's answer that no repetition changes.
-#[derive(Debug, thiserror::Error)]
-#[error("{message}")]
-pub struct Refused {
-    pub code: u16,
-    pub message: String,
-}
-
-pub fn refused(code: u16, message: impl Into<String>) -> anyhow::Error {
-    Refused { code, message: message.into() }.into()
+/// It has no reason, by which [`call`] tells it from that of any other program.
+pub fn refused(code: u16, message: impl ToString) -> anyhow::Error {
+    Refusal::new(code, "", message).into()
 }
 
 pub async fn call(
@@ -83,11 +77,10 @@ pub async fn call(
     route: &str,
     body: Vec<u8>,
 ) -> anyhow::Result<String> {
-    let request = Request::builder().method(method).uri(format!("{ROOT}{route}")).body(body)?;
+    let request = Request::builder().method(method).uri(format!("{PREFIX}/{route}")).body(body)?;
     let answer = tokio::time::timeout(TIMEOUT, client.request_text(request)).await;
     answer.ok().context("the server does not answer")?.map_err(|error| match error {
         kube::Error::Api(status) if status.code >= 500 => anyhow!("{}", status.message),
-        // Only the API itself gives reasons.
         kube::Error::Api(status) if !status.reason.is_empty() => refused(status.code, format!(
             "it is no `coracle server` ({}); start a cluster of `coracle up` again as one, with the same --data-dir", status.code
         )),

@@ -7,21 +7,24 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use axum::body::{Body, to_bytes};
+use axum::extract::{Path, State};
 use axum::http::header::AUTHORIZATION;
-use axum::http::{HeaderValue, Request, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, Request};
 use axum::response::{IntoResponse, Response};
+use axum::routing::{delete, get, post, put};
 use axum::{Json, Router};
 use certs::cluster::leaves::MASTERS;
 use client::https::SERVERS_HEADER;
 use client::light::Secret;
 use http_server::LogLimit;
 use objects::Identity;
-use serde_json::{Value, json};
+use run::control::{PREFIX, Refusal, mount};
+use serde_json::json;
 use tower::ServiceExt;
 
 use crate::bootstrap_token::Token as BootstrapToken;
 use crate::membership::Membership;
-use crate::protocol::{AUTHORITY, Authority, Keys, ROOT, Refused, SHARED_FILES, refused};
+use crate::protocol::{AUTHORITY, Authority, Keys, SHARED_FILES, refused};
 use crate::roster::catch_up;
 use crate::token::{SERVER_FILE, Token, is_same};
 use crate::{returning, rotation};
@@ -36,24 +39,27 @@ pub struct Routes {
 }
 
 impl Routes {
-    pub fn into_router(self) -> Router {
+    /// `controls` are those of the process. A client without an administrator's certificate gets a router that has
+    /// only the routes for joins, so no other can be left unguarded.
+    pub fn into_router(self, controls: Router) -> Router {
         let routes = Arc::new(self);
-        Router::new().fallback(move |request: Request<Body>| routes.clone().answer(request))
-    }
-
-    async fn answer(self: Arc<Self>, request: Request<Body>) -> Response {
-        let Some(route) = request.uri().path().strip_prefix(ROOT).map(str::to_owned) else {
-            return self.pass_on(request).await;
+        let [open, guarded] =
+            [for_joins(), for_administrators()].map(|own| own.with_state(routes.clone()));
+        let forbid = || async {
+            Refusal::new(403, "", format!("a client certificate in {MASTERS} is needed"))
         };
-        match Box::pin(self.own(&route, request)).await {
-            Ok(answer) => Json(answer).into_response(),
-            Err(error) => {
-                let code = error.downcast_ref::<Refused>().map_or(503, |refused| refused.code);
-                let status = json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "message": format!("{error:#}")});
-                (StatusCode::from_u16(code).unwrap_or(StatusCode::BAD_REQUEST), Json(status))
-                    .into_response()
+        let all = mount([open.clone(), guarded, controls])
+            .fallback(|| async { Refusal::new(404, "", "there is no such route") });
+        let open = mount([open]).fallback(forbid).method_not_allowed_fallback(forbid);
+        Router::new().fallback(move |request: Request<Body>| async move {
+            if !request.uri().path().strip_prefix(PREFIX).is_some_and(|rest| rest.starts_with('/'))
+            {
+                return routes.pass_on(request).await;
             }
-        }
+            let user = request.extensions().get::<Identity>();
+            let own = if user.is_some_and(|user| user.is_in(MASTERS)) { all } else { open };
+            Box::pin(own.oneshot(request)).await.into_response()
+        })
     }
 
     async fn pass_on(&self, request: Request<Body>) -> Response {
@@ -73,32 +79,6 @@ impl Routes {
             }
         }
         response
-    }
-
-    async fn own(&self, route: &str, request: Request<Body>) -> anyhow::Result<Value> {
-        let (head, body) = request.into_parts();
-        let is_admin = head.extensions.get::<Identity>().is_some_and(|user| user.is_in(MASTERS));
-        match (head.method.as_str(), route.split_once('/').unwrap_or((route, ""))) {
-            ("GET", ("authority", id)) => Ok(json!(self.authority(id).await?)),
-            ("GET", ("keys", "")) => Ok(json!(self.keys(head.headers.get(AUTHORIZATION))?)),
-            ("POST", ("certificate", "")) => {
-                returning::certificate(&self.membership.admin, parse(body).await?).await
-            }
-            _ if !is_admin => {
-                Err(refused(403, format!("a client certificate in {MASTERS} is needed")))
-            }
-            ("GET", ("servers", "")) => Ok(json!(self.membership.list().await?)),
-            ("POST", ("servers", "")) => {
-                let applicant = parse(body).await?;
-                Ok(json!(self.membership.add(&applicant).await?))
-            }
-            ("PUT", ("token", "")) => {
-                let replacement = parse(body).await?;
-                rotation::accept(&self.data_dir, &replacement).map(|()| json!({}))
-            }
-            ("DELETE", ("servers", name)) => self.membership.remove(name).await.map(|()| json!({})),
-            _ => Err(refused(404, "there is no such route")),
-        }
     }
 
     /// Read for each request, so that a change of the file counts at once.
@@ -144,6 +124,51 @@ impl Routes {
         tracing::info!("sending the cluster's keys to a holder of the server token");
         present.map(|name| Ok((name.to_owned(), base::textfile::read(&pki.join(name))?))).collect()
     }
+}
+
+type Shared = State<Arc<Routes>>;
+
+/// Each checks a token or a signature itself.
+fn for_joins() -> Router<Arc<Routes>> {
+    let authority = |own: Shared, id: Path<String>| answer(async move { own.authority(&id).await });
+    let keys =
+        |own: Shared, all: HeaderMap| answer(async move { own.keys(all.get(AUTHORIZATION)) });
+    let certificate = |own: Shared, body: Body| {
+        answer(
+            async move { returning::certificate(&own.membership.admin, parse(body).await?).await },
+        )
+    };
+    Router::new()
+        .route("/authority/{*id}", get(authority))
+        .route("/keys", get(keys))
+        .route("/certificate", post(certificate))
+}
+
+fn for_administrators() -> Router<Arc<Routes>> {
+    let list = |own: Shared| answer(async move { own.membership.list().await });
+    let add = |own: Shared, body: Body| {
+        answer(async move { own.membership.add(&parse(body).await?).await })
+    };
+    let remove = |own: Shared, name: Path<String>| {
+        answer(async move { own.membership.remove(&name).await.map(|()| json!({})) })
+    };
+    let token = |own: Shared, body: Body| {
+        answer(
+            async move { rotation::accept(&own.data_dir, &parse(body).await?).map(|()| json!({})) },
+        )
+    };
+    Router::new()
+        .route("/servers", get(list).post(add))
+        .route("/servers/{name}", delete(remove))
+        .route("/token", put(token))
+}
+
+/// An error that is no refusal is 503, after which a joining host tries again.
+async fn answer<T>(work: impl Future<Output = anyhow::Result<T>>) -> Result<Json<T>, Refusal> {
+    work.await.map(Json).map_err(|error| {
+        let code = error.downcast_ref::<Refusal>().map_or(503, |refusal| refusal.code);
+        Refusal::new(code, "", format!("{error:#}"))
+    })
 }
 
 async fn parse<T: serde::de::DeserializeOwned>(body: Body) -> anyhow::Result<T> {

@@ -6,10 +6,9 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use http::Method;
 use local::kubernetes::{Api, Refused};
+use run::control::PREFIX;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use crate::route::PREFIX;
 
 /// Controls that wait have limits of their own.
 const TIMEOUT: Duration = Duration::from_secs(24 * 3600);

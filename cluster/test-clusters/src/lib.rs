@@ -9,10 +9,8 @@ pub mod faults;
 pub mod nodes;
 pub mod pods;
 pub mod report;
-pub mod route;
 pub mod rules;
 pub mod state;
 
 pub use self::command::{TestArguments, run};
 pub use self::control_client::ControlClient;
-pub use self::route::Refusal;

@@ -4,6 +4,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use apiserver::ApiServer;
+use axum::Router;
 use certs::LiveTokenKeys;
 use certs::rotation::Expiry;
 use client::Connector;
@@ -29,6 +30,7 @@ use crate::api::authority::FilesAuthority;
 use crate::api::component_pages::{CONTROLLERS_PORT, SCHEDULER_PORT};
 use crate::assembly;
 use crate::built_in::{Board, CONTROLLERS, Kind, SCHEDULER, workloads};
+use crate::control::mount;
 use crate::host::watch::HostWatch;
 use crate::supervisor::{Stage, Supervisor};
 
@@ -42,6 +44,7 @@ pub struct Sockets {
     pub apiserver: Option<TcpListener>,
     pub insecure: Option<TcpListener>,
     pub etcd: Option<EtcdListeners>,
+    pub controls: Router,
 }
 
 /// The running control plane.
@@ -65,6 +68,8 @@ pub struct ControlPlane {
     /// Range of all pods, for the controller manager.
     pub cluster_cidr: watch::Sender<Option<controller_manager::PodRanges>>,
     pub apiserver: Arc<ApiServer>,
+    /// The routes of the process's socket, which administrators also reach on the API's port.
+    pub controls: Router,
     pub store: ClusterStore,
     /// Controllers and scheduler, which stop before the listeners.
     components: Stage,
@@ -81,7 +86,8 @@ impl ControlPlane {
         tls: &Tls,
         pki: PkiStatus,
     ) -> anyhow::Result<Self> {
-        let Sockets { node_address, host, port, apiserver: listener, insecure, etcd } = sockets;
+        let Sockets { node_address, host, port, apiserver: listener, insecure, etcd, controls } =
+            sockets;
         let prefix = &options.etcd.etcd_prefix;
         let config = apiserver::Config {
             access: options.api.access.open_in(&data_dir.pki(), prefix, options.encrypt_secrets)?,
@@ -177,6 +183,7 @@ impl ControlPlane {
             ready,
             cluster_cidr,
             apiserver,
+            controls,
             store,
             components,
             listeners,
@@ -195,7 +202,7 @@ impl ControlPlane {
     /// Serves the API on a listener.
     pub fn serve_on(&self, listener: TcpListener, tls: &Tls) {
         let (apiserver, tls) = (self.apiserver.clone(), tls.apiserver.clone());
-        let router = apiserver.router();
+        let router = apiserver.router_with_controls(mount([self.controls.clone()]));
         assembly::api::serve(&self.listeners, apiserver, listener, tls, router);
     }
 

@@ -4,6 +4,7 @@
 
 use std::time::Instant;
 
+use axum::Router;
 use local::{node_name, reserve};
 use settings::cluster::Settings;
 use settings::manifests::Manifest;
@@ -87,6 +88,7 @@ impl Running {
         Facts {
             addresses,
             store: self.cluster.store.member(),
+            nodes: self.nodes.control.clone(),
             memory_budget: Some(options.api.budget.get()),
         }
     }
@@ -98,7 +100,7 @@ impl Life<'_> {
         let mut signals = Signals::install()?.with_hangup()?;
         let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
         let manifests = self.options.preload.manifests.read()?;
-        let mut running = self.start(&mut signals).await?;
+        let mut running = self.start(endpoint.routes.clone(), &mut signals).await?;
         endpoint.tell(running.facts(self.options));
         let outcome = tokio::select! {
             outcome = self.serve(&mut running, manifests, &mut signals) => outcome,
@@ -110,7 +112,7 @@ impl Life<'_> {
         }
     }
 
-    async fn start(&self, signals: &mut Signals) -> anyhow::Result<Running> {
+    async fn start(&self, controls: Router, signals: &mut Signals) -> anyhow::Result<Running> {
         let Self { role, supervisor, options, data_dir, .. } = *self;
         let mut listeners = Listeners::bind(options).await?;
         let mut services = Services::bind(options, supervisor.stage()).await?;
@@ -130,7 +132,7 @@ impl Life<'_> {
 
         let Listeners { apiserver, port, urls, kubelet, insecure, etcd, mut notes } = listeners;
         notes.append(&mut services.notes);
-        let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd };
+        let sockets = Sockets { node_address, host, port, apiserver, insecure, etcd, controls };
         let cluster =
             ControlPlane::start(supervisor, options, data_dir, sockets, store, &tls, status)
                 .await?;

@@ -23,7 +23,7 @@ use super::control_plane::ControlPlane;
 use super::directory::DataDir;
 use super::kubelets::{Launcher, MAX_STARTING};
 use super::leading::is_only_server;
-use super::neighbours::{self, Neighbourhood, Neighbours};
+use super::neighbours::{Neighbourhood, Neighbours, NodeControl};
 use super::published::PublishedPorts;
 use super::tls::Tls;
 use crate::host::rootless;
@@ -36,6 +36,8 @@ const SIMULATED: &str = "pods are only simulated: no image is pulled and no cont
 
 /// The running nodes.
 pub struct Nodes {
+    /// `None` unless further nodes can be added.
+    pub control: Option<NodeControl>,
     /// Those of the start.
     names: Vec<String>,
     /// One for each name, see [`Launcher::start`].
@@ -107,7 +109,7 @@ impl Nodes {
                 nodes.names.push(name);
                 nodes.settled.push(settled);
             }
-            neighbours::start(&nodes.kubelets, neighbours);
+            nodes.control = Some(NodeControl::start(&nodes.kubelets, neighbours));
         }
         Ok(nodes)
     }
@@ -125,6 +127,7 @@ impl Nodes {
         Self {
             names: plans.iter().map(|plan| plan.name.clone()).collect(),
             settled: Vec::new(),
+            control: None,
             layouts: Vec::new(),
             kubelets: cluster.supervisor.stage(),
             server: cluster.supervisor.stage(),

@@ -183,7 +183,8 @@ impl Server<'_> {
             .await
             .with_context(|| format!("cannot listen on {address}"))?;
         let (apiserver, data_dir) = (cluster.apiserver.clone(), self.data_dir.path().to_owned());
-        let router = Routes { api: apiserver.router(), data_dir, membership }.into_router();
+        let router = Routes { api: apiserver.router(), data_dir, membership }
+            .into_router(cluster.controls.clone());
         let listener = Listener {
             address,
             apiserver,

@@ -10,11 +10,11 @@ use axum::{Json, Router};
 use base::clock::Clock;
 use base::duration::format;
 use jiff::SignedDuration;
+use run::control::Refusal;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::protocol::{Advance, Distance, MAX_OFFSET_SECONDS, MAX_OFFSET_YEARS, Reading};
-use crate::Refusal;
 use crate::report::Activity;
 
 /// Time without requests in which a change reaches those who watch it. Built-in controllers need no more, since

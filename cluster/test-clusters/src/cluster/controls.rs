@@ -8,13 +8,15 @@ use std::sync::Arc;
 use anyhow::Context;
 use apiserver::ApiServer;
 use apiserver::intercept::Interception;
-use axum::Router;
+use axum::extract::DefaultBodyLimit;
+use axum::routing::get;
+use axum::{Json, Router};
 use base::clock::Clock;
 use jiff::SignedDuration;
 use local::exit::Usage;
 use run::api::authority::FilesAuthority;
 use run::supervisor::Supervisor;
-use serde_json::Value;
+use serde_json::{Value, json};
 use settings::cluster::PartOptions;
 use store::Store;
 
@@ -27,6 +29,9 @@ use crate::faults::Faults;
 use crate::report::{Activity, Recorder};
 use crate::rules::RuleBook;
 use crate::state::{Keys, States};
+
+/// The largest body is a saved state.
+const MAX_BODY_BYTES: usize = 1 << 30;
 
 /// The choices of the command that starts a test cluster.
 pub struct Setup {
@@ -119,6 +124,8 @@ impl Controls {
             rules.set(document).map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
         }
         let mut routes = vec![
+            // By this a client tells a test cluster from any other.
+            Router::new().route("/", get(|| async { Json(json!({"kind": "TestCluster"})) })),
             Arc::new(rules).routes(),
             states.routes(),
             crate::clock::routes(&setup.clock, &activity),
@@ -132,7 +139,8 @@ impl Controls {
         let (injector, observer) = (setup.faults.clone(), Arc::new(recorder.clone()));
         apiserver.intercept(Interception { injector, observer });
         routes.push(recorder.routes());
-        let router = apiserver.router_with_controls(crate::route::mount(routes));
+        let controls = run::control::mount(routes).layer(DefaultBodyLimit::max(MAX_BODY_BYTES));
+        let router = apiserver.router_with_controls(controls);
         Ok(Running { router: states.holding_writes(router), states, recorder, components })
     }
 }

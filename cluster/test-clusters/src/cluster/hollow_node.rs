@@ -5,10 +5,10 @@ use std::net::Ipv4Addr;
 use kubelet_lite::node::machine::Capacity;
 use objects::fields::{items, text};
 use objects::quantity::Quantity;
+use run::control::Refusal;
 use serde_json::{Value, json};
 use settings::cluster::node_marks::NodeMarks;
 
-use crate::Refusal;
 use crate::nodes::{NewNode, NodeState};
 
 /// The nodes' ranges lie in 10.128.0.0/10, to which nothing is routed.

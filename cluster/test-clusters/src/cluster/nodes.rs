@@ -19,6 +19,7 @@ use kubelet_lite::pod::time::Time;
 use kubelet_lite::{Kubelet, KubeletConfig, KubeletServer, LiveNodes, rest};
 use objects::fields::items;
 use run::api::admin;
+use run::control::Refusal;
 use run::node_objects::{delete_objects, set_conditions};
 use run::supervisor::{Stage, Supervisor};
 use serde_json::{Value, json};
@@ -30,7 +31,6 @@ use super::Setup;
 use super::components::CHECK_INTERVAL;
 use super::hollow_node::{HollowNode, RANGE_PREFIX};
 use super::kubelet_tls::KubeletTls;
-use crate::Refusal;
 use crate::nodes::{Fleet, NewNode, NodeState, NodeSummary};
 
 const NODES: &str = "/api/v1/nodes";

@@ -7,9 +7,8 @@ use async_trait::async_trait;
 use axum::extract::{Path, State};
 use axum::routing::{delete, get, post};
 use axum::{Json, Router};
+use run::control::Refusal;
 use serde::{Deserialize, Serialize};
-
-use crate::Refusal;
 
 /// Everything that is absent has its default.
 #[derive(Debug, Default, Serialize, Deserialize)]

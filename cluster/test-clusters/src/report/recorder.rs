@@ -8,13 +8,13 @@ use axum::extract::State;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use local::output::printable;
+use run::control::Refusal;
 use serde::{Deserialize, Serialize};
 
 use super::activity::{Activity, Work};
 use super::model::{Entry, Outcome, Report};
 use super::observed::{Observed, action, is_routine, user_kind};
 use super::record::Record;
-use crate::Refusal;
 use crate::faults::{Fired, Occasion};
 
 /// A handle to the record and the activity of one cluster.

@@ -5,10 +5,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use axum::routing::get;
 use axum::{Json, Router};
 use findings::{Findings, LetterCase, Refusals};
+use run::control::Refusal;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
-
-use crate::Refusal;
 
 /// One entry of a list. Its type refuses unknown fields.
 pub trait Rule: DeserializeOwned + 'static {

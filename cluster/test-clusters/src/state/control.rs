@@ -12,13 +12,12 @@ use axum::routing::{get, post};
 use base::clock::Clock;
 use bytes::Bytes;
 use resources::custom_resource::status::is_true;
+use run::control::{PREFIX, Refusal};
 use store::{DeleteRangeRequest, KeyRange, PutRequest, Store};
 use tokio::sync::{Mutex, RwLock};
 
 use super::difference::{DEFINITIONS, Difference};
 use super::{Keys, State, snapshot};
-use crate::Refusal;
-use crate::route::PREFIX;
 
 /// A write that was under way when its component stopped can land after the first reading of the store.
 const ROUNDS: usize = 3;

@@ -5,11 +5,11 @@
 //!
 //! One task owns the roster and the running nodes. `coracle node` sends it one request at a time.
 
-pub mod control;
+mod control;
 mod neighbourhood;
 mod places;
 mod running;
 
-pub(super) use self::control::start;
+pub use self::control::NodeControl;
 pub(super) use self::neighbourhood::Neighbourhood;
 pub(super) use self::running::Neighbours;

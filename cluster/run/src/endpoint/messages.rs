@@ -1,0 +1,69 @@
+//! The paths and messages of a process's controls.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use store::AlarmKind;
+
+pub const SOCKET: &str = "status.sock";
+pub const STATE: &str = "/process";
+pub const LOG: &str = "/process/log";
+pub const NODES: &str = "/process/nodes";
+pub const NO_NODES: &str = "`coracle node` is for real nodes of `coracle up --runtime containers`, and this cluster \
+    simulates its pods, is a server, or has CNI plug-ins or a CRI runtime; `kubectl get nodes` lists its nodes";
+
+#[derive(Deserialize)]
+pub struct LogQuery {
+    #[serde(default)]
+    pub from: usize,
+}
+
+/// A node is named by its name or its number.
+#[derive(Deserialize, Serialize)]
+pub enum NodeRequest {
+    Add { labels: BTreeMap<String, String> },
+    Start { node: String },
+    Stop { node: String },
+    Remove { node: String },
+}
+
+/// Missing fields take their default, so that releases understand each other.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct State {
+    pub version: String,
+    /// In seconds since 1970.
+    pub started: i64,
+    pub parts: Vec<PartState>,
+    pub addresses: Vec<Address>,
+    pub alarms: Vec<AlarmKind>,
+    /// The reason why the alarms are not known.
+    pub store_fault: Option<String>,
+    pub memory_budget_bytes: Option<usize>,
+}
+
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct PartState {
+    pub name: String,
+    pub running: bool,
+    /// Those that nobody asked for.
+    pub restarts: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_failure: Option<String>,
+    /// In seconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed_at: Option<i64>,
+}
+
+#[derive(Clone, Debug, Deserialize, Serialize)]
+pub struct Address {
+    pub name: String,
+    pub address: String,
+}
+
+impl Address {
+    pub fn new(name: &str, address: impl std::fmt::Display) -> Self {
+        Self { name: name.to_owned(), address: address.to_string() }
+    }
+}

@@ -1,0 +1,11 @@
+//! The controls of a process with a data directory: its state, its latest log lines, and its further nodes.
+//!
+//! They are served on a socket in the directory, which only its owner reaches, and which answers without the API.
+
+mod client;
+mod messages;
+mod server;
+
+pub use self::client::{NodeClient, log, state};
+pub use self::messages::{Address, NodeRequest, PartState, SOCKET, State};
+pub use self::server::{Endpoint, Facts};

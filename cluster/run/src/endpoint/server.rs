@@ -1,0 +1,182 @@
+//! The routes of a process, and their socket.
+
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use axum::body::Bytes;
+use axum::extract::{self, Query};
+use axum::routing::get;
+use axum::{Json, Router};
+use base::memory::Budget;
+use jiff::Timestamp;
+use kubelet_lite::runtime::host::untrusted::path_of;
+use store::Embedded;
+use tokio::net::{UnixListener, UnixSocket};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+
+use super::messages::{Address, LOG, LogQuery, NO_NODES, NODES, PartState, SOCKET, STATE, State};
+use crate::built_in::recent::RECENT;
+use crate::control::{Refusal, mount};
+use crate::supervisor::Supervisor;
+use crate::up::neighbours::NodeControl;
+
+/// For the store, which needs a quorum to tell its alarms.
+const ALARM_TIMEOUT: Duration = Duration::from_secs(3);
+const BACKLOG: u32 = 128;
+
+/// The facts that are known only once the cluster has started.
+#[derive(Clone, Default)]
+pub struct Facts {
+    pub addresses: Vec<Address>,
+    pub store: Weak<Embedded>,
+    pub memory_budget: Option<Budget>,
+    pub nodes: Option<NodeControl>,
+}
+
+/// Serves until it is dropped. It is no part, so that it answers before the first and after the last.
+pub struct Endpoint {
+    /// Unguarded, and not yet mounted.
+    pub routes: Router,
+    path: PathBuf,
+    facts: watch::Sender<Facts>,
+    task: Option<JoinHandle<std::io::Result<()>>>,
+}
+
+impl Endpoint {
+    /// The caller holds the directory's lock. A cluster does without the socket if its file system has none.
+    pub fn start(data_dir: &Path, supervisor: &Supervisor) -> Self {
+        let (path, facts) = (data_dir.join(SOCKET), watch::Sender::new(Facts::default()));
+        let server = Server {
+            supervisor: supervisor.clone(),
+            facts: facts.subscribe(),
+            started: Timestamp::now(),
+        };
+        let listener = bind(data_dir).inspect_err(|error| {
+            tracing::warn!(%error, "no {}: `coracle status` shows no parts, and `coracle node` fails", path.display());
+        });
+        let routes = server.routes();
+        // Not by `http_server`, whose budget of connections other clients can use up.
+        let serve = |listener| axum::serve(listener, mount([routes.clone()])).into_future();
+        let task = listener.ok().map(serve).map(tokio::spawn);
+        Self { routes, path, facts, task }
+    }
+
+    pub fn tell(&self, facts: Facts) {
+        self.facts.send_replace(facts);
+    }
+}
+
+impl Drop for Endpoint {
+    fn drop(&mut self) {
+        self.task.iter().for_each(JoinHandle::abort);
+        if let Err(error) = base::file::optional(fs::remove_file(&self.path)) {
+            tracing::warn!(%error, "{} stays", self.path.display());
+        }
+    }
+}
+
+/// By the directory's descriptor, because the path of a socket has at most 107 bytes.
+fn bind(data_dir: &Path) -> std::io::Result<UnixListener> {
+    let directory = File::open(data_dir)?;
+    let path = path_of(&directory).join(SOCKET);
+    base::file::optional(fs::remove_file(&path))?;
+    let socket = UnixSocket::new_stream()?;
+    socket.bind(&path)?;
+    // The mode is the only guard, so it comes before anybody can connect.
+    fs::set_permissions(&path, Permissions::from_mode(base::file::PRIVATE))?;
+    socket.listen(BACKLOG)
+}
+
+struct Server {
+    supervisor: Supervisor,
+    facts: watch::Receiver<Facts>,
+    started: Timestamp,
+}
+
+impl Server {
+    fn routes(self) -> Router {
+        type Shared = extract::State<Arc<Server>>;
+        let state = |server: Shared| async move { Json(server.state().await) };
+        let log = |query: Query<LogQuery>| async move { Json(RECENT.since(query.from)) };
+        let has_nodes = |server: Shared| async move { server.nodes().map(|_| Json(())) };
+        let change_nodes = |server: Shared, body: Bytes| async move {
+            let request = serde_json::from_slice(&body).map_err(Refusal::bad_request)?;
+            server.nodes()?.change(request).await.map(Json)
+        };
+        Router::new()
+            .route(STATE, get(state))
+            .route(LOG, get(log))
+            .route(NODES, get(has_nodes).post(change_nodes))
+            .with_state(Arc::new(self))
+    }
+
+    fn nodes(&self) -> Result<NodeControl, Refusal> {
+        self.facts.borrow().nodes.clone().ok_or_else(|| Refusal::conflict(NO_NODES))
+    }
+
+    async fn state(&self) -> State {
+        let Facts { addresses, store, memory_budget, .. } = self.facts.borrow().clone();
+        let mut state = State {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            started: self.started.as_second(),
+            parts: self.parts(),
+            addresses,
+            memory_budget_bytes: memory_budget.map(Budget::bytes),
+            ..State::default()
+        };
+        if let Some(store) = store.upgrade() {
+            match timeout(ALARM_TIMEOUT, store.alarms(None)).await {
+                Ok(Ok((_, alarms))) => state.alarms = alarms.iter().map(|one| one.kind).collect(),
+                Ok(Err(error)) => state.store_fault = Some(error.to_string()),
+                Err(_) => state.store_fault = Some("no answer in time".to_owned()),
+            }
+        }
+        state
+    }
+
+    /// Without the jobs that have finished.
+    fn parts(&self) -> Vec<PartState> {
+        let rows = self.supervisor.parts().into_iter().filter_map(|part| {
+            let former = self.supervisor.condition(part.name)?.run.former;
+            let former = former.filter(|former| former.failure.is_some());
+            Some(PartState {
+                name: part.name.to_owned(),
+                running: part.down.is_none(),
+                restarts: part.restarts,
+                failed_at: former.as_ref().map(|former| former.finished.as_second()),
+                last_failure: former.and_then(|former| former.failure),
+            })
+        });
+        rows.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::endpoint::state;
+
+    #[tokio::test]
+    async fn a_part_that_has_failed_is_told_with_its_cause_also_from_a_long_path() {
+        let temporary = tempfile::tempdir().unwrap();
+        let directory = temporary.path().join("d".repeat(150));
+        fs::create_dir(&directory).unwrap();
+        fs::write(directory.join(SOCKET), "of a killed process").unwrap();
+        let supervisor = Supervisor::default();
+        let endpoint = Endpoint::start(&directory, &supervisor);
+        supervisor.stage().vital("dns", async |_| Err(anyhow::anyhow!("no socket")));
+        supervisor.failed().await;
+
+        let asked = directory.clone();
+        let told = tokio::task::spawn_blocking(move || state(&asked)).await.unwrap().unwrap();
+        let [part] = &told.parts[..] else { panic!("{told:?}") };
+        assert_eq!((part.running, part.last_failure.as_deref()), (false, Some("no socket")));
+        drop(endpoint);
+        assert!(!directory.join(SOCKET).exists());
+    }
+}
