@@ -214,7 +214,16 @@ fn other_programs(cluster: &mut Cluster, clients: &[(&str, Vec<Credential>)]) ->
     cluster.stop();
     let address = "127.0.0.1:6443";
     let _server = listening(cluster, "server --runtime=none --data-dir=.", address);
-    let routes = ["GET authority/x", "GET keys", "GET servers", "POST servers", "DELETE servers/x"];
+    let routes = [
+        "GET authority/x",
+        "GET keys",
+        "GET servers",
+        "POST servers",
+        "DELETE servers/x",
+        "GET process",
+        "GET process/log",
+        "POST process/nodes",
+    ];
     let routes = routes.map(|route| {
         let (method, path) = route.split_once(' ').expect("two words");
         let request = format!("{method} /coracle/v1/{path}");

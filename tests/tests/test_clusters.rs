@@ -117,7 +117,7 @@ fn only_administrators_have_the_controls() {
 }
 
 #[test]
-fn up_and_server_have_no_controls() {
+fn up_and_server_never_pass_for_test_clusters() {
     let (up, data) = (Up::bare().start(), tempfile::tempdir().expect("a directory"));
     let mut command = coracle();
     command.args(["server", "--runtime=none", "--bind-address=127.0.0.1", "--data-dir"]);
@@ -128,7 +128,9 @@ fn up_and_server_have_no_controls() {
     let server = Follow::start(command);
     assert!(server.next_line().is_some_and(|line| line.starts_with("ready")));
     for kubeconfig in [up.kubeconfig(), data.path().join("data/admin.kubeconfig")] {
-        for words in ["rules show", "save", "reset", "node list", "clock", "report"] {
+        for words in
+            ["rules show", "save", "reset", "node list", "node add", "node rm a", "clock", "report"]
+        {
             let mut command = coracle();
             command.arg("test").args(words.split(' ')).env("KUBECONFIG", &kubeconfig);
             let refusal = run(&mut command, "").err();
