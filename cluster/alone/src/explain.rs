@@ -15,12 +15,13 @@ use local::output::OutputFlag;
 use run::host::runtime::block_on;
 use scheduler::verdict::Verdict;
 use settings::flags::object_name;
-use settings::scheduler::read_configuration;
+use settings::scheduler::SchedulerSettings;
 
 /// Time for listing the cluster.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, clap::Args)]
+#[command(mut_arg("scheduler_config", |flag| flag.long("config")))]
 pub struct Arguments {
     #[arg(value_name = "KIND", value_parser = ["pod"])]
     _kind: String,
@@ -36,9 +37,8 @@ pub struct Arguments {
     kubeconfig: Option<PathBuf>,
     #[command(flatten)]
     choice: ClusterChoice,
-    /// The scheduler's KubeSchedulerConfiguration, if it has one
-    #[arg(long, value_name = "FILE")]
-    config: Option<PathBuf>,
+    #[command(flatten)]
+    scheduler: SchedulerSettings,
     #[command(flatten)]
     format: OutputFlag,
 }
@@ -94,7 +94,7 @@ async fn judge(
     kubeconfig: &Path,
 ) -> anyhow::Result<(Option<Box<str>>, Vec<Verdict>)> {
     let Arguments { name, namespace, .. } = arguments;
-    let configuration = read_configuration(arguments.config.as_deref())?;
+    let configuration = arguments.scheduler.read()?;
     let client = Kubeconfig::read(kubeconfig).context("--kubeconfig")?.client("coracle")?;
     let pod = Api::<Pod>::namespaced(client.clone(), namespace)
         .get_opt(name)

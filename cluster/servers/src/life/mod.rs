@@ -131,7 +131,7 @@ impl<'a> Server<'a> {
     }
 
     fn applicant(&self, port: u16, peer_url: Option<String>) -> Applicant {
-        let Settings { etcd, access, .. } = self.options;
+        let (etcd, access) = (&self.options.etcd, &self.options.api.access);
         let given = |is_given: bool| is_given.then(|| "given".to_owned());
         let flags = [
             ("--etcd-servers", given(etcd.is_external())),

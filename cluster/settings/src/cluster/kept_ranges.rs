@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use apiserver::{ApiServer, ServiceRanges};
-use ipnet::{IpNet, Ipv4Net};
+use ipnet::{IpAdd, IpNet, Ipv4Net};
 
 const FILE: &str = "service-ranges";
 pub const FLAG: &str = "--service-cluster-ip-range";

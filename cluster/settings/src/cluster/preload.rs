@@ -6,7 +6,7 @@ use container_runtime::image::Reference;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 
-use crate::kinds::{Input, is_archive};
+use crate::kinds::is_archive;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PreloadOptions {

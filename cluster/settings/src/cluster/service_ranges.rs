@@ -4,7 +4,6 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use apiserver::ServiceRanges;
-use ipnet::{IpAdd, Ipv4Net};
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 use network::cidr::{self, DEFAULT_CLUSTER_CIDR, overlaps};
