@@ -176,11 +176,9 @@ impl Start {
             );
         }
         let last = Record::of_directory(path)?;
-        if let Some(last) = last.as_ref().filter(|last| last.role != Role::Up) {
+        if let Some(last) = last.as_ref().filter(|last| last.role != Role::Up || last.is_temporary()) {
             anyhow::bail!(
-                "{} belongs to `coracle {}`; start it with: coracle {}",
-                path.display(),
-                last.role.name(),
+                "{} is no cluster for the background; start it with: coracle {}", path.display(),
                 last.command_line(path)
             );
         }

@@ -125,7 +125,8 @@ fn all_mistakes_of_a_file_come_at_once() {
 fn flags_of_parts_are_honoured_or_named() {
     for (line, expected) in [
         ("up --kubelet-arg --node-labels=a=b,c=d", "up --node-label=a=b --node-label=c=d"),
-        ("server --kubelet-arg=hostname-override=n", "server --node-name=n"),
+        ("server --node-labels a=b --kubelet-arg node-labels=c=d", "server --node-label=c=d --node-label=a=b"),
+("server --kubelet-arg=hostname-override=n", "server --node-name=n"),
         (
             "agent --kubelet-arg fail-swap-on --kubelet-config kubelet.yaml",
             "agent --fail-swap-on=true --max-pods=7 --pod-max-pids=99",

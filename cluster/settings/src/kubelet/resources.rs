@@ -20,7 +20,8 @@ pub struct ResourceOptions {
     /// Added to --system-reserved
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = reserved)]
     kube_reserved: Vec<Capacity>,
-    /// Thresholds at which pods are evicted at once: memory.available<1Gi,nodefs.available<10%
+    /// Thresholds at which pods are evicted at once: memory.available<1Gi,nodefs.available<10% [default: 100Mi
+    /// of memory, 1% of inodes, 5% of process ids, and 5% of the disk up to 2Gi, or 100Mi within `up` and a server]
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = threshold)]
     eviction_hard: Vec<Threshold>,
     /// Thresholds at which pods are evicted after a grace period
