@@ -21,6 +21,13 @@ pub fn open(path: &Path) -> anyhow::Result<File> {
     File::open(path).with_context(cannot("read", path))
 }
 
+/// True if both paths lead to one file or directory.
+pub fn is_same(one: &Path, other: &Path) -> bool {
+    use std::os::unix::fs::MetadataExt;
+    let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    identity(one).is_some_and(|one| Some(one) == identity(other))
+}
+
 pub fn private_directory(path: &Path) -> anyhow::Result<()> {
     let made = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
     made.with_context(cannot("create", path))

@@ -18,9 +18,9 @@ use crate::{data_dir, files};
 /// Most nodes with real containers in one process, the first included. Each has its own watches and listener.
 pub const MAX_NODES: u32 = 32;
 /// The file of the [`Roster`] in a data directory.
-pub const FILE: &str = "nodes.json";
+pub const FILE: &str = crate::data_dir::Entry::Roster.name();
 /// Has a kubelet's directory for each neighbour.
-pub const DIRECTORY: &str = "nodes";
+pub const DIRECTORY: &str = crate::data_dir::Entry::Nodes.name();
 
 /// A node of a cluster on this host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

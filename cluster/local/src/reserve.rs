@@ -9,7 +9,7 @@ use std::path::Path;
 
 use rustix::fs::{FallocateFlags, fallocate};
 
-const FILE: &str = "reserve";
+const FILE: &str = crate::data_dir::Entry::Reserve.name();
 /// Several times the blocks of all certificates, keys and records.
 const BYTES: u64 = 1 << 20;
 /// Space that is given up at a time. Whatever a write leaves of it may go to other programs.

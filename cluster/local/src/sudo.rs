@@ -45,7 +45,10 @@ impl SudoUser {
 
     /// Runs `action` with the file-system rights of the user: root must not follow the user's links. The
     /// kernel keeps these ids per thread, hence a thread of its own.
-    pub fn act(&self, action: impl FnOnce() -> anyhow::Result<()> + Send) -> anyhow::Result<()> {
+    pub fn act<T: Send>(
+        &self,
+        action: impl FnOnce() -> anyhow::Result<T> + Send,
+    ) -> anyhow::Result<T> {
         let run = || self.lend_rights_to_thread().and_then(|()| action());
         std::thread::scope(|scope| scope.spawn(run).join())
             .unwrap_or_else(|_| Err(anyhow!("the thread that writes it panicked")))

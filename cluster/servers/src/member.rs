@@ -17,7 +17,7 @@ use crate::state::State;
 /// Servers that can join at the same time, abandoned attempts included.
 pub const MAX_LEARNERS: usize = 8;
 /// The store of a join that did not finish, kept until that happens again.
-const UNJOINED_STORE: &str = "store.unjoined";
+const UNJOINED_STORE: &str = local::data_dir::Entry::UnjoinedStore.name();
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(100);
 /// Interval of the log's reminder that the start is waiting.
 const WAITING_NOTICE: Duration = Duration::from_secs(10);

@@ -19,7 +19,7 @@ use crate::state::State;
 use crate::token::{AGENT_FILE, SERVER_FILE, Token, WITNESS_FILE, is_same};
 
 /// The new token, from the beginning of a rotation to its end.
-const NEXT_FILE: &str = "server-token.next";
+const NEXT_FILE: &str = local::data_dir::Entry::NextServerToken.name();
 /// Purpose of the signature of [`Replacement`].
 const ROTATE: &str = "rotate";
 

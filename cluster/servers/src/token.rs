@@ -16,9 +16,9 @@ use settings::token::TokenFlags;
 
 use crate::bootstrap_token::Token as BootstrapToken;
 
-pub const SERVER_FILE: &str = "server-token";
-pub const AGENT_FILE: &str = "agent-token";
-pub const WITNESS_FILE: &str = "witness-token";
+pub const SERVER_FILE: &str = local::data_dir::Entry::ServerToken.name();
+pub const AGENT_FILE: &str = local::data_dir::Entry::AgentToken.name();
+pub const WITNESS_FILE: &str = local::data_dir::Entry::WitnessToken.name();
 const PIN: &str = "@sha256:";
 const WITNESS_PREFIX: &str = "witness-";
 /// Precedes the end of a token's lifetime, in seconds since 1970.

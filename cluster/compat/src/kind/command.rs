@@ -60,8 +60,8 @@ impl Call {
             }
             Command::Export(Export::Kubeconfig { name, file, address }) => {
                 address.require_external()?;
-                self.require(name.get())?.export_context(&file.merge())?;
-                self.say(&format!("Set kubectl context to {:?}", context_of(name.get())));
+                let context = self.require(name.get())?.export_context(&file.merge())?;
+                self.say(&format!("Set kubectl context to {context:?}"));
             }
             Command::Export(Export::Logs { directory, name }) => {
                 transfer::export_logs(self, name.get(), directory.as_deref())?;

@@ -39,8 +39,9 @@ pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
         Merge::Saved | Merge::Usual | Merge::Default | Merge::Never => String::new(),
     };
     let on_failure = if creation.retain { OnFailure::Keep } else { OnFailure::Delete };
-    let request = Request { flags, context: Some(context.clone()), merge, on_failure };
+    let request = Request { flags, context: Some(context), merge, on_failure };
     let started = cluster.create(request)?;
+    let context = &started.context;
     for line in started.ready.iter().chain(&started.notes) {
         call.say(line);
     }

@@ -8,6 +8,7 @@ use anyhow::{Context, bail, ensure};
 use certs::cluster::{LeafSpec, Settings};
 use certs::{ClusterPki, HostNames};
 use ::objects::fields::{text, text_or};
+use local::data_dir::Entry;
 
 use super::cluster::{Cluster, code};
 use super::config::{Configuration, texts};
@@ -16,9 +17,7 @@ use super::{certificates, objects};
 /// kubeadm's directory. It gets links, so that renewed certificates show there.
 const KUBERNETES: &str = "/etc/kubernetes";
 /// The administrator's kubeconfig with the address for other hosts. The server renews it.
-const REMOTE_ADMIN: &str = "super-admin.conf";
-/// The links that lead into the data directory, one a line.
-const LINKS: &str = "links";
+const REMOTE_ADMIN: &str = Entry::SuperAdminConf.name();
 /// Attempts to patch a Node that its kubelet changes meanwhile.
 const MAX_CONFLICTS: usize = 20;
 
@@ -37,11 +36,11 @@ impl Host {
     }
 
     pub fn pki(&self) -> PathBuf {
-        self.data_dir.join("pki")
+        Entry::Pki.at(&self.data_dir)
     }
 
     pub fn local_admin(&self) -> PathBuf {
-        self.data_dir.join("admin.kubeconfig")
+        Entry::Kubeconfig.at(&self.data_dir)
     }
 
     pub fn remote_admin(&self) -> PathBuf {
@@ -53,7 +52,7 @@ impl Host {
     }
 
     pub fn kubelet_kubeconfig(&self) -> PathBuf {
-        self.data_dir.join("kubelet.kubeconfig")
+        Entry::AgentKubeconfig.at(&self.data_dir)
     }
 
     pub fn cluster(&self, config: &Configuration) -> anyhow::Result<Cluster> {
@@ -165,8 +164,9 @@ impl Host {
         bail!("the node keeps changing; run this phase again")
     }
 
+    /// Lists the link in the data directory, whose removal takes it along.
     fn link(&self, link: &Path, target: &Path) -> anyhow::Result<()> {
-        let list = self.data_dir.join(LINKS);
+        let list = Entry::Links.at(&self.data_dir);
         fs::write(
             &list,
             format!("{}{}\n", fs::read_to_string(&list).unwrap_or_default(), link.display()),
@@ -179,15 +179,6 @@ impl Host {
             .map_or(Ok(()), fs::create_dir_all)
             .and_then(|()| std::os::unix::fs::symlink(target, link));
         made.with_context(|| format!("cannot make the link {}", link.display()))
-    }
-
-    pub fn remove_links(&self) -> anyhow::Result<()> {
-        for link in fs::read_to_string(self.data_dir.join(LINKS)).unwrap_or_default().lines() {
-            if fs::read_link(link).is_ok_and(|target| target.starts_with(&self.data_dir)) {
-                fs::remove_file(link).with_context(|| format!("cannot remove {link}"))?;
-            }
-        }
-        Ok(())
     }
 }
 

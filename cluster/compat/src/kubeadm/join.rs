@@ -16,7 +16,7 @@ use super::host::Host;
 use super::phases::{self, Phase};
 use super::{arguments, certificates, process, translate};
 
-const KUBELET_CONFIG: &str = "kubelet.yaml";
+const KUBELET_CONFIG: &str = local::data_dir::Entry::KubeletConfig.name();
 
 pub const PHASES: &[Phase<Join>] = &[
     ("preflight", "Check the data directory and the node's name", Join::preflight),

@@ -14,7 +14,7 @@ use local::progress::Progress;
 use super::config::Configuration;
 use super::host::Host;
 
-const LOG: &str = "coracle.log";
+const LOG: &str = local::data_dir::Entry::Log.name();
 const QUOTED_LINES: usize = 5;
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 

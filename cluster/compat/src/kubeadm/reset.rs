@@ -2,7 +2,8 @@
 
 use anyhow::{Context, ensure};
 use local::choice::{ClusterChoice, DATA_DIR_VARIABLE, Intent, Reason};
-use run::clean::eraser;
+use local::data_dir;
+use operate::cluster::Cluster;
 use serde_json::Value;
 use servers::State;
 
@@ -38,14 +39,17 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let chosen = phases::select(PHASES, phases::split(&arguments.words, 0)?.0, &skipped)?;
     let host = choose(&arguments.choice)?;
     let directory = host.data_dir.display();
-    if !host.data_dir.try_exists()? || eraser::contents(&host.data_dir)?.is_empty() {
+    if !data_dir::exists(&host.data_dir) {
+        // Scripts repeat a reset, which may have left files. Elsewhere they hint at a mistyped path.
+        let foreign = data_dir::foreign_entry(&host.data_dir)?;
+        ensure!(
+            foreign.is_none() || arguments.choice.data_dir.is_none(),
+            "{directory} is no data directory of Coracle; check --data-dir"
+        );
         println!("nothing to reset in {directory}");
         return Ok(());
     }
-    ensure!(
-        local::data_dir::exists(&host.data_dir),
-        "{directory} is no data directory of Coracle; check --data-dir"
-    );
+    cluster(&host)?.require_no_disk()?;
     if arguments.dry_run {
         phases::describe(&chosen);
         return Ok(());
@@ -72,11 +76,19 @@ fn choose(choice: &ClusterChoice) -> anyhow::Result<Host> {
     let is_by_path =
         choice.data_dir.is_some() || chosen.reason == Reason::Variable(DATA_DIR_VARIABLE);
     let path = chosen.announce().data_dir;
-    let is_of_host = !is_by_path && path == local::data_dir::default_path()?;
+    let is_of_host = !is_by_path && path == data_dir::default_path()?;
     Host::new((!is_of_host).then_some(&path))
 }
 
+fn cluster(host: &Host) -> anyhow::Result<Cluster> {
+    let choice = ClusterChoice { cluster: None, data_dir: Some(host.data_dir.clone()) };
+    Ok(Cluster::new(choice.decide(Intent::Destroy)?.cluster))
+}
+
 fn leave(host: &Host) -> anyhow::Result<()> {
+    if data_dir::is_copy(&host.data_dir) {
+        return Ok(()); // The membership is the original's.
+    }
     // A member that vanishes still counts towards the others' quorum. They remove a stopped one too.
     let hint = "cannot leave, and this store may be needed for a quorum or have the only copy of a write; --skip-phases=remove-etcd-member resets anyway";
     let state = State::read(&host.data_dir).context(hint)?;
@@ -96,13 +108,11 @@ fn leave(host: &Host) -> anyhow::Result<()> {
 /// The directory itself stays: it may be a mount point.
 fn clean(host: &Host) -> anyhow::Result<()> {
     process::stop(host)?;
-    process::call(host, &["clean"])?;
-    eraser::require_no_mounts(&host.data_dir)?;
-    if local::data_dir::is_agent(&host.data_dir)
+    if data_dir::is_agent(&host.data_dir)
+        && !data_dir::is_copy(&host.data_dir)
         && let Err(error) = servers::agent::release_name(&host.data_dir)
     {
         eprintln!("note: the node's name stays bound until its Node is deleted: {error:#}");
     }
-    host.remove_links()?;
-    eraser::empty(&host.data_dir)
+    cluster(host)?.reset()
 }

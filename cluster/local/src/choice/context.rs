@@ -4,11 +4,9 @@
 
 use std::path::PathBuf;
 
-use serde_json::Value;
-
 use super::flags::variable;
-use crate::files;
 use crate::kubernetes::{elements, text};
+use crate::{files, kubeconfig};
 
 pub(super) struct Context {
     server: String,
@@ -35,12 +33,9 @@ impl Context {
     /// Merges as kubectl does: the first file that has an entry wins. Files that cannot be read name no
     /// cluster; kubectl reports them.
     pub(super) fn current(paths: &[PathBuf]) -> Option<Self> {
-        let read = |path: &PathBuf| -> Option<Value> {
-            serde_saphyr::from_str(&base::textfile::read(path).ok()?).ok()
-        };
-        // A pipe can be read only once, and is not meant for this.
-        let regular = paths.iter().filter(|path| path.is_file());
-        let configs: Vec<_> = regular.filter_map(|path| Some((path, read(path)?))).collect();
+        let configs = Vec::from_iter(
+            paths.iter().filter_map(|path| Some((path, kubeconfig::read(path).ok()?))),
+        );
         let entry = |list: &str, name: &str| {
             configs.iter().find_map(|(path, config)| {
                 let entry = elements(&config[list]).iter().find(|entry| entry["name"] == name)?;
@@ -61,11 +56,8 @@ impl Context {
         Some(Self { server: server.replace("//localhost:", "//127.0.0.1:"), authorities })
     }
 
-    /// One authority in common is enough: during a rotation a copy has fewer than the original.
     pub(super) fn matches(&self, other: &Self) -> bool {
-        let certificates = self.authorities.split("-----END CERTIFICATE-----").map(str::trim);
-        let mut certificates = certificates.filter(|certificate| !certificate.is_empty());
         self.server == other.server
-            && certificates.any(|certificate| other.authorities.contains(certificate))
+            && kubeconfig::share_authority(&self.authorities, &other.authorities)
     }
 }

@@ -6,34 +6,66 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use base::file::{self, Survives};
-use certs::cluster::{LeafSpec, Place};
 use rustix::fs::{FlockOperation, flock};
 
-use super::{FORMAT, LOCK, default_path};
-use crate::reserve;
+use super::{Entry, FORMAT, LOCK, OnRemoval, default_path, is_lock, origin};
+use crate::{files, reserve};
 
 const LAYOUT: &str = "coracle data directory, layout 1\n";
+/// First line of `format` during a removal.
+pub const HALF_REMOVED: &str = "coracle data directory, half removed\n";
 /// File that marks the directory of an agent.
-pub const BOOTSTRAP_KUBECONFIG: &str = "bootstrap.kubeconfig";
-/// File that marks a directory which is removed with its cluster.
-pub const TEMPORARY_FILE: &str = "temporary";
-/// Entries allowed before the first start: the lock of a process that was killed early, a restored store,
-/// imported images, authorities of the user's own, and `lost+found` of a file system.
-const BEFORE_FIRST_START: [&str; 6] =
-    [LOCK, "store", "runtime", "pki", "admin.kubeconfig", "lost+found"];
+pub const BOOTSTRAP_KUBECONFIG: &str = Entry::Bootstrap.name();
+/// Start of the name of a directory that is removed with its cluster.
+pub const TEMPORARY_PREFIX: &str = "coracle-";
+/// A restored store, imported images, and the files of `certs init` and `certs generate-csr`.
+const BEFORE_FIRST_START: [Entry; 10] = [
+    Entry::Store,
+    Entry::Runtime,
+    Entry::Pki,
+    Entry::Kubeconfig,
+    Entry::AdminConf,
+    Entry::SuperAdminConf,
+    Entry::KubeletConf,
+    Entry::ControllerManagerConf,
+    Entry::SchedulerConf,
+    Entry::Request,
+];
 
-/// Creates the data directory `path` if it is missing, marks it, and returns its lock.
+/// Creates the data directory `path` if it is missing, marks it, and returns its lock. A directory that is
+/// refused stays as it is.
 pub fn claim(path: &Path) -> anyhow::Result<File> {
     prepare(path)?;
+    // The second look is for a process that has claimed it meanwhile.
+    if !is_marked(path)?
+        && let Some(name) = foreign_entry(path)?
+        && !is_marked(path)?
+    {
+        bail!(
+            "{} is no data directory of Coracle: it contains {name:?}; move that away, or choose an \
+             empty directory with --data-dir",
+            path.display()
+        );
+    }
     let lock = hold(path)?;
-    check_format(path)?;
+    if !is_marked(path)? {
+        fs::set_permissions(path, fs::Permissions::from_mode(0o700))
+            .with_context(files::cannot("write", path))?;
+        files::write(&path.join(FORMAT), base::file::PUBLIC, LAYOUT.as_bytes())?;
+    }
+    // A cluster has to start on a full disk too.
+    if let Err(error) = origin::record(path) {
+        tracing::warn!("{error:#}");
+    }
     Ok(lock)
 }
 
-/// True if the data directory `path` is to be removed with its cluster.
+/// True if the data directory `path` is to be removed with its cluster. A user may have a file of the
+/// marker's name, so the directory's own name has to fit too.
 pub fn is_temporary(path: &Path) -> bool {
-    path.join(TEMPORARY_FILE).exists()
+    let random = path.file_name().and_then(|name| name.to_str()?.strip_prefix(TEMPORARY_PREFIX));
+    let marker = Entry::Temporary.at(path).symlink_metadata();
+    random.is_some() && marker.is_ok_and(|marker| marker.is_file() && marker.len() == 0)
 }
 
 /// Result of an attempt to lock a data directory without waiting.
@@ -58,12 +90,12 @@ impl DataDirLock {
 
 /// Directory of the store in the data directory `path`.
 pub fn store_path(path: &Path) -> PathBuf {
-    path.join("store")
+    Entry::Store.at(path)
 }
 
 /// Directory of images and sandboxes in the data directory `path`.
 pub fn runtime_path(path: &Path) -> PathBuf {
-    path.join("runtime")
+    Entry::Runtime.at(path)
 }
 
 /// Directory of the images in the data directory `path`.
@@ -87,14 +119,6 @@ fn prepare(path: &Path) -> anyhow::Result<()> {
 
 /// Takes the lock, or reports the process that holds it. The kernel releases it when the process ends.
 pub fn hold(path: &Path) -> anyhow::Result<File> {
-    let foreign = foreign_entry(path)?;
-    if let Some(entry) = foreign {
-        bail!(
-            "{} is no data directory of Coracle: it contains {entry:?}; choose an empty directory \
-             with --data-dir",
-            path.display()
-        );
-    }
     let lock_path = path.join(LOCK);
     let mut file = OpenOptions::new()
         .read(true)
@@ -132,49 +156,36 @@ pub fn hold(path: &Path) -> anyhow::Result<File> {
 }
 
 /// The first unexpected entry of a directory without the ownership marker.
-fn foreign_entry(path: &Path) -> anyhow::Result<Option<String>> {
-    if path.join(FORMAT).exists() {
-        return Ok(None);
-    }
-    let names = file::list(path)
-        .with_context(|| format!("cannot read data directory {}", path.display()))?;
-    for name in names {
-        let name = name.to_string_lossy().into_owned();
-        if !BEFORE_FIRST_START.contains(&name.as_str()) && !is_kubeconfig(&name) {
-            return Ok(Some(name));
+pub fn foreign_entry(path: &Path) -> anyhow::Result<Option<String>> {
+    let is_kept = |name: &String| {
+        Entry::named(name).is_some_and(|entry| entry.on_removal() == OnRemoval::Keep)
+    };
+    let is_expected = |name: &String| match Entry::named(name) {
+        // Of a process that was killed early.
+        Some(Entry::Lock) => is_lock(&path.join(name)),
+        Some(Entry::Kubelet) => {
+            files::names(&path.join(name)).is_ok_and(|all| all.iter().all(is_kept))
         }
-    }
-    Ok(None)
+        entry => is_kept(name) || entry.is_some_and(|entry| BEFORE_FIRST_START.contains(&entry)),
+    };
+    Ok(files::names(path)?.into_iter().find(|name| !is_expected(name)))
 }
 
-/// True for files that `certs init` and `certs generate-csr` write beside `pki`.
-fn is_kubeconfig(name: &str) -> bool {
-    let kubeconfig = name.strip_suffix(".csr").unwrap_or(name);
-    LeafSpec::named(kubeconfig).is_some_and(|spec| matches!(spec.place, Place::Kubeconfig(_)))
-}
-
-fn check_format(path: &Path) -> anyhow::Result<()> {
-    let format_path = path.join(FORMAT);
-    match fs::read_to_string(&format_path) {
-        Ok(format) if format == LAYOUT => Ok(()),
-        Ok(format) => bail!(
-            "data directory {} has a layout that this version does not know ({:?}); use the \
-             version of coracle that made it",
-            path.display(),
-            format.trim()
+/// Refuses every marker but that of this layout.
+fn is_marked(path: &Path) -> anyhow::Result<bool> {
+    let (file, shown) = (path.join(FORMAT), path.display());
+    match files::optional(fs::read_to_string(&file)).with_context(files::cannot("read", &file))? {
+        None => Ok(false),
+        Some(format) if format == LAYOUT => Ok(true),
+        Some(format) if format.starts_with(HALF_REMOVED) => {
+            bail!(
+                "the removal of {shown} was interrupted; run `coracle rm` or `coracle reset` for it again"
+            )
+        }
+        Some(format) => bail!(
+            "data directory {shown} has a layout that this version does not know ({:?}); use the \
+             version of coracle that made it, or choose another --data-dir",
+            format.lines().next().unwrap_or_default()
         ),
-        Err(error) if error.kind() == ErrorKind::NotFound => {
-            fs::set_permissions(path, fs::Permissions::from_mode(0o700))
-                .and_then(|()| {
-                    file::replace(
-                        &format_path,
-                        LAYOUT.as_bytes(),
-                        file::PUBLIC,
-                        Survives::PowerLoss,
-                    )
-                })
-                .with_context(|| format!("cannot write {}", format_path.display()))
-        }
-        Err(error) => Err(error).with_context(|| format!("cannot read {}", format_path.display())),
     }
 }

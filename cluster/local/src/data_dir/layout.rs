@@ -12,18 +12,28 @@ pub enum InBackup {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnRemoval {
-    Delete,
+    /// Deleted unless it is a directory.
+    File,
+    /// A directory that is deleted with its content.
+    Tree,
+    /// A directory whose name a project may have too. Only the entries with these patterns are deleted.
+    Only(&'static [&'static str]),
+    /// Deleted if the other entry is there, without which the cluster makes none of this name.
+    Beside(Entry),
+    /// A directory with entries of this table.
+    Nested,
     Keep,
 }
 
 macro_rules! entries {
-    ($($entry:ident $name:literal $backup:ident $removal:ident;)*) => {
+    ($($entry:ident $name:literal $backup:ident $removal:expr;)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Entry { $($entry,)* }
 
         impl Entry {
             pub const ALL: &[Self] = &[$(Self::$entry,)*];
 
+            /// A pattern for the few entries whose names vary; see [`matches()`].
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$entry => $name,)* }
             }
@@ -33,40 +43,121 @@ macro_rules! entries {
             }
 
             pub fn on_removal(self) -> OnRemoval {
-                match self { $(Self::$entry => OnRemoval::$removal,)* }
+                use OnRemoval::*;
+                match self { $(Self::$entry => $removal,)* }
             }
         }
     };
 }
 
 entries! {
-    Format                  "format"                    Always      Delete;
-    Identity                "cluster-id"                Always      Delete;
-    Settings                "settings.json"             Otherwise   Delete;
-    Config                  "config"                    Always      Delete;
-    Pki                     "pki"                       Always      Delete;
-    Kubeconfig              "admin.kubeconfig"          Always      Delete;
-    AdminConf               "admin.conf"                Always      Delete;
-    SuperAdminConf          "super-admin.conf"          Always      Delete;
-    KubeletConf             "kubelet.conf"              Always      Delete;
-    ControllerManagerConf   "controller-manager.conf"   Always      Delete;
-    SchedulerConf           "scheduler.conf"            Always      Delete;
-    ServerToken             "server-token"              Always      Delete;
-    ServiceRanges           "service-ranges"            Always      Delete;
-    Roster                  "nodes.json"                Always      Delete;
-    Store                   "store"                     Otherwise   Delete;
-    Volumes                 "volumes"                   Otherwise   Delete;
-    Runtime                 "runtime"                   Otherwise   Delete;
+    // Every role.
+    Format                  "format"                    Always      File;
+    Lock                    "lock"                      Never       File;
+    Origin                  "last-place"                Never       File;
+    Settings                "settings.json"             Otherwise   File;
+    Unfinished              ".new-#-#"                  Never       File;
+    // A control plane.
+    Identity                "cluster-id"                Always      File;
+    Store                   "store"                     Otherwise   Tree;
+    ServiceRanges           "service-ranges"            Always      File;
+    Run                     "run.json"                  Never       File;
+    Reserve                 "reserve"                   Never       File;
+    Temporary               "temporary"                 Never       File;
+    StatusSocket            "status.sock"               Never       File;
+    Audit                   "audit"                     Never       Only(&["audit.log", "audit-#-*.log"]);
+    Registry                "registry"                  Never       Only(&["blobs", "repositories", "uploads"]);
+    // Certificates.
+    Pki                     "pki"                       Always      Tree;
+    Kubeconfig              "admin.kubeconfig"          Always      File;
+    AdminConf               "admin.conf"                Always      File;
+    SuperAdminConf          "super-admin.conf"          Always      File;
+    KubeletConf             "kubelet.conf"              Always      File;
+    ControllerManagerConf   "controller-manager.conf"   Always      File;
+    SchedulerConf           "scheduler.conf"            Always      File;
+    Request                 "*.conf.csr"                Never       File;
+    // Nodes.
+    NodeName                "node-name"                 Otherwise   File;
+    Runtime                 "runtime"                   Otherwise   Tree;
+    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*"]);
+    Kubelet                 "kubelet"                   Never       Tree;
+    Roster                  "nodes.json"                Always      File;
+    Nodes                   "nodes"                     Never       Beside(Self::Roster);
+    // Servers and witnesses.
+    Server                  "server.json"               Never       File;
+    ServerToken             "server-token"              Always      File;
+    NextServerToken         "server-token.next"         Never       File;
+    AgentToken              "agent-token"               Never       File;
+    WitnessToken            "witness-token"             Never       File;
+    UnjoinedStore           "store.unjoined"            Never       Tree;
+    OutvotedStore           "store.outvoted"            Never       Tree;
+    Witness                 "witness.json"              Never       File;
+    // An agent, whose data directory is also its kubelet's.
+    Bootstrap               "bootstrap.kubeconfig"      Never       File;
+    AgentKubeconfig         "kubelet.kubeconfig"        Never       File;
+    KubeletConfig           "kubelet.yaml"              Never       Beside(Self::Bootstrap);
+    ClusterDns              "cluster-dns"               Never       Beside(Self::Bootstrap);
+    Pods                    "pods"                      Never       Beside(Self::Bootstrap);
+    PodLogs                 "logs"                      Never       Beside(Self::Bootstrap);
+    Plugins                 "plugins"                   Never       Beside(Self::Bootstrap);
+    PluginRegistry          "plugins_registry"          Never       Beside(Self::Bootstrap);
+    DevicePlugins           "device-plugins"            Never       Beside(Self::Bootstrap);
+    PullRecords             "image_manager"             Never       Beside(Self::Bootstrap);
+    // Commands.
+    Saved                   "cluster.json"              Never       File;
+    Log                     "coracle.log"               Never       File;
+    FormerLog               "coracle.log.1"             Never       File;
+    Links                   "links"                     Never       File;
+    Snapshots               "backup"                    Never       Only(&["snapshot.db", "snapshot_#-#-#.db"]);
+    Config                  "config"                    Always      Only(RESTORED_INPUTS);
+    Staging                 "restoring"                 Never       Tree;
+    Replaced                "replaced-#-#-#"            Never       Nested;
+    EtcdSnapshot            "etcd-snapshot.db"          Never       File;
+    Upgrade                 "upgrade"                   Never       Only(BEFORE_UPGRADE);
+    NextUpgrade             "upgrade.next"              Never       Tree;
+    // Made by others.
+    Seccomp                 "seccomp"                   Never       Keep;
+    DockerConfig            "config.json"               Never       Keep;
+    OldDockerConfig         ".dockercfg"                Never       Keep;
     LostAndFound            "lost+found"                Never       Keep;
 }
 
+/// `restore` names them after their settings.
+const RESTORED_INPUTS: &[&str] =
+    &["*-file", "*-config", "etcd-*file", "resolv-conf", "private-registry"];
+const BEFORE_UPGRADE: &[&str] = &["coracle", "store.db", "format", "instance.json", "report.json"];
+
 impl Entry {
+    /// Files that an administrator puts into a kubelet's directory.
+    pub const KUBELET_INPUTS: [Self; 3] =
+        [Self::Seccomp, Self::DockerConfig, Self::OldDockerConfig];
+
     /// `None` for a name that is not the cluster's.
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|entry| entry.name() == name)
+        Self::ALL.iter().copied().find(|entry| matches(entry.name(), name))
+    }
+
+    /// As [`Self::named`], in the directory of a named cluster, which has the data directory in it.
+    pub fn beside_data(name: &str) -> Option<Self> {
+        let shared = [Self::Saved, Self::Snapshots, Self::Unfinished, Self::LostAndFound];
+        match name {
+            "log" => Some(Self::Log),
+            "log.1" => Some(Self::FormerLog),
+            _ => Self::named(name).filter(|entry| shared.contains(entry)),
+        }
     }
 
     pub fn at(self, data_dir: &Path) -> PathBuf {
         data_dir.join(self.name())
     }
+}
+
+/// In a pattern, `#` stands for a number and `*` for any text.
+pub fn matches(pattern: &str, name: &str) -> bool {
+    let Some(at) = pattern.find(['#', '*']) else { return pattern == name };
+    let Some(name) = name.strip_prefix(&pattern[..at]) else { return false };
+    let fits =
+        |(_, letter): &(usize, char)| pattern[at..].starts_with('*') || letter.is_ascii_digit();
+    let mut taken = name.char_indices().take_while(fits);
+    taken.any(|(last, letter)| matches(&pattern[at + 1..], &name[last + letter.len_utf8()..]))
 }

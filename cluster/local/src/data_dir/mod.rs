@@ -2,6 +2,7 @@
 
 pub mod claim;
 mod layout;
+mod origin;
 
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::OpenOptionsExt;
@@ -11,21 +12,22 @@ use anyhow::{Context, ensure};
 use serde::Deserialize;
 
 pub use self::claim::*;
-pub use self::layout::{Entry, InBackup, OnRemoval};
+pub use self::layout::{Entry, InBackup, OnRemoval, matches};
+pub use self::origin::is_copy;
 use crate::files::{self, cannot};
 
 /// The default for root, and so for services.
 pub const OF_ROOT: &str = "/var/lib/coracle";
-pub const FORMAT: &str = "format";
-pub const LOCK: &str = "lock";
-pub const STORE: &str = "store";
-pub const VOLUMES: &str = "volumes";
+pub const FORMAT: &str = Entry::Format.name();
+pub const LOCK: &str = Entry::Lock.name();
+pub const STORE: &str = Entry::Store.name();
+pub const VOLUMES: &str = Entry::Volumes.name();
 pub const IMAGES: &str = "runtime/images";
-pub const KUBECONFIG: &str = "admin.kubeconfig";
-pub const AGENT_KUBECONFIG: &str = "kubelet.kubeconfig";
+pub const KUBECONFIG: &str = Entry::Kubeconfig.name();
+pub const AGENT_KUBECONFIG: &str = Entry::AgentKubeconfig.name();
 /// Marks the directory of a server that has founded or joined a cluster.
-pub const SERVER: &str = "server.json";
-pub const NODE_NAME: &str = "node-name";
+pub const SERVER: &str = Entry::Server.name();
+pub const NODE_NAME: &str = Entry::NodeName.name();
 
 /// Content of `run.json`.
 #[derive(Deserialize)]
@@ -83,13 +85,18 @@ pub fn holder(path: &Path) -> Option<u32> {
 
 /// The addresses of a cluster that runs and is ready.
 pub fn running(path: &Path) -> Option<Running> {
-    let running: Running = files::read_json(&path.join("run.json")).ok()?;
+    let running: Running = files::read_json(&Entry::Run.at(path)).ok()?;
     (holder(path) == Some(running.pid)).then_some(running)
 }
 
 /// Keeps the cluster from starting until the file is dropped.
 pub fn lock(path: &Path) -> anyhow::Result<File> {
     let name = path.join(LOCK);
+    ensure!(
+        exists(path) || is_lock(&name),
+        "{} is no file of Coracle; choose another --data-dir",
+        name.display()
+    );
     let file = File::options().append(true).create(true).mode(files::PRIVATE).open(&name);
     let file = file.with_context(cannot("open", &name))?;
     ensure!(
@@ -107,4 +114,10 @@ pub fn lock(path: &Path) -> anyhow::Result<File> {
 pub fn identity(path: &Path) -> Option<String> {
     let text = fs::read_to_string(Entry::Identity.at(path)).ok()?;
     Some(text.trim().to_owned()).filter(|uid| !uid.is_empty())
+}
+
+/// True unless the file has something other than a pid.
+fn is_lock(file: &Path) -> bool {
+    let is_pid = |text: Vec<u8>| text.trim_ascii().iter().all(u8::is_ascii_digit);
+    !file.is_symlink() && (!file.exists() || file.is_file() && fs::read(file).is_ok_and(is_pid))
 }

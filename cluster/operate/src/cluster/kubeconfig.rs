@@ -1,28 +1,22 @@
 //! A cluster's context in the user's kubeconfig. Other entries and unknown fields stay; comments are lost,
 //! as with `kubectl config`.
 
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{ErrorKind, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use local::kubernetes::elements;
+use local::kubeconfig::{LISTS, Owner, is_orphan, is_variant, names, read, render};
+use local::kubernetes::{elements, text};
 use local::{files, wait};
 use serde_json::{Value, json};
 
-const LISTS: [&str; 3] = ["clusters", "users", "contexts"];
+use super::named::Cluster;
+use super::saved::{Merge, Saved};
+
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The kubeconfig of a cluster's administrator.
-pub struct Admin(Value);
-
-impl Admin {
-    pub fn read(path: &Path) -> anyhow::Result<Self> {
-        parse(&base::textfile::read(path)?).map(Self).with_context(files::cannot("use", path))
-    }
-}
 
 /// The effect of a merge on the current context.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +27,12 @@ pub enum Current {
 
 /// The first file of `$KUBECONFIG`.
 pub fn listed() -> Option<PathBuf> {
-    let list = std::env::var_os("KUBECONFIG")?;
-    std::env::split_paths(&list).find_map(|path| std::path::absolute(path).ok())
+    all_listed().into_iter().next()
+}
+
+fn all_listed() -> Vec<PathBuf> {
+    let list = std::env::var_os("KUBECONFIG").unwrap_or_default();
+    std::env::split_paths(&list).flat_map(std::path::absolute).collect()
 }
 
 /// The first file of `$KUBECONFIG`, or `~/.kube/config`.
@@ -45,39 +43,141 @@ pub fn default_path() -> anyhow::Result<PathBuf> {
     path.context("there is no home directory; name the file with --kubeconfig")
 }
 
-/// Adds the cluster and user of `admin` under `name`.
-pub fn merge(path: &Path, admin: &Admin, name: &str, current: Current) -> anyhow::Result<()> {
-    edit(path, &|config| {
-        add(config, &admin.0, name);
-        if current == Current::Switch {
-            config["current-context"] = name.into();
+impl Cluster {
+    /// A kubeconfig with nothing but its context.
+    pub fn kubeconfig(&self) -> anyhow::Result<String> {
+        let name = self.context()?;
+        let mut config = json!({"apiVersion": "v1", "kind": "Config", "current-context": name});
+        add(&mut config, &self.admin()?, &name);
+        render(&config)
+    }
+
+    /// Merges its context into a kubeconfig, as the current one, and returns its name there.
+    pub fn export_context(&self, merge: &Merge) -> anyhow::Result<String> {
+        let _lock = self.lock()?;
+        self.merge_context(&mut self.settings()?, merge, Current::Switch)
+    }
+
+    pub(super) fn merge_context(
+        &self,
+        settings: &mut Saved,
+        merge: &Merge,
+        current: Current,
+    ) -> anyhow::Result<String> {
+        let (claim, mut admin, mut chosen) =
+            (self.claim(settings), self.admin()?, settings.clone());
+        claim.owner.mark(&mut admin["clusters"][0]);
+        chosen.choose_kubeconfig(merge)?;
+        // The user's first: it is the one that may be refused.
+        let targets = Vec::from_iter(chosen.user_kubeconfig.iter().chain(&chosen.kubeconfig));
+        let load = |file: &PathBuf| chosen.with_rights_for(file, || read(file));
+        let mut seen = targets.iter().copied().map(load).collect::<anyhow::Result<Vec<_>>>()?;
+        if listed().is_some_and(|first| targets.contains(&&first)) {
+            // An entry of the first file hides those of its name in the others.
+            seen.extend(all_listed().iter().skip(1).flat_map(load));
         }
-    })
+        let name = claim.choose_name(&seen);
+        // Saved first, so that a removal finds every file that has got the context.
+        settings.remember(&chosen);
+        self.save(settings)?;
+        for (file, seen) in targets.into_iter().zip(&seen) {
+            let change = |config: &mut Value| {
+                add(config, &admin, &name);
+                if current == Current::Switch {
+                    config["current-context"] = name.as_str().into();
+                }
+            };
+            chosen.with_rights_for(file, || edit(file, seen, &name, &change))?;
+            if file.metadata().is_ok_and(|found| found.mode() & 0o004 != 0) {
+                eprintln!(
+                    "warning: {} has the administrator's key, and its mode lets all users read it",
+                    file.display()
+                );
+            }
+        }
+        *settings = chosen;
+        self.save(settings).map(|()| name)
+    }
+
+    pub(super) fn forget_context(&self, settings: &Saved, file: &Path) -> anyhow::Result<()> {
+        let (claim, seen) = (self.claim(settings), settings.with_rights_for(file, || read(file))?);
+        for entry in elements(&seen["clusters"]) {
+            let name = text(entry, "/name");
+            if claim.covers(entry) {
+                settings.with_rights_for(file, || {
+                    edit(file, &seen, name, &|config| forget(config, name))
+                })?;
+            } else if name == claim.usual {
+                eprintln!("note: {name} stays in {}: it is another cluster's", file.display());
+            }
+        }
+        Ok(())
+    }
+
+    fn claim(&self, settings: &Saved) -> Claim {
+        Claim { owner: Owner::of(&self.local.data_dir), usual: self.context_in(settings) }
+    }
+
+    fn admin(&self) -> anyhow::Result<Value> {
+        let path = self.local.kubeconfig();
+        let admin = read(&path)?;
+        ensure!(
+            admin["clusters"][0]["cluster"].is_object(),
+            "{} is missing or empty; start the cluster",
+            path.display()
+        );
+        Ok(admin)
+    }
 }
 
-/// The text of a kubeconfig with that context alone.
-pub fn alone(admin: &Admin, name: &str) -> anyhow::Result<String> {
-    let mut config = json!({"apiVersion": "v1", "kind": "Config", "current-context": name});
-    add(&mut config, &admin.0, name);
-    render(&config)
+/// The entries that a cluster may change. Judged with this process's rights, since the user behind sudo
+/// cannot look into root's directories.
+struct Claim {
+    owner: Owner,
+    usual: String,
 }
 
-/// Leaves an entry with another authority than `admin`'s: root's cluster and a user's may have one name.
-pub fn remove(path: &Path, name: &str, admin: Option<&Admin>) -> anyhow::Result<()> {
-    if !path.exists() {
-        return Ok(());
+impl Claim {
+    fn covers(&self, cluster: &Value) -> bool {
+        self.owner.owns(cluster) || cluster["name"] == self.usual && self.owner.may_own(cluster)
     }
-    let config = parse(&base::textfile::read(path)?).with_context(files::cannot("use", path))?;
-    let Some(entry) = elements(&config["clusters"]).iter().find(|entry| entry["name"] == name)
-    else {
-        return Ok(());
-    };
-    let authority = |entry: &Value| entry["cluster"]["certificate-authority-data"].clone();
-    if admin.is_some_and(|admin| authority(&admin.0["clusters"][0]) != authority(entry)) {
-        eprintln!("note: {name} stays in {}: it has another cluster's authority", path.display());
-        return Ok(());
+
+    /// The name that it has already, or else the first that nobody else has.
+    fn choose_name(&self, configs: &[Value]) -> String {
+        let clusters = configs.iter().flat_map(|config| elements(&config["clusters"]));
+        let own = clusters.filter(|entry| self.covers(entry)).map(|entry| text(entry, "/name"));
+        let mut own = own.filter(|name| is_variant(name, &self.usual)).map(str::to_owned);
+        let is_free = |name: &String| configs.iter().all(|config| self.may_take(config, name));
+        own.find(is_free).unwrap_or_else(|| {
+            let usual = &self.usual;
+            let name = names(usual).find(is_free).expect("the names are endless");
+            if name != *usual {
+                eprintln!("note: the context is called {name}, because kubectl has another cluster, user or context {usual}");
+            }
+            name
+        })
     }
-    edit(path, &|config| forget(config, name))
+
+    fn may_take(&self, config: &Value, name: &str) -> bool {
+        let [cluster, user, context] = entries(config, name);
+        let mut others = user.into_iter().chain(context);
+        match cluster {
+            Some(cluster) => {
+                (self.covers(cluster) || is_orphan(cluster)) && others.all(is_as_added)
+            }
+            None => others.next().is_none(),
+        }
+    }
+}
+
+fn entries<'a>(config: &'a Value, name: &str) -> [Option<&'a Value>; 3] {
+    LISTS.map(|key| elements(&config[key]).iter().find(|entry| entry["name"] == name))
+}
+
+/// False for a user or a context that has been put to another use.
+fn is_as_added(entry: &Value) -> bool {
+    entry["user"]["client-certificate-data"].is_string()
+        || entry["context"]["cluster"] == entry["name"]
 }
 
 fn add(config: &mut Value, admin: &Value, name: &str) {
@@ -101,34 +201,16 @@ fn add(config: &mut Value, admin: &Value, name: &str) {
 fn forget(config: &mut Value, name: &str) {
     for key in LISTS {
         if let Some(Value::Array(list)) = config.get_mut(key) {
-            list.retain(|entry| entry["name"] != name);
+            list.retain(|entry| entry["name"] != name || key != "clusters" && !is_as_added(entry));
         }
     }
-    if config["current-context"] == name {
+    if config["current-context"] == name && matches!(entries(config, name), [_, _, None]) {
         config["current-context"] = "".into();
     }
 }
 
-fn parse(text: &str) -> anyhow::Result<Value> {
-    let config: Option<Value> = serde_saphyr::from_str(text)
-        .map_err(|error| anyhow::Error::msg(certs::kubeconfig::syntax_fault(&error)))?;
-    let config = config.unwrap_or_else(|| json!({"apiVersion": "v1", "kind": "Config"}));
-    let is_config = config.is_object() && config.get("kind").is_none_or(|kind| kind == "Config");
-    ensure!(is_config, "it is not a kubeconfig: its kind is not Config");
-    for key in LISTS {
-        ensure!(config[key].is_null() || config[key].is_array(), "{key} is not a list");
-    }
-    Ok(config)
-}
-
-/// Long values stay on the line of their key, where scripts grep for them.
-fn render(config: &Value) -> anyhow::Result<String> {
-    let options = serde_saphyr::ser_options! { prefer_block_scalars: false };
-    Ok(serde_saphyr::to_string_with_options(config, options)?)
-}
-
-/// Changes the file under the lock that kubectl takes.
-fn edit(path: &Path, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
+/// Changes the file under the lock that kubectl takes, if its cluster `name` is still that of `seen`.
+fn edit(path: &Path, seen: &Value, name: &str, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
     files::private_directory(files::parent(path))?;
     let lock = PathBuf::from(format!("{}.lock", path.display()));
     let what = format!("{}; remove it if no kubectl runs", lock.display());
@@ -136,69 +218,46 @@ fn edit(path: &Path, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
         other => other.map(|_| true).with_context(files::cannot("create", &lock)),
     })?;
-    let target = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let outcome = rewrite(&target, change).with_context(files::cannot("change", path));
-    outcome.and(files::remove(&lock))
+    let outcome = read(path).and_then(|before| {
+        let mut config = before.clone();
+        change(&mut config);
+        if config == before {
+            return Ok(());
+        }
+        let is_as_seen = entries(&before, name)[0] == entries(seen, name)[0];
+        ensure!(is_as_seen, "another program has just changed {name}; try again");
+        write(path, &render(&config)?)
+    });
+    outcome.with_context(files::cannot("change", path)).and(files::remove(&lock))
 }
 
-fn rewrite(path: &Path, change: &dyn Fn(&mut Value)) -> anyhow::Result<()> {
-    let former = files::optional(path.metadata())?;
-    let mut config =
-        parse(&if former.is_some() { base::textfile::read(path)? } else { String::new() })?;
-    change(&mut config);
-    let text = render(&config)?;
-    files::replace(path, files::PRIVATE, &mut |file| {
-        // Under sudo the file stays its user's.
-        std::os::unix::fs::fchown(&*file, former.as_ref().map(MetadataExt::uid), None)?;
+/// Keeps links, mode, owner and group.
+fn write(path: &Path, text: &str) -> anyhow::Result<()> {
+    let Some(former) = files::optional(path.metadata())? else {
+        let target = path.read_link().map_or(path.to_owned(), |to| files::parent(path).join(to));
+        return files::write(&target, files::PRIVATE, text.as_bytes());
+    };
+    ensure!(
+        !former.permissions().readonly(),
+        "it is read-only; make it writable, or name another file with --kubeconfig"
+    );
+    let mut file = File::options().write(true).open(path)?;
+    let is_refusal = |error: &std::io::Error| {
+        matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ResourceBusy)
+    };
+    match replace(&path.canonicalize()?, &former, text) {
+        // Its owner or group is not this user's to give, or it is a mount: in place, as kubectl does.
+        Err(error) if error.downcast_ref().is_some_and(is_refusal) => {
+            file.write_all(text.as_bytes())?;
+            Ok(file.set_len(text.len().try_into()?)?)
+        }
+        outcome => outcome,
+    }
+}
+
+fn replace(path: &Path, former: &Metadata, text: &str) -> anyhow::Result<()> {
+    files::replace(path, former.mode() & 0o777, &mut |file| {
+        fchown(&*file, Some(former.uid()), Some(former.gid()))?;
         Ok(file.write_all(text.as_bytes())?)
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn other_entries_survive_a_merge_and_a_removal() -> anyhow::Result<()> {
-        let before = parse(
-            "clusters: []\ncontexts: []\ncurrent-context: ''\nunknown: 1\n\
-             users: [{name: '007', user: {exec: {args: ['no', '1e3', 'a: b', '']}}}]",
-        )?;
-        let mut config = before.clone();
-        add(&mut config, &json!({"clusters": [{"cluster": {"server": "old"}}]}), "a");
-        config["contexts"][0]["context"]["namespace"] = "chosen".into();
-        add(&mut config, &json!({"clusters": [{"cluster": {"server": "new"}}]}), "a");
-        assert_eq!(config["clusters"], json!([{"name": "a", "cluster": {"server": "new"}}]));
-        assert_eq!(config["contexts"][0]["context"]["namespace"], "chosen");
-        forget(&mut config, "a");
-        assert_eq!(parse(&render(&config)?)?, before);
-        Ok(())
-    }
-
-    #[test]
-    fn the_entry_of_another_cluster_with_the_same_name_stays() -> anyhow::Result<()> {
-        let directory = tempfile::tempdir()?;
-        let path = directory.path().join("config");
-        let [own, other] = ["own", "other"].map(|authority| {
-            Admin(json!({"clusters": [{"cluster": {"certificate-authority-data": authority}}]}))
-        });
-        merge(&path, &own, "a", Current::Switch)?;
-        merge(&path, &other, "b", Current::Keep)?;
-        for (admin, current) in [(&other, "a"), (&own, "")] {
-            remove(&path, "a", Some(admin))?;
-            assert_eq!(parse(&base::textfile::read(&path)?)?["current-context"], current);
-        }
-        Ok(())
-    }
-
-    #[test]
-    fn other_files_are_refused_without_their_content() {
-        for text in ["- secret", "kind: Pod", "users: secret", "token: secret\n  a: ["] {
-            assert!(
-                parse(text).is_err_and(|error| !error.to_string().contains("secret")),
-                "{text}"
-            );
-        }
-        assert!(parse("# empty\n").is_ok());
-    }
 }

@@ -9,12 +9,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use local::choice::{DEFAULT_NAME, LocalCluster, Places};
+use local::data_dir::Entry;
 use local::{data_dir, files, process, quote, sudo, systemd};
 
-use super::kubeconfig::{self, Admin, Current};
-use super::saved::{Merge, Saved};
-
-const SETTINGS: &str = "cluster.json";
+use super::saved::Saved;
 
 pub struct Cluster {
     pub local: LocalCluster,
@@ -36,7 +34,7 @@ impl Cluster {
     }
 
     pub(super) fn settings_file(&self) -> PathBuf {
-        self.directory().join(SETTINGS)
+        Entry::Saved.at(self.directory())
     }
 
     pub fn exists(&self) -> bool {
@@ -80,12 +78,25 @@ impl Cluster {
         if !self.has_own_directory() {
             return data_dir::claim(self.directory()).map(drop);
         }
-        ensure!(
-            files::names(self.directory())?.is_empty(),
-            "{} is no cluster of Coracle; move it away, or choose another name",
-            self.directory().display()
-        );
+        if let Some(file) = self.first_file()? {
+            bail!(
+                "{} is no cluster of Coracle: it contains {}; move that away, or choose another name",
+                self.directory().display(),
+                file.display()
+            );
+        }
         files::private_directory(self.directory())
+    }
+
+    /// `None` if its directories are missing, empty, or empty file systems.
+    pub(super) fn first_file(&self) -> anyhow::Result<Option<PathBuf>> {
+        let mut paths = Vec::new();
+        for directory in [self.directory(), &self.local.data_dir] {
+            paths.extend(files::names(directory)?.iter().map(|name| directory.join(name)));
+        }
+        Ok(paths.into_iter().find(|path| {
+            *path != self.local.data_dir && !path.ends_with(Entry::LostAndFound.name())
+        }))
     }
 
     /// A cluster that has only run in the foreground has the default.
@@ -98,14 +109,18 @@ impl Cluster {
         files::write(&self.settings_file(), files::PRIVATE, &serde_json::to_vec_pretty(settings)?)
     }
 
-    /// The name of its context in kubeconfigs.
+    /// The name of its context in kubeconfigs, unless another cluster has it there.
     pub fn context(&self) -> anyhow::Result<String> {
         Ok(self.context_in(&self.settings()?))
     }
 
     pub(super) fn context_in(&self, settings: &Saved) -> String {
         let is_of_up = || Places::of_user().is_ok_and(|places| places.of_up() == self.local);
-        match &settings.context {
+        // A copy has the settings of its original, but not its name.
+        let is_own = |context: &&String| {
+            context.split_once('-').map(|(_, name)| name) == self.local.name.as_deref()
+        };
+        match settings.context.as_ref().filter(is_own) {
             Some(context) => context.clone(),
             None if self.local.name.is_some() || is_of_up() => self.local.context.clone(),
             None => {
@@ -137,9 +152,7 @@ impl Cluster {
     }
 
     pub(super) fn writes_to_log(&self, pid: u32) -> bool {
-        let identity = |path: &Path| fs::metadata(path).ok().map(|file| (file.dev(), file.ino()));
-        let log = identity(&self.local.log);
-        log.is_some() && log == identity(Path::new(&format!("/proc/{pid}/fd/2")))
+        files::is_same(&self.local.log, Path::new(&format!("/proc/{pid}/fd/2")))
     }
 
     /// Stops its process, and the pods that a killed one has left.
@@ -149,33 +162,5 @@ impl Cluster {
         }
         process::stop(&self.local.data_dir)?;
         process::stop_pods(&self.local.data_dir)
-    }
-
-    /// A kubeconfig with nothing but its context.
-    pub fn kubeconfig(&self) -> anyhow::Result<String> {
-        kubeconfig::alone(&Admin::read(&self.local.kubeconfig())?, &self.context()?)
-    }
-
-    /// Merges its context into a kubeconfig, as the current one.
-    pub fn export_context(&self, merge: &Merge) -> anyhow::Result<()> {
-        let _lock = self.lock()?;
-        self.merge_context(&mut self.settings()?, merge, Current::Switch)
-    }
-
-    pub(super) fn merge_context(
-        &self,
-        settings: &mut Saved,
-        merge: &Merge,
-        current: Current,
-    ) -> anyhow::Result<()> {
-        let admin = Admin::read(&self.local.data_dir.join(data_dir::KUBECONFIG))?;
-        let (context, mut chosen) = (self.context_in(settings), settings.clone());
-        chosen.choose_kubeconfig(merge)?;
-        // The user's first: it is the one that may be refused.
-        for file in chosen.user_kubeconfig.iter().chain(&chosen.kubeconfig) {
-            chosen.with_rights_for(file, || kubeconfig::merge(file, &admin, &context, current))?;
-        }
-        *settings = chosen;
-        self.save(settings)
     }
 }

@@ -1,17 +1,19 @@
 //! `coracle rm`, and the deletion of a cluster with all that it has on this host.
 
 use std::io::IsTerminal;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use local::choice::{ClusterChoice, Intent, Places, Reason, parse_name};
+use local::data_dir::Entry;
 use local::kubernetes::elements;
 use local::progress::Progress;
 use local::{data_dir, files, process, sudo};
-use runtime_contract::host::mounts::mounts_below;
+use run::clean::eraser::{self, Eraser};
+use run::host::sudo_user::KubeconfigCopy;
 use serde_json::Value;
+use settings::Record;
 
-use super::kubeconfig::{self, Admin};
 use super::named::Cluster;
 use super::saved::Merge;
 use crate::install;
@@ -19,6 +21,9 @@ use crate::install;
 /// Hidden command that deletes a data directory. It is a process of its own because it enters the user
 /// namespace of the cluster, which cannot be left again.
 pub const ERASER: &str = "eraser";
+/// Files that are the cluster's even if a setting names them.
+const OWN_INPUTS: [&str; 5] =
+    ["config/*", "pki/ca.*", "pki/front-proxy-ca.*", "pki/etcd/ca.*", "pki/sa.*"];
 
 #[derive(Debug, clap::Args)]
 pub struct Removal {
@@ -39,6 +44,7 @@ impl Removal {
     pub fn run(&self) -> anyhow::Result<()> {
         let (clusters, reason) = if self.all { (all()?, Reason::Default) } else { self.one()? };
         clusters.iter().try_for_each(Cluster::require_no_owner)?;
+        clusters.iter().try_for_each(Cluster::require_no_disk)?;
         if reason != Reason::CommandLine && !self.force && std::io::stdin().is_terminal() {
             confirm(&clusters)?;
         }
@@ -107,7 +113,7 @@ impl Cluster {
         let path = &self.local.data_dir;
         let reset = format!("`coracle reset --data-dir {}`", path.display());
         ensure!(
-            !is_member(path)?,
+            data_dir::is_copy(path) || !is_member(path)?,
             "{} belongs to a cluster of several hosts; {reset} takes this host out of it",
             path.display()
         );
@@ -120,40 +126,85 @@ impl Cluster {
         process::find(path)?.map_or(Ok(()), |pid| self.refuse_service(pid))
     }
 
+    /// Refuses a cluster with a file system that is mounted inside its directories.
+    pub fn require_no_disk(&self) -> anyhow::Result<()> {
+        eraser::require_no_disk(self.directory(), &self.local.data_dir)
+    }
+
+    /// As [`Self::delete`], but its directory stays, as do the settings and snapshots of a named cluster.
+    pub fn reset(&self) -> anyhow::Result<()> {
+        let _lock = self.lock()?;
+        self.empty(&Merge::Saved).map(report)
+    }
+
     /// The caller has the lock.
     pub(super) fn erase(&self, further: &Merge) -> anyhow::Result<()> {
-        let (directory, data_dir) = (self.directory().canonicalize()?, &self.local.data_dir);
-        let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.clone());
-        let points = mounts_below(&directory)?;
-        if let Some(point) = points.iter().find(|point| is_disk(point, &directory, &data_dir)) {
-            bail!(
-                "{} is still mounted, and its files would be deleted; unmount it",
-                point.display()
-            );
+        let (mut left, data_dir) = (self.empty(further)?, &self.local.data_dir);
+        eraser::prune(data_dir)?;
+        if self.has_own_directory() {
+            let mut rest = Eraser::default();
+            rest.empty(self.directory(), Entry::beside_data)?;
+            rest.left.retain(|path| !left.iter().any(|inner| inner.starts_with(path)));
+            left.append(&mut rest.left);
+            eraser::prune(self.directory())?;
         }
+        report(left);
+        Ok(())
+    }
+
+    /// The one removal: checks, stops, and deletes. Returns the paths that stay.
+    fn empty(&self, further: &Merge) -> anyhow::Result<Vec<PathBuf>> {
+        self.require_no_disk()?;
+        let inputs = self.inputs();
         self.stop()?;
-        // Damaged files must not keep a cluster from being deleted.
-        let (settings, admin) = (self.settings(), Admin::read(&self.local.kubeconfig()));
-        if self.local.exists() {
-            let mut eraser = process::coracle(&process::own_binary(), &[ERASER]);
-            process::output(eraser.arg(&self.local.data_dir))?;
-        }
-        let forgotten = settings.and_then(|mut settings| {
-            settings.choose_kubeconfig(further)?;
-            let context = self.context_in(&settings);
-            let forget = |file: &Path| kubeconfig::remove(file, &context, admin.as_ref().ok());
-            let mut files = settings.kubeconfigs().chain(&settings.former_kubeconfigs);
-            files.try_for_each(|file| settings.with_rights_for(file, || forget(file)))
-        });
-        if let Err(error) = forgotten {
+        // Before the files that prove whose the entries are. Damaged ones must not prevent the deletion.
+        if let Err(error) = self.forget_kubeconfigs(further) {
             eprintln!("note: the context of cluster {} stays: {error:#}", self.title());
         }
-        if self.has_own_directory() {
-            // The settings go last, so that the command can be repeated.
-            files::remove(&self.local.data_dir)?;
-            files::remove(self.directory())?;
+        if !self.local.exists() {
+            return Ok(Vec::new());
         }
-        Ok(())
+        let mut eraser = process::coracle(&process::own_binary(), &[ERASER]);
+        let left = process::output(eraser.arg(&self.local.data_dir).args(inputs))?;
+        Ok(left.lines().map(PathBuf::from).collect())
+    }
+
+    /// Goes on after a failure and returns the first.
+    fn forget_kubeconfigs(&self, further: &Merge) -> anyhow::Result<()> {
+        let mut settings = self.settings()?;
+        for user in settings.sudo_users() {
+            KubeconfigCopy::all_of(&user, &self.local.data_dir)
+                .iter()
+                .for_each(KubeconfigCopy::remove);
+        }
+        let mut result = settings.choose_kubeconfig(further);
+        for file in settings.kubeconfigs().chain(&settings.former_kubeconfigs) {
+            result = result.and(self.forget_context(&settings, file));
+        }
+        result
+    }
+
+    /// The user's files that its last or next settings name within its entries, relative to the data directory.
+    fn inputs(&self) -> Vec<PathBuf> {
+        let Ok(directory) = self.local.data_dir.canonicalize() else { return Vec::new() };
+        let last = Record::of_directory(&directory).ok().flatten();
+        let next = self.settings().and_then(|saved| self.record(&saved));
+        let named = last.into_iter().chain(next).flat_map(|record| record.inputs());
+        let inside = named.filter_map(|input| {
+            Some(input.path.canonicalize().ok()?.strip_prefix(&directory).ok()?.to_owned())
+        });
+        let is_own = |path: &Path| {
+            OWN_INPUTS.iter().any(|own| data_dir::matches(own, &path.to_string_lossy()))
+        };
+        inside.filter(|path| path.iter().count() > 1 && !is_own(path)).collect()
+    }
+}
+
+fn report(mut left: Vec<PathBuf>) {
+    if !left.is_empty() {
+        left.sort();
+        eprintln!("note: these stay, because the cluster has not made them:");
+        left.iter().for_each(|path| eprintln!("  {}", path.display()));
     }
 }
 
@@ -169,20 +220,9 @@ fn is_member(path: &Path) -> anyhow::Result<bool> {
     Ok(has_others && state["isRemoved"] != true)
 }
 
-/// True for a mount that the eraser, which looks at the data directory alone, would miss.
-fn is_disk(point: &Path, directory: &Path, data_dir: &Path) -> bool {
-    point != directory && !point.starts_with(data_dir)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_mount_beside_the_data_is_a_disk() {
-        let check = |point| is_disk(Path::new(point), Path::new("/c"), Path::new("/c/data"));
-        assert!(check("/c/backup") && !check("/c") && !check("/c/data/kubelet/pods/a"));
-    }
 
     #[test]
     fn only_a_directory_that_others_count_on_is_a_member() -> anyhow::Result<()> {

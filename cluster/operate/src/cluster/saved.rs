@@ -75,14 +75,27 @@ impl Saved {
         Ok(())
     }
 
+    /// Notes the files of `next` for a removal, without choosing them.
+    pub fn remember(&mut self, next: &Self) {
+        for file in next.kubeconfigs() {
+            if !self.kubeconfigs().chain(&self.former_kubeconfigs).any(|known| known == file) {
+                self.former_kubeconfigs.push(file.clone());
+            }
+        }
+        self.sudo_user.clone_from(&next.sudo_user);
+    }
+
+    pub fn sudo_users(&self) -> impl Iterator<Item = SudoUser> {
+        self.sudo_user.clone().into_iter().chain(SudoUser::of_process())
+    }
+
     /// Runs `change` with the rights of whoever could have put a link on the way to `file`.
-    pub fn with_rights_for(
+    pub fn with_rights_for<T: Send>(
         &self,
         file: &Path,
-        change: impl FnOnce() -> anyhow::Result<()> + Send,
-    ) -> anyhow::Result<()> {
-        let mut users = self.sudo_user.clone().into_iter().chain(SudoUser::of_process());
-        match users.find(|user| user.controls(file)) {
+        change: impl FnOnce() -> anyhow::Result<T> + Send,
+    ) -> anyhow::Result<T> {
+        match self.sudo_users().find(|user| user.controls(file)) {
             Some(user) => user.act(change),
             None => change(),
         }

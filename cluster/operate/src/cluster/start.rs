@@ -69,7 +69,7 @@ impl Cluster {
         let settings = Saved { flags: saved_form(&flags)?, context, ..Saved::default() };
         self.record(&settings)?.check()?;
         // Images and authorities may be put into a data directory before its first start.
-        let was_empty = files::names(self.directory())?.is_empty();
+        let was_empty = self.first_file()?.is_none();
         self.prepare()?;
         let _lock = self.lock_directory()?;
         ensure!(!self.settings_file().exists(), "cluster {name} exists; {start} starts it");
@@ -124,7 +124,7 @@ impl Cluster {
         let running = running.context("the cluster is not ready; try again")?;
         settings.port = running.apiserver.parse::<http::Uri>()?.port_u16().unwrap_or_default();
         self.save(&settings)?;
-        self.merge_context(&mut settings, merge, current)?;
+        let context = self.merge_context(&mut settings, merge, current)?;
         let lines = if self.writes_to_log(running.pid) { self.announcement() } else { Vec::new() };
         let line = |start: &str| lines.iter().find(|line| line.starts_with(start)).cloned();
         Ok(Started {
@@ -133,7 +133,7 @@ impl Cluster {
             export: line(EXPORT)
                 .unwrap_or_else(|| format!("{EXPORT}{}", self.local.kubeconfig().display())),
             notes: lines.iter().skip(2).cloned().collect(),
-            context: self.context_in(&settings),
+            context,
             merged: settings.kubeconfigs().cloned().collect(),
         })
     }

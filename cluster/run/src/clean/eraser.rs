@@ -1,4 +1,7 @@
-//! The deletion of a data directory whose cluster and pods have been stopped.
+//! The deletion of a stopped cluster's own entries from its directory. It follows no link and enters no mount.
+//!
+//! First `format` is changed, so that the cluster does not start with half of its files, and last it is
+//! removed. In between it lists the files to keep, for a repetition that no longer finds the settings.
 
 use std::ffi::OsString;
 use std::fs;
@@ -8,88 +11,172 @@ use std::process::ExitCode;
 
 use anyhow::{Context, bail, ensure};
 use kubelet_lite::runtime::host::{mounts, tree};
-use local::data_dir::{self, FORMAT};
+use local::data_dir::{self, Entry, HALF_REMOVED, OnRemoval, matches};
+use local::files::{self, cannot};
 
 use crate::host::rootless;
-use crate::host::sudo_user::KubeconfigCopy;
 
-/// Runs the hidden command behind `coracle rm`, whose only argument is the directory.
+/// Entries that tell about others, in the order of their removal after those.
+const LAST: [Entry; 5] =
+    [Entry::Roster, Entry::Bootstrap, Entry::Saved, Entry::Lock, Entry::Format];
+
+/// Runs the hidden command behind `coracle rm`. Its arguments are the directory and the files in it to keep.
+/// It prints the paths that stay.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let mut arguments = arguments.into_iter();
-    let (Some(directory), None) = (arguments.next(), arguments.next()) else {
-        eprintln!("eraser: expected one argument, a data directory");
+    let mut paths = arguments.into_iter().map(PathBuf::from);
+    let Some(directory) = paths.next() else {
+        eprintln!("eraser: expected a data directory");
         return local::exit::usage();
     };
-    local::exit::of_result(erase(Path::new(&directory)))
+    local::exit::of_result(erase(&directory, paths.collect()))
 }
 
-fn erase(directory: &Path) -> anyhow::Result<()> {
+fn erase(directory: &Path, mut kept: Vec<PathBuf>) -> anyhow::Result<()> {
     ensure!(data_dir::exists(directory), "{} is no data directory of Coracle", directory.display());
     let _lock = data_dir::hold(directory)?;
-    require_no_mounts(directory)?;
-    if let Some(copy) = KubeconfigCopy::for_sudo_user(directory) {
-        copy.remove();
-    }
+    require_no_mounts(directory, |_| false)?;
+    let format = Entry::Format.at(directory);
+    kept.extend(base::textfile::read(&format)?.lines().skip(1).map(PathBuf::from));
+    let lines = Vec::from_iter(kept.iter().map(|path| path.to_string_lossy()));
+    let text = format!("{HALF_REMOVED}{}", lines.join("\n"));
+    // A full disk must not keep a cluster from being deleted.
+    let _ = files::write(&format, files::PRIVATE, text.as_bytes());
+    remove_links(directory)?;
     rootless::enter_for_files(&data_dir::runtime_path(directory));
-    empty(directory)?;
-    // A mount point, a link, and a place that an administrator has made for this user stay.
-    let stays = [
-        ErrorKind::ResourceBusy,
-        ErrorKind::DirectoryNotEmpty,
-        ErrorKind::NotADirectory,
-        ErrorKind::PermissionDenied,
-    ];
-    match fs::remove_dir(directory) {
-        Err(error) if stays.contains(&error.kind()) => Ok(()),
-        removed => removed.with_context(|| format!("cannot remove {}", directory.display())),
-    }
+    kept.extend(Entry::KUBELET_INPUTS.map(|input| input.at(Entry::Kubelet.name().as_ref())));
+    let kept = kept.iter().map(|path| directory.join(path)).collect();
+    let mut eraser = Eraser { kept, left: Vec::new() };
+    eraser.empty(directory, Entry::named)?;
+    eraser.left.iter().for_each(|path| println!("{}", path.display()));
+    Ok(())
 }
 
-/// Refuses a directory with a mount inside. Those of pods have ended with them, so it is somebody's disk.
-pub fn require_no_mounts(directory: &Path) -> anyhow::Result<()> {
-    let directory = directory.canonicalize()?;
-    match mounts::mounts_below(&directory)?.iter().find(|point| **point != directory) {
-        Some(point) => bail!(
-            "{} is still mounted, and its files would be deleted; unmount it",
-            point.display()
-        ),
+/// Refuses a directory with somebody's disk inside. The mounts of pods pass, since they end with the cluster.
+pub fn require_no_disk(directory: &Path, data_dir: &Path) -> anyhow::Result<()> {
+    let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.to_owned());
+    let is_expected =
+        |point: &Path| point == data_dir || point.strip_prefix(&data_dir).is_ok_and(is_of_pod);
+    require_no_mounts(directory, is_expected)?;
+    require_no_mounts(&data_dir, is_expected)
+}
+
+fn is_of_pod(point: &Path) -> bool {
+    let places = [Entry::Runtime, Entry::Kubelet, Entry::Nodes, Entry::Pods, Entry::Plugins];
+    places.iter().any(|place| point.starts_with(place.name())) && point.iter().count() > 2
+}
+
+fn require_no_mounts(directory: &Path, is_expected: impl Fn(&Path) -> bool) -> anyhow::Result<()> {
+    let Some(directory) = files::optional(directory.canonicalize())? else { return Ok(()) };
+    let points = mounts::mounts_below(&directory)?;
+    match points.iter().find(|point| **point != directory && !is_expected(point)) {
+        Some(point) => {
+            bail!("{} is still mounted, so nothing was deleted; unmount it", point.display())
+        }
         None => Ok(()),
     }
 }
 
-/// Removes all that is in a data directory.
-pub fn empty(directory: &Path) -> anyhow::Result<()> {
-    for path in contents(directory)? {
-        let is_tree = path.is_dir() && !path.is_symlink();
-        let removed = if is_tree { tree::remove(&path) } else { fs::remove_file(&path) };
-        removed.with_context(|| format!("cannot remove {}", path.display()))?;
+/// Removes the links that `init` has made elsewhere, if they lead here.
+fn remove_links(directory: &Path) -> anyhow::Result<()> {
+    let leads_here = |target: PathBuf| files::is_same(files::parent(&target), directory);
+    for link in fs::read_to_string(Entry::Links.at(directory)).unwrap_or_default().lines() {
+        if fs::read_link(link).is_ok_and(leads_here) {
+            fs::remove_file(link).with_context(|| format!("cannot remove {link}"))?;
+        }
     }
     Ok(())
 }
 
-/// With the marker of a data directory last, so that an interrupted removal can be repeated.
-pub fn contents(directory: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let entries =
-        fs::read_dir(directory).with_context(|| format!("cannot read {}", directory.display()))?;
-    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<Vec<_>>>()?;
-    paths.retain(|path| !path.ends_with("lost+found"));
-    paths.sort_by_key(|path| path.ends_with(FORMAT));
-    Ok(paths)
+/// Removes a directory, unless it has files, is a mount point or a link, or was made by an administrator.
+pub fn prune(directory: &Path) -> anyhow::Result<()> {
+    use ErrorKind::{DirectoryNotEmpty, NotADirectory, NotFound, PermissionDenied, ResourceBusy};
+    let stays = [DirectoryNotEmpty, NotADirectory, NotFound, PermissionDenied, ResourceBusy];
+    match fs::remove_dir(directory) {
+        Err(error) if stays.contains(&error.kind()) => Ok(()),
+        removed => removed.with_context(cannot("remove", directory)),
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+#[derive(Default)]
+pub struct Eraser {
+    /// The user's files within the cluster's trees.
+    kept: Vec<PathBuf>,
+    pub left: Vec<PathBuf>,
+}
 
-    #[test]
-    fn a_link_is_removed_and_not_followed() -> anyhow::Result<()> {
-        let (directory, outside) = (tempfile::tempdir()?, tempfile::tempdir()?);
-        fs::write(outside.path().join("marker"), "")?;
-        fs::create_dir_all(directory.path().join("store/wal"))?;
-        std::os::unix::fs::symlink(outside.path(), directory.path().join("volumes"))?;
-        require_no_mounts(directory.path())?;
-        empty(directory.path())?;
-        assert!(contents(directory.path())?.is_empty() && outside.path().join("marker").exists());
+impl Eraser {
+    /// Removes the entries that `layout` knows.
+    pub fn empty(
+        &mut self,
+        directory: &Path,
+        layout: fn(&str) -> Option<Entry>,
+    ) -> anyhow::Result<()> {
+        let mut found = children(directory)?;
+        found.sort_by_key(|(name, _)| LAST.iter().position(|last| last.name() == name));
+        for (name, path) in found {
+            match layout(&name) {
+                Some(Entry::LostAndFound) => {}
+                Some(entry) => self.remove_entry(entry, &path)?,
+                None => self.left.push(path),
+            }
+        }
         Ok(())
     }
+
+    fn remove_entry(&mut self, entry: Entry, path: &Path) -> anyhow::Result<()> {
+        match entry.on_removal() {
+            OnRemoval::File if !path.is_dir() => files::remove(path),
+            OnRemoval::Tree if !path.is_file() => self.remove(path),
+            OnRemoval::Beside(other) if other.at(files::parent(path)).exists() => self.remove(path),
+            OnRemoval::Only(patterns) if is_tree(path) => {
+                for (name, child) in children(path)? {
+                    let mut own = patterns.iter().copied().chain([Entry::Unfinished.name()]);
+                    match own.any(|pattern| matches(pattern, &name)) {
+                        true => self.remove(&child)?,
+                        false => self.left.push(child),
+                    }
+                }
+                prune(path)
+            }
+            OnRemoval::Nested if is_tree(path) => {
+                self.empty(path, Entry::named).and_then(|()| prune(path))
+            }
+            OnRemoval::File
+            | OnRemoval::Tree
+            | OnRemoval::Beside(_)
+            | OnRemoval::Only(_)
+            | OnRemoval::Nested
+            | OnRemoval::Keep => {
+                self.left.push(path.to_owned());
+                Ok(())
+            }
+        }
+    }
+
+    fn remove(&mut self, path: &Path) -> anyhow::Result<()> {
+        if self.kept.iter().any(|kept| kept == path) {
+            self.left.push(path.to_owned());
+            Ok(())
+        } else if !is_tree(path) {
+            self.left.extend(path.canonicalize().ok().filter(|target| target.is_dir()));
+            fs::remove_file(path).with_context(cannot("remove", path))
+        } else if self.kept.iter().any(|kept| kept.starts_with(path)) {
+            children(path)?.iter().try_for_each(|(_, child)| self.remove(child))?;
+            prune(path)
+        } else {
+            tree::remove(path).with_context(cannot("remove", path))
+        }
+    }
+}
+
+fn is_tree(path: &Path) -> bool {
+    path.symlink_metadata().is_ok_and(|found| found.is_dir())
+}
+
+/// Names and paths, with those of unfinished writes.
+fn children(directory: &Path) -> anyhow::Result<Vec<(String, PathBuf)>> {
+    let entries = fs::read_dir(directory).with_context(cannot("read", directory))?;
+    let describe =
+        |entry: fs::DirEntry| (entry.file_name().to_string_lossy().into_owned(), entry.path());
+    entries.map(|entry| Ok(describe(entry?))).collect()
 }

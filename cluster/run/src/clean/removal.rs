@@ -6,6 +6,8 @@ use anyhow::{Context, anyhow, bail};
 use container_runtime::containers::leftovers::{self, Leftover};
 use container_runtime::containers::{Containers, ContainersConfig};
 use kubelet_lite::runtime::Runtime as _;
+use local::sudo::SudoUser;
+use local::{data_dir, files};
 use network::Names;
 
 use super::record;
@@ -49,6 +51,8 @@ pub async fn remove_cluster(cluster: &Cluster) -> anyhow::Result<Removal> {
     let mut removal = remove_traces(&cluster.names, runtime_dir).await?;
     if cluster.is_temporary
         && let Some(data_dir) = runtime_dir.and_then(Path::parent)
+        // A start with --data-dir may have made it permanent since.
+        && (data_dir::is_temporary(data_dir) || !data_dir::exists(data_dir))
     {
         removal.result = removal.result.and(remove_data(data_dir));
     }
@@ -121,6 +125,7 @@ pub async fn stop_pods(network: &PodNetwork, runtime_dir: &Path) -> anyhow::Resu
 pub fn tags_of(runtime_dir: &Path) -> Vec<Names> {
     let current = PodNetwork::read(runtime_dir).ok().flatten();
     let mut found: Vec<Names> = current.iter().map(PodNetwork::names).collect();
+    found.retain(|names| !is_copied(names, runtime_dir));
     for tag in record::tags() {
         let names = Names::of(&tag);
         let is_here = record::read(&tag).is_some_and(|record| record.runtime_dir == runtime_dir);
@@ -129,6 +134,14 @@ pub fn tags_of(runtime_dir: &Path) -> Vec<Names> {
         }
     }
     found
+}
+
+/// True if another directory has this tag too, and was the last to run with it.
+fn is_copied(names: &Names, runtime_dir: &Path) -> bool {
+    match record::read(names.tag()).map(|record| record.runtime_dir) {
+        Some(last) => !files::is_same(&last, runtime_dir) && PodNetwork::is_in(&last, names),
+        None => data_dir::is_copy(files::parent(runtime_dir)),
+    }
 }
 
 /// Removes a temporary cluster whose process has ended: its traces, its directory, and its kubeconfig in the
@@ -143,9 +156,10 @@ pub fn remove_temporary(data_dir: &Path) -> anyhow::Result<()> {
     result.and(remove_data(data_dir))
 }
 
+/// The whole directory goes, since it was made for this cluster. Mounts in it are detached, not entered.
 fn remove_data(data_dir: &Path) -> anyhow::Result<()> {
-    if let Some(copy) = KubeconfigCopy::for_sudo_user(data_dir) {
-        copy.remove();
+    if let Some(user) = SudoUser::of_process() {
+        KubeconfigCopy::all_of(&user, data_dir).iter().for_each(KubeconfigCopy::remove);
     }
     leftovers::remove_directory(data_dir)
         .with_context(|| format!("cannot remove {}", data_dir.display()))

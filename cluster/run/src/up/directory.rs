@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use local::data_dir::{
-    BOOTSTRAP_KUBECONFIG, LOCK, TEMPORARY_FILE, claim, default_path, runtime_path, store_path,
+    BOOTSTRAP_KUBECONFIG, Entry, LOCK, TEMPORARY_PREFIX, claim, default_path, is_temporary,
+    runtime_path, store_path,
 };
 use settings::cluster::Settings;
 use tempfile::TempDir;
@@ -38,7 +39,7 @@ impl DataDir {
             bail!("{} belongs to `coracle agent`; choose another --data-dir", path.display());
         }
         let lock = claim(&path)?;
-        let marker = path.join(TEMPORARY_FILE);
+        let marker = Entry::Temporary.at(&path);
         let reaper = match temporary {
             Some(temporary) => {
                 fs::write(&marker, "")
@@ -50,7 +51,9 @@ impl DataDir {
             }
             None => {
                 // A directory that somebody chooses is kept, whatever it was made for.
-                let _ = fs::remove_file(marker);
+                if is_temporary(&path) {
+                    local::files::remove(&marker)?;
+                }
                 None
             }
         };
@@ -62,7 +65,7 @@ impl DataDir {
     }
 
     pub fn pki(&self) -> PathBuf {
-        self.path.join("pki")
+        Entry::Pki.at(&self.path)
     }
 
     pub fn store(&self) -> PathBuf {
@@ -70,7 +73,7 @@ impl DataDir {
     }
 
     pub fn kubelet(&self) -> PathBuf {
-        self.path.join("kubelet")
+        Entry::Kubelet.at(&self.path)
     }
 
     pub fn runtime(&self) -> PathBuf {
@@ -78,11 +81,11 @@ impl DataDir {
     }
 
     pub fn kubeconfig(&self) -> PathBuf {
-        self.path.join("admin.kubeconfig")
+        Entry::Kubeconfig.at(&self.path)
     }
 
     pub fn run_file(&self) -> PathBuf {
-        self.path.join("run.json")
+        Entry::Run.at(&self.path)
     }
 
     /// Releases the directory. Returns once a temporary one is removed, with everything that the cluster has
@@ -103,7 +106,7 @@ fn temporary_directory(in_memory: bool) -> anyhow::Result<TempDir> {
     let tmpfs = Path::new("/dev/shm");
     let base = if in_memory && tmpfs.is_dir() { tmpfs.to_owned() } else { std::env::temp_dir() };
     tempfile::Builder::new()
-        .prefix("coracle-")
+        .prefix(TEMPORARY_PREFIX)
         .tempdir_in(&base)
         .with_context(|| format!("cannot create a temporary directory in {}", base.display()))
 }

@@ -17,7 +17,7 @@ use super::ledger::{Ledger, Verdict};
 use super::wire::{Exchange, Request, TIMEOUT};
 use crate::token::Token;
 
-const FILE: &str = "witness.json";
+const FILE: &str = local::data_dir::Entry::Witness.name();
 const MAX_CONNECTIONS: usize = 256;
 
 #[derive(Debug, clap::Args)]

@@ -25,7 +25,7 @@ const START_GRACE: Duration = Duration::from_secs(10);
 /// Interval of enlisting, which finds a new pair and a witness that is down or new.
 const ENLIST_EVERY: Duration = Duration::from_secs(2);
 /// The store of a server that was outvoted, kept until that happens again.
-const FORMER_STORE: &str = "store.outvoted";
+const FORMER_STORE: &str = local::data_dir::Entry::OutvotedStore.name();
 
 #[derive(Clone)]
 pub struct Takeover {
