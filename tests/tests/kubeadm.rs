@@ -89,6 +89,10 @@ fn hosts_join_by_the_printed_commands_and_leave_by_reset() {
 
     assert!(second.kubeadm("reset").err().contains("nothing was changed"));
     second.kubeadm("reset -f").ok();
-    assert!(!second.directory.path().join("data/pki").exists());
     eventually("a quorum without the second", || first.nodes("{.items[*].metadata.name}") == "a c");
+    for host in [&second, &worker, &first] {
+        host.kubeadm("reset -f").ok();
+        let left = Vec::from_iter(host.directory.path().join("data").read_dir().expect("it stays"));
+        assert!(left.is_empty(), "the table of the layout lacks {left:?}");
+    }
 }

@@ -42,6 +42,7 @@ mod node_features;
 mod node_monitoring;
 mod operations;
 mod own_authority;
+mod ownership;
 mod parts;
 mod pod_network;
 mod pods;

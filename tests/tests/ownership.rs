@@ -1,0 +1,193 @@
+//! Commands that destroy or overwrite take only what is the cluster's.
+
+use rand::SeedableRng;
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom;
+use tests::{Shell, eventually, leftovers, shims, tag};
+
+const UP: &str = "coracle up -d --runtime none";
+const SUDO: &str = "chmod 755 .; install -d -o 65534 -g 65534 user
+    export SUDO_UID=65534 SUDO_GID=65534 SUDO_HOME=$HOME/user";
+const CONTEXTS: &str = "kubectl config get-contexts -o name";
+/// Files of a project, many with names like the cluster's.
+const MARKERS: &str = ".git/HEAD app.yaml config/app.yaml backup/monday.tar.gz backup/snapshot_mine.db \
+    audit/report.log registry/values.yaml upgrade/notes volumes/pvc-mine/file logs/today pods/web.yaml \
+    kubelet.yaml links/one temporary/file replaced-parts/list .new-idea store.old/file kubelet/seccomp/own.json";
+/// Texts that some reader of YAML takes for something else.
+const WORDS: &str =
+    "12e4567,1e3,007,0o17,0x1f,0b1,1_000,1:30,2001-01-01,y,no,nO,tRue,nULL,~,inf,.iNf,nan,ü,a: b";
+
+/// The commands that create and destroy a cluster, and its data directory.
+const COMMANDS: [(&str, &str, &str); 7] = [
+    ("$UP --data-dir project", "coracle rm --data-dir project", "project"),
+    (
+        "$UP --cluster dev",
+        "coracle cluster backup dev; coracle cluster delete dev",
+        "clusters/dev/data",
+    ),
+    ("kind create cluster", "kind delete cluster", "clusters/kind/data"),
+    ("$UP", "coracle reset -f; coracle reset -f", "/var/lib/coracle"),
+    ("$UP", "coracle down; coracle clean --data-dir", "/var/lib/coracle"),
+    (
+        "$UP; coracle backup all.tar.gz",
+        "coracle down; coracle restore all.tar.gz --force",
+        "/var/lib/coracle",
+    ),
+    ("$UP; coracle install --root root up", "coracle uninstall --root root", "/var/lib/coracle"),
+];
+
+/// Makes the context `office`, whose cluster and user are called `name`. Returns a command that shows it.
+fn foreign_login(shell: &Shell, name: &str) -> &'static str {
+    shell.ok(&format!(
+        "kubectl config set-cluster {name} --server https://127.0.0.1:1
+        kubectl config set-credentials {name} --exec-command true --exec-arg '{WORDS}' \
+            --exec-api-version client.authentication.k8s.io/v1beta1
+        kubectl config set-context office --cluster {name} --user {name} --namespace 12e4567
+        chmod 640 .kube/config; chown 1:2 .kube/config"
+    ));
+    "kubectl config view --raw --minify --context office; stat -c '%a %u %g' .kube/config"
+}
+
+#[test]
+fn markers_and_a_foreign_login_survive_each_destroying_command() {
+    let seed = std::env::var("CORACLE_SEED").map_or(1, |seed| seed.parse().expect("a number"));
+    let mut random = StdRng::seed_from_u64(seed);
+    for (create, destroy, directory) in COMMANDS {
+        let mut names = ["coracle", "coracle-dev", "kind-kind"];
+        let mut markers =
+            Vec::from_iter(MARKERS.split(' ').map(|name| format!("{directory}/{name}")));
+        markers.extend(["notes", "backup/notes"].map(|name| format!("{directory}/../{name}")));
+        names.shuffle(&mut random);
+        markers.shuffle(&mut random);
+        let markers = markers[..markers.len() * 2 / 3].join(" ");
+        let trial = || {
+            let shell = Shell::new();
+            let show_login = foreign_login(&shell, names[0]);
+            let login = shell.ok(show_login);
+            shell.ok(&format!(
+                "UP='{UP}'; {create}; kubectl get namespace default
+                for file in {markers} outside/file; do mkdir -p $(dirname $file); echo $file >$file; done
+                ln -s $HOME/outside {directory}/store.unjoined"
+            ));
+            let show_markers = format!("cat {markers} outside/file");
+            let before = shell.ok(&show_markers);
+            for command in [destroy, "coracle rm --all"] {
+                shell.ok(command);
+                assert_eq!(shell.ok(&show_markers), before, "CORACLE_SEED={seed}: {destroy}");
+                assert_eq!(shell.ok(show_login), login, "CORACLE_SEED={seed}: {destroy}");
+            }
+            assert_eq!(shell.ok(CONTEXTS), "office", "CORACLE_SEED={seed}: {destroy}");
+            let left = shell.ok(&format!("find {directory} ! -type d"));
+            assert!(
+                left.lines().all(|file| markers.split(' ').any(|marker| marker == file)),
+                "CORACLE_SEED={seed}: {left}"
+            );
+        };
+        // A shell changes the namespaces of its thread.
+        std::thread::scope(|scope| drop(scope.spawn(trial)));
+    }
+}
+
+fn run_pod(shell: &Shell, flags: &str) {
+    shell.ok(&format!("kubectl run web --image coracle/hello:1 {flags}"));
+    eventually("the pod", || {
+        shell.ok("kubectl get pod web -o jsonpath={.status.phase}") == "Running"
+    });
+}
+
+/// An entry that the table of the layout lacks would stay.
+#[test]
+fn the_layout_knows_every_entry_of_a_cluster() {
+    let shell = Shell::new();
+    shell.ok("echo secret,ann,1 >tokens; coracle up -d --registry --token-auth-file tokens; coracle node add second");
+    shell.ok("echo '{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+        spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}' | sed '1i ---' | kubectl create -f -");
+    run_pod(
+        &shell,
+        r#"--overrides '{"spec": {"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]}}'"#,
+    );
+    shell.ok("coracle cluster backup coracle; coracle backup all.tar.gz --volumes; coracle down");
+    shell.ok("coracle restore all.tar.gz --force; coracle up -d --hardened; touch /var/lib/coracle/.new-1-0");
+    assert_eq!(shell.ok("coracle rm >&2; find /var/lib -mindepth 1"), "");
+}
+
+#[test]
+fn a_refusal_changes_nothing() {
+    let shell = Shell::new();
+    shell.ok(&format!(
+        "{UP} --cluster dev; mkdir disk work; echo mine | tee disk/pvc-1-2-3-4-5 work/lock"
+    ));
+    for place in ["clusters/dev/backup", "clusters/dev/data/volumes"] {
+        shell.ok(&format!("mkdir -p {place}; mount --bind disk {place}"));
+        for command in ["rm dev", "cluster delete dev", "reset -f --cluster dev"] {
+            shell.refuses(&format!("coracle {command}"), "unmount");
+        }
+        shell.ok(&format!("umount {place}; kubectl get namespace default"));
+    }
+    shell.refuses(&format!("{UP} --data-dir work"), "lock");
+    shell.refuses(&format!("echo A4 >work/format; {UP} --data-dir work"), "--data-dir");
+    shell.refuses(&format!("cp .kube/config before; chmod 400 .kube/config; {UP}"), "read-only");
+    assert_eq!(
+        shell.ok("cmp before .kube/config; cat disk/* work/lock; ls /var/lib"),
+        "mine\nmine"
+    );
+}
+
+#[test]
+fn an_interrupted_removal_is_repeated_and_keeps_input_files() {
+    let shell = Shell::new();
+    let tokens = "/var/lib/coracle/pki/tokens.csv";
+    shell.ok(&format!("{UP}; echo secret,ann,1 >{tokens}; {UP} --token-auth-file {tokens}"));
+    // Without these capabilities, root cannot enter the directory.
+    shell.ok("coracle down; mkdir -m 0 /var/lib/coracle/store/closed");
+    shell.refuses(
+        "setpriv --bounding-set -dac_override,-dac_read_search coracle rm",
+        "cannot remove",
+    );
+    shell.refuses("coracle up -d", "interrupted");
+    assert!(shell.ok("rm -f /var/lib/coracle/*.json; coracle rm 2>&1").contains(tokens));
+    assert_eq!(shell.ok("find /var/lib -type f"), tokens);
+    shell.ok(&format!("{UP} --token-auth-file {tokens}; touch /var/lib/coracle/notes; coracle rm"));
+    shell.refuses(UP, "\"notes\"; move that away");
+}
+
+#[test]
+fn a_copy_leaves_the_original_alone_and_a_moved_directory_cleans_up() {
+    let shell = Shell::new();
+    let sudo = |line: &str| shell.ok(&format!("{SUDO}; {line}"));
+    // The two paths give the same usual names.
+    sudo(
+        "coracle up -d --data-dir a/b-c; coracle down --data-dir a/b-c; cp -a a/b-c spare; mkdir a-b",
+    );
+    sudo("coracle up -d --data-dir a/b-c");
+    run_pod(&shell, "");
+    let original = shell.home().join("a/b-c");
+    let tag = tag(&original).expect("it has a pod network");
+    let show = "cat .kube/config user/.kube/* | grep -v current-context | sha256sum";
+    let before = shell.ok(show);
+    for first in
+        [":", "kill -9 $(cat a/b-c/lock); flock a/b-c/lock true", "coracle up -d --runtime none"]
+    {
+        sudo(&format!(
+            "export CORACLE_DATA_DIR=a-b/c; cp -a spare a-b/c; {first}; coracle down; coracle rm"
+        ));
+        assert_eq!((shims(&original).len(), shell.ok(show)), (1, before.clone()), "{first}");
+    }
+    shell.ok("mv a/b-c moved; coracle rm --data-dir moved; test ! -e moved");
+    assert_eq!(leftovers(&original, &tag), Vec::<String>::new());
+    assert_eq!(shell.ok(&format!("{CONTEXTS}; ls user/.kube")), "config");
+}
+
+#[test]
+fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere() {
+    let shell = Shell::new();
+    shell.ok(&format!("{UP}; kubectl config set-context --current --namespace chosen"));
+    shell
+        .ok(&format!("coracle down; rm -rf /var/lib/coracle; {UP}; kubectl get namespace default"));
+    assert_eq!(shell.ok(&format!("grep -q chosen .kube/config; {CONTEXTS}")), "coracle");
+    shell.ok("coracle certs rotate-ca all");
+    eventually("the new authority", || shell.run("kubectl get namespace default").code != Some(0));
+    assert_eq!(shell.ok(&format!("coracle rm >&2; {CONTEXTS}")), "");
+    shell.ok(&format!("{UP}; kubectl config set-cluster coracle --server https://127.0.0.1:1 --insecure-skip-tls-verify"));
+    assert_eq!(shell.ok(&format!("coracle rm >&2; {CONTEXTS}")), "coracle");
+}
