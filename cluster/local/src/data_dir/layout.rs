@@ -109,7 +109,8 @@ entries! {
     FormerLog               "coracle.log.1"             Never       File;
     Links                   "links"                     Never       File;
     Snapshots               "backup"                    Never       Only(&["snapshot.db", "snapshot_#-#-#.db"]);
-    Config                  "config"                    Always      Only(RESTORED_INPUTS);
+    Config                  "config"                    Otherwise   Only(FORMER_INPUTS);
+    Inputs                  "restored-inputs"           Otherwise   Tree;
     Staging                 "restoring"                 Never       Tree;
     Replaced                "replaced-#-#-#"            Never       Nested;
     EtcdSnapshot            "etcd-snapshot.db"          Never       File;
@@ -122,9 +123,14 @@ entries! {
     LostAndFound            "lost+found"                Never       Keep;
 }
 
-/// `restore` names them after their settings.
-const RESTORED_INPUTS: &[&str] =
-    &["*-file", "*-config", "etcd-*file", "resolv-conf", "private-registry"];
+/// The backups of earlier releases have these input files, under the names of their flags.
+#[rustfmt::skip]
+const FORMER_INPUTS: &[&str] = &[
+    "admission-control-config-file", "audit-policy-file", "*-webhook-config-file", "authentication-config",
+    "authorization-config", "bgp-password-file", "config", "encryption-provider-config", "etcd-*file",
+    "image-credential-provider-config", "kubelet-config", "oidc-ca-file", "private-registry", "resolv-conf",
+    "scheduler-config", "token-auth-file", "token-file",
+];
 const BEFORE_UPGRADE: &[&str] = &["coracle", "store.db", "format", "instance.json", "report.json"];
 
 impl Entry {

@@ -22,8 +22,14 @@ use crate::install;
 /// namespace of the cluster, which cannot be left again.
 pub const ERASER: &str = "eraser";
 /// Files that are the cluster's even if a setting names them.
-const OWN_INPUTS: [&str; 5] =
-    ["config/*", "pki/ca.*", "pki/front-proxy-ca.*", "pki/etcd/ca.*", "pki/sa.*"];
+const OWN_INPUTS: [&str; 6] = [
+    "restored-inputs/*",
+    "config/*",
+    "pki/ca.*",
+    "pki/front-proxy-ca.*",
+    "pki/etcd/ca.*",
+    "pki/sa.*",
+];
 
 #[derive(Debug, clap::Args)]
 pub struct Removal {
