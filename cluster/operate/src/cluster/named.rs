@@ -3,7 +3,7 @@
 //! A named one has `cluster.json`, `data/`, `log` and `backup/` in one directory. That of `coracle up`, and
 //! one that `--data-dir` names, keeps settings, log and snapshots in its data directory.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
