@@ -1,6 +1,7 @@
 //! End-to-end tests of clusters: one test program, so that it is linked once and its tests run in parallel.
 
 mod admission;
+mod backups;
 mod bad_input;
 mod certificates;
 mod clean;

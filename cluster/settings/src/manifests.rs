@@ -92,14 +92,18 @@ fn files_below(directory: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
     entries.sort();
     let mut found = Vec::new();
     for path in entries {
-        let ending = path.extension().unwrap_or_default();
         if path.is_dir() {
             found.extend(files_below(&path, depth - 1)?);
-        } else if ENDINGS.iter().any(|known| ending.eq_ignore_ascii_case(known)) {
+        } else if is_manifest(&path) {
             found.push(path);
         }
     }
     Ok(found)
+}
+
+/// True for the files of a directory that are read.
+pub fn is_manifest(path: &Path) -> bool {
+    ENDINGS.iter().any(|known| path.extension().unwrap_or_default().eq_ignore_ascii_case(known))
 }
 
 fn read_file(file: &Path, findings: &mut Findings) -> Vec<Manifest> {

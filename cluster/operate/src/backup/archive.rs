@@ -59,6 +59,19 @@ impl<'a> Archive<'a> {
         Ok(())
     }
 
+    /// Adds a directory of pods' files with only these of its entries.
+    pub fn add_some(
+        &mut self,
+        path: &Path,
+        name: &Path,
+        children: &[String],
+    ) -> anyhow::Result<()> {
+        self.entry(&files::open(path)?, name, Owner::Pods)?;
+        children
+            .iter()
+            .try_for_each(|child| self.add(&path.join(child), &name.join(child), Owner::Pods))
+    }
+
     /// Writes one entry and returns the names of its children.
     fn entry(&mut self, handle: &File, name: &Path, owner: Owner) -> io::Result<Vec<PathBuf>> {
         let (metadata, mut header) = (handle.metadata()?, Header::new_gnu());
@@ -74,7 +87,9 @@ impl<'a> Archive<'a> {
         }
         if metadata.is_symlink() {
             self.tar.append_link(&mut header, name, fcntl::readlinkat(handle, "")?)?;
-        } else if let Some(first) = self.earlier_name(&metadata, name) {
+        } else if let Some(first) =
+            (owner == Owner::Pods).then(|| self.earlier_name(&metadata, name)).flatten()
+        {
             header.set_entry_type(EntryType::Link);
             header.set_size(0);
             self.tar.append_link(&mut header, name, first)?;

@@ -1,10 +1,13 @@
 //! The command line of `coracle backup`.
 
+use std::io::{IsTerminal, Write};
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use anyhow::ensure;
 use flate2::Compression;
+use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use local::choice::{ClusterChoice, Intent};
 use local::files;
@@ -12,12 +15,12 @@ use local::output::{self, OutputFlag};
 use local::progress::Progress;
 use serde_json::json;
 
-use super::Source;
 use super::create::{Backup, Extras};
+use super::manifest::Manifest;
+use super::source::PIPE;
+use super::{Source, series};
+use crate::cluster::Cluster;
 use crate::repository::{Location, Repository};
-
-/// Longest pause after a scheduled backup has failed.
-const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
 // The subcommands work on backups, and would ignore a cluster.
@@ -25,7 +28,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(60);
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// File to write [default: coracle-TIME.tar.gz]
+    /// File to write, - for standard output [default: coracle-TIME.tar.gz]
     #[arg(conflicts_with_all = ["repository", "keep", "every"])]
     file: Option<PathBuf>,
     #[command(flatten)]
@@ -37,7 +40,7 @@ pub struct Arguments {
     /// Afterwards remove all but the N latest backups of the repository
     #[arg(long, value_name = "N", requires = "repository")]
     keep: Option<NonZeroUsize>,
-    /// Back up now, and then at this interval until stopped
+    /// Back up at this interval until stopped, counted from the repository's latest backup
     #[arg(long, value_name = "DURATION", requires = "repository", value_parser = crate::command::duration)]
     every: Option<Duration>,
 }
@@ -51,7 +54,7 @@ enum Command {
         #[command(flatten)]
         format: OutputFlag,
     },
-    /// Read a whole backup and check its checksums
+    /// Read a whole backup, and open its objects with its own keys
     Verify(Source),
     /// Remove old backups of a repository, and the data that only they use
     Prune {
@@ -70,7 +73,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             let found = Progress::during("checking the backup", || source.verify());
             found.map(|found| println!("intact: {found}"))
         }
-        Some(Command::Prune { location, keep }) => prune(&location.open()?, *keep),
+        Some(Command::Prune { location, keep }) => series::prune(&location.open()?, Some(*keep)),
         None => create(arguments),
     }
 }
@@ -81,56 +84,58 @@ fn create(arguments: &Arguments) -> anyhow::Result<()> {
         Some(_) => arguments.choice.named_or_default()?.announce(),
         None => arguments.choice.existing(Intent::Use)?,
     };
-    let data_dir = cluster.data_dir;
     if arguments.extras.volumes {
-        run::host::rootless::enter_for_files(&local::data_dir::runtime_path(&data_dir));
+        run::host::rootless::enter_for_files(&local::data_dir::runtime_path(&cluster.data_dir));
     }
-    let begin = || Backup::begin(&data_dir, arguments.extras);
-    if !arguments.location.is_given() {
+    let (cluster, Arguments { location, keep, .. }) = (Cluster::new(cluster), arguments);
+    let begin = || Backup::begin(&cluster, arguments.extras);
+    if !location.is_given() {
         let default = PathBuf::from(format!("coracle-{}.tar.gz", output::stamp()));
-        return to_file(&begin()?, arguments.file.as_ref().unwrap_or(&default));
+        let file = arguments.file.as_ref().unwrap_or(&default);
+        check_file(file)?;
+        return to_file(&begin()?, file);
     }
-    // Opened each time, because credentials may have been renewed.
-    let once = || to_repository(&arguments.location.open()?, &begin()?, arguments.keep);
-    let Some(interval) = arguments.every else { return once() };
-    arguments.location.open()?;
-    loop {
-        let (started, mut pause) = (Instant::now(), interval);
-        if let Err(error) = once() {
-            pause = interval.min(RETRY_PAUSE);
-            tracing::error!("the backup failed, next attempt in {pause:?}: {error:#}");
-        }
-        std::thread::sleep(pause.saturating_sub(started.elapsed()));
+    if let Some(interval) = arguments.every {
+        return series::repeat(location, interval, *keep, &begin);
     }
+    let repository = location.open()?;
+    series::save(&repository, &begin()?)?;
+    series::prune(&repository, *keep)
 }
 
-fn to_file(backup: &Backup, path: &Path) -> anyhow::Result<()> {
-    anyhow::ensure!(!path.is_dir(), "{} is a directory; use --repository for one", path.display());
-    files::replace(path, files::PRIVATE, &mut |file| {
-        let mut gzip = GzEncoder::new(file, Compression::fast());
-        backup.write(&mut gzip)?;
-        Ok(gzip.try_finish()?)
-    })?;
-    let size = output::size(path.metadata()?.len());
-    println!("saved {} ({size}): {}", path.display(), backup.manifest);
+fn check_file(path: &Path) -> anyhow::Result<()> {
+    if path == Path::new(PIPE) {
+        ensure!(
+            !std::io::stdout().is_terminal(),
+            "- is standard output, which is a terminal; pipe it into a command"
+        );
+        return Ok(());
+    }
+    ensure!(!path.is_dir(), "{} is a directory; use --repository for one", path.display());
+    // Scripts reserve a name with an empty file.
+    if path.is_file() && path.metadata()?.len() > 0 {
+        let is_backup = Manifest::read(&mut GzDecoder::new(files::open(path)?)).is_ok();
+        ensure!(is_backup, "{} exists and is no backup; choose another name", path.display());
+    }
     Ok(())
 }
 
-fn to_repository(
-    repository: &Repository,
-    backup: &Backup,
-    keep: Option<NonZeroUsize>,
-) -> anyhow::Result<()> {
-    let (name, content) = (output::stamp(), backup.manifest.to_string());
-    let index = repository.save(&name, &content, &|output| backup.write(output))?;
-    println!("saved {name} ({} added): {content}", output::size(index.added));
-    keep.map_or(Ok(()), |keep| prune(repository, keep))
-}
-
-fn prune(repository: &Repository, keep: NonZeroUsize) -> anyhow::Result<()> {
-    for name in repository.prune(keep)? {
-        println!("removed {name}");
+fn to_file(backup: &Backup, path: &Path) -> anyhow::Result<()> {
+    let write = |output: &mut dyn Write| {
+        // Dropping it after a failure would append the checksum, and a pipe's reader would get a short backup that passes.
+        let mut gzip = std::mem::ManuallyDrop::new(GzEncoder::new(output, Compression::fast()));
+        backup.write(&mut *gzip)?;
+        gzip.try_finish()?;
+        anyhow::Ok(gzip.get_mut().flush()?)
+    };
+    if path == Path::new(PIPE) {
+        write(&mut std::io::stdout().lock())?;
+        eprintln!("saved to standard output: {}", backup.manifest);
+        return Ok(());
     }
+    files::replace(path, files::PRIVATE, &mut |file| write(file))?;
+    let size = output::size(path.metadata()?.len());
+    println!("saved {} ({size}): {}", path.display(), backup.manifest);
     Ok(())
 }
 
@@ -143,7 +148,7 @@ fn list(repository: &Repository, format: OutputFlag) -> anyhow::Result<()> {
         }));
         rows.push(vec![name, output::size(index.size), output::size(index.added), index.content]);
     }
-    anyhow::ensure!(!rows.is_empty(), "--repository has no backup");
+    ensure!(!rows.is_empty(), "--repository has no backup");
     if format.is_json() {
         return output::json(&objects);
     }

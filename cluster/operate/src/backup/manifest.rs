@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
 use serde::{Deserialize, Serialize};
+use settings::Record;
+
+use super::inputs::Inputs;
 
 pub const FORMAT: u32 = 1;
 pub const MANIFEST: &str = "backup.json";
 pub const SNAPSHOT: &str = "store.db";
 pub const DATA: &str = "data";
-/// Directory of the files that flags name, each under the name of its flag.
-pub const CONFIG: &str = "config";
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub struct Manifest {
@@ -22,8 +23,11 @@ pub struct Manifest {
     pub created: i64,
     pub node: String,
     pub data_dir: PathBuf,
-    /// Without tokens. Only the command if the cluster was stopped.
+    /// The settings as earlier releases write and read them. Only the command if they were not known.
     pub arguments: CommandLine,
+    pub settings: Option<Record>,
+    #[serde(default)]
+    pub inputs: Inputs,
     pub revision: i64,
     pub keys: i64,
     pub volumes: bool,
@@ -32,8 +36,11 @@ pub struct Manifest {
 
 impl Manifest {
     pub fn read(stream: &mut dyn Read) -> anyhow::Result<Self> {
-        let mut archive = tar::Archive::new(stream);
-        let first = archive.entries()?.next().context("it is empty")??;
+        Self::first_of(&mut tar::Archive::new(stream).entries()?)
+    }
+
+    pub fn first_of(entries: &mut tar::Entries<'_, impl Read>) -> anyhow::Result<Self> {
+        let first = entries.next().context("it is empty")??;
         ensure!(first.path()? == Path::new(MANIFEST), "it is not a backup of Coracle");
         let manifest: Self = serde_json::from_str(&base::textfile::read_from(first, MANIFEST)?)?;
         let Self { format, release, .. } = &manifest;

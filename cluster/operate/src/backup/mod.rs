@@ -3,15 +3,24 @@
 //! ```text
 //! backup.json      the manifest, first
 //! store.db         a snapshot of the store
-//! data/            files as they lie in a data directory; config/ has those that flags name
+//! data/            files as they lie in a restored data directory; images and volumes come last
 //! ```
+//!
+//! Making, verifying and restoring all have this tree on disk, and run the one check of [`Unpacked`] on it.
 
 mod archive;
 mod command;
 mod create;
+pub mod inputs;
 pub mod manifest;
+mod references;
+mod series;
 pub mod snapshot;
 mod source;
+mod trial;
+mod unpacked;
 
 pub use self::command::{Arguments, run};
 pub use self::source::Source;
+pub use self::trial::Fault;
+pub use self::unpacked::Unpacked;

@@ -3,51 +3,80 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use local::choice::{CLUSTER_VARIABLE, DATA_DIR_VARIABLE};
-use local::command_line::CommandLine;
 use local::files::{self, cannot};
 use local::{data_dir, process, wait};
 use store::Embedded;
 use store::snapshot::SnapshotFormat;
 
-/// Flags for an external etcd, with those of `ctl` that correspond.
-const ETCD_FILES: [(&str, &str); 3] =
-    [("--etcd-cafile", "--cacert"), ("--etcd-certfile", "--cert"), ("--etcd-keyfile", "--key")];
+/// Patience with the cluster's own store, which is known to be there, and may get no processor for long.
+const OWN_TIMEOUTS: [&str; 2] = ["--dial-timeout=2m", "--keepalive-timeout=2m"];
+/// A member of an external etcd may be gone, and the next one is worth a try.
+const ETCD_TIMEOUTS: [&str; 2] = ["--dial-timeout=20s", "--keepalive-timeout=2m"];
+/// A server may restart meanwhile, or drop a connection that it has kept waiting.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 /// Writes the snapshot to `file`. An external etcd answers in its own format.
 pub fn save(path: &Path, file: &Path, format: SnapshotFormat) -> anyhow::Result<()> {
-    let saved = match data_dir::holder(path) {
-        Some(pid) => save_running(path, pid, file, format),
-        None => save_stopped(path, file, format),
-    };
-    saved.context("cannot take a snapshot of the store")
+    let mut pauses = RETRY_PAUSES.into_iter();
+    loop {
+        let saved = match wait_for_start(path)? {
+            Some(running) => save_running(path, &running, file, format),
+            None => save_stopped(path, file, format),
+        };
+        match pauses.next().filter(|_| saved.is_err()) {
+            Some(pause) => std::thread::sleep(pause),
+            None => return saved.context("cannot take a snapshot of the store"),
+        }
+    }
 }
 
-fn save_running(path: &Path, pid: u32, file: &Path, format: SnapshotFormat) -> anyhow::Result<()> {
-    let running = data_dir::running(path).context("the cluster is not ready; try again")?;
-    let arguments = CommandLine::of_process(pid)?;
+/// Waits until the server of a data directory is ready or has ended.
+pub fn wait_for_start(path: &Path) -> anyhow::Result<Option<data_dir::Running>> {
+    if let Some(pid) = data_dir::holder(path) {
+        let mut is_settled =
+            || Ok(data_dir::running(path).is_some() || data_dir::holder(path) != Some(pid));
+        wait::for_start("the cluster to become ready", pid, &mut is_settled)?;
+    }
+    Ok(data_dir::running(path))
+}
+
+fn save_running(
+    path: &Path,
+    running: &data_dir::Running,
+    file: &Path,
+    format: SnapshotFormat,
+) -> anyhow::Result<()> {
     let save = || {
         let mut ctl = process::coracle(&process::own_binary(), &["ctl", "snapshot", "save"]);
         // They may name another cluster than the one of an external etcd.
         ctl.arg(file).env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
         ctl
     };
-    let Some(servers) = arguments.value("--etcd-servers") else {
+    let Some(etcd) = crate::instance::record(path)?.external_etcd()? else {
         ensure!(running.client.is_some(), "it runs with --no-etcd-listener; stop it first");
         let format = match format {
             SnapshotFormat::Coracle => "--format=coracle",
             SnapshotFormat::Etcd => "--format=etcd",
         };
-        return process::output(save().args([format, "--cluster-dir"]).arg(path)).map(drop);
+        return process::output(
+            save().args(OWN_TIMEOUTS).args([format, "--cluster-dir"]).arg(path),
+        )
+        .map(drop);
     };
     let mut failures = Vec::new();
-    for server in servers.split(',') {
+    for server in &etcd.etcd_servers {
         let mut ctl = save();
-        ctl.args(["--endpoints", server]).current_dir(format!("/proc/{pid}/cwd"));
-        for (theirs, ours) in ETCD_FILES {
-            ctl.args(arguments.value(theirs).map(|file| format!("{ours}={file}")));
+        ctl.args(["--endpoints", server]).args(ETCD_TIMEOUTS);
+        for (flag, file) in [
+            ("cacert", &etcd.etcd_cafile),
+            ("cert", &etcd.etcd_certfile),
+            ("key", &etcd.etcd_keyfile),
+        ] {
+            ctl.args(file.as_ref().map(|file| format!("--{flag}={}", file.display())));
         }
         match process::output(&mut ctl) {
             Ok(_) => return Ok(()),

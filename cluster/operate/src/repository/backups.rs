@@ -39,7 +39,7 @@ impl Repository {
         let files = self.0.list(BACKUPS)?;
         let names = files.iter().filter_map(|file| file.strip_suffix(".json"));
         let mut names: Vec<String> = names.map(str::to_owned).collect();
-        names.sort();
+        names.sort_by_cached_key(|name| (super::names::parse(name), name.clone()));
         Ok(names)
     }
 
@@ -72,11 +72,14 @@ impl Repository {
         let _lock = BACKUP.announce(&*self.0)?;
         let mut is_free = || Ok(!PRUNE.is_under_way(&*self.0)?);
         wait::until("the pruning of the repository", PRUNE.lifetime, &mut is_free)?;
-        let mut known = self.chunks()?;
+        let (known, mut seen) = (self.chunks()?, BTreeSet::new());
         let mut index = Index { content: content.to_owned(), ..Index::default() };
         let mut store = |chunk: &[u8]| {
             let digest = files::sha256(chunk);
-            if known.insert(digest.clone()) {
+            // A chunk that has rotted would spoil this backup too.
+            if seen.insert(digest.clone())
+                && !(known.contains(&digest) && self.chunk(&digest).is_ok())
+            {
                 let mut packed = Vec::new();
                 GzEncoder::new(chunk, Compression::fast()).read_to_end(&mut packed)?;
                 index.added += packed.len() as u64;
@@ -112,7 +115,7 @@ impl Repository {
         let read = GzDecoder::new(&packed[..]).take(MAX_CHUNK_BYTES as u64).read_to_end(&mut chunk);
         ensure!(
             read.is_ok() && files::sha256(&chunk) == digest,
-            "{CHUNKS}/{digest} is damaged; delete it, so that new backups do not use it"
+            "{CHUNKS}/{digest} is damaged; use another backup"
         );
         Ok(chunk)
     }
@@ -124,6 +127,7 @@ impl Repository {
         ensure!(!old.is_empty(), "--repository has no backup");
         // A file that is no backup must neither count as one nor be removed.
         old.iter().try_for_each(|name| self.index(name).map(drop))?;
+        old.retain(|name| super::names::parse(name).is_some());
         old.truncate(old.len().saturating_sub(keep.get()));
         for name in &old {
             self.0.delete(BACKUPS, &format!("{name}.json"))?;

@@ -3,6 +3,7 @@
 //! ```text
 //! chunks/<sha256>         a gzipped piece of a backup's stream, shared by all backups that have it
 //! backups/<time>.json     the list of a backup's chunks, written last
+//! cluster/identity.json   the cluster whose backups these are
 //! locks/                  one entry for each backup or pruning in progress
 //! ```
 //!
@@ -14,8 +15,11 @@ mod backups_test;
 mod chunker;
 mod location;
 mod lock;
+pub mod names;
+mod owner;
 mod s3;
 mod storage;
 
 pub use self::backups::Repository;
 pub use self::location::Location;
+pub use self::owner::Owner;

@@ -2,16 +2,20 @@
 
 use std::path::Path;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use local::choice::{ClusterChoice, Intent};
-use local::command_line::CommandLine;
+use local::data_dir::{self, Entry};
 use local::progress::Progress;
-use local::{data_dir, files, process};
+use local::{files, node_name, process};
+use settings::Record;
+use settings::kinds::Kind;
 
 use super::relocate::Relocation;
-use super::staging::{STAGING, Staging, replace_store};
-use crate::backup::Source;
-use crate::backup::manifest::{CONFIG, Manifest};
+use super::staging::{Staging, replace_store};
+use super::target;
+use crate::backup::manifest::Manifest;
+use crate::backup::{Fault, Source, Unpacked, inputs};
+use crate::cluster::Cluster;
 
 /// Place of the snapshot of an external etcd.
 const ETCD_SNAPSHOT: &str = "etcd-snapshot.db";
@@ -32,77 +36,147 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         true => arguments.choice.decide(Intent::Destroy)?,
         false => arguments.choice.named_or_default()?,
     };
-    let (source, path) = (&arguments.source, chosen.announce().data_dir);
-    check_target(arguments, &path)?;
-    if let Some(file) = source.file().filter(|file| store::snapshot::format_of(file).is_ok()) {
-        eprintln!("restoring the store ...");
-        replace_store(&path, file)?;
-        println!("restored the store of {} from {}", path.display(), file.display());
-        return Ok(());
+    let (source, cluster) = (&arguments.source, Cluster::new(chosen.announce()));
+    let path = &cluster.local.data_dir;
+    ensure!(
+        !target::is_occupied(path)? || arguments.force,
+        "{} has a cluster; replace it with --force",
+        path.display()
+    );
+    let record = match source.file()?.filter(|file| store::snapshot::format_of(file).is_ok()) {
+        Some(file) => restore_snapshot(&file, &cluster)?,
+        None => {
+            let manifest = source.read(Manifest::read)?;
+            let volumes = Entry::Volumes.at(path);
+            let is_allowed =
+                arguments.force || !manifest.volumes || target::volume_names(&volumes)?.is_empty();
+            ensure!(
+                is_allowed,
+                "{} is not empty; replace its volumes with --force",
+                volumes.display()
+            );
+            restore_backup(source, &manifest, &cluster)?
+        }
+    };
+    if let Some(role) = crate::install::role_of(path) {
+        eprintln!(
+            "note: the service coracle-{role} keeps its own flags; `coracle install` with those below replaces them"
+        );
     }
-    let manifest = source.read(Manifest::read)?;
-    if (manifest.volumes || manifest.images) && data_dir::exists(&path) {
-        // Pods use the directories that are replaced. A damaged backup must not end them.
-        // No spinner, whose thread could keep this process out of the user namespace.
-        eprintln!("checking the backup ...");
-        source.verify()?;
-        process::stop_pods(&path)?;
+    println!("start it with: coracle {}", record.command_line(path));
+    Ok(())
+}
+
+/// The settings of the cluster that is replaced, unless they are damaged too.
+fn present_settings(cluster: &Cluster) -> Option<Record> {
+    cluster.last_record().ok().flatten().map(Record::for_restore)
+}
+
+fn restore_snapshot(file: &Path, cluster: &Cluster) -> anyhow::Result<Record> {
+    let (path, record) = (&cluster.local.data_dir, present_settings(cluster).unwrap_or_default());
+    ensure!(
+        record.external_etcd()?.is_none(),
+        "the cluster uses an external etcd; restore that with etcdutl"
+    );
+    Progress::during("restoring the store", || replace_store(path, file))?;
+    println!("restored the store of {} from {}", path.display(), file.display());
+    eprintln!(
+        "note: a bare snapshot has no keys and no settings. Kubeconfigs and tokens stay valid only with their cluster's \
+         keys in {}. Add the flags that the cluster had, above all --encryption-provider-config and its ranges of addresses.",
+        Entry::Pki.at(path).display()
+    );
+    Ok(record)
+}
+
+fn restore_backup(
+    source: &Source,
+    manifest: &Manifest,
+    cluster: &Cluster,
+) -> anyhow::Result<Record> {
+    let path = &cluster.local.data_dir;
+    let begin = || {
+        let mut staging = Staging::begin(path)?;
+        manifest.volumes.then(|| staging.expect_volumes()).transpose().map(|_| staging)
+    };
+    // Pods use the directories that are replaced.
+    let mut has_pods = (manifest.volumes || manifest.images) && data_dir::exists(path);
+    if manifest.volumes && !nix::unistd::geteuid().is_root() {
+        // A user's pods are ended from outside of the namespace in which their files are written. Only a process
+        // without threads can enter it, so this check has neither a store nor a spinner.
+        if std::mem::take(&mut has_pods) {
+            eprintln!("reading the backup ...");
+            let mut staging = begin()?;
+            source.read(|stream| staging.rehearse(stream))?;
+            staging.stop_pods()?;
+        }
+        run::host::rootless::enter_for_files(&data_dir::runtime_path(path));
     }
-    if manifest.volumes {
-        run::host::rootless::enter_for_files(&local::data_dir::runtime_path(&path));
-    }
-    let staging = Staging::begin(&path)?;
-    let snapshot = source.read(|stream| {
+    let mut staging = begin()?;
+    let unpacked = source.read(|stream| {
         let progress = Progress::start("unpacking the backup");
         staging.unpack(&mut progress.count(stream))
     })?;
-    if manifest.arguments.has("--etcd-servers") {
-        files::rename(&snapshot, &staging.entry(ETCD_SNAPSHOT))?;
+    let record = prepare(&staging, &unpacked, cluster)?;
+    if has_pods {
+        staging.stop_pods()?;
+    }
+    staging.commit()?;
+    cluster.adopt(&record)?;
+    println!("restored {manifest}");
+    inputs::note_omissions(&record);
+    for (copy, place) in &manifest.inputs.of_host {
+        let copy = path.join(copy);
+        if std::fs::read(&copy).ok() != std::fs::read(place).ok() {
+            eprintln!(
+                "note: the cluster's host had {}; to have it here, copy it from {}",
+                place.display(),
+                copy.display()
+            );
+        }
+    }
+    Ok(record)
+}
+
+/// Checks the backup, and completes the new data directory. Returns its settings.
+fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow::Result<Record> {
+    let (Unpacked { manifest, snapshot, .. }, path) = (unpacked, &cluster.local.data_dir);
+    match Progress::during("checking the backup", || unpacked.check()) {
+        // Earlier releases left out files, which their users may still have.
+        Err(error) if manifest.settings.is_none() && error.is::<Fault>() => {
+            eprintln!("warning: the backup is incomplete: {error}")
+        }
+        checked => drop(checked.context("cannot use the backup")?),
+    }
+    let mut record = unpacked.settle(path)?;
+    if manifest.settings.is_none() && record.values.names().all(|name| name == "node-name") {
+        eprintln!(
+            "note: the backup has no settings; check that the command below has the cluster's flags"
+        );
+        let mut values = present_settings(cluster)
+            .filter(|own| own.role == record.role)
+            .unwrap_or_default()
+            .values;
+        values.overlay(record.values);
+        record.values = values;
+    }
+    if record.external_etcd()?.is_some() {
+        files::rename(snapshot, &staging.entry(ETCD_SNAPSHOT))?;
         println!(
             "the store is an external etcd: restore it from {}/{ETCD_SNAPSHOT}",
             path.display()
         );
     } else {
-        let create = || staging.create_store(&snapshot, &process::own_binary());
+        let create = || staging.create_store(snapshot, &process::own_binary());
         Progress::during("restoring the store", create)?;
-        let kept = data_dir::node_name(&path).unwrap_or_else(local::node_name::host_name);
-        let node = manifest.arguments.value("--node-name").unwrap_or(&kept);
+        let kept = node_name::node_name_of(path);
+        let node = record.node_name().unwrap_or(&kept);
         files::write(&staging.entry(data_dir::NODE_NAME), files::PRIVATE, node.as_bytes())?;
-        let volumes = files::names(&staging.entry(data_dir::VOLUMES))?;
-        let neighbours = local::nodes::Roster::read(&staging.entry(""))?.names();
-        let relocation = Relocation { from: &manifest, node, data_dir: &path, neighbours, volumes };
+        let volumes = files::names(&staging.volumes())?;
+        let neighbours = local::nodes::Roster::read(&unpacked.data)?.names();
+        let relocation = Relocation { from: manifest, node, data_dir: path, neighbours, volumes };
         relocation.apply(&staging.entry(data_dir::STORE))?;
     }
-    staging.commit()?;
-    println!("restored {manifest}\nstart it with: coracle {}", start_command(&manifest, &path));
-    Ok(())
-}
-
-fn check_target(arguments: &Arguments, path: &Path) -> anyhow::Result<()> {
-    let shown = path.display();
-    if let Some(pid) = data_dir::holder(path) {
-        anyhow::bail!("the cluster of {shown} runs (pid {pid}); stop it first");
-    }
-    ensure!(!data_dir::is_agent(path), "{shown} is an agent's; choose another --data-dir");
-    if data_dir::exists(path) {
-        ensure!(arguments.force, "{shown} has a cluster; replace it with --force");
-        return Ok(());
-    }
-    let is_harmless = |name: &String| [data_dir::LOCK, STAGING, "lost+found"].contains(&&**name);
-    let is_empty = files::names(path)?.iter().all(is_harmless);
-    ensure!(is_empty, "{shown} is not empty and has no cluster; choose another --data-dir");
-    Ok(())
-}
-
-/// The former command line, with the restored files.
-fn start_command(manifest: &Manifest, path: &Path) -> CommandLine {
-    let mut line = manifest.arguments.clone();
-    for (flag, _) in line.paths() {
-        let file = path.join(CONFIG).join(flag.trim_start_matches('-'));
-        if file.exists() {
-            line.set(&flag, file.display());
-        }
-    }
-    line.set("--data-dir", path.display());
-    line
+    let mut recorded = record.clone();
+    recorded.values.set("data-dir", Kind::Directory, path.display());
+    recorded.write(&unpacked.data).map(|()| record)
 }

@@ -3,6 +3,8 @@
 mod command;
 mod relocate;
 mod staging;
+mod target;
 
 pub use self::command::{Arguments, run};
 pub use self::staging::{Staging, replace_store};
+pub use self::target::volume_names;

@@ -1,17 +1,22 @@
 //! The new content of a stopped data directory, and its exchange for the old.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, ensure};
-use local::data_dir::{self, FORMAT, IMAGES, SERVER, STORE};
+use anyhow::Context;
+use kubelet_lite::runtime::host::tree;
+use local::data_dir::{self, Entry, FORMAT, IMAGES, SERVER, STORE, VOLUMES};
 use local::{files, output, process};
 
-use crate::backup::manifest::{DATA, SNAPSHOT};
+use super::target::{require_movable, volume_disk, volume_names};
+use crate::backup::Unpacked;
+use crate::backup::manifest::DATA;
 
 pub const STAGING: &str = "restoring";
+pub const REPLACED: &str = "replaced-";
 /// Content of `format` during the exchange. A cluster refuses to start with it.
 const UNFINISHED: &str = "coracle data directory, half restored: run `coracle restore` again\n";
 
@@ -23,16 +28,18 @@ const REVISIONS_PER_SECOND: i64 = 100_000;
 pub struct Staging {
     data_dir: PathBuf,
     path: PathBuf,
-    _lock: File,
+    /// The volumes' own disk, which has a staging directory too: no rename leads there.
+    disk: Option<PathBuf>,
+    lock: Option<File>,
 }
 
 impl Staging {
     pub fn begin(data_dir: &Path) -> anyhow::Result<Self> {
         files::private_directory(data_dir)?;
         let (lock, path) = (data_dir::lock(data_dir)?, data_dir.join(STAGING));
-        files::remove(&path)?;
+        clear(data_dir)?;
         files::private_directory(&path.join(DATA))?;
-        Ok(Self { data_dir: data_dir.to_owned(), path, _lock: lock })
+        Ok(Self { data_dir: data_dir.to_owned(), path, disk: None, lock: Some(lock) })
     }
 
     /// The new version of an entry of the data directory.
@@ -40,15 +47,40 @@ impl Staging {
         self.path.join(DATA).join(name)
     }
 
-    /// Unpacks a backup and returns the path of its snapshot.
-    pub fn unpack(&self, stream: &mut dyn Read) -> anyhow::Result<PathBuf> {
-        let mut archive = tar::Archive::new(stream);
-        archive.set_preserve_permissions(true);
-        archive.set_preserve_ownerships(nix::unistd::geteuid().is_root());
-        archive.unpack(&self.path)?;
-        // The checksum is at the end.
-        io::copy(archive.into_inner(), &mut io::sink())?;
-        Ok(self.path.join(SNAPSHOT))
+    /// The new version of the directory of volumes.
+    pub fn volumes(&self) -> PathBuf {
+        self.disk.as_ref().unwrap_or(&self.data_dir).join(STAGING).join(DATA).join(VOLUMES)
+    }
+
+    /// Prepares for a backup with volumes.
+    pub fn expect_volumes(&mut self) -> anyhow::Result<()> {
+        self.disk = volume_disk(&self.data_dir);
+        let Some(disk) = &self.disk else { return Ok(()) };
+        clear(disk)?;
+        files::private_directory(&disk.join(STAGING))
+    }
+
+    pub fn unpack(&self, stream: &mut dyn Read) -> anyhow::Result<Unpacked> {
+        let volumes = self.disk.as_ref().unwrap_or(&self.data_dir).join(STAGING);
+        Unpacked::read(stream, &self.path, Some(&volumes))
+    }
+
+    /// Unpacks without the content of images and volumes, which is enough for [`Self::stop_pods`].
+    pub fn rehearse(&self, stream: &mut dyn Read) -> anyhow::Result<()> {
+        if Unpacked::read(stream, &self.path, None)?.manifest.images {
+            files::private_directory(&self.entry(IMAGES))?;
+        }
+        files::private_directory(&self.volumes())
+    }
+
+    /// Ends the pods, if the exchange is possible.
+    pub fn stop_pods(&mut self) -> anyhow::Result<()> {
+        self.moves()?;
+        // The command that ends them takes the lock itself.
+        self.lock = None;
+        let stopped = process::stop_pods(&self.data_dir);
+        self.lock = Some(data_dir::lock(&self.data_dir)?);
+        stopped
     }
 
     /// Makes a store of one member, in the format of the release `binary`.
@@ -62,29 +94,20 @@ impl Staging {
         files::rename(&target.join(STORE), &self.entry(STORE))
     }
 
-    /// Exchanges the entries. The old store and membership go even if there are no new ones.
+    /// Exchanges the entries. The old store, identity and membership go even if there are no new ones.
     pub fn commit(self) -> anyhow::Result<()> {
-        let names = self.names()?;
+        let moves = self.moves()?;
         let (marker, directory) = (self.data_dir.join(FORMAT), files::open(&self.data_dir)?);
         let format =
             fs::read_to_string(self.entry(FORMAT)).or_else(|_| fs::read_to_string(&marker));
         let format = format.unwrap_or_default().replace(UNFINISHED, "");
-        sync_tree(&self.entry("")).with_context(files::cannot("sync", &self.path))?;
+        for Move { from, .. } in &moves {
+            sync_tree(from).with_context(files::cannot("sync", from))?;
+        }
         directory.set_permissions(fs::Permissions::from_mode(0o700))?;
         files::write(&marker, files::PRIVATE, format!("{UNFINISHED}{format}").as_bytes())?;
-        let replaced = self.data_dir.join(format!("replaced-{}", output::stamp()));
-        for name in names {
-            let current = self.data_dir.join(&name);
-            if current.exists() {
-                files::rename(&current, &replaced.join(&name))?;
-            }
-            if self.entry(&name).exists() {
-                files::rename(&self.entry(&name), &current)?;
-            }
-        }
-        if replaced.exists() {
-            println!("the former data is kept in {}", replaced.display());
-        }
+        let replaced = format!("{REPLACED}{}", output::stamp());
+        moves.iter().try_for_each(|one| one.perform(&replaced))?;
         match format.is_empty() {
             true => files::remove(&marker),
             false => files::write(&marker, files::PRIVATE, format.as_bytes()),
@@ -92,29 +115,70 @@ impl Staging {
     }
 
     /// The entries to exchange, each checked to be movable.
-    fn names(&self) -> anyhow::Result<Vec<String>> {
+    fn moves(&self) -> anyhow::Result<Vec<Move>> {
         let mut names = files::names(&self.entry(""))?;
-        names.retain(|name| ![FORMAT, data_dir::LOCK, STORE, SERVER, "runtime"].contains(&&**name));
+        names.retain(|name| {
+            ![FORMAT, data_dir::LOCK, STAGING, Entry::Runtime.name()].contains(&&**name)
+        });
         names.extend([STORE, SERVER].map(str::to_owned));
         names.extend(self.entry(IMAGES).exists().then(|| IMAGES.to_owned()));
-        let device = self.path.metadata()?.dev();
-        for path in names.iter().map(|name| self.data_dir.join(name)) {
-            ensure!(
-                !path.metadata().is_ok_and(|found| found.is_dir() && found.dev() != device),
-                "{} is on a file system of its own; restore into another --data-dir",
-                path.display()
-            );
+        names.push(Entry::Identity.name().to_owned());
+        let mut moves = vec![Move::new(self.entry(""), &self.data_dir, names)?];
+        if let Some(disk) = self.disk.as_ref().filter(|_| self.volumes().exists()) {
+            // Other files on that disk are not the cluster's.
+            let mut names = volume_names(disk)?;
+            names.retain(|name| name.starts_with("pvc-"));
+            names.extend(volume_names(&self.volumes())?);
+            moves.push(Move::new(self.volumes(), disk, names)?);
         }
-        Ok(names)
+        Ok(moves)
     }
 }
 
 impl Drop for Staging {
     fn drop(&mut self) {
-        if let Err(error) = files::remove(&self.path) {
-            tracing::warn!("{error:#}");
+        for directory in self.disk.iter().chain([&self.data_dir]).filter(|_| self.lock.is_some()) {
+            if let Err(error) = clear(directory) {
+                tracing::warn!("{error:#}");
+            }
         }
     }
+}
+
+/// An exchange of entries within one file system.
+struct Move {
+    from: PathBuf,
+    to: PathBuf,
+    names: BTreeSet<String>,
+}
+
+impl Move {
+    fn new(from: PathBuf, to: &Path, names: Vec<String>) -> anyhow::Result<Self> {
+        names.iter().try_for_each(|name| require_movable(to, name))?;
+        Ok(Self { from, to: to.to_owned(), names: names.into_iter().collect() })
+    }
+
+    fn perform(&self, replaced: &str) -> anyhow::Result<()> {
+        let replaced = self.to.join(replaced);
+        for name in &self.names {
+            for (from, to) in [(&self.to, &replaced), (&self.from, &self.to)] {
+                if from.join(name).symlink_metadata().is_ok() {
+                    files::rename(&from.join(name), &to.join(name))?;
+                }
+            }
+        }
+        if replaced.exists() {
+            println!("the former data is kept in {}", replaced.display());
+        }
+        Ok(base::file::sync_directory(&self.to)?)
+    }
+}
+
+/// Removes the staging directory in `directory`, unless something is mounted there.
+fn clear(directory: &Path) -> anyhow::Result<()> {
+    require_movable(directory, STAGING)?;
+    let path = directory.join(STAGING);
+    files::optional(tree::remove(&path)).map(drop).with_context(files::cannot("remove", &path))
 }
 
 /// File by file: `syncfs` would stall every other writer of the disk.

@@ -93,6 +93,9 @@ pub struct Report {
 impl Report {
     /// Fails unless the host runs and its cluster answers.
     pub fn current(path: &Path) -> anyhow::Result<Self> {
+        if !data_dir::is_agent(path) {
+            crate::backup::snapshot::wait_for_start(path)?;
+        }
         let pid = running_process(path)?;
         Instance::of_process(pid, path)?;
         let record = crate::instance::record(path)?;

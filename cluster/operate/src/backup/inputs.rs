@@ -1,0 +1,237 @@
+//! Copies of the files that a cluster's settings name, and of those that these name in turn.
+//!
+//! Each lies at `restored-inputs/SETTING/NUMBER/NAME`. Settings and copies refer to that place in the
+//! cluster's own data directory, so a restore elsewhere has only this one prefix to replace.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use local::data_dir::{self, Entry};
+use local::files::{self, cannot};
+use serde::{Deserialize, Serialize};
+use settings::kinds::Kind;
+use settings::manifests::is_manifest;
+use settings::node::registries::RegistryOptions;
+use settings::{Record, Values};
+
+use super::references::Dialect;
+
+const DEFAULT_REGISTRIES: &str = "/etc/rancher/k3s/registries.yaml";
+/// Levels of directories and references. Both can form a circle.
+const MAX_DEPTH: usize = 32;
+
+/// Paths below the data directory.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub struct Inputs {
+    pub copies: Vec<PathBuf>,
+    /// The files that name other copies.
+    pub referring: Vec<PathBuf>,
+    /// Copies that no setting names, each with its place on the host.
+    pub of_host: Vec<(PathBuf, PathBuf)>,
+}
+
+struct Collector<'a> {
+    data_dir: &'a Path,
+    /// The backup's `data/`.
+    target: &'a Path,
+    setting: String,
+    depth: usize,
+    found: Inputs,
+}
+
+/// Copies the inputs into `target`, and makes `record` name the copies.
+pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> anyhow::Result<Inputs> {
+    let mut collector =
+        Collector { data_dir, target, setting: String::new(), depth: 0, found: Inputs::default() };
+    let mut spent = Vec::new();
+    for input in record.inputs() {
+        let (setting, path) = (&input.setting, &input.path);
+        // These paths mean something else in each process.
+        let is_stream =
+            ["/dev/stdin", "/dev/fd", "/proc/self"].iter().any(|place| path.starts_with(place));
+        let is_gone = is_stream || !path.try_exists().with_context(cannot("read", path))?;
+        let flag = format!("--{setting}={}", path.display());
+        if is_gone && (setting == "apply" || input.kind == Kind::Image) {
+            // The cluster has loaded it, and starts without it.
+            eprintln!("note: {flag} is gone, so the backup leaves that setting out");
+            spent.push(flag);
+        } else if is_gone {
+            ensure!(
+                input.kind == Kind::OptionalInput,
+                "{flag} is gone, and a restored cluster would not start; put it back"
+            );
+        } else if path != Path::new("/dev/null") {
+            let copy = collector
+                .hold_for(setting, path)
+                .with_context(|| format!("cannot back up {flag}"))?;
+            record.move_input(&input, &data_dir.join(copy));
+        }
+    }
+    if !spent.is_empty() {
+        let mut words = record.values.words();
+        words.retain(|word| !spent.contains(word));
+        record.values = Values::read(&record.role.command(), &words, data_dir)?;
+    }
+    collector.hold_defaults(record);
+    Ok(collector.found)
+}
+
+impl Collector<'_> {
+    /// Files that count without a setting. They may be another program's, so they fail no backup.
+    fn hold_defaults(&mut self, record: &mut Record) {
+        let mut named = record.clone();
+        named.values.set("private-registry", Kind::Input, DEFAULT_REGISTRIES);
+        let is_used = || {
+            named
+                .values
+                .part::<RegistryOptions>()
+                .is_ok_and(|part| part.check(named.runtime()).is_ok())
+        };
+        let registries = (!record.values.has("private-registry"))
+            .then(|| ("private-registry", DEFAULT_REGISTRIES.into()));
+        let usual = (self.data_dir == Path::new(data_dir::OF_ROOT)).then(|| record.role.name());
+        let service = crate::install::role_of(self.data_dir).or(usual);
+        let variables =
+            service.map(|role| ("service", PathBuf::from(format!("/etc/coracle/{role}.env"))));
+        for (setting, path) in
+            registries.into_iter().chain(variables).filter(|(_, path)| path.exists())
+        {
+            match self.hold_for(setting, &path) {
+                Ok(copy) if named.values.has(setting) && is_used() => {
+                    record.values.set(setting, Kind::Input, self.data_dir.join(copy).display());
+                }
+                Ok(copy) => self.found.of_host.push((copy, path)),
+                Err(error) => eprintln!("note: the backup lacks {}: {error:#}", path.display()),
+            }
+        }
+    }
+
+    fn hold_for(&mut self, setting: &str, path: &Path) -> anyhow::Result<PathBuf> {
+        (self.setting, self.depth) = (setting.to_owned(), 0);
+        self.hold(path, Dialect::of_setting(setting), files::parent(path))
+    }
+
+    /// Returns the copy's place. Relative paths in the file begin in `base`.
+    fn hold(
+        &mut self,
+        path: &Path,
+        dialect: Option<Dialect>,
+        base: &Path,
+    ) -> anyhow::Result<PathBuf> {
+        // The cluster renews these files, which a copy would miss.
+        let own = path.strip_prefix(self.data_dir).ok().filter(|own| {
+            dialect.is_none()
+                && own.starts_with(Entry::Pki.name())
+                && self.target.join(own).is_file()
+        });
+        if let Some(own) = own {
+            return Ok(own.to_owned());
+        }
+        let folder = Path::new(Entry::Inputs.name()).join(&self.setting);
+        let folder = folder.join(files::names(&self.target.join(&folder))?.len().to_string());
+        files::private_directory(&self.target.join(&folder))?;
+        let copy = folder.join(path.file_name().unwrap_or("directory".as_ref()));
+        self.copy(path, &copy, dialect, base)?;
+        self.found.copies.push(copy.clone());
+        Ok(copy)
+    }
+
+    fn copy(
+        &mut self,
+        path: &Path,
+        copy: &Path,
+        dialect: Option<Dialect>,
+        base: &Path,
+    ) -> anyhow::Result<()> {
+        self.depth += 1;
+        ensure!(
+            self.depth <= MAX_DEPTH,
+            "{} is nested more than {MAX_DEPTH} times",
+            path.display()
+        );
+        let target = self.target.join(copy);
+        if path.is_dir() {
+            files::private_directory(&target)?;
+            for name in base::file::list(path).with_context(cannot("read", path))? {
+                let child = path.join(&name);
+                // No reader of such a directory looks at hidden entries, which `.git` is among.
+                let is_skipped =
+                    name.as_encoded_bytes().starts_with(b".") || data_dir::exists(&child);
+                // A folder of manifests may be a whole project, with its backups.
+                let is_read = self.setting != "apply" || is_manifest(&child);
+                if !is_skipped && (child.is_dir() || child.is_file() && is_read) {
+                    let dialect = dialect.filter(|_| child.is_dir() || name == "hosts.toml");
+                    self.copy(&child, &copy.join(name), dialect, path)?;
+                }
+            }
+        } else {
+            ensure!(path.is_file(), "{} is missing, or is no regular file", path.display());
+            files::open(path)?;
+            match dialect {
+                Some(dialect) => {
+                    self.rewrite(path, copy, dialect, base).with_context(cannot("use", path))?
+                }
+                // These can be large. The archive follows the link.
+                None if ["image", "apply"].contains(&&*self.setting) => {
+                    std::os::unix::fs::symlink(path, target)?
+                }
+                None => files::copy(path, &target, files::PRIVATE)?,
+            }
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    fn rewrite(
+        &mut self,
+        path: &Path,
+        copy: &Path,
+        dialect: Dialect,
+        base: &Path,
+    ) -> anyhow::Result<()> {
+        // These two take paths from the working directory, which only a running process tells.
+        let process = data_dir::holder(self.data_dir)
+            .filter(|_| matches!(dialect, Dialect::Authorization | Dialect::Scheduler));
+        let base = process.map_or(base.to_owned(), |pid| format!("/proc/{pid}/cwd").into());
+        let text = dialect.rewrite(&base::textfile::read(path)?, &mut |field, named| {
+            let (named, inner) = (base.join(named), Dialect::of_field(field));
+            // A plug-in's file takes paths from the directory of the AdmissionConfiguration.
+            let inner_base =
+                if inner == Some(Dialect::Admission) { &base } else { files::parent(&named) };
+            let copy = self.hold(&named, inner, inner_base)?;
+            Ok(self.data_dir.join(copy).display().to_string())
+        })?;
+        self.found.referring.push(copy.to_owned());
+        files::write(&self.target.join(copy), files::PRIVATE, text.as_bytes())
+    }
+}
+
+/// Makes the inputs below `from` those below `to`.
+pub fn rebase(record: &mut Record, from: &Path, to: &Path) {
+    for input in record.inputs() {
+        if let Ok(rest) = input.path.strip_prefix(from) {
+            record.move_input(&input, &to.join(rest));
+        }
+    }
+}
+
+/// Names the directories, programs and images of the host that the cluster uses.
+pub fn note_omissions(record: &Record) {
+    let mut values = record.values.clone();
+    // The cluster creates these.
+    for name in ["data-dir", "pod-logs-dir", "container-logs-dir"] {
+        values.take(name);
+    }
+    for flag in record.role.command().get_arguments() {
+        let (name, kind) = (flag.get_long().unwrap_or_default(), Kind::of(flag));
+        for item in values.take(name).unwrap_or_default() {
+            if matches!(kind, Kind::Directory | Kind::Program)
+                || kind == Kind::Image && !item.starts_with('/')
+            {
+                eprintln!(
+                    "note: the backup does not hold what --{name}={item} names; the host has to provide it"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! The fields by which one file of configuration names another.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+const KUBECONFIG: &[&str] =
+    &["certificate-authority", "client-certificate", "client-key", "tokenFile"];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Dialect {
+    Admission,
+    Authorization,
+    Kubeconfig,
+    Scheduler,
+    Registries,
+    /// containerd's `hosts.toml`.
+    Hosts,
+}
+
+impl Dialect {
+    /// `None` for a setting whose files name no others.
+    pub fn of_setting(name: &str) -> Option<Self> {
+        Some(match name {
+            "admission-control-config-file" => Self::Admission,
+            "authorization-config" => Self::Authorization,
+            "audit-webhook-config-file"
+            | "authentication-token-webhook-config-file"
+            | "authorization-webhook-config-file" => Self::Kubeconfig,
+            "scheduler-config" => Self::Scheduler,
+            "private-registry" => Self::Registries,
+            "registry-hosts-dir" => Self::Hosts,
+            _ => return None,
+        })
+    }
+
+    /// That of the file which a field names.
+    pub fn of_field(name: &str) -> Option<Self> {
+        match name {
+            "path" => Some(Self::Admission),
+            "kubeConfigFile" => Some(Self::Kubeconfig),
+            _ => None,
+        }
+    }
+
+    fn fields(self) -> &'static [&'static str] {
+        match self {
+            Self::Admission => &["path", "kubeConfigFile"],
+            Self::Authorization => &["kubeConfigFile"],
+            Self::Kubeconfig => KUBECONFIG,
+            Self::Scheduler => &["caFile", "certFile", "keyFile"],
+            Self::Registries => &["ca_file", "cert_file", "key_file"],
+            Self::Hosts => &["ca", "client"],
+        }
+    }
+
+    /// Without the parser's error, which may quote a password.
+    fn parse(self, text: &str) -> Option<Value> {
+        match self {
+            Self::Hosts => toml::from_str(text).ok(),
+            _ => serde_saphyr::from_str(text).ok(),
+        }
+    }
+
+    /// The text in which each path is the one that `place` returns for its field and its value.
+    pub fn rewrite(self, text: &str, place: &mut Place<'_>) -> anyhow::Result<String> {
+        let Some(mut document) = self.parse(text) else { anyhow::bail!("its syntax is wrong") };
+        let (mut moves, mut edited) = (Vec::<(String, String)>::new(), text.to_owned());
+        for (field, path) in self.paths("", &mut document) {
+            let known = moves.iter().find(|(old, _)| old == path).map(|(_, new)| new.clone());
+            let new = known.map_or_else(|| place(field, Path::new(path)), Ok)?;
+            moves.push((std::mem::replace(path, new.clone()), new));
+        }
+        // A path may begin with another.
+        moves.sort_by_key(|(old, _)| std::cmp::Reverse(old.len()));
+        for (old, new) in moves {
+            let new = Value::from(new).to_string();
+            edited = edited.replace(&format!("\"{old}\""), &new).replace(&format!("'{old}'"), &new);
+            edited = edited.replace(&format!(": {old}"), &format!(": {new}"));
+        }
+        // The edit keeps comments and order, and the parser tells whether it has hit only the paths.
+        if self.parse(&edited).as_ref() == Some(&document) {
+            return Ok(edited);
+        }
+        anyhow::ensure!(self != Self::Hosts, "write its paths without escapes");
+        Ok(format!("{document:#}\n"))
+    }
+
+    fn paths<'a>(self, field: &'a str, value: &'a mut Value) -> Vec<(&'a str, &'a mut String)> {
+        match value {
+            Value::String(path) if self.fields().contains(&field) && !path.is_empty() => {
+                vec![(field, path)]
+            }
+            Value::Array(items) => {
+                items.iter_mut().flat_map(|item| self.paths(field, item)).collect()
+            }
+            Value::Object(fields) => {
+                fields.iter_mut().flat_map(|(name, item)| self.paths(name, item)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+type Place<'a> = dyn FnMut(&str, &Path) -> anyhow::Result<String> + 'a;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_paths_change() -> anyhow::Result<()> {
+        for (dialect, text, expected) in [
+            (
+                Dialect::Registries,
+                "# ours\nca_file: a\nkey_file: a.key",
+                "# ours\nca_file: \"/a\"\nkey_file: \"/a.key\"",
+            ),
+            (Dialect::Hosts, "client = [['a', \"b\"]]", r#"client = [["/a", "/b"]]"#),
+            (
+                Dialect::Admission,
+                "{name: a, path: a}",
+                "{\n  \"name\": \"a\",\n  \"path\": \"/a\"\n}\n",
+            ),
+        ] {
+            assert_eq!(
+                dialect.rewrite(text, &mut |_, path| Ok(format!("/{}", path.display())))?,
+                expected
+            );
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,147 @@
+//! The trial opening of a snapshot with a backup's keys.
+//!
+//! An apiserver refuses to start with an object that it cannot decrypt. So one is started, without any network,
+//! on the encrypted objects alone: the verdict is that of a restored cluster.
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use apiserver::ApiServer;
+use apiserver::access::Encryption;
+use local::{files, wait};
+use serde_json::{Value, json};
+use store::{Embedded, KeyRange, PutRequest, RangeRequest, Store};
+
+/// Objects in one read, which bounds its memory.
+const PAGE: i64 = 100;
+
+/// A reason for which an undamaged backup does not start a cluster by itself.
+#[derive(Debug, thiserror::Error)]
+pub enum Fault {
+    #[error("it lacks {0}")]
+    Missing(String),
+    #[error(
+        "it lacks the key that decrypts {0}, which belongs into the file of --encryption-provider-config or into pki/encryption.yaml"
+    )]
+    NoKey(String),
+}
+
+/// The part of a store that a check needs.
+#[derive(Default)]
+pub struct Trial {
+    /// The UID of `kube-system`, unless namespaces are encrypted.
+    pub uid: Option<String>,
+    prefix: String,
+    encrypted: Vec<PutRequest>,
+    definitions: Vec<PutRequest>,
+    behind_kms: usize,
+}
+
+impl Trial {
+    /// Restores the snapshot beside itself, and reads all objects. `prefix` stands for `/registry`.
+    pub fn read(snapshot: &Path, prefix: &str) -> anyhow::Result<Self> {
+        let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
+        let directory = tempfile::tempdir_in(files::parent(snapshot))?;
+        store::snapshot::restore(snapshot, &directory, Default::default(), &|_| {})?;
+        let config =
+            store::Config { data_dir: Some(directory.path().into()), ..Default::default() };
+        wait::runtime()?.block_on(async {
+            let store = Embedded::open(config).await?;
+            let outcome = Self { prefix: prefix.to_owned(), ..Self::default() }.scan(&*store).await;
+            store.shutdown().await;
+            outcome
+        })
+    }
+
+    async fn scan(mut self, store: &dyn Store) -> anyhow::Result<Self> {
+        let mut range = KeyRange::prefix(format!("{}/", self.prefix));
+        loop {
+            let page = store
+                .range(RangeRequest { range: range.clone(), limit: PAGE, ..Default::default() })
+                .await?;
+            for kv in page.kvs {
+                range.key = [&kv.key[..], b"\0"].concat().into();
+                let key = [b"/registry", &kv.key[self.prefix.len()..]].concat().into();
+                self.sort(PutRequest { key, value: kv.value, ..Default::default() });
+            }
+            if !page.more {
+                return Ok(self);
+            }
+        }
+    }
+
+    fn sort(&mut self, object: PutRequest) {
+        if object.value.starts_with(b"k8s:enc:kms:") {
+            self.behind_kms += 1;
+        } else if object.value.starts_with(b"k8s:enc:") {
+            self.encrypted.push(object);
+        } else if object.key.starts_with(b"/registry/apiextensions.k8s.io/") {
+            self.definitions.push(object);
+        } else if object.key == "/registry/namespaces/kube-system" {
+            let namespace = serde_json::from_slice::<Value>(&object.value).ok();
+            let namespace = namespace.or_else(|| objects::protobuf::decode(&object.value).ok());
+            self.uid =
+                namespace.and_then(|found| Some(found["metadata"]["uid"].as_str()?.to_owned()));
+        }
+    }
+
+    /// Decrypts the encrypted objects with the EncryptionConfiguration `keys`.
+    pub fn decrypt(mut self, keys: &Path) -> anyhow::Result<()> {
+        if self.behind_kms > 0 {
+            eprintln!(
+                "note: {} objects are not checked: their key is in the KMS, and in no backup",
+                self.behind_kms
+            );
+        }
+        let Some(first) = self.encrypted.first() else { return Ok(()) };
+        anyhow::ensure!(keys.exists(), Fault::NoKey(String::from_utf8_lossy(&first.key).into()));
+        // Definitions are slow to load, and only custom resources need them.
+        if self.encrypted.iter().all(|object| object.key.starts_with(b"/registry/secrets/")) {
+            self.definitions.clear();
+        }
+        let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
+        apiserver::set_dialer(|_, _| Box::pin(async { Err(io::ErrorKind::NetworkDown.into()) }));
+        let mut keys = without_kms(keys).context("cannot use its encryption keys")?;
+        keys.etcd_prefix.clone_from(&self.prefix);
+        wait::runtime()?.block_on(async {
+            let store = Embedded::open(store::Config::default()).await?;
+            let outcome = self.start(store.clone(), keys).await;
+            store.shutdown().await;
+            outcome
+        })
+    }
+
+    async fn start(self, store: Arc<dyn Store>, keys: Encryption) -> anyhow::Result<()> {
+        for object in self.definitions.into_iter().chain(self.encrypted) {
+            store.put(object).await?;
+        }
+        // Nothing uses the range and the address.
+        let address = (Ipv4Addr::new(192, 0, 2, 1), 6443).into();
+        let mut config = apiserver::Config::new(store, "10.96.0.0/12".parse()?, address);
+        (config.access.encryption, config.shares_store) = (Some(keys), true);
+        match ApiServer::new(config).await {
+            Err(apiserver::Error::Undecryptable { key, .. }) => Err(Fault::NoKey(key).into()),
+            started => started.map(drop).context("its objects do not open with its keys"),
+        }
+    }
+}
+
+/// A plug-in runs on the cluster's host, if anywhere.
+fn without_kms(file: &Path) -> anyhow::Result<Encryption> {
+    // The parser's error could quote a key.
+    let parsed = serde_saphyr::from_str::<Value>(&base::textfile::read(file)?).ok();
+    let mut document = parsed.context("the file is no YAML")?;
+    let entries = document.get_mut("resources").and_then(Value::as_array_mut).into_iter().flatten();
+    let providers =
+        entries.filter_map(|entry| entry.get_mut("providers")?.as_array_mut()).flatten();
+    for provider in providers.filter(|provider| provider.get("kms").is_some()) {
+        *provider = json!({"identity": {}});
+    }
+    let scratch = files::scratch()?;
+    let copy = scratch.path().join(file.file_name().unwrap_or_default());
+    std::fs::write(&copy, document.to_string())?;
+    Ok(Encryption::read(&copy)?)
+}

@@ -1,0 +1,145 @@
+//! A backup as a tree of files, and the proof that it restores.
+
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use anyhow::ensure;
+use local::data_dir::{self, Entry, IMAGES, VOLUMES};
+use local::files;
+use settings::{Record, cluster_file};
+
+use super::inputs;
+use super::manifest::{DATA, Manifest, SNAPSHOT};
+use super::trial::{Fault, Trial};
+use crate::repository::Owner;
+
+const AUTHORITY: &str = "pki/ca.crt";
+/// A start would make new ones, which no kubeconfig and no token fits.
+const IRREPLACEABLE: [&str; 2] = [AUTHORITY, "pki/sa.key"];
+
+pub struct Unpacked {
+    pub manifest: Manifest,
+    /// The settings, with the inputs in this tree.
+    pub record: Record,
+    pub snapshot: PathBuf,
+    pub data: PathBuf,
+}
+
+impl Unpacked {
+    pub fn new(manifest: Manifest, root: &Path) -> anyhow::Result<Self> {
+        let data = root.join(DATA);
+        let record = match manifest.settings.clone() {
+            Some(mut record) => {
+                inputs::rebase(&mut record, &manifest.data_dir, &data);
+                record
+            }
+            None => of_earlier_release(&manifest, &data)?,
+        };
+        Ok(Self { manifest, record, snapshot: root.join(SNAPSHOT), data })
+    }
+
+    /// Reads the stream to its end, where the checksum is. Images and volumes are kept only if there is a root
+    /// for `volumes`, which may be `root` too.
+    pub fn read(
+        stream: &mut dyn Read,
+        root: &Path,
+        volumes: Option<&Path>,
+    ) -> anyhow::Result<Self> {
+        let mut archive = tar::Archive::new(stream);
+        archive.set_preserve_permissions(true);
+        archive.set_preserve_ownerships(nix::unistd::geteuid().is_root());
+        let (mut entries, mut directories) = (archive.entries()?, Vec::new());
+        let manifest = Manifest::first_of(&mut entries)?;
+        for entry in entries {
+            let mut entry = entry?;
+            let path = entry.path()?.into_owned();
+            let is_in = |name| path.starts_with(Path::new(DATA).join(name));
+            let place = match volumes {
+                None if is_in(VOLUMES) || is_in(IMAGES) => continue,
+                Some(volumes) if is_in(VOLUMES) => volumes,
+                _ => root,
+            };
+            if entry.header().entry_type().is_dir() {
+                directories.push((entry, place));
+            } else {
+                entry.unpack_in(place)?;
+            }
+        }
+        // After their content, because they may be read-only.
+        for (mut directory, place) in directories.into_iter().rev() {
+            directory.unpack_in(place)?;
+        }
+        io::copy(archive.into_inner(), &mut io::sink())?;
+        Self::new(manifest, root)
+    }
+
+    /// Opens the store, and tells whose it is.
+    pub(super) fn open(&self) -> anyhow::Result<(Owner, Trial)> {
+        let prefix = self.record.external_etcd()?.map(|etcd| etcd.etcd_prefix);
+        let trial = Trial::read(&self.snapshot, prefix.as_deref().unwrap_or("/registry"))?;
+        let uid = trial.uid.clone().or_else(|| data_dir::identity(&self.data));
+        Ok((Owner { uid, authority: files::sha256_of_file(&self.data.join(AUTHORITY))? }, trial))
+    }
+
+    /// Opens all objects with nothing but the backup's own files.
+    pub fn check(&self) -> anyhow::Result<Owner> {
+        let copies = self.manifest.inputs.copies.iter().map(PathBuf::as_path);
+        for name in copies.chain(IRREPLACEABLE.map(Path::new)) {
+            ensure!(self.data.join(name).exists(), Fault::Missing(name.display().to_string()));
+        }
+        let (owner, trial) = self.open()?;
+        let named = self.record.encryption_config().filter(|file| file.starts_with(&self.data));
+        trial.decrypt(named.unwrap_or(&Entry::Pki.at(&self.data).join("encryption.yaml")))?;
+        Ok(owner)
+    }
+
+    /// The settings for `data_dir`. The files that name others are changed to fit.
+    pub fn settle(&self, data_dir: &Path) -> anyhow::Result<Record> {
+        let opening = |path: &Path| {
+            anyhow::Ok(serde_json::to_string(&path.join(""))?.trim_end_matches('"').to_owned())
+        };
+        let (old, new) = (opening(&self.manifest.data_dir)?, opening(data_dir)?);
+        for name in &self.manifest.inputs.referring {
+            let file = self.data.join(name).canonicalize()?;
+            ensure!(
+                file.starts_with(files::parent(&self.data).canonicalize()?),
+                "the backup's manifest is damaged"
+            );
+            files::write(
+                &file,
+                files::PRIVATE,
+                base::textfile::read(&file)?.replace(&old, &new).as_bytes(),
+            )?;
+        }
+        let mut record = self.record.clone();
+        inputs::rebase(&mut record, &self.data, data_dir);
+        Ok(record)
+    }
+}
+
+/// Such a manifest has the words as they were typed, and `config/` has some files under the names of their flags.
+fn of_earlier_release(manifest: &Manifest, data: &Path) -> anyhow::Result<Record> {
+    let here = Path::new(".");
+    let mut record = Record::unresolved(&manifest.arguments.0, here)?;
+    for input in record.inputs() {
+        let copy = Entry::Config.at(data).join(&input.setting);
+        let text = |path| base::textfile::read(path).ok();
+        // Only beside the original of a cluster's file are the files that it names.
+        if copy.exists() && (input.setting != "config" || text(&copy) != text(&input.path)) {
+            record.move_input(&input, &copy);
+        }
+    }
+    if record.values.get("config") != Some("-") {
+        match cluster_file::resolve(record.role, record.values.clone(), here) {
+            Ok(resolved) => record = resolved.record,
+            Err(error) => {
+                eprintln!("warning: the backup's settings need files that it lacks: {error}")
+            }
+        }
+    }
+    let record = record.for_restore();
+    for input in record.inputs().iter().filter(|input| !input.path.starts_with(data)) {
+        eprintln!("warning: the backup lacks --{}={}", input.setting, input.path.display());
+    }
+    Ok(record)
+}

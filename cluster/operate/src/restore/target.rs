@@ -1,0 +1,66 @@
+//! The checks of the directory into which a backup goes.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{bail, ensure};
+use kubelet_lite::runtime::host::mounts;
+use local::data_dir::{self, Entry, IMAGES, VOLUMES};
+use local::files;
+
+use super::staging::{REPLACED, STAGING};
+
+/// True if the directory has a cluster. Refuses one that is in use or has other files.
+pub fn is_occupied(path: &Path) -> anyhow::Result<bool> {
+    let shown = path.display();
+    if let Some(pid) = data_dir::holder(path) {
+        bail!("the cluster of {shown} runs (pid {pid}); stop it first");
+    }
+    ensure!(!data_dir::is_agent(path), "{shown} is an agent's; choose another --data-dir");
+    let is_harmless = |name: &String| {
+        [data_dir::LOCK, STAGING, Entry::LostAndFound.name()].contains(&&**name)
+            || name == VOLUMES && volume_disk(path).is_some()
+    };
+    let is_usable = data_dir::exists(path) || files::names(path)?.iter().all(is_harmless);
+    ensure!(is_usable, "{shown} is not empty and has no cluster; choose another --data-dir");
+    Ok(data_dir::exists(path))
+}
+
+/// The directory of the volumes, if it is a mount point or a link, and so has to stay where it is.
+pub fn volume_disk(data_dir: &Path) -> Option<PathBuf> {
+    let path = data_dir.join(VOLUMES);
+    (path.is_symlink() || is_mounted(&path)).then(|| path.canonicalize().ok())?
+}
+
+/// The entries of a directory of volumes, without those of a restore and of the file system.
+pub fn volume_names(directory: &Path) -> anyhow::Result<Vec<String>> {
+    let mut names = files::names(directory)?;
+    names.retain(|name| {
+        name != STAGING && name != Entry::LostAndFound.name() && !name.starts_with(REPLACED)
+    });
+    Ok(names)
+}
+
+/// Refuses an entry that cannot be moved, or that would take somebody's disk along.
+pub fn require_movable(directory: &Path, name: &str) -> anyhow::Result<()> {
+    use std::os::unix::fs::MetadataExt;
+    let directory = directory.canonicalize()?;
+    let (path, device) = (directory.join(name), directory.metadata()?.dev());
+    let is_apart = |way: &&Path| {
+        is_mounted(way)
+            || way.metadata().is_ok_and(|found| found.is_dir() && found.dev() != device)
+    };
+    let above =
+        path.ancestors().take_while(|way| *way != directory).find(is_apart).map(Path::to_owned);
+    // Mounts among the images are those of pods, and end with them.
+    if let Some(point) = above.or(mounts::mounts_below(&path)?.pop().filter(|_| name != IMAGES)) {
+        bail!(
+            "{} is on a file system of its own; unmount it, or restore into another --data-dir",
+            point.display()
+        );
+    }
+    Ok(())
+}
+
+fn is_mounted(path: &Path) -> bool {
+    path.canonicalize().is_ok_and(|path| mounts::mounts_below(&path).is_ok_and(|points| points.contains(&path)))
+}
