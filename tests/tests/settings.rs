@@ -138,9 +138,11 @@ fn start_stop_and_delete_keep_the_settings_and_do_not_name_the_only_cluster() {
 
 #[test]
 fn the_name_in_a_file_counts_unless_the_command_chooses_a_cluster() {
-let shell = Shell::new();
-shell.ok("echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster, name: dev, runtime: none}' >c.yaml");
-shell.ok("coracle cluster create own --config c.yaml; coracle up -d --config c.yaml --data-dir /var/lib/coracle");
-assert_eq!(shell.ok("ls clusters"), "own");
-assert_eq!(shell.ok("coracle cluster create -- --config c.yaml >log; ls clusters"), "dev\nown");
+    let shell = Shell::new();
+    shell.ok(
+        "echo '{apiVersion: coracle.io/v1alpha1, kind: Cluster, name: dev, runtime: none}' >c.yaml",
+    );
+    shell.ok("coracle cluster create own --config c.yaml; coracle up -d --config c.yaml --data-dir /var/lib/coracle");
+    assert_eq!(shell.ok("ls clusters"), "own");
+    assert_eq!(shell.ok("coracle cluster create -- --config c.yaml >log; ls clusters"), "dev\nown");
 }

@@ -13,7 +13,7 @@ pub fn translate(mut arguments: Vec<OsString>) -> Result<Vec<OsString>, String> 
         "checkout" => return instead("cluster start NAME --merge-kubeconfig"),
         "upgrade" => return instead("upgrade apply"),
         "add-etcd" | "add-master" => return instead("server --server URL"),
-        "del-etcd" | "del-master" => return instead("server remove"),
+        "del-etcd" | "del-master" => return instead("server rm"),
         "add-node" => return instead("agent"),
         _ => {}
     }

@@ -39,12 +39,15 @@ impl Instance {
             record.set_node_name(&name);
         }
         // Without a node they mean nothing, and an earlier release refuses them after a rollback.
-if record.runtime() == kubelet_lite::RuntimeKind::None {
-record.values.take("node-label");
-}
-// The file of an earlier release's process may have been edited since its start.
-let keeps_data = record.role == Role::Agent || record.external_etcd()?.is_some() || store::Embedded::exists_in(&data_dir::store_path(data_dir));
-ensure!(keeps_data && !record.is_temporary() && !data_dir::is_temporary(data_dir),
+        if record.runtime() == kubelet_lite::RuntimeKind::None {
+            record.values.take("node-label");
+        }
+        // The file of an earlier release's process may have been edited since its start.
+        let keeps_data = record.role == Role::Agent
+            || record.external_etcd()?.is_some()
+            || store::Embedded::exists_in(&data_dir::store_path(data_dir));
+        ensure!(
+            keeps_data && !record.is_temporary() && !data_dir::is_temporary(data_dir),
             "a restart would delete the data of a cluster with --memory or --ephemeral"
         );
         ensure!(pid != 1, "a restart would end this container; replace the container instead");

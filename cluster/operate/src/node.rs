@@ -23,7 +23,7 @@ enum NodeCommand {
         label: Vec<(String, String)>,
     },
     /// List the nodes that this host runs
-    #[command(visible_alias = "ls")]
+    #[command(name = "ls", alias = "list")]
     List {
         #[command(flatten)]
         format: OutputFlag,
@@ -39,7 +39,7 @@ enum NodeCommand {
         node: String,
     },
     /// Remove a node with its pods; the data of its persistent volumes stays
-    #[command(visible_alias = "delete", alias = "remove")]
+    #[command(name = "rm", aliases = ["delete", "remove"])]
     Rm {
         /// Its name or number
         node: String,

@@ -24,6 +24,7 @@ pub struct Arguments {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// List the images that have been pushed
+    #[command(name = "ls", alias = "list")]
     List {
         #[command(flatten)]
         format: OutputFlag,

@@ -20,6 +20,7 @@ pub struct Arguments {
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List the servers of the cluster
+    #[command(name = "ls", alias = "list")]
     List {
         #[command(flatten)]
         format: OutputFlag,
@@ -27,6 +28,7 @@ pub enum Command {
         cluster: ClusterFlags,
     },
     /// Remove a server, running or lost, with its Node
+    #[command(name = "rm", aliases = ["delete", "remove"])]
     Remove {
         #[arg(value_parser = node_name)]
         name: String,

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use base64::Engine;
 use anyhow::{Context, bail, ensure};
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::https::{Credentials, Kubeconfig};
 use local::choice::Intent;

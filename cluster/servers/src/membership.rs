@@ -79,7 +79,7 @@ impl Membership {
         let (added, mut members) = match store.member_add(std::slice::from_ref(url), true).await {
             Err(store::Error::Membership(Refusal::Unhealthy)) => {
                 bail!(
-                    "a server is down (see `coracle server list`); start it, or join with --replace NAME"
+                    "a server is down (see `coracle server ls`); start it, or join with --replace NAME"
                 )
             }
             added => added?,
@@ -96,7 +96,7 @@ impl Membership {
         }
         let known = self.known().await?.into_iter().find(|known| known.name == name);
         let known = known
-            .ok_or_else(|| refused(404, "there is no such server; see `coracle server list`"))?;
+            .ok_or_else(|| refused(404, "there is no such server; see `coracle server ls`"))?;
         self.remove_member(&known).await?;
         self.forget(name).await
     }
@@ -209,9 +209,7 @@ fn superseded<'a>(known: &'a [Known], applicant: &Applicant) -> anyhow::Result<V
         if applicant.replaces.as_ref() == Some(name) || is_former_self {
             if *is_serving {
                 // No refusal: the lease of a server that was just lost is about to expire.
-                bail!(
-                    "server {name} is still serving; stop it, or use `coracle server remove {name}`"
-                );
+                bail!("server {name} is still serving; stop it, or use `coracle server rm {name}`");
             }
             found.push(server);
         } else if has_name || has_address {

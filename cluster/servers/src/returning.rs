@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use base64::Engine;
 use anyhow::Context;
 use axum::http::Request as HttpRequest;
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use certs::node::{HOST_KEY, fingerprint};
 use certs::x509::Request;

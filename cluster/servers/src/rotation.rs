@@ -165,7 +165,7 @@ async fn withdraw(client: &kube::Client, token: &Token) -> anyhow::Result<()> {
     }
 }
 
-/// Rows of `coracle token list --all` for the tokens that are only files: name, expiry and description.
+/// Rows of `coracle token ls --all` for the tokens that are only files: name, expiry and description.
 pub fn file_tokens(data_dir: &Path) -> anyhow::Result<[[String; 3]; 2]> {
     let token = Token::read(&data_dir.join(SERVER_FILE))
         .context("--all needs a server; name its directory with --data-dir")?;

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-
 use crate::flags::node_name;
 use crate::kinds::Directory;
 use crate::node::preset::Preset;

@@ -1,6 +1,5 @@
 //! The settings of the log.
 
-
 use tracing_subscriber::EnvFilter;
 
 use crate::flags::Format;

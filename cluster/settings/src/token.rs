@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-
 use crate::kinds::{Input, Secret};
 
 #[derive(Debug, clap::Args)]

@@ -73,7 +73,7 @@ mod tests {
     fn values_of_flags_are_no_commands() {
         let root = crate::cli::description();
         for (line, path, operands, awaited) in [
-            ("help image list", "image list", 0, None),
+            ("help image list", "image ls", 0, None),
             ("backup --data-dir list --help", "backup", 0, None),
             ("--log-level debug image export a", "image export", 1, None),
             ("version -o", "version", 0, Some("output")),

@@ -44,7 +44,7 @@ fn wanted(root: &clap::Command, words: &[&str]) -> Option<Kind> {
         (Some(_), ..) => None,
         (None, "start" | "down" | "rm", 0) => Some(Kind::Cluster),
         (None, "node stop" | "node start" | "node rm", 0) => Some(Kind::Node),
-        (None, "image remove", _) | (None, "image export", 0) => Some(Kind::Image),
+        (None, "image rm", _) | (None, "image export", 0) => Some(Kind::Image),
         (None, "logs", 0) => Some(Kind::Part),
         (None, "cluster create" | "cluster list", _) => None,
         (None, path, _) => (path.starts_with("cluster ") && operands == 0).then_some(Kind::Cluster),

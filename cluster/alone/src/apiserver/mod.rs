@@ -2,5 +2,4 @@
 
 mod run;
 
-
 pub use self::run::run;

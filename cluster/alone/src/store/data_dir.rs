@@ -52,9 +52,8 @@ fn check(path: &Path, guarded: bool) -> anyhow::Result<()> {
         );
     }
     if path.join(IDENTITY).exists() {
-        let cluster = path
-            .parent()
-            .filter(|parent| path.ends_with(STORE) && local::data_dir::exists(parent));
+        let cluster =
+            path.parent().filter(|parent| path.ends_with(STORE) && local::data_dir::exists(parent));
         if let Some(cluster) = cluster.filter(|_| !guarded) {
             let (cluster, pki) = (cluster.display(), cluster.join("pki/etcd"));
             let pki = pki.display();

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use ::objects::fields::text;
-use base64::Engine;
 use anyhow::{Context, ensure};
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 use servers::SHARED_FILES;

@@ -4,10 +4,10 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
+use ::objects::fields::{text, text_or};
 use anyhow::{Context, bail, ensure};
 use certs::cluster::{LeafSpec, Settings};
 use certs::{ClusterPki, HostNames};
-use ::objects::fields::{text, text_or};
 use local::data_dir::Entry;
 
 use super::cluster::{Cluster, code};

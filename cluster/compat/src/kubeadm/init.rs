@@ -1,8 +1,8 @@
 //! `init`: the first server of a cluster.
 
+use ::objects::fields::{flag, items, text};
 use client::https::Kubeconfig;
 use local::exit::Usage;
-use ::objects::fields::{flag, items, text};
 use serde_json::Value;
 
 use super::config::{Configuration, Role, texts};

@@ -1,7 +1,7 @@
 //! The objects that kubeadm keeps in a cluster, under its names.
 
-use base64::Engine;
 use anyhow::Context;
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use objects::fields::{items, text};
 use serde_json::{Value, json};

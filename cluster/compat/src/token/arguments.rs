@@ -28,6 +28,7 @@ pub enum Command {
     /// Create a token with which nodes join, and print it
     Create(Create),
     /// List the tokens of the cluster
+    #[command(name = "ls", alias = "list")]
     List {
         /// On a server, also show the tokens of servers and of the witness, without their secrets
         #[arg(long)]
@@ -36,6 +37,7 @@ pub enum Command {
         format: OutputFlag,
     },
     /// Delete tokens, given as ids or whole tokens
+    #[command(name = "rm", aliases = ["delete", "remove"])]
     Delete {
         #[arg(value_name = "TOKEN", required = true)]
         tokens: Vec<String>,

@@ -1,7 +1,7 @@
 //! Implementation of `coracle token`'s commands.
 
-use base64::Engine;
 use anyhow::{Context, bail};
+use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use client::https::Kubeconfig;
 use client::light::Secret;

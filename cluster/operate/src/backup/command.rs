@@ -48,6 +48,7 @@ pub struct Arguments {
 #[derive(Debug, clap::Subcommand)]
 enum Command {
     /// List the backups of a repository, the latest last
+    #[command(name = "ls", alias = "list")]
     List {
         #[command(flatten)]
         location: Location,

@@ -47,6 +47,7 @@ enum Command {
         flags: Vec<String>,
     },
     /// List the clusters
+    #[command(alias = "ls")]
     List(OutputFlag),
     /// Change the saved flags of a cluster, and restart it if it runs; without a change, print them
     ///
@@ -63,6 +64,7 @@ enum Command {
         merge: MergeFlags,
     },
     /// Stop a cluster and remove its data, its snapshots and its context
+    #[command(alias = "rm")]
     Delete(Name),
     /// Save a snapshot of a cluster's objects in its directory `backup`
     Backup(Name),

@@ -176,9 +176,12 @@ impl Start {
             );
         }
         let last = Record::of_directory(path)?;
-        if let Some(last) = last.as_ref().filter(|last| last.role != Role::Up || last.is_temporary()) {
+        if let Some(last) =
+            last.as_ref().filter(|last| last.role != Role::Up || last.is_temporary())
+        {
             anyhow::bail!(
-                "{} is no cluster for the background; start it with: coracle {}", path.display(),
+                "{} is no cluster for the background; start it with: coracle {}",
+                path.display(),
                 last.command_line(path)
             );
         }

@@ -30,6 +30,7 @@ pub struct Arguments {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Import images for all nodes, from Docker, Podman or archives (.tar, .tar.gz, .tar.zst)
+    #[command(alias = "load")]
     Import {
         /// Images of Docker or Podman, OCI-layout or `docker save` archives, or - for the standard input
         #[arg(required = true, value_name = "IMAGE|FILE")]
@@ -57,11 +58,13 @@ enum Command {
         file: PathBuf,
     },
     /// List the images that pods can use without a registry
+    #[command(name = "ls", alias = "list")]
     List {
         #[command(flatten)]
         format: OutputFlag,
     },
     /// Remove images by reference or id
+    #[command(name = "rm", aliases = ["delete", "remove"])]
     Remove {
         #[arg(required = true, value_name = "IMAGE")]
         images: Vec<String>,

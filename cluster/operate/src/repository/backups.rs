@@ -47,7 +47,7 @@ impl Repository {
     pub fn find(&self, name: Option<String>) -> anyhow::Result<String> {
         let mut names = self.names()?;
         let Some(name) = name else { return names.pop().context("--repository has no backup") };
-        ensure!(names.contains(&name), "there is no backup {name:?}; see `coracle backup list`");
+        ensure!(names.contains(&name), "there is no backup {name:?}; see `coracle backup ls`");
         Ok(name)
     }
 

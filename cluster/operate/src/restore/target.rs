@@ -46,8 +46,7 @@ pub fn require_movable(directory: &Path, name: &str) -> anyhow::Result<()> {
     let directory = directory.canonicalize()?;
     let (path, device) = (directory.join(name), directory.metadata()?.dev());
     let is_apart = |way: &&Path| {
-        is_mounted(way)
-            || way.metadata().is_ok_and(|found| found.is_dir() && found.dev() != device)
+        is_mounted(way) || way.metadata().is_ok_and(|found| found.is_dir() && found.dev() != device)
     };
     let above =
         path.ancestors().take_while(|way| *way != directory).find(is_apart).map(Path::to_owned);
@@ -62,5 +61,6 @@ pub fn require_movable(directory: &Path, name: &str) -> anyhow::Result<()> {
 }
 
 fn is_mounted(path: &Path) -> bool {
-    path.canonicalize().is_ok_and(|path| mounts::mounts_below(&path).is_ok_and(|points| points.contains(&path)))
+    path.canonicalize()
+        .is_ok_and(|path| mounts::mounts_below(&path).is_ok_and(|points| points.contains(&path)))
 }

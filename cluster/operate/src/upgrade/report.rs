@@ -68,7 +68,7 @@ pub enum Role {
     Agent,
 }
 
-/// A row of `coracle server list`.
+/// A row of `coracle server ls`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Server {
     pub name: String,

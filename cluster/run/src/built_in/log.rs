@@ -3,12 +3,12 @@
 use std::fmt::Write;
 use std::sync::LazyLock;
 
-use tracing_subscriber::fmt::FormatFields;
 use kubelet_lite::built_in::Log;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id};
 use tracing::{Event, Subscriber};
 use tracing_subscriber::Layer;
+use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::FormattedFields;
 use tracing_subscriber::fmt::format::{DefaultFields, JsonFields, Writer};
 use tracing_subscriber::layer::Context;

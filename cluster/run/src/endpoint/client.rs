@@ -64,7 +64,7 @@ impl NodeClient {
             },
         };
         let line =
-            line.context("the cluster has not answered; `coracle node list` tells the state")?;
+            line.context("the cluster has not answered; `coracle node ls` tells the state")?;
         Ok(serde_json::from_value(line)?)
     }
 }

@@ -5,6 +5,5 @@ mod network;
 mod run;
 mod serving;
 
-
 pub use self::network::ranges;
 pub use self::run::{Joining, run, run_joining};

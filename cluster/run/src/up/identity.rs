@@ -9,7 +9,8 @@ use serde_json::Value;
 
 /// Copies it into the data directory, for commands that do not open the store.
 pub async fn record(admin: &kube::Client, path: &Path) -> anyhow::Result<()> {
-    let found = kubelet_lite::rest::optional::<Value>(admin, "/api/v1/namespaces/kube-system").await;
+    let found =
+        kubelet_lite::rest::optional::<Value>(admin, "/api/v1/namespaces/kube-system").await;
     let Some(namespace) = found.context("cannot read the cluster's identity")? else {
         return Ok(());
     };

@@ -108,8 +108,9 @@ impl Flags {
         }
         let Some(flag) = &flag else { return self.lack(field, name) };
         // The hosts of a cluster share a file, and each adds its own labels and taints.
-let is_of_host = matches!(self.role, Role::Server | Role::Agent) && (name.starts_with("node-label") || name.starts_with("node-taint"));
-if !is_of_host && !ADDING.contains(&name) && self.winners.has(name) {
+        let is_of_host = matches!(self.role, Role::Server | Role::Agent)
+            && (name.starts_with("node-label") || name.starts_with("node-taint"));
+        if !is_of_host && !ADDING.contains(&name) && self.winners.has(name) {
             return;
         }
         // Nodes with numbers are those of the control plane's host.

@@ -9,9 +9,9 @@ mod parts;
 mod schema;
 mod sources;
 #[cfg(test)]
-mod tests;
-#[cfg(test)]
 mod spellings_test;
+#[cfg(test)]
+mod tests;
 mod translation;
 
 pub use self::flags::{Flags, Outcome};

@@ -24,16 +24,21 @@ const PROVIDERS: &str = "{apiVersion: kubelet.config.k8s.io/v1, kind: Credential
     matchImages: [a.lan], defaultCacheDuration: 1m, apiVersion: credentialprovider.kubelet.k8s.io/v1}]}";
 
 fn settings(command: &Command) -> impl Iterator<Item = (&str, &Arg)> {
-    let is_source = |name: &str| matches!(name, "config" | "kubelet-config") || name.ends_with("-arg") && name != "kube-proxy-arg";
+    let is_source = |name: &str| {
+        matches!(name, "config" | "kubelet-config")
+            || name.ends_with("-arg") && name != "kube-proxy-arg"
+    };
     let named = command.get_arguments().filter_map(|flag| Some((flag.get_long()?, flag)));
     named.filter(move |(name, flag)| !is_source(name) && !flag.is_hide_set())
 }
 
 /// A value that the setting takes. `HERE` stands for the way to the directory with the file `in`.
 fn sample(flag: &Arg, random: &mut StdRng) -> String {
-    let mut alone = Command::new("alone").arg(Arg::new("value").value_parser(flag.get_value_parser().clone()));
+    let mut alone =
+        Command::new("alone").arg(Arg::new("value").value_parser(flag.get_value_parser().clone()));
     let mut is_taken = |text: &String| {
-        let refusal = alone.try_get_matches_from_mut(["alone", text]).err().map(|error| error.kind());
+        let refusal =
+            alone.try_get_matches_from_mut(["alone", text]).err().map(|error| error.kind());
         !matches!(refusal, Some(ErrorKind::ValueValidation | ErrorKind::InvalidValue))
     };
     match Kind::of(flag) {
@@ -41,15 +46,20 @@ fn sample(flag: &Arg, random: &mut StdRng) -> String {
         _ if flag.get_id() == "mount" => "HERE/in:/in".to_owned(),
         kind if kind.is_path() || kind == Kind::Image => "HERE/in".to_owned(),
         _ => {
-            let listed = flag.get_possible_values().into_iter().map(|one| one.get_name().to_owned());
+            let listed =
+                flag.get_possible_values().into_iter().map(|one| one.get_name().to_owned());
             let all = SAMPLES.split(' ').map(str::to_owned).chain(listed).filter(&mut is_taken);
-            Vec::from_iter(all).choose(random).unwrap_or_else(|| panic!("no sample fits {}", flag.get_id())).clone()
+            Vec::from_iter(all)
+                .choose(random)
+                .unwrap_or_else(|| panic!("no sample fits {}", flag.get_id()))
+                .clone()
         }
     }
 }
 
 fn read(role: Role, words: &[String], directory: &Path) -> Values {
-    Values::read(&role.command(), words, directory).unwrap_or_else(|error| panic!("{words:?}: {error}"))
+    Values::read(&role.command(), words, directory)
+        .unwrap_or_else(|error| panic!("{words:?}: {error}"))
 }
 
 /// The command lines for `root` that say the same. Their files lie in `root/project`, beside the file `in`.
@@ -64,13 +74,26 @@ fn spellings(flag: &Arg, name: &str, value: &str, root: &Path) -> anyhow::Result
         });
         documents.push(json!({"flags": {name: filed}}));
     }
-    for (path, _) in FIELDS.iter().filter(|(_, shape)| matches!(shape, Shape::One(own) | Shape::Each(own) if *own == name)) {
+    for (path, _) in FIELDS
+        .iter()
+        .filter(|(_, shape)| matches!(shape, Shape::One(own) | Shape::Each(own) if *own == name))
+    {
         documents.push(path.rsplit('.').fold(json!(filed), |inner, key| json!({key: inner})));
     }
-    let declares = |part: fn(Command) -> Command| part(Command::new("part")).get_arguments().any(|own| own.get_long() == Some(name));
+    let declares = |part: fn(Command) -> Command| {
+        part(Command::new("part")).get_arguments().any(|own| own.get_long() == Some(name))
+    };
     for (is_own, argument, section) in [
-        (declares(<crate::api::access::AccessOptions as clap::Args>::augment_args), "kube-apiserver-arg", "apiServer"),
-        (declares(<crate::kubelet::common::CommonOptions as clap::Args>::augment_args), "kubelet-arg", "kubelet"),
+        (
+            declares(<crate::api::access::AccessOptions as clap::Args>::augment_args),
+            "kube-apiserver-arg",
+            "apiServer",
+        ),
+        (
+            declares(<crate::kubelet::common::CommonOptions as clap::Args>::augment_args),
+            "kubelet-arg",
+            "kubelet",
+        ),
     ] {
         lines.extend(is_own.then(|| vec![format!("--{argument}"), format!("{name}={typed}")]));
         documents.extend(is_own.then(|| json!({section: {"args": {name: filed}}})));
@@ -85,9 +108,11 @@ fn spellings(flag: &Arg, name: &str, value: &str, root: &Path) -> anyhow::Result
 }
 
 #[test]
-fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record() -> anyhow::Result<()> {
+fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record()
+-> anyhow::Result<()> {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(1), |seed| seed.parse())?;
-    let (mut random, root, elsewhere) = (StdRng::seed_from_u64(seed), tempfile::tempdir()?, Path::new("/"));
+    let (mut random, root, elsewhere) =
+        (StdRng::seed_from_u64(seed), tempfile::tempdir()?, Path::new("/"));
     let (root, project) = (root.path(), root.path().join("project"));
     std::fs::create_dir(&project)?;
     std::fs::write(project.join("in"), PROVIDERS)?;
@@ -97,14 +122,22 @@ fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record
             // A file has another default for it.
             let runtime = Vec::from_iter((name != "runtime").then(|| "--runtime=none".to_owned()));
             let mut expected = Record { role, values: read(role, &runtime, elsewhere) };
-            expected.values.add(flag, &value.replace("HERE", &project.to_string_lossy()), elsewhere);
+            expected.values.add(
+                flag,
+                &value.replace("HERE", &project.to_string_lossy()),
+                elsewhere,
+            );
             for line in spellings(flag, name, &value, root)? {
                 let case = format!("seed {seed}: {role:?} {name}={value} as {line:?}");
                 let given = read(role, &[line, runtime.clone()].concat(), root);
                 let (resolved, unit) = for_service(role, given, root).expect(&case);
                 assert_eq!(resolved.record, expected, "{case}");
                 for words in [unit.words(), resolved.record.values.words()] {
-                    assert_eq!(resolve(role, read(role, &words, elsewhere), elsewhere)?.record, expected, "{case}");
+                    assert_eq!(
+                        resolve(role, read(role, &words, elsewhere), elsewhere)?.record,
+                        expected,
+                        "{case}"
+                    );
                 }
             }
             expected.write(root)?;
@@ -122,7 +155,12 @@ fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record
 fn every_path_has_a_type_that_tells_its_use() {
     for role in Role::WITH_DIRECTORY {
         for (name, flag) in settings(&role.command()) {
-            let form = flag.get_value_names().into_iter().flatten().next().map_or("", |form| form.as_str());
+            let form = flag
+                .get_value_names()
+                .into_iter()
+                .flatten()
+                .next()
+                .map_or("", |form| form.as_str());
             let is_typed = Kind::of(flag).is_path() && !is::<std::path::PathBuf>(flag);
             assert!(is_typed || !form.starts_with("FILE") && !form.starts_with("DIR"), "--{name}");
         }

@@ -29,14 +29,19 @@ fn outcome(line: &str, content: &str) -> String {
     let path = root.path().display().to_string();
     std::fs::write(root.path().join("f"), content.replace("DIR", &path)).expect("written");
     let words = Vec::from_iter(line.split(' ').map(|word| word.replace("DIR", &path)));
-let given = Record::unresolved(&words, root.path());
-let told = match given.and_then(|given| Ok(super::resolve(given.role, given.values, root.path())?)) {
-Ok(super::Resolved { record, name, warnings }) => {
-let head = [Some(record.role.name().to_owned()), name.map(|name| format!("--cluster={name}"))];
-[head.into_iter().flatten().collect(), record.values.words(), warnings].concat().join(" ")
-}
-Err(refusal) => format!("refused: {refusal}"),
-};
+    let given = Record::unresolved(&words, root.path());
+    let told = match given
+        .and_then(|given| Ok(super::resolve(given.role, given.values, root.path())?))
+    {
+        Ok(super::Resolved { record, name, warnings }) => {
+            let head =
+                [Some(record.role.name().to_owned()), name.map(|name| format!("--cluster={name}"))];
+            [head.into_iter().flatten().collect(), record.values.words(), warnings]
+                .concat()
+                .join(" ")
+        }
+        Err(refusal) => format!("refused: {refusal}"),
+    };
     told.replace(&path, "DIR")
 }
 
@@ -71,19 +76,34 @@ fn the_command_line_wins_and_names_the_cluster() {
         "--image=a:1 --max-pods=3 --runtime=hollow --service-cluster-ip-range=10.2.0.0/16";
     for (command, expected) in [
         ("up", format!("up --cluster=dev {settled}")),
-        ("server", format!("server --cluster=dev {settled} the file's name has no effect on a server")),
+        (
+            "server",
+            format!("server --cluster=dev {settled} the file's name has no effect on a server"),
+        ),
     ] {
         assert_eq!(outcome(&format!("{command} --config DIR/f {rest}"), &file), expected);
     }
     let found = outcome("--log-level warn up --config=DIR/f --image b:2", &file);
-assert_has(&found, &["--image=a:1 --image=b:2 --log-level=warn"]);
+    assert_has(&found, &["--image=a:1 --image=b:2 --log-level=warn"]);
 }
 
 #[test]
 fn an_agent_takes_what_concerns_a_node_from_the_servers_file() {
-let file = format!("{HEAD}addons: {{ingress: true}}\napiServer: {{args: {{request-timeout: 2m}}}}\nkubelet: {{args: {{max-pods: 9}}}}\nflags: {{node-label: a=b}}");
-assert_has(&outcome("agent --config f", &file), &["agent --max-pods=9 --node-labels=a=b --runtime=containers ", "addons.ingress", "apiServer.args.request-timeout"]);
-assert_eq!(outcome("agent --config kubelet.yaml --kubelet-arg --max-pods=1", ""), "agent --max-pods=1 --pod-max-pids=99");
+    let file = format!(
+        "{HEAD}addons: {{ingress: true}}\napiServer: {{args: {{request-timeout: 2m}}}}\nkubelet: {{args: {{max-pods: 9}}}}\nflags: {{node-label: a=b}}"
+    );
+    assert_has(
+        &outcome("agent --config f", &file),
+        &[
+            "agent --max-pods=9 --node-labels=a=b --runtime=containers ",
+            "addons.ingress",
+            "apiServer.args.request-timeout",
+        ],
+    );
+    assert_eq!(
+        outcome("agent --config kubelet.yaml --kubelet-arg --max-pods=1", ""),
+        "agent --max-pods=1 --pod-max-pids=99"
+    );
 }
 
 #[test]
@@ -125,8 +145,11 @@ fn all_mistakes_of_a_file_come_at_once() {
 fn flags_of_parts_are_honoured_or_named() {
     for (line, expected) in [
         ("up --kubelet-arg --node-labels=a=b,c=d", "up --node-label=a=b --node-label=c=d"),
-        ("server --node-labels a=b --kubelet-arg node-labels=c=d", "server --node-label=c=d --node-label=a=b"),
-("server --kubelet-arg=hostname-override=n", "server --node-name=n"),
+        (
+            "server --node-labels a=b --kubelet-arg node-labels=c=d",
+            "server --node-label=c=d --node-label=a=b",
+        ),
+        ("server --kubelet-arg=hostname-override=n", "server --node-name=n"),
         (
             "agent --kubelet-arg fail-swap-on --kubelet-config kubelet.yaml",
             "agent --fail-swap-on=true --max-pods=7 --pod-max-pids=99",
@@ -227,23 +250,32 @@ fn the_rest_of_kinds_file_is_refused_at_once() {
     );
 }
 
-
-
 #[test]
 fn the_schema_has_every_field_and_setting_with_its_type() {
-let schema = super::schema();
-let at = |path: &str| -> &Value { path.split('.').fold(&schema, |above, name| &above["properties"][name]) };
-for (path, _) in FIELDS {
-assert!(at(path).is_object(), "{path}");
-}
-for (path, expected) in [("addons.ingress", "boolean"), ("addons.ingressHTTPPort", "integer"), ("networking.podSubnet", "string"), ("ports", "array")] {
-assert_eq!(at(path)["type"], expected, "{path}");
-}
-assert_eq!(at("runtime")["enum"], json!(["auto", "containers", "cri", "hollow", "none"]));
-assert_has(&at("flags.max-pods")["description"].to_string(), &["number of pods", "--max-pods N"]);
+    let schema = super::schema();
+    let at = |path: &str| -> &Value {
+        path.split('.').fold(&schema, |above, name| &above["properties"][name])
+    };
+    for (path, _) in FIELDS {
+        assert!(at(path).is_object(), "{path}");
+    }
+    for (path, expected) in [
+        ("addons.ingress", "boolean"),
+        ("addons.ingressHTTPPort", "integer"),
+        ("networking.podSubnet", "string"),
+        ("ports", "array"),
+    ] {
+        assert_eq!(at(path)["type"], expected, "{path}");
+    }
+    assert_eq!(at("runtime")["enum"], json!(["auto", "containers", "cri", "hollow", "none"]));
+    assert_has(
+        &at("flags.max-pods")["description"].to_string(),
+        &["number of pods", "--max-pods N"],
+    );
 }
 
-#[test] fn the_examples_pass_the_checks_of_a_start() {
+#[test]
+fn the_examples_pass_the_checks_of_a_start() {
     for name in ["coracle.yaml", "kind.yaml"] {
         let path =
             std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples").join(name);

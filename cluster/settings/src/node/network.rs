@@ -1,6 +1,5 @@
 //! The settings of a node's pod network.
 
-
 use controller_manager::PodRanges;
 use ipnet::{Ipv4Net, Ipv6Net};
 use network::overlay::SubnetEnv;

@@ -1,6 +1,5 @@
 //! Flags for registries and their credentials, which nodes share with `coracle image pull`.
 
-
 use container_runtime::image::{Reference, Registries};
 use kubelet_lite::RuntimeKind;
 use kubelet_lite::pod::credentials::{NodeCredentials, ProviderConfig, Providers};

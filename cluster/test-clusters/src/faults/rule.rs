@@ -7,7 +7,6 @@ use findings::Findings;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-
 /// Longer than any request may take, and than the patience of tests.
 const MAX_DURATION: Duration = Duration::from_secs(3600);
 const WRITES: [&str; 5] = ["create", "update", "patch", "delete", "deletecollection"];

@@ -36,13 +36,14 @@ pub enum NodeCommand {
         name: String,
     },
     /// Stop a node and delete its Node object
+    #[command(name = "rm", aliases = ["delete", "remove"])]
     Rm {
         /// Name of the node
         #[arg(value_parser = node_name)]
         name: String,
     },
     /// List the hollow nodes
-    #[command(alias = "ls")]
+    #[command(name = "ls", alias = "list")]
     List(OutputFlag),
 }
 

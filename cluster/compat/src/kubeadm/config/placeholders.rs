@@ -1,7 +1,7 @@
 //! Values that `kubeadm config print` writes for the user to replace, and that people leave as they are.
 
-use std::path::Path;
 use std::net::{Ipv4Addr, UdpSocket};
+use std::path::Path;
 
 use findings::Findings;
 use objects::fields::{items, text};

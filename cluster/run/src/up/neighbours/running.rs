@@ -151,7 +151,7 @@ impl Neighbours {
         }
         let is_meant = |one: &&Neighbour| one.name == node || one.number.to_string() == node;
         let found = roster.neighbours.iter().find(is_meant).cloned();
-        found.with_context(|| format!("this host has no node {node}; see `coracle node list`"))
+        found.with_context(|| format!("this host has no node {node}; see `coracle node ls`"))
     }
 
     fn set_stopped(&mut self, name: &str, stopped: Stopped) -> anyhow::Result<()> {
