@@ -15,8 +15,10 @@ for name in one two; do echo "{apiVersion: v1, kind: Secret, metadata: {name: $n
 echo "{$version, kind: AdmissionConfiguration, plugins: [{name: ValidatingAdmissionWebhook, path: plugins/hook.yaml}]}" >admission.yaml
 echo "{$version, kind: WebhookAdmissionConfiguration, kubeConfigFile: users.yaml}" >plugins/hook.yaml
 echo "{apiVersion: v1, kind: Config, users: [{name: '*', user: {tokenFile: $PWD/token}}]}" >users.yaml
+echo "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}" >audit.yaml
 echo secret >token
 coracle up -d --runtime none --apply one --apply two/a.yaml --admission-control-config-file admission.yaml \
+  --audit-policy-file audit.yaml --audit-log-path /var/lib/coracle/audit/audit.log \
   --kube-apiserver-arg encryption-provider-config=keys.yaml"#;
 
 /// A shell whose commands mean the default cluster, restored from an earlier release's backup.
@@ -38,6 +40,7 @@ fn a_backup_holds_the_files_of_its_settings_and_those_that_they_name() {
     shell.ok("coracle up -d --cluster other --runtime hollow; coracle down other");
     let printed =
         shell.ok("coracle restore second --force --cluster other | sed -n 's/^start it with: //p'");
+    assert!(printed.contains("other/data/audit/audit.log"), "{printed}");
     for start in ["coracle start other", &format!("{printed} -d")] {
         shell.ok(&format!("{start}; kubectl get secret kept; kubectl delete secret one two"));
         assert_eq!(shell.ok("kubectl get nodes -o name; coracle down other >&2"), "");
@@ -52,6 +55,10 @@ fn a_backup_whose_keys_do_not_fit_is_neither_saved_nor_intact() {
     shell.ok(&format!("{KEYS}; keys secrets >$CORACLE_DATA_DIR/pki/encryption.yaml"));
     shell.refuses("coracle backup --repository series --keep 1", "decrypts /registry/secrets/");
     assert_eq!(shell.ok("ls series/backups"), before);
+    shell.ok("coracle backup --repository series --keep 1 --allow-incomplete");
+    assert_eq!(shell.ok("ls series/backups | head -n -1"), before);
+    shell.refuses("coracle restore --repository series --force", "--allow-incomplete");
+    shell.ok("coracle restore --repository series --force --allow-incomplete");
     shell.ok("zcat old | tar --delete data/pki/encryption.yaml | gzip >keyless");
     shell.refuses("coracle backup verify keyless", "lacks the key");
     assert!(shell.ok("coracle restore keyless --force 2>&1").contains("the backup is incomplete"));

@@ -26,9 +26,12 @@ pub struct Extras {
     /// Include the container images of this host
     #[arg(long)]
     pub images: bool,
+    /// Save a backup that lacks files or keys; it is marked, and does not count for --keep
+    #[arg(long)]
+    pub allow_incomplete: bool,
 }
 
-/// A backup that has passed the check of `verify`, and is still to be written.
+/// A backup that has been through the check of `verify`, and is still to be written.
 pub struct Backup {
     pub manifest: Manifest,
     pub owner: repository::Owner,
@@ -51,14 +54,18 @@ impl Backup {
             // The archive follows the links, and leaves out those that lead nowhere.
             std::os::unix::fs::symlink(std::path::absolute(entry.at(path))?, entry.at(&data))?;
         }
-        let known = cluster.last_record()?;
+        let (known, unknown) = match cluster.last_record() {
+            Ok(known) => (known, None),
+            Err(error) => (None, Some(format!("{error:#}"))),
+        };
         let mut record = known.clone().unwrap_or_else(|| unrecorded(path)).for_restore();
         if let Some(name) =
             data_dir::server_name(path).filter(|name| *name != node_name::host_name())
         {
             record.set_node_name(&name);
         }
-        let inputs = inputs::collect(&mut record, path, &data)?;
+        let mut inputs = inputs::collect(&mut record, path, &data)?;
+        inputs.gaps.extend(unknown);
         inputs::note_omissions(&record);
         let manifest = Manifest {
             format: manifest::FORMAT,
@@ -71,16 +78,29 @@ impl Backup {
             ),
             settings: (known.is_some() || !record.inputs().is_empty()).then_some(record),
             inputs,
+            has_automatic_port: cluster.has_automatic_port(),
             revision: status.revision,
             keys: status.total_keys,
             volumes: extras.volumes,
             images: extras.images,
         };
-        let text = serde_json::to_vec_pretty(&manifest)?;
+        Self::checked(manifest, scratch, extras)
+    }
+
+    fn checked(manifest: Manifest, scratch: TempDir, extras: Extras) -> anyhow::Result<Self> {
+        let mut unpacked = Unpacked::new(manifest, scratch.path())?;
+        let owner = match Progress::during("checking the backup", || unpacked.check()) {
+            Err(error) if extras.allow_incomplete => {
+                eprintln!("warning: the backup is incomplete: {error:#}");
+                unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
+                unpacked.open()?.0
+            }
+            checked => checked.context(
+                "the backup would not restore, so it is not saved without --allow-incomplete",
+            )?,
+        };
+        let text = serde_json::to_vec_pretty(&unpacked.manifest)?;
         files::write(&scratch.path().join(MANIFEST), files::PRIVATE, &text)?;
-        let unpacked = Unpacked::new(manifest, scratch.path())?;
-        let owner = Progress::during("checking the backup", || unpacked.check());
-        let owner = owner.context("the backup would not restore, so it is not saved")?;
         Ok(Self { manifest: unpacked.manifest, owner, scratch })
     }
 

@@ -28,6 +28,8 @@ pub struct Inputs {
     pub referring: Vec<PathBuf>,
     /// Copies that no setting names, each with its place on the host.
     pub of_host: Vec<(PathBuf, PathBuf)>,
+    /// The reasons for which the backup is incomplete.
+    pub gaps: Vec<String>,
 }
 
 struct Collector<'a> {
@@ -49,22 +51,22 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> anyhow::R
         // These paths mean something else in each process.
         let is_stream =
             ["/dev/stdin", "/dev/fd", "/proc/self"].iter().any(|place| path.starts_with(place));
-        let is_gone = is_stream || !path.try_exists().with_context(cannot("read", path))?;
+        let is_gone = is_stream || path.try_exists().is_ok_and(|exists| !exists);
         let flag = format!("--{setting}={}", path.display());
         if is_gone && (setting == "apply" || input.kind == Kind::Image) {
             // The cluster has loaded it, and starts without it.
             eprintln!("note: {flag} is gone, so the backup leaves that setting out");
             spent.push(flag);
         } else if is_gone {
-            ensure!(
-                input.kind == Kind::OptionalInput,
-                "{flag} is gone, and a restored cluster would not start; put it back"
-            );
+            collector
+                .found
+                .gaps
+                .extend((input.kind != Kind::OptionalInput).then(|| format!("{flag} is gone")));
         } else if path != Path::new("/dev/null") {
-            let copy = collector
-                .hold_for(setting, path)
-                .with_context(|| format!("cannot back up {flag}"))?;
-            record.move_input(&input, &data_dir.join(copy));
+            match collector.hold_for(setting, path) {
+                Ok(copy) => record.move_input(&input, &data_dir.join(copy)),
+                Err(error) => collector.found.gaps.push(format!("{flag}: {error:#}")),
+            }
         }
     }
     if !spent.is_empty() {
@@ -72,7 +74,9 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> anyhow::R
         words.retain(|word| !spent.contains(word));
         record.values = Values::read(&record.role.command(), &words, data_dir)?;
     }
+    let required = collector.found.gaps.len();
     collector.hold_defaults(record);
+    collector.found.gaps.drain(required..).for_each(|gap| eprintln!("note: {gap}"));
     Ok(collector.found)
 }
 
@@ -194,6 +198,14 @@ impl Collector<'_> {
             .filter(|_| matches!(dialect, Dialect::Authorization | Dialect::Scheduler));
         let base = process.map_or(base.to_owned(), |pid| format!("/proc/{pid}/cwd").into());
         let text = dialect.rewrite(&base::textfile::read(path)?, &mut |field, named| {
+            if !base.join(named).exists() {
+                self.found.gaps.push(format!(
+                    "{} is missing, which {} names",
+                    named.display(),
+                    path.display()
+                ));
+                return Ok(named.display().to_string());
+            }
             let (named, inner) = (base.join(named), Dialect::of_field(field));
             // A plug-in's file takes paths from the directory of the AdmissionConfiguration.
             let inner_base =
@@ -206,13 +218,22 @@ impl Collector<'_> {
     }
 }
 
-/// Makes the inputs below `from` those below `to`.
-pub fn rebase(record: &mut Record, from: &Path, to: &Path) {
-    for input in record.inputs() {
-        if let Ok(rest) = input.path.strip_prefix(from) {
-            record.move_input(&input, &to.join(rest));
+/// Makes the paths below `from` those below `to`.
+pub fn rebase(record: &mut Record, from: &Path, to: &Path) -> anyhow::Result<()> {
+    let (command, mut words) = (record.role.command(), record.values.words());
+    for flag in command
+        .get_arguments()
+        .filter(|flag| Kind::of(flag).is_path() || Kind::of(flag) == Kind::Image)
+    {
+        let [old, new] = [from, to].map(|path| {
+            format!("--{}={}", flag.get_long().unwrap_or_default(), path.join("").display())
+        });
+        for word in words.iter_mut().filter(|word| word.starts_with(&old)) {
+            word.replace_range(..old.len(), &new);
         }
     }
+    record.values = Values::read(&command, &words, to)?;
+    Ok(())
 }
 
 /// Names the directories, programs and images of the host that the cluster uses.

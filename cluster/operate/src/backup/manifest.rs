@@ -28,6 +28,9 @@ pub struct Manifest {
     pub settings: Option<Record>,
     #[serde(default)]
     pub inputs: Inputs,
+    /// True if a start in the background has chosen the API's port, and the user has not.
+    #[serde(default)]
+    pub has_automatic_port: bool,
     pub revision: i64,
     pub keys: i64,
     pub volumes: bool,
@@ -53,6 +56,7 @@ impl std::fmt::Display for Manifest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let volumes = if self.volumes { ", volumes" } else { "" };
         let images = if self.images { ", images" } else { "" };
-        write!(f, "{} keys at revision {}{volumes}{images}", self.keys, self.revision)
+        let mark = if self.inputs.gaps.is_empty() { "" } else { crate::repository::INCOMPLETE };
+        write!(f, "{} keys at revision {}{volumes}{images}{mark}", self.keys, self.revision)
     }
 }

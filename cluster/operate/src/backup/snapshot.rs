@@ -56,7 +56,12 @@ fn save_running(
         ctl.arg(file).env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
         ctl
     };
-    let Some(etcd) = crate::instance::record(path)?.external_etcd()? else {
+    let etcd = match crate::instance::record(path) {
+        // Its own store is reached without the settings.
+        Err(_) if path.join(data_dir::STORE).exists() => None,
+        record => record?.external_etcd()?,
+    };
+    let Some(etcd) = etcd else {
         ensure!(running.client.is_some(), "it runs with --no-etcd-listener; stop it first");
         let format = match format {
             SnapshotFormat::Coracle => "--format=coracle",

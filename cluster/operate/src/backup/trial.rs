@@ -46,8 +46,7 @@ impl Trial {
         let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
         let directory = tempfile::tempdir_in(files::parent(snapshot))?;
         store::snapshot::restore(snapshot, &directory, Default::default(), &|_| {})?;
-        let config =
-            store::Config { data_dir: Some(directory.path().into()), ..Default::default() };
+        let config = store::Config { data_dir: Some(directory.path().into()), ..unlimited() };
         wait::runtime()?.block_on(async {
             let store = Embedded::open(config).await?;
             let outcome = Self { prefix: prefix.to_owned(), ..Self::default() }.scan(&*store).await;
@@ -107,7 +106,7 @@ impl Trial {
         let mut keys = without_kms(keys).context("cannot use its encryption keys")?;
         keys.etcd_prefix.clone_from(&self.prefix);
         wait::runtime()?.block_on(async {
-            let store = Embedded::open(store::Config::default()).await?;
+            let store = Embedded::open(unlimited()).await?;
             let outcome = self.start(store.clone(), keys).await;
             store.shutdown().await;
             outcome
@@ -127,6 +126,12 @@ impl Trial {
             started => started.map(drop).context("its objects do not open with its keys"),
         }
     }
+}
+
+/// The cluster's own store has accepted these objects, whatever its limits are.
+fn unlimited() -> store::Config {
+    let maintenance = store::maintenance::Settings { quota_bytes: -1, ..Default::default() };
+    store::Config { max_request_bytes: usize::MAX, maintenance, ..Default::default() }
 }
 
 /// A plug-in runs on the cluster's host, if anywhere.

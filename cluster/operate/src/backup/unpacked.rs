@@ -27,10 +27,10 @@ pub struct Unpacked {
 
 impl Unpacked {
     pub fn new(manifest: Manifest, root: &Path) -> anyhow::Result<Self> {
-        let data = root.join(DATA);
+        let data = std::path::absolute(root.join(DATA))?;
         let record = match manifest.settings.clone() {
             Some(mut record) => {
-                inputs::rebase(&mut record, &manifest.data_dir, &data);
+                inputs::rebase(&mut record, &manifest.data_dir, &data)?;
                 record
             }
             None => of_earlier_release(&manifest, &data)?,
@@ -83,6 +83,8 @@ impl Unpacked {
 
     /// Opens all objects with nothing but the backup's own files.
     pub fn check(&self) -> anyhow::Result<Owner> {
+        let gaps = &self.manifest.inputs.gaps;
+        ensure!(gaps.is_empty(), "{}", gaps.join("; "));
         let copies = self.manifest.inputs.copies.iter().map(PathBuf::as_path);
         for name in copies.chain(IRREPLACEABLE.map(Path::new)) {
             ensure!(self.data.join(name).exists(), Fault::Missing(name.display().to_string()));
@@ -112,7 +114,7 @@ impl Unpacked {
             )?;
         }
         let mut record = self.record.clone();
-        inputs::rebase(&mut record, &self.data, data_dir);
+        inputs::rebase(&mut record, &self.data, data_dir)?;
         Ok(record)
     }
 }

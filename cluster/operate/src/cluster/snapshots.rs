@@ -10,8 +10,10 @@ use store::snapshot::SnapshotFormat;
 
 use super::named::Cluster;
 use super::saved::Saved;
+use crate::backup::manifest::Manifest;
 use crate::{backup, restore};
 
+const PORT: &str = "secure-port";
 const DIRECTORY: &str = "backup";
 pub const LATEST: &str = "snapshot.db";
 
@@ -50,16 +52,25 @@ impl Cluster {
         }
     }
 
+    pub(crate) fn has_automatic_port(&self) -> bool {
+        let saved = self.settings().and_then(|saved| self.values(&saved));
+        self.settings_file().exists() && saved.is_ok_and(|values| !values.has(PORT))
+    }
+
     /// Makes a restored cluster's settings those of the next start without flags.
-    pub(crate) fn adopt(&self, record: &Record) -> anyhow::Result<()> {
+    pub(crate) fn adopt(&self, record: &Record, manifest: &Manifest) -> anyhow::Result<()> {
         if record.role != Role::Up && !self.settings_file().exists() {
             return Ok(());
         }
-        let mut flags = super::flags::saved_form(&record.values)?;
-        // Without this flag a named cluster keeps the port that it once got.
-        let is_implied = |word: &str| self.has_own_directory() && word == "--secure-port=0";
-        flags.0.retain(|word| record.role == Role::Up && !is_implied(word));
+        let mut values =
+            if record.role == Role::Up { record.values.clone() } else { Default::default() };
         // A damaged file must not stand in the way of a restore.
-        self.save(&Saved { flags, former_flags: None, ..self.settings().unwrap_or_default() })
+        let mut saved = self.settings().unwrap_or_default();
+        // An automatic port is kept only while it is free.
+        if manifest.has_automatic_port || manifest.settings.is_none() && self.has_automatic_port() {
+            let port = values.take(PORT).and_then(|mut items| items.pop()?.parse().ok());
+            saved.port = port.filter(|port| *port != 0).unwrap_or(saved.port);
+        }
+        self.save(&Saved { flags: super::flags::saved_form(&values)?, former_flags: None, ..saved })
     }
 }

@@ -17,6 +17,8 @@ use super::storage::Storage;
 
 const BACKUPS: &str = "backups";
 const CHUNKS: &str = "chunks";
+/// End of the summary of a backup that has failed its check. Earlier releases refuse a further field.
+pub const INCOMPLETE: &str = ", incomplete";
 
 pub struct Repository(pub(super) Box<dyn Storage>);
 
@@ -77,9 +79,9 @@ impl Repository {
         let mut store = |chunk: &[u8]| {
             let digest = files::sha256(chunk);
             // A chunk that has rotted would spoil this backup too.
-            if seen.insert(digest.clone())
-                && !(known.contains(&digest) && self.chunk(&digest).is_ok())
-            {
+            let is_stored =
+                || known.contains(&digest) && (!self.0.can_rot() || self.chunk(&digest).is_ok());
+            if seen.insert(digest.clone()) && !is_stored() {
                 let mut packed = Vec::new();
                 GzEncoder::new(chunk, Compression::fast()).read_to_end(&mut packed)?;
                 index.added += packed.len() as u64;
@@ -115,7 +117,7 @@ impl Repository {
         let read = GzDecoder::new(&packed[..]).take(MAX_CHUNK_BYTES as u64).read_to_end(&mut chunk);
         ensure!(
             read.is_ok() && files::sha256(&chunk) == digest,
-            "{CHUNKS}/{digest} is damaged; use another backup"
+            "{CHUNKS}/{digest} is damaged; delete it, so that new backups do not use it"
         );
         Ok(chunk)
     }
@@ -128,7 +130,12 @@ impl Repository {
         // A file that is no backup must neither count as one nor be removed.
         old.iter().try_for_each(|name| self.index(name).map(drop))?;
         old.retain(|name| super::names::parse(name).is_some());
-        old.truncate(old.len().saturating_sub(keep.get()));
+        let mut kept = 0;
+        while kept < keep.get()
+            && let Some(name) = old.pop()
+        {
+            kept += usize::from(!self.index(&name)?.content.ends_with(INCOMPLETE));
+        }
         for name in &old {
             self.0.delete(BACKUPS, &format!("{name}.json"))?;
         }

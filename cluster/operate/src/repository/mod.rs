@@ -20,6 +20,6 @@ mod owner;
 mod s3;
 mod storage;
 
-pub use self::backups::Repository;
+pub use self::backups::{INCOMPLETE, Repository};
 pub use self::location::Location;
 pub use self::owner::Owner;

@@ -24,11 +24,20 @@ pub trait Storage {
     fn get(&self, folder: &str, name: &str) -> anyhow::Result<Vec<u8>>;
     fn list(&self, folder: &str) -> anyhow::Result<Vec<String>>;
     fn delete(&self, folder: &str, name: &str) -> anyhow::Result<()>;
+
+    /// False for a service that keeps checksums of its own.
+    fn can_rot(&self) -> bool {
+        false
+    }
 }
 
 pub struct Directory(pub PathBuf);
 
 impl Storage for Directory {
+    fn can_rot(&self) -> bool {
+        true
+    }
+
     fn put(&self, folder: &str, name: &str, content: Vec<u8>) -> anyhow::Result<()> {
         files::private_directory(&self.0.join(folder))?;
         files::write(&self.0.join(folder).join(name), files::PRIVATE, &content)

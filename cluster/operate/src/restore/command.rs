@@ -29,6 +29,9 @@ pub struct Arguments {
     /// Replace the stopped cluster in that directory; its data is moved to replaced-TIME there
     #[arg(long)]
     force: bool,
+    /// Restore a backup that lacks files or keys
+    #[arg(long)]
+    allow_incomplete: bool,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -55,7 +58,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
                 "{} is not empty; replace its volumes with --force",
                 volumes.display()
             );
-            restore_backup(source, &manifest, &cluster)?
+            restore_backup(arguments, &manifest, &cluster)?
         }
     };
     if let Some(role) = crate::install::role_of(path) {
@@ -89,7 +92,7 @@ fn restore_snapshot(file: &Path, cluster: &Cluster) -> anyhow::Result<Record> {
 }
 
 fn restore_backup(
-    source: &Source,
+    Arguments { source, allow_incomplete, .. }: &Arguments,
     manifest: &Manifest,
     cluster: &Cluster,
 ) -> anyhow::Result<Record> {
@@ -116,12 +119,19 @@ fn restore_backup(
         let progress = Progress::start("unpacking the backup");
         staging.unpack(&mut progress.count(stream))
     })?;
+    match Progress::during("checking the backup", || unpacked.check()) {
+        // Earlier releases left out files, which their users may still have.
+        Err(error) if *allow_incomplete || manifest.settings.is_none() && error.is::<Fault>() => {
+            eprintln!("warning: the backup is incomplete: {error:#}");
+        }
+        checked => drop(checked.context("the backup is not restored without --allow-incomplete")?),
+    }
     let record = prepare(&staging, &unpacked, cluster)?;
     if has_pods {
         staging.stop_pods()?;
     }
     staging.commit()?;
-    cluster.adopt(&record)?;
+    cluster.adopt(&record, manifest)?;
     println!("restored {manifest}");
     inputs::note_omissions(&record);
     for (copy, place) in &manifest.inputs.of_host {
@@ -137,16 +147,9 @@ fn restore_backup(
     Ok(record)
 }
 
-/// Checks the backup, and completes the new data directory. Returns its settings.
+/// Completes the new data directory. Returns its settings.
 fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow::Result<Record> {
     let (Unpacked { manifest, snapshot, .. }, path) = (unpacked, &cluster.local.data_dir);
-    match Progress::during("checking the backup", || unpacked.check()) {
-        // Earlier releases left out files, which their users may still have.
-        Err(error) if manifest.settings.is_none() && error.is::<Fault>() => {
-            eprintln!("warning: the backup is incomplete: {error}")
-        }
-        checked => drop(checked.context("cannot use the backup")?),
-    }
     let mut record = unpacked.settle(path)?;
     if manifest.settings.is_none() && record.values.names().all(|name| name == "node-name") {
         eprintln!(

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use kubelet_lite::runtime::host::mounts;
+use kubelet_lite::volume::directory::is_mounted;
 use local::data_dir::{self, Entry, IMAGES, VOLUMES};
 use local::files;
 
@@ -58,9 +59,4 @@ pub fn require_movable(directory: &Path, name: &str) -> anyhow::Result<()> {
         );
     }
     Ok(())
-}
-
-fn is_mounted(path: &Path) -> bool {
-    path.canonicalize()
-        .is_ok_and(|path| mounts::mounts_below(&path).is_ok_and(|points| points.contains(&path)))
 }
