@@ -12,7 +12,7 @@ const CONTEXTS: &str = "kubectl config get-contexts -o name";
 /// Files of a project, many with names like the cluster's.
 const MARKERS: &str = ".git/HEAD app.yaml config/app.yaml backup/monday.tar.gz backup/snapshot_mine.db \
     audit/report.log registry/values.yaml upgrade/notes volumes/pvc-mine/file logs/today pods/web.yaml \
-    kubelet.yaml links/one temporary/file replaced-parts/list .new-idea store.old/file kubelet/seccomp/own.json";
+    kubelet.yaml links/one temporary/file replaced-parts/list .new-idea store.old/file kubelet/seccomp/own.json kubelet/own.yaml";
 /// Texts that some reader of YAML takes for something else.
 const WORDS: &str =
     "12e4567,1e3,007,0o17,0x1f,0b1,1_000,1:30,2001-01-01,y,no,nO,tRue,nULL,~,inf,.iNf,nan,ü,a: b";
@@ -99,7 +99,7 @@ fn run_pod(shell: &Shell, flags: &str) {
 #[test]
 fn the_layout_knows_every_entry_of_a_cluster() {
     let shell = Shell::new();
-    shell.ok("echo secret,ann,1 >tokens; coracle up -d --registry --token-auth-file tokens; coracle node add second");
+    shell.ok("echo secret,ann,1 >tokens; coracle up -d --registry --ingress --token-auth-file tokens; coracle node add");
     shell.ok("echo '{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
         spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}' | sed '1i ---' | kubectl create -f -");
     run_pod(
@@ -145,7 +145,12 @@ fn an_interrupted_removal_is_repeated_and_keeps_input_files() {
         "cannot remove",
     );
     shell.refuses("coracle up -d", "interrupted");
+    let former = "/var/lib/coracle/replaced-1-2-3";
+    shell.ok(&format!(
+        "install -D {tokens} {former}/pki/tokens.csv; ln -s $HOME /var/lib/coracle/volumes"
+    ));
     assert!(shell.ok("rm -f /var/lib/coracle/*.json; coracle rm 2>&1").contains(tokens));
+    shell.ok(&format!("cmp {tokens} {former}/pki/tokens.csv; rm -r {former}"));
     assert_eq!(shell.ok("find /var/lib -type f"), tokens);
     shell.ok(&format!("{UP} --token-auth-file {tokens}; touch /var/lib/coracle/notes; coracle rm"));
     shell.refuses(UP, "\"notes\"; move that away");
@@ -185,7 +190,7 @@ fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere(
     shell
         .ok(&format!("coracle down; rm -rf /var/lib/coracle; {UP}; kubectl get namespace default"));
     assert_eq!(shell.ok(&format!("grep -q chosen .kube/config; {CONTEXTS}")), "coracle");
-    shell.ok("coracle certs rotate-ca all");
+    shell.ok("coracle certs rotate-ca all --pace 1s");
     eventually("the new authority", || shell.run("kubectl get namespace default").code != Some(0));
     assert_eq!(shell.ok(&format!("coracle rm >&2; {CONTEXTS}")), "");
     shell.ok(&format!("{UP}; kubectl config set-cluster coracle --server https://127.0.0.1:1 --insecure-skip-tls-verify"));

@@ -157,18 +157,27 @@ pub fn hold(path: &Path) -> anyhow::Result<File> {
 
 /// The first unexpected entry of a directory without the ownership marker.
 pub fn foreign_entry(path: &Path) -> anyhow::Result<Option<String>> {
-    let is_kept = |name: &String| {
-        Entry::named(name).is_some_and(|entry| entry.on_removal() == OnRemoval::Keep)
-    };
-    let is_expected = |name: &String| match Entry::named(name) {
-        // Of a process that was killed early.
-        Some(Entry::Lock) => is_lock(&path.join(name)),
-        Some(Entry::Kubelet) => {
-            files::names(&path.join(name)).is_ok_and(|all| all.iter().all(is_kept))
-        }
-        entry => is_kept(name) || entry.is_some_and(|entry| BEFORE_FIRST_START.contains(&entry)),
+    let is_expected = |name: &String| {
+        is_harmless(path, name)
+            || Entry::named(name).is_some_and(|entry| BEFORE_FIRST_START.contains(&entry))
     };
     Ok(files::names(path)?.into_iter().find(|name| !is_expected(name)))
+}
+
+/// True for an entry that is in no new cluster's way: one that a removal keeps for the next, a disk for
+/// volumes, or the lock of a process that was killed early.
+pub fn is_harmless(directory: &Path, name: &str) -> bool {
+    let path = directory.join(name);
+    let is_kept =
+        |name: &str| Entry::named(name).is_some_and(|entry| entry.on_removal() == OnRemoval::Keep);
+    match Entry::named(name) {
+        Some(Entry::Lock) => is_lock(&path),
+        Some(Entry::Volumes) if path.is_symlink() => true,
+        Some(Entry::Kubelet | Entry::Volumes) => {
+            files::names(&path).is_ok_and(|all| all.iter().all(|name| is_kept(name)))
+        }
+        _ => is_kept(name),
+    }
 }
 
 /// Refuses every marker but that of this layout.

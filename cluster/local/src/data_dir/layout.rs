@@ -57,6 +57,8 @@ entries! {
     Origin                  "last-place"                Never       File;
     Settings                "settings.json"             Otherwise   File;
     Unfinished              ".new-#-#"                  Never       File;
+    KnownServers            "*.kubeconfig.servers"      Never       File;
+    KnownServersOfConf      "*.conf.servers"            Never       File;
     // A control plane.
     Identity                "cluster-id"                Always      File;
     Store                   "store"                     Otherwise   Tree;
@@ -66,7 +68,7 @@ entries! {
     Temporary               "temporary"                 Never       File;
     StatusSocket            "status.sock"               Never       File;
     Audit                   "audit"                     Never       Only(&["audit.log", "audit-#-*.log"]);
-    Registry                "registry"                  Never       Only(&["blobs", "repositories", "uploads"]);
+    Registry                "registry"                  Never       Only(&["blobs", "port", "repositories", "uploads"]);
     // Certificates.
     Pki                     "pki"                       Always      Tree;
     Kubeconfig              "admin.kubeconfig"          Always      File;
@@ -79,7 +81,7 @@ entries! {
     // Nodes.
     NodeName                "node-name"                 Otherwise   File;
     Runtime                 "runtime"                   Otherwise   Tree;
-    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*"]);
+    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*", "restoring", "replaced-#-#-#"]);
     Kubelet                 "kubelet"                   Never       Tree;
     Roster                  "nodes.json"                Always      File;
     Nodes                   "nodes"                     Never       Beside(Self::Roster);

@@ -88,15 +88,15 @@ impl Cluster {
         files::private_directory(self.directory())
     }
 
-    /// `None` if its directories are missing, empty, or empty file systems.
+    /// `None` if its directories have nothing that is in a new cluster's way.
     pub(super) fn first_file(&self) -> anyhow::Result<Option<PathBuf>> {
         let mut paths = Vec::new();
         for directory in [self.directory(), &self.local.data_dir] {
-            paths.extend(files::names(directory)?.iter().map(|name| directory.join(name)));
+            let names = files::names(directory)?.into_iter();
+            let names = names.filter(|name| !data_dir::is_harmless(directory, name));
+            paths.extend(names.map(|name| directory.join(name)));
         }
-        Ok(paths.into_iter().find(|path| {
-            *path != self.local.data_dir && !path.ends_with(Entry::LostAndFound.name())
-        }))
+        Ok(paths.into_iter().find(|path| *path != self.local.data_dir))
     }
 
     /// A cluster that has only run in the foreground has the default.

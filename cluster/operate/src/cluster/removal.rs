@@ -24,7 +24,7 @@ pub const ERASER: &str = "eraser";
 /// Files that are the cluster's even if a setting names them.
 const OWN_INPUTS: [&str; 6] = [
     "restored-inputs/*",
-    "config/*",
+    "kubelet.yaml",
     "pki/ca.*",
     "pki/front-proxy-ca.*",
     "pki/etcd/ca.*",
@@ -202,7 +202,7 @@ impl Cluster {
         let is_own = |path: &Path| {
             OWN_INPUTS.iter().any(|own| data_dir::matches(own, &path.to_string_lossy()))
         };
-        inside.filter(|path| path.iter().count() > 1 && !is_own(path)).collect()
+        inside.filter(|path| *path != Path::new("") && !is_own(path)).collect()
     }
 }
 

@@ -44,6 +44,16 @@ fn erase(directory: &Path, mut kept: Vec<PathBuf>) -> anyhow::Result<()> {
     remove_links(directory)?;
     rootless::enter_for_files(&data_dir::runtime_path(directory));
     kept.extend(Entry::KUBELET_INPUTS.map(|input| input.at(Entry::Kubelet.name().as_ref())));
+    // The settings have the content of a kubelet's configuration, and not its path.
+    let in_kubelet = children(&Entry::Kubelet.at(directory)).unwrap_or_default().into_iter();
+    let is_configuration =
+        |name: &String| ["*.yaml", "*.yml", "*.json"].iter().any(|ending| matches(ending, name));
+    kept.extend(
+        in_kubelet
+            .map(|(name, _)| name)
+            .filter(is_configuration)
+            .map(|name| Path::new(Entry::Kubelet.name()).join(name)),
+    );
     let kept = kept.iter().map(|path| directory.join(path)).collect();
     let mut eraser = Eraser { kept, left: Vec::new() };
     eraser.empty(directory, Entry::named)?;
@@ -139,6 +149,9 @@ impl Eraser {
                 prune(path)
             }
             OnRemoval::Nested if is_tree(path) => {
+                let kept = self.kept.iter().flat_map(|kept| kept.strip_prefix(files::parent(path)));
+                let moved = Vec::from_iter(kept.map(|kept| path.join(kept)));
+                self.kept.extend(moved);
                 self.empty(path, Entry::named).and_then(|()| prune(path))
             }
             OnRemoval::File
