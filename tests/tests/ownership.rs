@@ -98,7 +98,8 @@ fn run_pod(shell: &Shell, flags: &str) {
 /// An entry that the table of the layout lacks would stay.
 #[test]
 fn the_layout_knows_every_entry_of_a_cluster() {
-    let shell = Shell::new();
+    // All tests share the records of pod networks, so these need a path of their own.
+    let shell = Shell::new().with_data_dir("lib/data");
     shell.ok("echo secret,ann,1 >tokens; coracle up -d --registry --ingress --token-auth-file tokens; coracle node add");
     shell.ok("echo '{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
         spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}' | sed '1i ---' | kubectl create -f -");
@@ -106,9 +107,11 @@ fn the_layout_knows_every_entry_of_a_cluster() {
         &shell,
         r#"--overrides '{"spec": {"volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": "data"}}]}}'"#,
     );
-    shell.ok("coracle cluster backup coracle; coracle backup all.tar.gz --volumes; coracle down");
-    shell.ok("coracle restore all.tar.gz --force; coracle up -d --hardened; touch /var/lib/coracle/.new-1-0");
-    assert_eq!(shell.ok("coracle rm >&2; find /var/lib -mindepth 1"), "");
+    shell.ok("coracle backup all.tar.gz --volumes; coracle down");
+    shell.ok(
+        "coracle restore all.tar.gz --force; coracle up -d --hardened; touch lib/data/.new-1-0",
+    );
+    assert_eq!(shell.ok("coracle rm >&2; find lib -mindepth 1"), "");
 }
 
 #[test]
