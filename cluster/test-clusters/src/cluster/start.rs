@@ -82,7 +82,8 @@ impl TestCluster {
 
         let supervisor = Supervisor::default();
         let given = plan.settings.service_ranges.service_cluster_ip_range;
-        let (store, ranges) = (open_store(plan).await?, given.unwrap_or(SERVICE_RANGE.parse()?));
+        let ranges = given.or_else(|| plan.state.as_ref()?.service_ranges());
+        let (store, ranges) = (open_store(plan).await?, ranges.unwrap_or(SERVICE_RANGE.parse()?));
         let mut config = apiserver::Config::new(store, ranges, listener.local_addr()?);
         // Only encryption reads the prefix, and there is none.
         config.access = plan.settings.api.access.open("")?;

@@ -72,6 +72,14 @@ pub enum FileError {
 }
 
 impl State {
+    /// The ranges from which its Services have their addresses.
+    pub fn service_ranges(&self) -> Option<apiserver::ServiceRanges> {
+        let (_, saved) =
+            self.entries.iter().find(|(key, _)| key.ends_with(b"/servicecidrs/kubernetes"))?;
+        let saved: serde_json::Value = serde_json::from_slice(saved).ok()?;
+        findings::as_flag(&saved["spec"]["cidrs"]).parse().ok()
+    }
+
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let read = || anyhow::Ok(Self::decode(std::fs::read(path)?.into())?);
         read().with_context(|| format!("cannot use {}", path.display()))
