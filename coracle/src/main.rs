@@ -23,6 +23,9 @@ use std::process::ExitCode;
 
 use run::host::shell;
 
+#[cfg(not(feature = "node"))]
+use self::without_node as node;
+
 #[global_allocator]
 static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
 
