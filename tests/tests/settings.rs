@@ -146,3 +146,15 @@ fn the_name_in_a_file_counts_unless_the_command_chooses_a_cluster() {
     assert_eq!(shell.ok("ls clusters"), "own");
     assert_eq!(shell.ok("coracle cluster create -- --config c.yaml >log; ls clusters"), "dev\nown");
 }
+
+#[test]
+fn a_named_cluster_keeps_its_port_in_an_upgrade_and_is_restored_by_name() {
+    let shell = Shell::new();
+    shell.ok("mkdir former; { cat coracle; echo; } >former/coracle; chmod +x former/coracle");
+    shell.ok("echo t,robot,1 >tokens; former/coracle up -d --cluster shop --token-auth-file tokens --mount tokens:/t");
+    shell.ok("coracle upgrade apply; kubectl create configmap kept");
+    shell.ok("coracle backup shop.tar.gz; coracle rm shop; rm tokens");
+    shell.refuses("coracle restore shop.tar.gz --data-dir clusters/shop", "--cluster NAME");
+    shell.ok("coracle restore shop.tar.gz --cluster shop; coracle start shop; kubectl get configmap kept");
+    shell.refuses("coracle install --print server --nodes 2", "one process");
+}

@@ -38,7 +38,13 @@ impl Instance {
         {
             record.set_node_name(&name);
         }
-        // Without a node they mean nothing, and an earlier release refuses them after a rollback.
+        // Kubeconfigs have the port that the process has chosen.
+        let port = data_dir::running(data_dir)
+            .and_then(|running| running.apiserver.parse::<http::Uri>().ok()?.port_u16());
+        if let Some(port) = port.filter(|port| *port != 6443) {
+            record.values.set("secure-port", settings::kinds::Kind::Plain, port);
+        }
+        // Without a node, labels mean nothing, and an earlier release refuses them after a rollback.
         if record.runtime() == kubelet_lite::RuntimeKind::None {
             record.values.take("node-label");
         }

@@ -146,17 +146,7 @@ pub fn is_archive(value: &str, directory: &Path) -> bool {
         || directory.join(value).is_file()
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Role;
-
-    #[test]
-    fn each_path_of_a_role_tells_its_kind() {
-        for role in Role::WITH_DIRECTORY.into_iter().chain([Role::Test]) {
-            for flag in role.command().get_arguments().filter(|flag| !flag.is_hide_set()) {
-                assert!(!is::<PathBuf>(flag), "{role:?}: {}", flag.get_id());
-            }
-        }
-    }
+/// True for a path that means something else in each process.
+pub fn is_stream(path: &Path) -> bool {
+    ["/dev/stdin", "/dev/fd", "/proc/self"].iter().any(|place| path.starts_with(place))
 }

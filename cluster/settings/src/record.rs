@@ -203,11 +203,16 @@ impl Record {
         all
     }
 
-    /// Gives one of [`Self::inputs`] another path.
+    /// Gives one of [`Self::inputs`] another path. A mount of that file follows: kind's files have one for each input.
     pub fn move_input(&mut self, input: &NamedInput, to: &Path) {
         let value = self.values.0.get_mut(&input.setting);
         if let Some(item) = value.and_then(|value| value.items.get_mut(input.index)) {
             *item = to.display().to_string();
+        }
+        let source = format!("{}:", input.path.display());
+        let mounts = self.values.0.get_mut("mount").into_iter().flat_map(|value| &mut value.items);
+        for mount in mounts.filter(|mount| mount.starts_with(&source) && input.path.is_file()) {
+            mount.replace_range(..source.len() - 1, &to.to_string_lossy());
         }
     }
 }

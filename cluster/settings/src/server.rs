@@ -51,8 +51,8 @@ pub struct ServerFlags {
 }
 
 impl ServerFlags {
-    /// Checks the flags of `up`, and makes them a server's.
-    pub fn apply(&self, up: &mut Settings) -> Result<(), Usage> {
+    /// Refuses what no server can have, on whichever host.
+    pub fn check(&self, up: &Settings) -> Result<(), Usage> {
         let of_one_host = [
             ("--ephemeral", up.ephemeral),
             ("--memory", up.memory),
@@ -61,7 +61,9 @@ impl ServerFlags {
             ("--registry", up.local_registry.registry),
         ];
         if let Some((flag, _)) = of_one_host.iter().find(|(_, is_given)| *is_given) {
-            return Err(Usage(format!("{flag} is for a cluster of one process: use `coracle up`")));
+            return Err(Usage(format!(
+                "{flag} is for a cluster of one process: use `coracle up`, or leave it out of the flags and the file"
+            )));
         }
         let is_heard = |vip: IpAddr| {
             up.bind_address.is_unspecified() && (vip.is_ipv4() || up.bind_address.is_ipv6())
@@ -74,6 +76,12 @@ impl ServerFlags {
                 "--ingress on a further server needs --vip: an Ingress has one address".to_owned(),
             ));
         }
+        Ok(())
+    }
+
+    /// Checks the flags of `up`, and makes them a server's.
+    pub fn apply(&self, up: &mut Settings) -> Result<(), Usage> {
+        self.check(up)?;
         // Other hosts rely on the ports, so no free one is taken instead.
         up.secure_port.get_or_insert(6443);
         if !up.etcd.is_external() {

@@ -48,10 +48,8 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> anyhow::R
     let mut spent = Vec::new();
     for input in record.inputs() {
         let (setting, path) = (&input.setting, &input.path);
-        // These paths mean something else in each process.
-        let is_stream =
-            ["/dev/stdin", "/dev/fd", "/proc/self"].iter().any(|place| path.starts_with(place));
-        let is_gone = is_stream || path.try_exists().is_ok_and(|exists| !exists);
+        let is_gone =
+            settings::kinds::is_stream(path) || path.try_exists().is_ok_and(|exists| !exists);
         let flag = format!("--{setting}={}", path.display());
         if is_gone && (setting == "apply" || input.kind == Kind::Image) {
             // The cluster has loaded it, and starts without it.
@@ -247,6 +245,7 @@ pub fn note_omissions(record: &Record) {
         let (name, kind) = (flag.get_long().unwrap_or_default(), Kind::of(flag));
         for item in values.take(name).unwrap_or_default() {
             if matches!(kind, Kind::Directory | Kind::Program)
+                && !item.contains(Entry::Inputs.name())
                 || kind == Kind::Image && !item.starts_with('/')
             {
                 eprintln!(

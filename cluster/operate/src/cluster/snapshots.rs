@@ -14,7 +14,7 @@ use crate::backup::manifest::Manifest;
 use crate::{backup, restore};
 
 const PORT: &str = "secure-port";
-const DIRECTORY: &str = "backup";
+const DIRECTORY: &str = local::data_dir::Entry::Snapshots.name();
 pub const LATEST: &str = "snapshot.db";
 
 pub fn save(cluster: &Cluster) -> anyhow::Result<()> {

@@ -92,10 +92,11 @@ fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result
     // A host that is only prepared may get its files, and root, later.
     if role == Role::Up || install.starts() {
         record.check()?;
+    } else if role == Role::Server {
+        let all: settings::server::ServerSettings = record.settings()?;
+        all.flags.check(&all.up)?;
     } else {
-        role.command()
-            .try_get_matches_from(record.values.words())
-            .map_err(local::exit::Usage::from)?;
+        record.settings::<settings::agent::AgentSettings>()?;
     }
     if let Some(name) = resolved.name.filter(|_| role == Role::Up && !record.values.has("data-dir"))
     {

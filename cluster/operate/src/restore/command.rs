@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use local::choice::{ClusterChoice, Intent};
+use local::choice::{ClusterChoice, Intent, Places};
 use local::data_dir::{self, Entry};
 use local::progress::Progress;
 use local::{files, node_name, process};
@@ -18,7 +18,7 @@ use crate::backup::{Fault, Source, Unpacked, inputs};
 use crate::cluster::Cluster;
 
 /// Place of the snapshot of an external etcd.
-const ETCD_SNAPSHOT: &str = "etcd-snapshot.db";
+const ETCD_SNAPSHOT: &str = Entry::EtcdSnapshot.name();
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
@@ -35,12 +35,19 @@ pub struct Arguments {
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let chosen = match arguments.force {
-        true => arguments.choice.decide(Intent::Destroy)?,
-        false => arguments.choice.named_or_default()?,
+    let local = match (&arguments.choice.cluster, arguments.force) {
+        // The name may be that of a cluster which is gone.
+        (Some(name), _) => Places::of_user()?.named(name),
+        (None, true) => arguments.choice.decide(Intent::Destroy)?.announce(),
+        (None, false) => arguments.choice.named_or_default()?.announce(),
     };
-    let (source, cluster) = (&arguments.source, Cluster::new(chosen.announce()));
+    let (source, cluster) = (&arguments.source, Cluster::new(local));
     let path = &cluster.local.data_dir;
+    ensure!(
+        !Places::of_user().is_ok_and(|places| path.parent() == Some(&places.clusters_dir)),
+        "{} is the place of a named cluster; restore that with --cluster NAME",
+        path.display()
+    );
     ensure!(
         !target::is_occupied(path)? || arguments.force,
         "{} has a cluster; replace it with --force",

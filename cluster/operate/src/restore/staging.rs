@@ -15,7 +15,7 @@ use super::target::{require_movable, volume_disk, volume_names};
 use crate::backup::Unpacked;
 use crate::backup::manifest::DATA;
 
-pub const STAGING: &str = "restoring";
+pub const STAGING: &str = Entry::Staging.name();
 pub const REPLACED: &str = "replaced-";
 /// Content of `format` during the exchange. A cluster refuses to start with it.
 const UNFINISHED: &str = "coracle data directory, half restored: run `coracle restore` again\n";
@@ -101,6 +101,11 @@ impl Staging {
         let format =
             fs::read_to_string(self.entry(FORMAT)).or_else(|_| fs::read_to_string(&marker));
         let format = format.unwrap_or_default().replace(UNFINISHED, "");
+        anyhow::ensure!(
+            !format.starts_with(data_dir::HALF_REMOVED),
+            "the removal of {} was interrupted; finish it with `coracle rm` first",
+            self.data_dir.display()
+        );
         for Move { from, .. } in &moves {
             sync_tree(from).with_context(files::cannot("sync", from))?;
         }

@@ -18,7 +18,8 @@ pub fn is_occupied(path: &Path) -> anyhow::Result<bool> {
     }
     ensure!(!data_dir::is_agent(path), "{shown} is an agent's; choose another --data-dir");
     let is_harmless = |name: &String| {
-        [data_dir::LOCK, STAGING, Entry::LostAndFound.name()].contains(&&**name)
+        name == STAGING
+            || data_dir::is_harmless(path, name)
             || name == VOLUMES && volume_disk(path).is_some()
     };
     let is_usable = data_dir::exists(path) || files::names(path)?.iter().all(is_harmless);

@@ -21,7 +21,7 @@ pub struct Saved {
 
 impl Saved {
     pub fn of(data_dir: &Path) -> Self {
-        Self::at(data_dir.join("upgrade"))
+        Self::at(data_dir::Entry::Upgrade.at(data_dir))
     }
 
     pub fn at(directory: PathBuf) -> Self {

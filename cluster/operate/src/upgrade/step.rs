@@ -94,7 +94,7 @@ fn instance(path: &Path) -> anyhow::Result<Instance> {
 
 /// The way back of an earlier upgrade stays until this one is complete.
 fn save(path: &Path) -> anyhow::Result<()> {
-    let (report, next) = (Report::current(path)?, Saved::at(path.join("upgrade.next")));
+    let (report, next) = (Report::current(path)?, Saved::at(data_dir::Entry::NextUpgrade.at(path)));
     files::remove(&next.directory)?;
     files::private_directory(&next.directory)?;
     if report.role != Role::Agent {

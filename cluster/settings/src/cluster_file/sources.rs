@@ -135,9 +135,7 @@ pub fn for_service(
 ) -> Result<(Resolved, Values), Usage> {
     let resolved = resolve(role, given.clone(), directory)?;
     let is_lasting = |file: &str| {
-        let is_stream =
-            ["/dev/stdin", "/dev/fd/", "/proc/"].iter().any(|place| file.starts_with(place));
-        !is_stream
+        !crate::kinds::is_stream(Path::new(file))
             && Path::new(file).is_file()
             && base::textfile::read(Path::new(file)).is_ok_and(|text| !is_of_kind(&text))
     };

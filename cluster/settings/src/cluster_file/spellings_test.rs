@@ -153,7 +153,7 @@ fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record
 
 #[test]
 fn every_path_has_a_type_that_tells_its_use() {
-    for role in Role::WITH_DIRECTORY {
+    for role in Role::WITH_DIRECTORY.into_iter().chain([Role::Test]) {
         for (name, flag) in settings(&role.command()) {
             let form = flag
                 .get_value_names()
@@ -161,7 +161,8 @@ fn every_path_has_a_type_that_tells_its_use() {
                 .flatten()
                 .next()
                 .map_or("", |form| form.as_str());
-            let is_typed = Kind::of(flag).is_path() && !is::<std::path::PathBuf>(flag);
+            let is_typed = Kind::of(flag).is_path();
+            assert!(!is::<std::path::PathBuf>(flag), "--{name}");
             assert!(is_typed || !form.starts_with("FILE") && !form.starts_with("DIR"), "--{name}");
         }
     }
