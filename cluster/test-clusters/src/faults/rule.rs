@@ -296,6 +296,7 @@ pub(super) mod tests {
     use objects::decode::{Format, decode};
 
     use super::*;
+    use crate::rules::Rule;
 
     fn checked(yaml: &str) -> Result<FaultRule, findings::Refusals> {
         let value = decode(Format::Yaml, yaml.as_bytes()).expect("YAML").object;
