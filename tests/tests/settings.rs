@@ -78,7 +78,7 @@ fn observe(shell: &Shell, command: &str, first: &str) -> Value {
 }
 
 fn is_the_same_cluster_in_every_way(role: &str) {
-    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().expect("a number"));
+    let seed = std::env::var("CORACLE_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let (shell, mut random) = (Shell::new(), StdRng::seed_from_u64(seed + role.len() as u64));
     shell.ok(FILES);
     let (variables, words) = spell(&shell, role, &mut random);

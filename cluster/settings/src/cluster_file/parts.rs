@@ -149,7 +149,10 @@ impl Flags {
     }
 
     fn add_to_kubelet(&mut self, field: &str, name: &str, value: &str) {
-        if let Some(setting) = Setting::all().find(|setting| setting.flag == name)
+        // `add_own` checks a path, once it is absolute.
+        let is_path = self.find(name).is_some_and(|flag| crate::kinds::Kind::of(flag).is_path());
+        if !is_path
+            && let Some(setting) = Setting::all().find(|setting| setting.flag == name)
             && setting.argument(field, value, &mut self.findings).is_none()
         {
             return;

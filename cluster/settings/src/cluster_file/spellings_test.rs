@@ -110,7 +110,7 @@ fn spellings(flag: &Arg, name: &str, value: &str, root: &Path) -> anyhow::Result
 #[test]
 fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record()
 -> anyhow::Result<()> {
-    let seed = std::env::var("PROPTEST_RNG_SEED").map_or(Ok(1), |seed| seed.parse())?;
+    let seed = std::env::var("CORACLE_SEED").map_or(Ok(1), |seed| seed.parse())?;
     let (mut random, root, elsewhere) =
         (StdRng::seed_from_u64(seed), tempfile::tempdir()?, Path::new("/"));
     let (root, project) = (root.path(), root.path().join("project"));

@@ -40,7 +40,7 @@ fn files_of_any_version_become_flags() {
         --etcd-servers=https://a:2379,https://b:2379 --cluster-cidr=10.200.0.0/16 --max-requests-inflight=9";
     for (source, flags) in [
         (MASTER, of_master),
-        (V1BETA3, "--secure-port=7443 --node-name=one --node-labels=a=b --no-proxy"),
+        (V1BETA3, "--secure-port=7443 --node-name=one --node-label=a=b --no-proxy"),
     ] {
         let command = outcome(source);
         assert!(flags.split(' ').all(|flag| command.contains(flag)), "{command}");
