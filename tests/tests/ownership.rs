@@ -53,16 +53,19 @@ fn markers_and_a_foreign_login_survive_each_destroying_command() {
     let seed = std::env::var("CORACLE_SEED").map_or(1, |seed| seed.parse().expect("a number"));
     let mut random = StdRng::seed_from_u64(seed);
     for (create, destroy, directory) in COMMANDS {
-        let mut names = ["coracle", "coracle-dev", "kind-kind"];
+        let name = match directory {
+            "clusters/dev/data" => "coracle-dev",
+            "clusters/kind/data" => "kind-kind",
+            _ => "coracle",
+        };
         let mut markers =
             Vec::from_iter(MARKERS.split(' ').map(|name| format!("{directory}/{name}")));
         markers.extend(["notes", "backup/notes"].map(|name| format!("{directory}/../{name}")));
-        names.shuffle(&mut random);
         markers.shuffle(&mut random);
         let markers = markers[..markers.len() * 2 / 3].join(" ");
         let trial = || {
             let shell = Shell::new();
-            let show_login = foreign_login(&shell, names[0]);
+            let show_login = foreign_login(&shell, name);
             let login = shell.ok(show_login);
             shell.ok(&format!(
                 "UP='{UP}'; {create}; kubectl get namespace default

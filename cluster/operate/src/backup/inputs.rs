@@ -3,6 +3,7 @@
 //! Each lies at `restored-inputs/SETTING/NUMBER/NAME`. Settings and copies refer to that place in the
 //! cluster's own data directory, so a restore elsewhere has only this one prefix to replace.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
@@ -177,7 +178,10 @@ impl Collector<'_> {
                 None if ["image", "apply"].contains(&&*self.setting) => {
                     std::os::unix::fs::symlink(path, target)?
                 }
-                None => files::copy(path, &target, files::PRIVATE)?,
+                // Pods may read it through a mount. Its directory is private.
+                None => {
+                    files::copy(path, &target, files::PRIVATE | (path.metadata()?.mode() & 0o004))?
+                }
             }
         }
         self.depth -= 1;
@@ -227,7 +231,13 @@ pub fn rebase(record: &mut Record, from: &Path, to: &Path) -> anyhow::Result<()>
             format!("--{}={}", flag.get_long().unwrap_or_default(), path.join("").display())
         });
         for word in words.iter_mut().filter(|word| word.starts_with(&old)) {
-            word.replace_range(..old.len(), &new);
+            // A user's directory beside the cluster's files is in no backup, and stays where it is.
+            let is_read =
+                Kind::of(flag) == Kind::Directory && !flag.get_id().as_str().ends_with("logs_dir");
+            let first = word[old.len()..].split(['/', ':']).next().and_then(Entry::named);
+            if !is_read || matches!(first, Some(Entry::Inputs | Entry::Volumes | Entry::Pki)) {
+                word.replace_range(..old.len(), &new);
+            }
         }
     }
     record.values = Values::read(&command, &words, to)?;

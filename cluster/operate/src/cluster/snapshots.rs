@@ -52,6 +52,12 @@ impl Cluster {
         }
     }
 
+    /// Makes a restored cluster known by its name.
+    pub(crate) fn enlist(&self) -> anyhow::Result<()> {
+        let is_unknown = self.has_own_directory() && !self.settings_file().exists();
+        if is_unknown { self.save(&Saved::default()) } else { Ok(()) }
+    }
+
     pub(crate) fn has_automatic_port(&self) -> bool {
         let saved = self.settings().and_then(|saved| self.values(&saved));
         self.settings_file().exists() && saved.is_ok_and(|values| !values.has(PORT))

@@ -44,7 +44,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (source, cluster) = (&arguments.source, Cluster::new(local));
     let path = &cluster.local.data_dir;
     ensure!(
-        !Places::of_user().is_ok_and(|places| path.parent() == Some(&places.clusters_dir)),
+        data_dir::exists(path)
+            || !Places::of_user().is_ok_and(|places| path.parent() == Some(&places.clusters_dir)),
         "{} is the place of a named cluster; restore that with --cluster NAME",
         path.display()
     );
@@ -68,6 +69,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             restore_backup(arguments, &manifest, &cluster)?
         }
     };
+    cluster.enlist()?;
     if let Some(role) = crate::install::role_of(path) {
         eprintln!(
             "note: the service coracle-{role} keeps its own flags; `coracle install` with those below replaces them"

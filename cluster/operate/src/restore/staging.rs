@@ -35,6 +35,12 @@ pub struct Staging {
 
 impl Staging {
     pub fn begin(data_dir: &Path) -> anyhow::Result<Self> {
+        let format = fs::read_to_string(data_dir.join(FORMAT)).unwrap_or_default();
+        anyhow::ensure!(
+            !format.starts_with(data_dir::HALF_REMOVED),
+            "the removal of {} was interrupted; finish it with `coracle rm` first",
+            data_dir.display()
+        );
         files::private_directory(data_dir)?;
         let (lock, path) = (data_dir::lock(data_dir)?, data_dir.join(STAGING));
         clear(data_dir)?;
@@ -101,11 +107,6 @@ impl Staging {
         let format =
             fs::read_to_string(self.entry(FORMAT)).or_else(|_| fs::read_to_string(&marker));
         let format = format.unwrap_or_default().replace(UNFINISHED, "");
-        anyhow::ensure!(
-            !format.starts_with(data_dir::HALF_REMOVED),
-            "the removal of {} was interrupted; finish it with `coracle rm` first",
-            self.data_dir.display()
-        );
         for Move { from, .. } in &moves {
             sync_tree(from).with_context(files::cannot("sync", from))?;
         }
