@@ -80,7 +80,7 @@ fn broken_pods_are_explained_and_their_secrets_stay_out_of_a_bundle() {
     assert_eq!(fs::metadata(&archive).expect("written").permissions().mode() & 0o777, 0o600);
     assert!(ask(&cluster, &words).err().contains("exists"));
     let content = run(Command::new("tar").arg("-xzOf").arg(&archive), "").ok();
-    for expected in ["absent:dev", "--runtime containers", "FailedScheduling", " INFO "] {
+    for expected in ["absent:dev", "--runtime=containers", "FailedScheduling", " INFO "] {
         assert!(content.contains(expected), "{expected}");
     }
     for secret in [MARKER, "PRIVATE KEY", "client-key-data"] {

@@ -38,7 +38,13 @@ fn the_user_behind_sudo_gets_a_kubeconfig() {
     assert!(Path::new(path).starts_with(home.path().join(".kube")), "{path}");
     let file = fs::metadata(path).expect("written");
     assert_eq!((file.permissions().mode() & 0o777, file.uid(), file.gid()), (0o600, 65534, 65534));
-    assert_eq!(fs::read(path).ok(), fs::read(data_dir.join("admin.kubeconfig")).ok());
+    let [mut copy, original] = [Path::new(path), &data_dir.join("admin.kubeconfig")].map(|file| {
+        let text = fs::read(file).expect("written");
+        objects::decode::decode(objects::decode::Format::Yaml, &text).expect("YAML").object
+    });
+    // The mark of its owner.
+    copy["clusters"][0]["cluster"].as_object_mut().expect("a cluster").remove("extensions");
+    assert_eq!(copy, original);
 }
 
 #[test]

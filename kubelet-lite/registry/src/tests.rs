@@ -5,7 +5,6 @@ use std::time::{Duration, SystemTime};
 
 use axum::body::Body;
 use axum::http::{HeaderMap, Request};
-use run::local_registry::part;
 use serde_json::{Value, json};
 use tower::ServiceExt;
 
