@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use store::server::Listener;
+use store_flags::urls::{Bind, Url};
 use tokio::net::{TcpListener, TcpSocket, UnixListener, UnixStream};
-
-use super::urls::{Bind, Url};
 
 /// Length of the accept queue; the kernel caps it.
 const BACKLOG: u32 = 4096;

@@ -7,8 +7,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-
-use super::settings::{ProgramName, Settings};
+use store_flags::settings::{ProgramName, Settings};
 
 /// File that identifies a directory as that of a member.
 pub const IDENTITY: &str = "member.json";

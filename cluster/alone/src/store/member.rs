@@ -12,13 +12,13 @@ use run::supervisor::store_failure;
 use store::Embedded;
 use store::auth::TokenSpec;
 use store::server::{self, ClientRoutes, ConnectionLimits, Security as Demand};
+use store_flags::settings::{ProgramName, Settings};
+use store_flags::urls::Url;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::bind::{self, Bound, SocketFile};
-use super::settings::{ProgramName, Settings};
 use super::tls::MemberTls;
-use super::urls::Url;
 use super::{data_dir, notify};
 
 /// Greatest number of worker threads; more do not increase throughput.

@@ -11,8 +11,7 @@ use std::time::Duration;
 use certs::AlternativeNames;
 use store::Embedded;
 use store::server::{Checked, PeerCertificates, PeerCheck};
-
-use super::urls::Url;
+use store_flags::urls::Url;
 
 /// A name that takes longer to resolve counts as unknown.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,11 +4,12 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use local::exit;
+use store_flags::config_file::FileError;
+use store_flags::settings::{ProgramName, Settings};
+use store_flags::sources::{self, Invocation, Raw, SourceError};
+use store_flags::{flags, help};
 
-use super::config_file::FileError;
-use super::settings::{ProgramName, Settings};
-use super::sources::{self, Invocation, Raw, SourceError};
-use super::{flags, help, member};
+use super::member;
 
 /// Runs a member with `arguments` (without the program's name) and the environment.
 pub fn run(program: ProgramName, arguments: Vec<OsString>) -> ExitCode {
@@ -49,7 +50,7 @@ pub fn run(program: ProgramName, arguments: Vec<OsString>) -> ExitCode {
         Err(error) => {
             // Logged rather than printed, so that log collectors get it.
             tracing::error!("{error:#}");
-            if error.is::<super::reader::SettingsError>() {
+            if error.is::<store_flags::reader::SettingsError>() {
                 return invalid_settings(program);
             }
             ExitCode::FAILURE

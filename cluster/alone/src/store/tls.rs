@@ -11,10 +11,10 @@ use futures::future::join_all;
 use settings::tls::ALPN;
 use store::server::Security as Demand;
 use store::{ClientTls, Embedded};
+use store_flags::security::{Identity, Security, Side};
+use store_flags::urls::Url;
 
 use super::peer_address::PeerAddresses;
-use super::security::{Identity, Security, Side};
-use super::urls::Url;
 
 /// TLS of the listeners and of connections to other members.
 pub struct MemberTls {

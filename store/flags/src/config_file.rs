@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_saphyr::Spanned;
 
-use super::flags::{self, Flag};
+use crate::flags::{self, Flag};
 
 /// One setting of the file.
 #[derive(Debug)]

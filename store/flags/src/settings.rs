@@ -9,11 +9,11 @@ use store::maintenance::{AutoCompaction, LeaseCheckpoints};
 use store::server::{ConnectionLimits, Keepalive, Origins};
 use store::{InitialMember, InitialState};
 
-use super::log::{Format, LogSettings};
-use super::reader::{Reader, SettingsError, conflict};
-use super::security::{Identity, Security};
-use super::sources::Raw;
-use super::urls::{Url, parse_members};
+use crate::log::{Format, LogSettings};
+use crate::reader::{Reader, SettingsError, conflict};
+use crate::security::{Identity, Security};
+use crate::sources::Raw;
+use crate::urls::{Url, parse_members};
 
 /// etcd's limit on the election timeout.
 const MAX_ELECTION_MS: u64 = 50_000;

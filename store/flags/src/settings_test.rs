@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use store::maintenance::AutoCompaction;
 
-use super::log::{Format, Output};
-use super::security::Identity;
-use super::settings::{ProgramName, Settings};
-use super::sources::{Invocation, Raw, arguments};
+use crate::log::{Format, Output};
+use crate::security::Identity;
+use crate::settings::{ProgramName, Settings};
+use crate::sources::{Invocation, Raw, arguments};
 
 fn settings(program: ProgramName, list: &[&str]) -> Result<Settings, String> {
     let list: Vec<String> = list.iter().map(|text| (*text).to_owned()).collect();

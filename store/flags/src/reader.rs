@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-use super::flags::{self, Support};
-use super::sources::{Given, Origin, Raw, boolean};
-use super::urls::{Url, UrlError, parse_list};
+use crate::flags::{self, Support};
+use crate::sources::{Given, Origin, Raw, boolean};
+use crate::urls::{Url, UrlError, parse_list};
 
 /// Errors in settings.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]

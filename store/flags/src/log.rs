@@ -18,7 +18,7 @@ use tracing_subscriber::fmt::time::FormatTime;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::registry::LookupSpan;
 
-use super::reader::{Reader, SettingsError, conflict};
+use crate::reader::{Reader, SettingsError, conflict};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {

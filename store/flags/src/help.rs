@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::flags::{self, Support};
-use super::settings::ProgramName;
+use crate::flags::{self, Support};
+use crate::settings::ProgramName;
 
 const COLUMN: usize = 2;
 const HELP_INDENT: usize = 6;

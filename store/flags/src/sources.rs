@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::config_file::{self, FileError};
-use super::flags::{self, Flag, Kind, Support};
+use crate::config_file::{self, FileError};
+use crate::flags::{self, Flag, Kind, Support};
 
 /// Source of a value.
 #[derive(Clone, Debug, PartialEq, Eq)]

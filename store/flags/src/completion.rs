@@ -2,7 +2,7 @@
 
 use clap::{Arg, ArgAction, Command};
 
-use super::flags::{self, Kind};
+use crate::flags::{self, Kind};
 
 /// Flags that clap gives to every command of `coracle`.
 const EVERYWHERE: [&str; 3] = ["log-level", "log-format", "version"];

@@ -6,7 +6,7 @@ use certs::{
     Allowed, Authorities, ClientAuth, ClientFiles, PairFiles, Protocol, RevocationFile, TlsVersion,
 };
 
-use super::reader::{Reader, SettingsError, conflict};
+use crate::reader::{Reader, SettingsError, conflict};
 
 /// Flag names of the client or the peer side.
 struct Names {
