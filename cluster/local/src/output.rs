@@ -75,3 +75,16 @@ pub fn size(bytes: u64) -> String {
 pub fn stamp() -> String {
     Timestamp::now().strftime("%Y%m%d-%H%M%S-%3f").to_string()
 }
+
+/// Asks on standard error, and reads the answer from standard input.
+pub fn ask(question: &str) -> std::io::Result<bool> {
+    eprint!("{question} [y/N]: ");
+    let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
+    Ok(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
+}
+
+pub fn confirm_deletion(what: &str) -> anyhow::Result<()> {
+    let is_agreed = ask(&format!("This deletes {what}. Proceed?"))?;
+    anyhow::ensure!(is_agreed, "nothing was changed; --force does not ask");
+    Ok(())
+}

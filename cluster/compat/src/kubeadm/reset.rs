@@ -55,14 +55,9 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         return Ok(());
     }
     if !arguments.force {
-        eprint!(
-            "This deletes {directory}, with this host's store, keys and volumes. Proceed? [y/N]: "
-        );
-        let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
-        ensure!(
-            ["y", "yes"].contains(&answer.trim().to_lowercase().as_str()),
-            "nothing was changed; --force does not ask"
-        );
+        local::output::confirm_deletion(&format!(
+            "{directory}, with this host's store, keys and volumes"
+        ))?;
     }
     phases::run(&chosen, &host)
 }

@@ -70,7 +70,7 @@ entries! {
     Audit                   "audit"                     Never       Only(&["audit.log", "audit-#-*.log"]);
     Registry                "registry"                  Never       Only(&["blobs", "port", "repositories", "uploads"]);
     // Certificates.
-    Pki                     "pki"                       Always      Tree;
+    Pki                     "pki"                       Always      Only(KEYS);
     Kubeconfig              "admin.kubeconfig"          Always      File;
     AdminConf               "admin.conf"                Always      File;
     SuperAdminConf          "super-admin.conf"          Always      File;
@@ -132,6 +132,12 @@ const FORMER_INPUTS: &[&str] = &[
     "authorization-config", "bgp-password-file", "config", "encryption-provider-config", "etcd-*file",
     "image-credential-provider-config", "kubelet-config", "oidc-ca-file", "private-registry", "resolv-conf",
     "scheduler-config", "token-auth-file", "token-file",
+];
+#[rustfmt::skip]
+const KEYS: &[&str] = &[
+    ".lock", "apiserver.*", "apiserver-etcd-client.*", "apiserver-kubelet-client.*", "ca.*", "crl.pem", "encryption.yaml",
+    "etcd", "front-proxy-ca.*", "front-proxy-client.*", "host.key", "kubelet.crt", "kubelet.key", "kubelet-client-*.pem",
+    "kubelet-server-*.pem", "kubelet-server.*", ".kubelet-*-current.#", "sa.*",
 ];
 const BEFORE_UPGRADE: &[&str] = &["coracle", "store.db", "format", "instance.json", "report.json"];
 

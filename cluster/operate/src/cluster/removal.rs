@@ -8,7 +8,7 @@ use local::choice::{ClusterChoice, Intent, Places, Reason, parse_name};
 use local::data_dir::Entry;
 use local::kubernetes::elements;
 use local::progress::Progress;
-use local::{data_dir, files, process, sudo};
+use local::{data_dir, files, output, process, sudo};
 use run::clean::eraser::{self, Eraser};
 use run::host::sudo_user::KubeconfigCopy;
 use serde_json::Value;
@@ -95,14 +95,7 @@ fn confirm(clusters: &[Cluster]) -> anyhow::Result<()> {
         return Ok(());
     }
     let names: Vec<String> = clusters.iter().map(Cluster::title).collect();
-    eprint!(
-        "This deletes {}, with all objects, images and volumes. Proceed? [y/N]: ",
-        names.join(", ")
-    );
-    let answer = std::io::stdin().lines().next().transpose()?.unwrap_or_default();
-    let is_yes = matches!(answer.trim().to_lowercase().as_str(), "y" | "yes");
-    ensure!(is_yes, "nothing was changed; --force does not ask");
-    Ok(())
+    output::confirm_deletion(&format!("{}, with all objects, images and volumes", names.join(", ")))
 }
 
 impl Cluster {
@@ -197,7 +190,10 @@ impl Cluster {
         let next = self.settings().and_then(|saved| self.record(&saved));
         let named = last.into_iter().chain(next).flat_map(|record| record.inputs());
         let inside = named.filter_map(|input| {
-            Some(input.path.canonicalize().ok()?.strip_prefix(&directory).ok()?.to_owned())
+            let path = input.path.canonicalize().ok()?;
+            // The place of a copy from an earlier release's backup.
+            let restored = Entry::Config.at(&directory).join(input.setting);
+            path.strip_prefix(&directory).ok().filter(|_| path != restored).map(Path::to_owned)
         });
         let is_own = |path: &Path| {
             OWN_INPUTS.iter().any(|own| data_dir::matches(own, &path.to_string_lossy()))

@@ -129,13 +129,7 @@ fn survey(targets: &[Target], step: &Step, new: Option<&Release>) -> anyhow::Res
 }
 
 fn confirm() -> anyhow::Result<bool> {
-    if !std::io::stdin().is_terminal() {
-        return Ok(true);
-    }
-    eprint!("Restart these hosts? [y/N] ");
-    let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer)?;
-    Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
+    Ok(!std::io::stdin().is_terminal() || local::output::ask("Restart these hosts?")?)
 }
 
 /// Stops at the first failure, and leaves no node cordoned.

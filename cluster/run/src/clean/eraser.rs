@@ -39,8 +39,11 @@ fn erase(directory: &Path, mut kept: Vec<PathBuf>) -> anyhow::Result<()> {
     kept.extend(base::textfile::read(&format)?.lines().skip(1).map(PathBuf::from));
     let lines = Vec::from_iter(kept.iter().map(|path| path.to_string_lossy()));
     let text = format!("{HALF_REMOVED}{}", lines.join("\n"));
-    // A full disk must not keep a cluster from being deleted.
-    let _ = files::write(&format, files::PRIVATE, text.as_bytes());
+    match files::write(&format, files::PRIVATE, text.as_bytes()) {
+        // A full disk must not keep a cluster from being deleted.
+        Err(error) if local::reserve::is_disk_full(&error) => {}
+        written => written?,
+    }
     remove_links(directory)?;
     rootless::enter_for_files(&data_dir::runtime_path(directory));
     kept.extend(Entry::KUBELET_INPUTS.map(|input| input.at(Entry::Kubelet.name().as_ref())));
