@@ -39,7 +39,7 @@ paths! {
     Input,
     /// An input that may appear later.
     OptionalInput,
-    /// A file that the cluster writes.
+    /// A file or directory that the cluster writes.
     Output,
     /// A directory of the host, which no backup holds.
     Directory,

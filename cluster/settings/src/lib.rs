@@ -27,6 +27,7 @@ pub mod logging;
 pub mod manifests;
 #[cfg(feature = "node")]
 pub mod node;
+pub mod paths;
 mod record;
 mod role;
 pub mod scheduler;
@@ -37,6 +38,6 @@ pub mod tls;
 pub mod token;
 pub mod values;
 
-pub use self::record::{NamedInput, Record};
+pub use self::record::Record;
 pub use self::role::{Given, OfRole, Role};
 pub use self::values::Values;

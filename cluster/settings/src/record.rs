@@ -3,7 +3,7 @@
 //! Commands that operate a cluster read this alone. It needs neither the files from which it was resolved nor
 //! those that it names, so it also serves on a host that has lost them.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use anyhow::{Context, ensure};
 use kubelet_lite::RuntimeKind;
@@ -181,47 +181,4 @@ impl Record {
         }
         self.without_secrets()
     }
-
-    /// The files and directories that the cluster reads.
-    pub fn inputs(&self) -> Vec<NamedInput> {
-        let mut all = Vec::new();
-        for (name, value) in &self.values.0 {
-            let is_input = matches!(value.kind, Kind::Input | Kind::OptionalInput | Kind::Image);
-            let paths = value
-                .items
-                .iter()
-                .enumerate()
-                .filter(|(_, item)| is_input && item.starts_with('/'));
-            let (setting, kind) = (name, value.kind);
-            all.extend(paths.map(|(index, path)| NamedInput {
-                setting: setting.clone(),
-                index,
-                kind,
-                path: path.into(),
-            }));
-        }
-        all
-    }
-
-    /// Gives one of [`Self::inputs`] another path. A mount of that file follows: kind's files have one for each input.
-    pub fn move_input(&mut self, input: &NamedInput, to: &Path) {
-        let value = self.values.0.get_mut(&input.setting);
-        if let Some(item) = value.and_then(|value| value.items.get_mut(input.index)) {
-            *item = to.display().to_string();
-        }
-        let source = format!("{}:", input.path.display());
-        let mounts = self.values.0.get_mut("mount").into_iter().flat_map(|value| &mut value.items);
-        for mount in mounts.filter(|mount| mount.starts_with(&source) && input.path.is_file()) {
-            mount.replace_range(..source.len() - 1, &to.to_string_lossy());
-        }
-    }
-}
-
-/// A path, and the item of a setting that names it.
-#[derive(Clone, Debug)]
-pub struct NamedInput {
-    pub setting: String,
-    pub index: usize,
-    pub kind: Kind,
-    pub path: PathBuf,
 }

@@ -64,7 +64,7 @@ impl Backup {
         {
             record.set_node_name(&name);
         }
-        let mut inputs = inputs::collect(&mut record, path, &data)?;
+        let mut inputs = inputs::collect(&mut record, path, &data);
         inputs.gaps.extend(unknown);
         inputs::note_omissions(&record);
         let manifest = Manifest {

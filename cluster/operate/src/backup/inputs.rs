@@ -10,10 +10,10 @@ use anyhow::{Context, ensure};
 use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
 use serde::{Deserialize, Serialize};
+use settings::Record;
 use settings::kinds::Kind;
 use settings::manifests::is_manifest;
 use settings::node::registries::RegistryOptions;
-use settings::{Record, Values};
 
 use super::references::Dialect;
 
@@ -43,7 +43,7 @@ struct Collector<'a> {
 }
 
 /// Copies the inputs into `target`, and makes `record` name the copies.
-pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> anyhow::Result<Inputs> {
+pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> Inputs {
     let mut collector =
         Collector { data_dir, target, setting: String::new(), depth: 0, found: Inputs::default() };
     let mut spent = Vec::new();
@@ -55,7 +55,7 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> anyhow::R
         if is_gone && (setting == "apply" || input.kind == Kind::Image) {
             // The cluster has loaded it, and starts without it.
             eprintln!("note: {flag} is gone, so the backup leaves that setting out");
-            spent.push(flag);
+            spent.push(input);
         } else if is_gone {
             collector
                 .found
@@ -68,15 +68,11 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> anyhow::R
             }
         }
     }
-    if !spent.is_empty() {
-        let mut words = record.values.words();
-        words.retain(|word| !spent.contains(word));
-        record.values = Values::read(&record.role.command(), &words, data_dir)?;
-    }
+    spent.iter().for_each(|input| record.drop_input(input));
     let required = collector.found.gaps.len();
     collector.hold_defaults(record);
     collector.found.gaps.drain(required..).for_each(|gap| eprintln!("note: {gap}"));
-    Ok(collector.found)
+    collector.found
 }
 
 impl Collector<'_> {
@@ -220,48 +216,8 @@ impl Collector<'_> {
     }
 }
 
-/// Makes the paths below `from` those below `to`.
-pub fn rebase(record: &mut Record, from: &Path, to: &Path) -> anyhow::Result<()> {
-    let (command, mut words) = (record.role.command(), record.values.words());
-    for flag in command
-        .get_arguments()
-        .filter(|flag| Kind::of(flag).is_path() || Kind::of(flag) == Kind::Image)
-    {
-        let [old, new] = [from, to].map(|path| {
-            format!("--{}={}", flag.get_long().unwrap_or_default(), path.join("").display())
-        });
-        for word in words.iter_mut().filter(|word| word.starts_with(&old)) {
-            // A user's directory beside the cluster's files is in no backup, and stays where it is.
-            let is_read =
-                Kind::of(flag) == Kind::Directory && !flag.get_id().as_str().ends_with("logs_dir");
-            let first = word[old.len()..].split(['/', ':']).next().and_then(Entry::named);
-            if !is_read || matches!(first, Some(Entry::Inputs | Entry::Volumes | Entry::Pki)) {
-                word.replace_range(..old.len(), &new);
-            }
-        }
-    }
-    record.values = Values::read(&command, &words, to)?;
-    Ok(())
-}
-
-/// Names the directories, programs and images of the host that the cluster uses.
 pub fn note_omissions(record: &Record) {
-    let mut values = record.values.clone();
-    // The cluster creates these.
-    for name in ["data-dir", "pod-logs-dir", "container-logs-dir"] {
-        values.take(name);
-    }
-    for flag in record.role.command().get_arguments() {
-        let (name, kind) = (flag.get_long().unwrap_or_default(), Kind::of(flag));
-        for item in values.take(name).unwrap_or_default() {
-            if matches!(kind, Kind::Directory | Kind::Program)
-                && !item.contains(Entry::Inputs.name())
-                || kind == Kind::Image && !item.starts_with('/')
-            {
-                eprintln!(
-                    "note: the backup does not hold what --{name}={item} names; the host has to provide it"
-                );
-            }
-        }
+    for flag in record.needs_of_host() {
+        eprintln!("note: the backup does not hold what {flag} names; the host has to provide it");
     }
 }

@@ -8,7 +8,6 @@ use local::data_dir::{self, Entry, IMAGES, VOLUMES};
 use local::files;
 use settings::{Record, cluster_file};
 
-use super::inputs;
 use super::manifest::{DATA, Manifest, SNAPSHOT};
 use super::trial::{Fault, Trial};
 use crate::repository::Owner;
@@ -30,7 +29,7 @@ impl Unpacked {
         let data = std::path::absolute(root.join(DATA))?;
         let record = match manifest.settings.clone() {
             Some(mut record) => {
-                inputs::rebase(&mut record, &manifest.data_dir, &data)?;
+                record.rebase(&manifest.data_dir, &data);
                 record
             }
             None => of_earlier_release(&manifest, &data)?,
@@ -114,7 +113,7 @@ impl Unpacked {
             )?;
         }
         let mut record = self.record.clone();
-        inputs::rebase(&mut record, &self.data, data_dir)?;
+        record.rebase(&self.data, data_dir);
         Ok(record)
     }
 }

@@ -6,7 +6,7 @@ use clap::ArgAction;
 use local::exit::Usage;
 use rustix::fs::{Access, access};
 
-use crate::kinds::Directory;
+use crate::kinds::Output;
 
 const SYSTEM: &str = "/var/log";
 pub const PODS: &str = "/var/log/pods";
@@ -18,20 +18,20 @@ pub struct PodLogOptions {
     /// Directory of pods' log files; `none` keeps them in the data directory [default: /var/log/pods for
     /// root, else none]
     #[arg(long, value_name = "DIR", env = "CORACLE_POD_LOGS_DIR", value_parser = directory)]
-    pod_logs_dir: Option<Directory>,
+    pod_logs_dir: Option<Output>,
     /// Directory of the links to these files, or `none` [default: /var/log/containers for root, else none]
     #[arg(long, value_name = "DIR", value_parser = directory)]
-    container_logs_dir: Option<Directory>,
+    container_logs_dir: Option<Output>,
     /// Serve the files of /var/log at the kubelet's /logs/
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
     enable_system_log_handler: bool,
 }
 
-pub fn directory(text: &str) -> Result<Directory, String> {
+pub fn directory(text: &str) -> Result<Output, String> {
     match text {
-        NONE => Ok(Directory(NONE.into())),
-        _ => std::path::absolute(text).map(Directory).map_err(|error| error.to_string()),
+        NONE => Ok(Output(NONE.into())),
+        _ => std::path::absolute(text).map(Output).map_err(|error| error.to_string()),
     }
 }
 
