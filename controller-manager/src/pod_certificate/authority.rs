@@ -5,7 +5,7 @@ use certs::x509::Issuer;
 use client::light::Secret;
 use serde_json::json;
 
-use super::SIGNER;
+use super::SIGNERS;
 use crate::error::{Error, Result};
 use crate::kit::Session;
 use crate::objects::TrustBundle;
@@ -26,7 +26,9 @@ pub async fn current(api: &Session) -> Result<Issuer> {
     let pem =
         |key: &str| data.get(key).map(|pem| String::from_utf8_lossy(&pem.0)).unwrap_or_default();
     let issuer = Issuer::from_pem(&pem("tls.crt"), &pem("tls.key")).map_err(unusable)?;
-    publish(api, &issuer).await?;
+    for signer in SIGNERS {
+        publish(api, signer, &issuer).await?;
+    }
     Ok(issuer)
 }
 
@@ -38,11 +40,11 @@ async fn create(api: &Session) -> Result<Secret> {
 }
 
 /// Each authority has a bundle of its own, so that pods trust both during a replacement.
-async fn publish(api: &Session, issuer: &Issuer) -> Result<()> {
+async fn publish(api: &Session, signer: &str, issuer: &Issuer) -> Result<()> {
     let [a, b, c, d, ..] = issuer.certificate().sha256();
-    let name = format!("{}:{:08x}", SIGNER.replace('/', ":"), u32::from_be_bytes([a, b, c, d]));
+    let name = format!("{}:{:08x}", signer.replace('/', ":"), u32::from_be_bytes([a, b, c, d]));
     if api.live::<TrustBundle>("", &name).await?.is_none() {
-        let spec = json!({"signerName": SIGNER, "trustBundle": issuer.certificate().to_pem()});
+        let spec = json!({"signerName": signer, "trustBundle": issuer.certificate().to_pem()});
         api.objects::<TrustBundle>("")
             .create::<TrustBundle>(&json!({"metadata": {"name": name}, "spec": spec}))
             .await?;

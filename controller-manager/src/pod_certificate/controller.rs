@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{SIGNER, authority, sign};
+use super::{SIGNERS, authority, sign};
 use crate::clock::until;
 use crate::context::Context;
 use crate::error::Result;
@@ -27,7 +27,7 @@ impl Reconciler for Signer {
     const WORKERS: usize = 1;
 
     fn concerns(request: &PodCertificateRequest) -> bool {
-        request.spec.signer_name == SIGNER && request.status.conditions.is_none()
+        SIGNERS.contains(&request.spec.signer_name.as_str()) && request.status.conditions.is_none()
     }
 
     async fn reconcile(&self, api: &Session, request: &PodCertificateRequest) -> Result<Requeue> {

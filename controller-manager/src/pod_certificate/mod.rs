@@ -1,4 +1,4 @@
-//! PodCertificateRequests: the signer `coracle.dev/pod-identity`, and the removal of old requests.
+//! PodCertificateRequests: the signer `coracle.io/pod-identity`, and the removal of old requests.
 //!
 //! The signer has an authority of its own. With the cluster's, every pod would have a certificate that the
 //! API and the kubelets accept.
@@ -9,4 +9,5 @@ mod sign;
 
 pub use controller::run;
 
-const SIGNER: &str = "coracle.dev/pod-identity";
+/// The signer's name, and its former one.
+const SIGNERS: [&str; 2] = ["coracle.io/pod-identity", "coracle.dev/pod-identity"];

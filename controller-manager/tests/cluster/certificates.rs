@@ -194,12 +194,17 @@ async fn expired_tokens_are_removed() {
 
 #[tokio::test]
 async fn a_pod_gets_a_certificate_of_the_published_authority() {
+    request_of_pod("coracle.io/pod-identity").await;
+    request_of_pod("coracle.dev/pod-identity").await;
+}
+
+async fn request_of_pod(signer: &str) {
     let (cluster, key) =
         (Cluster::start().await, PrivateKey::generate(KeyAlgorithm::Ed25519).unwrap());
     let stub =
         Request::new(&key, &Subject::new("admin", &[]), &AlternativeNames::default(), &[]).unwrap();
     let request = json!({"apiVersion": "certificates.k8s.io/v1", "kind": "PodCertificateRequest",
-        "metadata": {"name": "r"}, "spec": {"signerName": "coracle.dev/pod-identity",
+        "metadata": {"name": "r"}, "spec": {"signerName": signer,
             "podName": "p", "podUID": "1", "nodeName": "n", "nodeUID": "2",
             "serviceAccountName": "app", "serviceAccountUID": "3", "maxExpirationSeconds": 3600,
             "stubPKCS10Request": ByteString(stub.der().to_vec())}});

@@ -1,13 +1,15 @@
 //! The annotations by which a pod's author ends its hollow containers. Pure.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Exit;
 use crate::pod::types::{Pod, RestartPolicy};
 
-pub const RUN_SECONDS: &str = "coracle.dev/hollow-run-seconds";
-pub const EXIT_CODE: &str = "coracle.dev/hollow-exit-code";
-const PREFIX: &str = "coracle.dev/hollow-";
+pub const RUN_SECONDS: &str = "coracle.io/hollow-run-seconds";
+pub const EXIT_CODE: &str = "coracle.io/hollow-exit-code";
+const PREFIX: &str = "coracle.io/hollow-";
+const FORMER_PREFIX: &str = "coracle.dev/hollow-";
 /// Helm waits for the end of a pod that has it. The pods of a Job get it from the controller `hollow`.
 const HELM_HOOK: &str = "helm.sh/hook";
 
@@ -28,13 +30,17 @@ pub enum Fault {
 pub fn read(pod: &Pod) -> (Option<Exit>, Vec<Fault>) {
     let (mut seconds, mut code, mut faults) = (None, 0, Vec::new());
     let all = pod.metadata.annotations.iter().flatten();
-    for (name, text) in all.filter(|(name, _)| name.starts_with(PREFIX)) {
+    // In the order of their names, the present spelling comes later and wins.
+    let own = all.filter(|(name, _)| name.starts_with(PREFIX) || name.starts_with(FORMER_PREFIX));
+    let own =
+        BTreeMap::from_iter(own.map(|(name, text)| (name.replace(FORMER_PREFIX, PREFIX), text)));
+    for (name, &text) in &own {
         match name.as_str() {
             RUN_SECONDS => match text.parse() {
                 Ok(parsed) => seconds = Some(Duration::from_secs(parsed)),
                 Err(_) => faults.push(Fault::Seconds(text.clone())),
             },
-            EXIT_CODE if pod.annotation(RUN_SECONDS).is_none() => faults.push(Fault::CodeAlone),
+            EXIT_CODE if !own.contains_key(RUN_SECONDS) => faults.push(Fault::CodeAlone),
             EXIT_CODE => match text.parse() {
                 Ok(parsed) => code = parsed,
                 Err(_) => faults.push(Fault::Code(text.clone())),

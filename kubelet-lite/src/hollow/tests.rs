@@ -149,7 +149,7 @@ fn each_bad_annotation_is_a_fault() {
         (json!({RUN_SECONDS: "1s"}), Fault::Seconds("1s".into())),
         (json!({RUN_SECONDS: "1", EXIT_CODE: "one"}), Fault::Code("one".into())),
         (json!({EXIT_CODE: "1"}), Fault::CodeAlone),
-        (json!({"coracle.dev/hollow-run": "1"}), Fault::Unknown("coracle.dev/hollow-run".into())),
+        (json!({"coracle.io/hollow-run": "1"}), Fault::Unknown("coracle.io/hollow-run".into())),
     ];
     for (all, fault) in cases {
         assert_eq!(annotations::read(&pod(json!({"metadata": {"annotations": all}}))).1, [fault]);

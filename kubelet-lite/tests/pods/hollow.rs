@@ -143,7 +143,7 @@ async fn a_helm_hook_succeeds_and_a_bad_annotation_gets_an_event() {
     let cluster = Cluster::hollow().await;
     let _kubelet = cluster.kubelet().await;
     cluster.pod("hook", json!({"helm.sh/hook": "test"}), json!({"restartPolicy": "Never"})).await;
-    cluster.pod("bad", json!({"coracle.dev/hollow-run-seconds": "1s"}), json!({})).await;
+    cluster.pod("bad", json!({"coracle.io/hollow-run-seconds": "1s"}), json!({})).await;
     cluster.until_phase("hook", "Succeeded").await;
     assert!(cluster.until_event("bad", "InvalidAnnotation").await.contains("\"1s\""));
 }

@@ -65,7 +65,7 @@ async fn the_previous_log_is_that_of_last_state() {
     let cluster = Cluster::hollow().await;
     let kubelet = cluster.kubelet().await;
     // Runs for two seconds, so that the two runs differ in their timestamps.
-    let ends = json!({"coracle.dev/hollow-run-seconds": "2", "coracle.dev/hollow-exit-code": "1"});
+    let ends = json!({"coracle.io/hollow-run-seconds": "2", "coracle.io/hollow-exit-code": "1"});
     cluster.pod("loop", ends, json!({})).await;
     let waits = |pod: &serde_json::Value| {
         let container = &pod["status"]["containerStatuses"][0];

@@ -5,7 +5,12 @@ use client::Cache;
 use super::views::{Ingress, IngressClass};
 
 pub const CLASS: &str = "coracle";
-pub const CONTROLLER: &str = "coracle.local/ingress";
+pub const CONTROLLER: &str = "coracle.io/ingress";
+
+fn names_us(class: &IngressClass) -> bool {
+    // The field is immutable, so the classes of earlier releases keep the former name.
+    [CONTROLLER, "coracle.local/ingress"].contains(&class.spec.controller.as_str())
+}
 
 fn class(ingress: &Ingress) -> Option<&String> {
     let annotated = || ingress.metadata.annotations.as_ref()?.get("kubernetes.io/ingress.class");
@@ -14,9 +19,8 @@ fn class(ingress: &Ingress) -> Option<&String> {
 
 /// True without a class, for `coracle`, and for each IngressClass that names this controller.
 pub fn is_ours(ingress: &Ingress, classes: &Cache<IngressClass>) -> bool {
-    class(ingress).is_none_or(|name| {
-        name == CLASS || classes.find("", name).is_some_and(|it| it.spec.controller == CONTROLLER)
-    })
+    class(ingress)
+        .is_none_or(|name| name == CLASS || classes.find("", name).is_some_and(|it| names_us(&it)))
 }
 
 /// The reason why nobody serves an Ingress, with the way out. `is_on` tells if this process has `--ingress`.
@@ -27,7 +31,7 @@ pub fn unserved(ingress: &Ingress, classes: &Cache<IngressClass>, is_on: bool) -
     let start = "start the cluster with --ingress";
     match class(ingress) {
         // Other controllers may serve those without a class, too.
-        None if classes.list().iter().any(|it| it.spec.controller != CONTROLLER) => None,
+        None if classes.list().iter().any(|it| !names_us(it)) => None,
         _ if is_ours(ingress, classes) => (!is_on).then(|| {
             format!("the built-in Ingress is off: {start}, or install an ingress controller")
         }),
