@@ -203,3 +203,10 @@ fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere(
     shell.ok(&format!("{UP}; kubectl config set-cluster coracle --server https://127.0.0.1:1 --insecure-skip-tls-verify"));
     assert_eq!(shell.ok(&format!("coracle rm >&2; {CONTEXTS}")), "coracle");
 }
+
+#[test]
+fn all_clusters_are_stopped_and_keep_their_data() {
+    let shell = Shell::new();
+    shell.ok(&format!("{UP} --cluster one; {UP} --cluster two; coracle stop --all"));
+    assert_eq!(shell.ok("coracle ls | grep -c stopped"), "2");
+}

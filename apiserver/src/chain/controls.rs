@@ -1,4 +1,4 @@
-//! The guard of a test cluster's controls.
+//! The guard of a cluster's controls.
 //!
 //! They write past admission and can break every client, so no role grants them: only `system:masters` does.
 
@@ -36,7 +36,7 @@ pub async fn for_administrators(
     let refusal = match passage.enter(&state, &head).await {
         Ok(identity) if identity.is_in(MASTERS) => None,
         Ok(identity) => Some(Status::forbidden_path(&format!(
-            "User {:?} cannot use the controls of a test cluster: they are for the group {MASTERS}",
+            "User {:?} cannot use the cluster's controls: they are for the group {MASTERS}",
             identity.user
         ))),
         Err(status) => Some(status),

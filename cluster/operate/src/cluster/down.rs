@@ -12,12 +12,24 @@ pub struct Down {
     name: Option<String>,
     #[command(flatten)]
     choice: ClusterChoice,
+    /// Stop all clusters that `coracle ls` lists by name
+    #[arg(short, long, conflicts_with_all = ["name", "cluster", "data_dir"])]
+    all: bool,
 }
 
 impl Down {
     pub fn run(&self) -> anyhow::Result<()> {
-        let choice = self.choice.with_name(self.name.as_deref())?;
-        let cluster = Cluster::new(choice.existing(Intent::Disrupt)?);
+        let clusters = match self.all {
+            true => Cluster::all("stop")?,
+            false => {
+                let choice = self.choice.with_name(self.name.as_deref())?;
+                vec![Cluster::new(choice.existing(Intent::Disrupt)?)]
+            }
+        };
+        Cluster::each(&clusters, "stop", Self::stop)
+    }
+
+    fn stop(cluster: &Cluster) -> anyhow::Result<()> {
         let _lock = cluster.lock()?;
         let (name, was_running) = (cluster.title(), cluster.local.is_running());
         Progress::during(format!("stopping cluster {name}"), || cluster.stop())?;

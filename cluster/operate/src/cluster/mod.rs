@@ -9,6 +9,7 @@ mod listing;
 mod named;
 mod removal;
 mod saved;
+mod several;
 mod snapshots;
 mod start;
 mod up;

@@ -4,11 +4,11 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use local::choice::{ClusterChoice, Intent, Places, Reason, parse_name};
+use local::choice::{ClusterChoice, Intent, Reason, parse_name};
 use local::data_dir::Entry;
 use local::kubernetes::elements;
 use local::progress::Progress;
-use local::{data_dir, files, output, process, sudo};
+use local::{data_dir, files, output, process};
 use run::clean::eraser::{self, Eraser};
 use run::host::sudo_user::KubeconfigCopy;
 use serde_json::Value;
@@ -48,24 +48,19 @@ pub struct Removal {
 
 impl Removal {
     pub fn run(&self) -> anyhow::Result<()> {
-        let (clusters, reason) = if self.all { (all()?, Reason::Default) } else { self.one()? };
+        let (clusters, reason) =
+            if self.all { (Cluster::all("delete")?, Reason::Default) } else { self.one()? };
         clusters.iter().try_for_each(Cluster::require_no_owner)?;
         clusters.iter().try_for_each(Cluster::require_no_disk)?;
         if reason != Reason::CommandLine && !self.force && std::io::stdin().is_terminal() {
             confirm(&clusters)?;
         }
-        let mut failures = Vec::new();
-        for cluster in &clusters {
+        Cluster::each(&clusters, "delete", |cluster| {
             let name = cluster.title();
-            match Progress::during(format!("deleting cluster {name}"), || {
-                cluster.delete(&Merge::Saved)
-            }) {
-                Ok(()) => println!("deleted cluster {name}"),
-                Err(error) => failures.push(format!("cannot delete cluster {name}: {error:#}")),
-            }
-        }
-        ensure!(failures.is_empty(), "{}", failures.join("\n"));
-        Ok(())
+            Progress::during(format!("deleting cluster {name}"), || cluster.delete(&Merge::Saved))?;
+            println!("deleted cluster {name}");
+            Ok(())
+        })
     }
 
     fn one(&self) -> anyhow::Result<(Vec<Cluster>, Reason)> {
@@ -77,17 +72,6 @@ impl Removal {
         let reason = chosen.reason;
         Ok((vec![Cluster::new(chosen.announce())], reason))
     }
-}
-
-fn all() -> anyhow::Result<Vec<Cluster>> {
-    let clusters = Places::of_user()?.list()?;
-    match (clusters.is_empty(), sudo::advice()) {
-        (true, Some(advice)) => bail!("you have no cluster; {advice}"),
-        (true, None) => println!("there is no cluster to delete"),
-        (false, Some(advice)) => eprintln!("note: {advice}"),
-        (false, None) => {}
-    }
-    Ok(clusters.into_iter().map(Cluster::new).collect())
 }
 
 fn confirm(clusters: &[Cluster]) -> anyhow::Result<()> {
