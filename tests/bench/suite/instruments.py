@@ -158,7 +158,7 @@ def server_loss(setup: Setup) -> Outcome:
     checker, *_ = setup.need("robustness", "kubectl", "dig", "nft")
     figures: Side = {}
     for scenario, name in [("three", "three servers"), ("witness", "two and a witness")]:
-        command = [ROOT / "tests/availability/run", scenario, f"--binary={setup.coracle}", f"--checker={checker}"]
+        command = [ROOT / "tests/trials/availability/run", scenario, f"--binary={setup.coracle}", f"--checker={checker}"]
         output = run(*map(str, command), timeout=TIMEOUT)
         for fault, anywhere, at_vip in matches(r"^(\S.*?) +(\d+\.\d\d) +(\d+\.\d\d) +\d+\.\d$", output):
             figures |= {(f"{name}: {fault}", "s"): float(anywhere), (f"{name}: {fault}", "s at --vip"): float(at_vip)}
@@ -194,7 +194,7 @@ def egress(setup: Setup) -> Outcome:
 def pod_network(setup: Setup) -> Outcome:
     setup.need("iperf3", "kubectl", "nft")
     settings = [f"CORACLE={setup.coracle}", f"DURATION={setup.count(2)}"]
-    (_, plain, _), *rows = table(run("env", *settings, ROOT / "tests/network/throughput", timeout=TIMEOUT))
+    (_, plain, _), *rows = table(run("env", *settings, ROOT / "tests/trials/network/throughput", timeout=TIMEOUT))
     return Outcome(
         [Figure(f"`{name}`", "Gbit/s", float(rate), float(plain)) for name, rate, _ in rows], "the plain link"
     )

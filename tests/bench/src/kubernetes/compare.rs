@@ -11,7 +11,7 @@ use crate::existing;
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// Directory with etcd and kube-apiserver, as tests/peers/build fills it
+    /// Directory with etcd and kube-apiserver, as tests/trials/peers/build fills it
     #[arg(long, default_value = "target/peers", value_name = "DIR")]
     peers: PathBuf,
     /// Another build of Coracle, which takes the place of the stock programs

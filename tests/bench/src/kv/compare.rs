@@ -13,7 +13,7 @@ use super::{Selection, drive, table};
 
 #[derive(Args)]
 pub struct Options {
-    /// The real etcd (`tests/peers/build etcd` makes one)
+    /// The real etcd (`tests/trials/peers/build etcd` makes one)
     #[arg(long, default_value = "target/peers/etcd", value_name = "FILE")]
     etcd: PathBuf,
     /// Members of each cluster
@@ -48,7 +48,7 @@ pub struct ServerResults {
 
 pub async fn run(ours: &std::path::Path, options: &Options) -> anyhow::Result<()> {
     let etcd = std::path::absolute(&options.etcd)?;
-    ensure!(etcd.is_file(), "{} is missing: tests/peers/build etcd", etcd.display());
+    ensure!(etcd.is_file(), "{} is missing: tests/trials/peers/build etcd", etcd.display());
     std::fs::create_dir_all(&options.dir)?;
     let dir = tempfile::Builder::new().prefix("compare-").tempdir_in(&options.dir)?;
     let pki = if options.plain { None } else { Some(Pki::create(&dir.path().join("pki"))?) };

@@ -23,7 +23,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Args)]
 pub struct Options {
-    /// A real etcd to measure as well (`tests/peers/build etcd` makes one)
+    /// A real etcd to measure as well (`tests/trials/peers/build etcd` makes one)
     #[arg(long, value_name = "FILE")]
     etcd: Option<PathBuf>,
     /// Number of leaders to kill

@@ -1,0 +1,147 @@
+//! Servers and an agent on hosts that are network namespaces, with simulated pods. The long form,
+//! with containers, cuts and a checked history, is `tests/trials/availability/run`. Needs root.
+
+use std::fs;
+use std::process::Command;
+
+use tempfile::TempDir;
+use tests::{Answer, Follow, Namespace, built, eventually, kubectl, run, until};
+
+const VIP: &str = "198.51.100.100";
+/// Pause between runs of kubectl while a Lease expires.
+const PAUSE: std::time::Duration = std::time::Duration::from_millis(300);
+
+/// The hosts 198.51.100.2 and up. Host `n` has the node and the data directory `hn`.
+struct Hosts {
+    hosts: Vec<Namespace>,
+    directory: TempDir,
+}
+
+fn url(host: usize) -> String {
+    format!("https://198.51.100.{host}:6443")
+}
+
+impl Hosts {
+    fn up_to(last: u8) -> Self {
+        Self {
+            hosts: (2..=last).map(Namespace::host).collect(),
+            directory: tempfile::tempdir().expect("a directory"),
+        }
+    }
+
+    fn command(&self, host: usize, line: &str) -> Command {
+        // Unoptimized servers that other tests starve of CPU miss their heartbeats and Leases.
+        let mut command = Command::new("nice");
+        command.args(["-n", "-15"]).arg(built("coracle")).env_remove("SUDO_UID");
+        command.env("CORACLE_POD_LOGS_DIR", "none");
+        command.current_dir(&self.directory).args(line.split(' '));
+        command.arg(format!("--data-dir=h{host}")).arg("--log-level=error");
+        command
+    }
+
+    fn run(&self, host: usize, line: &str) -> Answer {
+        self.hosts[host - 2].enter(|| run(&mut self.command(host, line), ""))
+    }
+
+    /// Returns after the first line of output. A start fails if the store times out on a busy machine.
+    fn start(&self, host: usize, line: &str) -> Follow {
+        until(line, || {
+            let process = self.hosts[host - 2].enter(|| Follow::start(self.command(host, line)));
+            process.next_line().map(|_| process).ok_or("it has ended")
+        })
+    }
+
+    fn node(&self, host: usize, line: &str) -> Follow {
+        self.start(host, &format!("{line} --runtime=hollow --node-name=h{host}"))
+    }
+
+    fn kubectl(&self, server: &str, line: &str) -> Answer {
+        let (line, path) =
+            (format!("--server={server} --request-timeout=10s {line}"), self.directory.path());
+        run(
+            &mut kubectl(
+                &path.join("h2/admin.kubeconfig"),
+                path,
+                &line.split(' ').collect::<Vec<_>>(),
+            ),
+            "",
+        )
+    }
+
+    /// Repeats kubectl until it prints `part`, as its result or its error.
+    fn shows(&self, server: &str, line: &str, part: &str) {
+        until(part, || {
+            let answer = self.kubectl(server, line);
+            let text = if answer.succeeded() { answer.ok() } else { answer.err() };
+            text.contains(part).then_some(()).ok_or(text).inspect_err(|_| std::thread::sleep(PAUSE))
+        });
+    }
+
+    /// An attempt that an election interrupts may or may not count.
+    fn create(&self, server: &str, what: &str) {
+        until(what, || match self.kubectl(server, &format!("create {what}")) {
+            answer if answer.succeeded() => Ok(()),
+            answer => Some(answer.err())
+                .filter(|text| !text.contains("already exists"))
+                .map_or(Ok(()), Err),
+        });
+    }
+}
+
+#[test]
+fn a_cluster_of_up_grows_to_three_servers_and_outlives_the_first() {
+    let (hosts, vip) = (Hosts::up_to(6), format!("https://{VIP}:6443"));
+    let up = hosts.start(2, "up --runtime=none");
+    hosts.create(&url(2), "configmap before");
+    drop(up);
+    let server = format!("server --vip={VIP} --tls-san=api.test --node-taints=server:NoSchedule");
+    let join = |to| format!("{server} --server={} --token-file=h2/server-token", url(to));
+    let first = hosts.node(2, &server);
+    let lease = "-nkube-system get lease kube-scheduler -o jsonpath=<{.spec.leaseDurationSeconds}>";
+    hosts.shows(&url(2), lease, "<120>");
+    let (_second, third) = (hosts.node(3, &join(2)), hosts.node(4, &join(3)));
+    hosts.shows(&url(2), lease, "<8>");
+    let _agent = hosts.node(5, &format!("agent --server={} --token-file=h3/agent-token", url(2)));
+    assert!(
+        hosts
+            .run(6, &join(2).replace("server-token", "agent-token"))
+            .err()
+            .contains("token of an agent")
+    );
+    // Neither an administrator nor an agent gets the keys.
+    let token = fs::read_to_string(hosts.directory.path().join("h2/agent-token")).expect("written");
+    hosts.shows(
+        &url(3),
+        &format!("--token={} get --raw /coracle/v1/keys", &token[..23]),
+        "server token is needed",
+    );
+    let endpoints = "get endpointslice kubernetes -o jsonpath=<{.endpoints[*].addresses[0]}>";
+    hosts.shows(&vip, endpoints, "<198.51.100.2 198.51.100.3 198.51.100.4>");
+    let known = hosts.directory.path().join("h5/kubelet.kubeconfig.servers");
+    eventually("the agent's list", || {
+        fs::read_to_string(&known).is_ok_and(|list| list.contains(".3:"))
+    });
+
+    drop(first);
+    hosts.create(&url(3), "deployment after --image=coracle/hello:1");
+    assert!(hosts.run(2, "up --runtime=none").err().contains("coracle server"));
+    let _fourth = hosts.node(6, &format!("{} --replace=h2", join(3)));
+    hosts.shows(
+        &url(6),
+        "--tls-server-name=api.test get configmap before -o name",
+        "configmap/before",
+    );
+    hosts.shows(
+        &vip,
+        "get pods -o jsonpath={.items[*].spec.nodeName}:{.items[*].status.phase}",
+        "h5:Running",
+    );
+    eventually("the removal", || {
+        let answer = hosts.run(4, "server leave");
+        answer.succeeded() || answer.err().contains("no such server")
+    });
+    while third.next_line().is_some() {}
+    hosts.shows(&url(3), "get nodes -o jsonpath=<{.items[*].metadata.name}>", "<h3 h5 h6>");
+    hosts.shows(&url(3), "get node h6", "control-plane");
+    assert!(hosts.run(4, "server").err().contains("was removed"));
+}
