@@ -12,7 +12,7 @@ from .schedule import AGENTS, LEADER, SERVERS
 from .workload import AGENT_LABEL
 
 VIP = f"{NETWORK}.100"
-CLOCK_SOURCE = Path(__file__).resolve().parents[1] / "tests/shifted_clock.c"
+CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "e2e/shifted_clock.c"
 # An agent's pressure condition would outlast a full disk by five minutes.
 AGENT_FLAGS = (f"--node-labels={AGENT_LABEL}=yes", "--eviction-pressure-transition-period=30s")
 SAVED = (

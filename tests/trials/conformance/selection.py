@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-DOCUMENT = Path(__file__).resolve().parents[2] / "docs/conformance.md"
+DOCUMENT = Path(__file__).resolve().parents[3] / "docs/conformance.md"
 HEADING = "### Tests that are left out"
 # Ginkgo's label filters. The second is that of Kubernetes' own job for kind, with network policies and without the first.
 LABELS = {

@@ -6,7 +6,7 @@ import shutil
 import sys
 from pathlib import Path
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[3]
 GUEST = Path(__file__).resolve().parent / "guest"
 TOOLS = ("debootstrap", "qemu-system-x86_64", "mkfs.ext4", "ip", "ssh", "ssh-keygen", "unshare", "kubectl")
 

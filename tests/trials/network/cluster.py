@@ -9,7 +9,7 @@ from pathlib import Path
 
 from lab import Failure, Host, Lab, Namespace, until
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 CORACLE = os.path.abspath(os.environ.get("CORACLE", f"{ROOT}/target/release/coracle"))
 NETWORK = {"Network": "10.244.0.0/16", "EnableIPv6": True, "IPv6Network": "fd00:10:244::/56"}
 # By name: the section Backend, and the interface of the routes.

@@ -1,7 +1,7 @@
 # Set-up of the scripts in this directory, which need root and kubectl. $CORACLE is the binary under test.
 # A script runs in namespaces of its own, without a route out; its processes and mounts end with it.
 set -euo pipefail
-root=$(realpath "$(dirname "$0")/../..")
+root=$(realpath "$(dirname "$0")/../../..")
 CORACLE=$(realpath "${CORACLE:-$root/target/debug/coracle}")
 if [ $$ != 1 ]; then
     export WORK

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(1, str(ROOT / "tests"))
+ROOT = Path(__file__).resolve().parents[3]
+sys.path.insert(1, str(ROOT / "tests/harness"))
 from lab import NETWORK, Host, Lab, run, tls_of, until
 from lab.api import Client
 from lab.commands import Process, Word

@@ -20,7 +20,7 @@ eventually stock get --raw /readyz
 # samples NAME: the smallest object of most kinds.
 samples() {
     kubectl api-resources --verbs create,list --no-headers | awk '{print $1, $(NF-2), $NF}' | while read -r plural version kind; do
-        local file=../../apiserver/tests/conformance/samples/$plural.${version%/*}
+        local file=../../../apiserver/tests/conformance/samples/$plural.${version%/*}
         file=${file%.v1}.json
         [[ -e $file && $kind != @(IPAddress|ServiceCIDR|*Admission*) ]] || continue
         jq ". + {apiVersion: \"$version\", kind: \"$kind\", metadata: {name: \"$1\"}}" "$file"

@@ -1,3 +1,3 @@
 # The test `cri` under systemd, which makes the containers' cgroups.
 driver=systemd
-. /guest/tests/guest/cri.sh
+. /guest/tests/trials/network/guest/cri.sh
