@@ -1,54 +1,37 @@
 """The blocks of docs/benchmarks.md and of the README that are made from the results file, and their charts.
 
-A block lies between `<!-- results: NAME… -->` and `<!-- end of results -->`. A name is that of a row or of a chart, or
-`machine`.
+A block lies between `<!-- results: NAME… -->` and `<!-- end of results -->`. A name is that of an excerpt or of a
+chart, or `machine`.
 """
 
 import os
 import re
+import tomllib
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 
 from . import charts
-from .results import Figure, Outcome, Results
+from .excerpts import EXCERPTS
+from .results import Figure, Results
 from .tables import markdown, table
 
 RESULTS, PAGE, PICTURES = Path("docs/benchmarks.json"), Path("docs/benchmarks.md"), Path("docs/pictures")
+METHODS = Path("tests/bench/methods.toml")
 PAGES = [PAGE, Path("README.md")]
+FACTS = {"processor", "memory", "disk", "system", "Coracle", "checkout"}
 BLOCK = re.compile(r"(<!-- results: ([^\n]+) -->\n).*?(<!-- end of results -->)", re.DOTALL)
 
 # For each chart its title, its peer, and for each pair of bars the label, the row and the figure's name.
 BARS = {
     "cluster.svg": (
         "A cluster of one node (shorter is better)",
-        "kubeadm's stock parts with containerd",
+        "upstream components with containerd",
         [
-            ("start to a pod that answers by name", "first-answer", "start to a pod that answers by name"),
-            ("memory at rest", "idle", "empty: memory"),
-            ("processor at rest", "idle", "empty: processor"),
-            ("writes to the disk at rest", "idle", "empty: writes to the device"),
-        ],
-    ),
-    "api.svg": (
-        "Requests to the API (longer is better)",
-        "kube-apiserver on etcd",
-        [
-            ("creates, one client", "api", "creates by 1"),
-            ("creates, 128 clients", "api", "creates by 128"),
-            ("GETs, 128 clients", "api", "GETs by 128"),
-            ("creates of pods, 16 clients", "api", "creates of pods by 16"),
-            ("server-side applies, 16 clients", "api", "server-side applies by 16"),
-        ],
-    ),
-    "store.svg": (
-        "Requests to the store (longer is better)",
-        "etcd",
-        [
-            (f"{verb}, {clients}, {members}", row, name.format(clients.split()[0]))
-            for members, row in [("one member", "store"), ("three members", "store-three")]
-            for verb, name in [("puts", "put-{}-256B"), ("gets", "get-{}")]
-            for clients in ["1 client", "100 clients"]
+            ("start until a Service responds", "first-answer", "start to a pod that answers by name"),
+            ("idle memory", "idle", "empty: memory"),
+            ("idle CPU", "idle", "empty: processor"),
+            ("idle disk writes", "idle", "empty: writes to the device"),
         ],
     ),
 }
@@ -56,31 +39,38 @@ SOAK, SOAK_TITLE = "small-servers.svg", "Three servers under churn, of which s1 
 CHARTS = {**{name: title for name, (title, _, _) in BARS.items()}, SOAK: SOAK_TITLE}
 
 
-def _row(results: Results, name: str) -> Outcome:
-    return results.rows.get(name) or Outcome(missing=[f"the run left the row `{name}` out"])
+def methods(root: Path) -> dict[str, str]:
+    return {name: " ".join(text.split()) for name, text in tomllib.loads((root / METHODS).read_text()).items()}
+
+
+def published(results: Results, root: Path) -> Results:
+    """The results with each row's method, and with the separate rows of the committed file."""
+    texts = methods(root)
+    rows = {name: replace(row, method=texts[name]) for name, row in results.rows.items()}
+    return replace(results, rows=rows, separate=Results.load(root / RESULTS).separate | results.separate)
 
 
 def _chart(results: Results, name: str) -> str | None:
     """None if the run has no figures for it."""
     if name == SOAK:
         panels: dict[str, dict[str, charts.Points]] = defaultdict(dict)
-        for key, points in _row(results, "small-servers").series.items():
+        for key, points in results.row("small-servers").series.items():
             panel, line = key.split("/")
             panels[panel][line] = points
         return charts.lines(SOAK_TITLE, panels) if panels else None
     title, peer, wanted = BARS[name]
     figures: list[Figure] = []
     for label, row, figure in wanted:
-        figures += [replace(one, name=label) for one in _row(results, row).figures if one.name == figure][:1]
+        figures += [replace(one, name=label) for one in results.row(row).figures if one.name == figure][:1]
     return charts.bars(title, peer, figures) if figures else None
 
 
 def _machine(results: Results) -> str:
-    facts = {"day": results.day, **results.machine, **results.build}
+    facts = {name: fact for name, fact in (results.machine | results.build).items() if name in FACTS}
     facts["peers"] = ", ".join(f"{name} {version}" for name, version in results.versions.items()) or "none"
     if results.reductions:
         facts["**a reduced run**"] = ", ".join(f"`{flag}`" for flag in results.reductions)
-    return table(["the run", ""], facts.items())
+    return table(["setup", ""], facts.items())
 
 
 def _picture(name: str) -> Path:
@@ -99,7 +89,7 @@ def render(results: Results, root: Path) -> dict[Path, str]:
         if name in CHARTS:
             link = os.path.relpath(_picture(name), page.parent)
             return f"![{CHARTS[name]}]({link})" if _picture(name) in files else ""
-        return _machine(results) if name == "machine" else markdown(_row(results, name))
+        return _machine(results) if name == "machine" else markdown(EXCERPTS[name].of(results))
 
     def filled(page: Path) -> str:
         def block(found: re.Match[str]) -> str:

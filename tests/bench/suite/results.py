@@ -44,6 +44,9 @@ class Outcome:
     # Samples over time for a chart, as pairs of minutes and values.
     series: dict[str, list[list[float]]] = field(default_factory=dict)
     seconds: float = 0
+    method: str = ""
+    # A limit of this one measurement, such as other load on the machine.
+    caveat: str = ""
 
     @classmethod
     def of(cls, ours: Side, theirs: Mapping[tuple[str, str], Value] | None = None, peer: str = "") -> Self:
@@ -61,6 +64,11 @@ class Results:
     # The flags that made the run smaller than the one which the page describes.
     reductions: list[str]
     rows: dict[str, Outcome] = field(default_factory=dict)
+    # Rows that other commands than `run` measure.
+    separate: dict[str, Outcome] = field(default_factory=dict)
+
+    def row(self, name: str) -> Outcome:
+        return (self.rows | self.separate).get(name) or Outcome(missing=[f"the run left the row `{name}` out"])
 
     def save(self, path: Path) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -71,8 +79,9 @@ class Results:
     @classmethod
     def load(cls, path: Path) -> Self:
         fields = json.loads(path.read_text())
-        fields["rows"] = {
-            name: Outcome(**row | {"figures": [Figure(**figure) for figure in row["figures"]]})
-            for name, row in fields["rows"].items()
-        }
+        for key, rows in [("rows", fields["rows"]), ("separate", fields.get("separate", {}))]:
+            fields[key] = {
+                name: Outcome(**row | {"figures": [Figure(**figure) for figure in row["figures"]]})
+                for name, row in rows.items()
+            }
         return cls(**fields)

@@ -12,6 +12,7 @@ from lab import Failure
 from lab.api import Client
 
 from . import instruments, page, soak
+from .excerpts import EXCERPTS
 from .results import Figure, Outcome, Results
 from .rows import ROWS
 from .setup import ROOT
@@ -19,8 +20,19 @@ from .tables import markdown, number
 
 
 class Page(unittest.TestCase):
-    def test_the_page_shows_each_row_and_chart_once(self) -> None:
-        self.assertCountEqual(page.names_in((ROOT / page.PAGE).read_text()), [*ROWS, *page.CHARTS, "machine"])
+    def test_the_page_shows_each_excerpt_and_chart_once(self) -> None:
+        self.assertCountEqual(page.names_in((ROOT / page.PAGE).read_text()), [*EXCERPTS, *page.CHARTS, "machine"])
+
+    def test_each_row_has_a_method(self) -> None:
+        self.assertCountEqual(page.methods(ROOT), ROWS)
+        committed = Results.load(ROOT / page.RESULTS)
+        self.assertEqual(page.published(committed, ROOT), committed, f"run tests/bench/publish {page.RESULTS}")
+
+    def test_a_new_run_gets_its_methods_and_keeps_the_separate_rows(self) -> None:
+        results = page.published(Results("today", {}, {}, {}, [], {"wal": Outcome()}), ROOT)
+        self.assertEqual(list(results.rows), ["wal"])
+        self.assertIn("bench wal", results.row("wal").method)
+        self.assertTrue(results.row("test-clusters").figures)
 
     def test_pages_and_charts_are_those_of_the_committed_results(self) -> None:
         committed = ROOT / page.RESULTS
@@ -34,16 +46,16 @@ class Page(unittest.TestCase):
     def test_blocks_are_replaced_and_prose_stays(self) -> None:
         rows = {
             "idle": Outcome([Figure("empty: memory", "MiB", 50.0, 400.0)], "stock"),
-            "dns": Outcome(missing=["there is no dig"]),
+            "api": Outcome(missing=["there is no etcd"]),
             "small-servers": Outcome(series={"disk, MB/s1": [[0.5, 0], [60, 70]]}),
         }
-        results = Results("today", {"kernel": "Linux <7>"}, {}, {}, [], rows)
+        results = Results("today", {"system": "Linux <7>"}, {}, {"kube-apiserver": "1.2"}, [], rows)
         block = "before\n<!-- results: {} -->\nstale\n<!-- end of results -->\nafter\n"
         with tempfile.TemporaryDirectory() as directory:
             root = Path(directory)
             results.save(root / page.RESULTS)
             self.assertEqual(Results.load(root / page.RESULTS), results)
-            (root / page.PAGE).write_text(block.format("cluster.svg api.svg idle") + block.format("dns wal machine"))
+            (root / page.PAGE).write_text(block.format("cluster.svg cluster") + block.format("api failover machine"))
             (root / "README.md").write_text(block.format("cluster.svg"))
             files = page.render(results, root)
             for path in page.PAGES:
@@ -51,7 +63,13 @@ class Page(unittest.TestCase):
             self.assertEqual(page.render(results, root), files)
         text = files[page.PAGE]
         self.assertEqual([text.count(word) for word in ("before", "after", "stale", "![")], [2, 2, 0, 1])
-        for wanted in ["| empty: memory, MiB | 50.0 | 400 | **8.00** |", "there is no dig", "left the row `wal` out"]:
+        for wanted in [
+            "| upstream 1.2 |",
+            "| idle memory, MiB | 50.0 | 400 | **8.00** |",
+            "Not measured: idle CPU.",
+            "there is no etcd",
+            "left the row `failover` out",
+        ]:
             self.assertIn(wanted, text)
         self.assertIn("(docs/pictures/benchmark-cluster.svg)", files[Path("README.md")])
         charts = [ElementTree.fromstring(text) for path, text in files.items() if path.suffix == ".svg"]
