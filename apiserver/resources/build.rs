@@ -11,8 +11,7 @@ use std::{env, fs, io};
 
 /// Names the source directory of k8s-openapi where cargo cannot tell it.
 const OVERRIDE: &str = "K8S_OPENAPI_SOURCE";
-const RELEASE: &str = "src/v1_37";
-const TABLE: &str = include_str!("../../lib/objects/src/schema/v1_37.txt");
+const RELEASE: &str = concat!("src/v1_", kubernetes::minor!());
 
 fn main() -> ExitCode {
     // Cargo also runs this again when k8s-openapi changes.
@@ -117,7 +116,8 @@ fn extract_all(directory: &Path, lines: &mut String) -> io::Result<()> {
 /// Writes `# definition`, then for the type itself and each field: name, tab, quoted text.
 fn extract(source: &str, lines: &mut String) -> Option<()> {
     let name = source.lines().next()?.strip_prefix("// Generated from definition io.k8s.")?;
-    let is_served = TABLE.contains(&format!("# {name}"));
+    let [listed, _] = kubernetes::SCHEMA;
+    let is_served = listed.contains(&format!("# {name}"));
     let (_, schema) = source.split_once("json_schema!(").filter(|_| is_served)?;
     writeln!(lines, "# {name}").ok()?;
     let mut field = Some("");

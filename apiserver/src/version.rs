@@ -9,7 +9,7 @@ pub fn document() -> Value {
         "emulationMajor": MAJOR,
         "emulationMinor": MINOR,
         "minCompatibilityMajor": MAJOR,
-        "minCompatibilityMinor": "36",
+        "minCompatibilityMinor": kubernetes::previous_minor().to_string(),
     });
     for (name, _, value) in fields() {
         document[name] = value.into();

@@ -7,7 +7,7 @@ use objects::quantity::Quantity;
 use serde_json::{Value, json};
 
 static TYPES: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
-    include_str!("go_types.txt").lines().filter_map(|line| line.split_once(' ')).collect()
+    kubernetes::GO_TYPES.lines().filter_map(|line| line.split_once(' ')).collect()
 });
 
 pub fn template(template: &Value) -> String {

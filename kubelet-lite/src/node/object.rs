@@ -10,7 +10,6 @@ use super::observed::Observed;
 use crate::pod::time::{NANOS_PER_SECOND, Time};
 use crate::runtime::Image;
 
-pub const KUBELET_VERSION: &str = "v1.37.0+coracle";
 /// Images that a node's status lists, as upstream.
 const MAX_IMAGES: usize = 50;
 /// A Lease without renewal for this long makes the node NotReady.
@@ -69,7 +68,7 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
         "kernelVersion": machine.kernel_version,
         "osImage": machine.os_image,
         "containerRuntimeVersion": facts.runtime_version,
-        "kubeletVersion": KUBELET_VERSION,
+        "kubeletVersion": kubernetes::GIT_VERSION,
         // Deprecated and still required; upstream's kubelet leaves it empty.
         "kubeProxyVersion": "",
         "operatingSystem": "linux",

@@ -21,8 +21,8 @@ use crate::pod::types::HttpGetAction;
 use crate::runtime::Dial;
 
 /// `User-Agent` of probes and of hooks, unless the action sets one.
-pub const PROBE_AGENT: &str = "kube-probe/1.37";
-pub const HOOK_AGENT: &str = "kube-lifecycle/1.37";
+pub const PROBE_AGENT: &str = concat!("kube-probe/1.", kubernetes::minor!());
+pub const HOOK_AGENT: &str = concat!("kube-lifecycle/1.", kubernetes::minor!());
 /// Bytes that are read of a response's body.
 const MAX_BODY: usize = 10 * 1024;
 

@@ -1,8 +1,6 @@
-//! The Kubernetes version that every part reports.
+//! The Kubernetes version that every component reports.
 
-pub const MAJOR: &str = "1";
-pub const MINOR: &str = "37";
-pub const GIT_VERSION: &str = "v1.37.0+coracle";
+pub use kubernetes::{GIT_VERSION, MAJOR, MINOR};
 
 /// The fields of upstream's `version.Info`: the name in JSON, the name as a label, and the value.
 pub fn fields() -> [(&'static str, &'static str, String); 9] {

@@ -47,7 +47,7 @@ pub(crate) struct Variable {
 }
 
 impl Environment {
-    /// For new expressions: with the functions that the version before 1.37 knows too.
+    /// For new expressions: with the functions that the previous Kubernetes release knows too.
     pub fn new() -> Self {
         Self::default()
     }

@@ -1,4 +1,4 @@
-//! Common Expression Language, as Kubernetes 1.37 uses it: validation rules of custom resources,
+//! Common Expression Language, as Kubernetes uses it: validation rules of custom resources,
 //! admission policies, match conditions, device selectors.
 //!
 //! ```

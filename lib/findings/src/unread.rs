@@ -60,7 +60,7 @@ impl Findings {
     /// Refuses each gate of `A=true,B=false` that is not as in upstream's defaults.
     pub fn feature_gates(&mut self, field: &str, gates: &str) {
         for gate in gates.split(',').map(str::trim).filter(|gate| !gate.is_empty()) {
-            if !include_str!("feature_gates.txt")
+            if !kubernetes::FEATURE_GATES
                 .split_whitespace()
                 .any(|default| default == gate && gate.contains('='))
             {

@@ -16,7 +16,7 @@ struct Arguments {
 enum Chore {
     /// Check that no crate depends on one that it must not use
     Layers,
-    /// Regenerate the schema table of the api crate from public packages
+    /// Print the schema table of lib/kubernetes, generated from upstream's Go modules
     Schema(schema::Arguments),
 }
 

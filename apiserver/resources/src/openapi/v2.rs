@@ -9,7 +9,6 @@ use serde_json::{Map, Value, json};
 use super::components::Components;
 use super::gnostic;
 use super::paths::{self, Paths};
-use super::v3::VERSION;
 use crate::resource::Resource;
 
 /// The document for `/openapi/v2` as JSON. `foreign` are the documents of aggregated APIs.
@@ -42,7 +41,7 @@ pub fn v2_document_protobuf(resources: &[&Resource], foreign: &[Bytes]) -> Vec<u
 }
 
 fn info() -> Value {
-    json!({"title": "Kubernetes", "version": VERSION})
+    json!({"title": "Kubernetes", "version": kubernetes::VERSION})
 }
 
 /// Makes a document of all built-in resources, and one of each version of a custom group with what

@@ -6,9 +6,6 @@ use super::components::Components;
 use super::{gnostic, paths};
 use crate::resource::Resource;
 
-/// Kubernetes version that the documents describe.
-pub(super) const VERSION: &str = "v1.37.0";
-
 /// JSON document for `/openapi/v3/api/v1` or `/openapi/v3/apis/<group>/<version>`: the paths of the
 /// `resources` in this group and version, and the definitions that they use.
 pub fn v3_document(group: &str, version: &str, resources: &[&Resource]) -> Vec<u8> {
@@ -30,7 +27,7 @@ fn document(group: &str, version: &str, resources: &[&Resource]) -> Value {
     }
     json!({
         "openapi": "3.0.0",
-        "info": {"title": "Kubernetes", "version": VERSION},
+        "info": {"title": "Kubernetes", "version": kubernetes::VERSION},
         "paths": paths,
         "components": {
             "schemas": components.into_schemas(),

@@ -1,4 +1,4 @@
-//! The default roles and bindings: upstream's in `upstream.txt`, Coracle's own in `coracle.txt`.
+//! The default roles and bindings: upstream's in `lib/kubernetes`, Coracle's own in `coracle.txt`.
 //!
 //! They are over 150 objects on the way to the first answer. So they bypass the write path:
 //! their stored form is written directly, in a few transactions, and a test holds it to what the

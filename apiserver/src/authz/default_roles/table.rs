@@ -1,6 +1,5 @@
-//! Reader of the tables of default roles. Their syntax is at the top of `upstream.txt`.
+//! Reader of the tables of default roles. Their syntax is at the top of [`kubernetes::DEFAULT_ROLES`].
 
-const UPSTREAM: &str = include_str!("upstream.txt");
 const CORACLE: &str = include_str!("coracle.txt");
 
 /// The default roles that a server maintains.
@@ -26,7 +25,7 @@ pub struct Role {
 pub fn read(which: DefaultRoles) -> Vec<Role> {
     let own = if which == DefaultRoles::All { CORACLE } else { "" };
     let (mut roles, mut current) = (Vec::<Role>::new(), 0);
-    for line in UPSTREAM.lines().chain(own.lines()).map(str::trim_ascii) {
+    for line in kubernetes::DEFAULT_ROLES.lines().chain(own.lines()).map(str::trim_ascii) {
         match line.split_once(' ') {
             None | Some(("#", _)) => {}
             Some(("role", name)) => current = open(&mut roles, name),

@@ -13,7 +13,7 @@ use super::config_file;
 #[cfg(feature = "node")]
 use super::options::Cli;
 
-/// A line of `settings.txt`.
+/// A line of [`kubernetes::KUBELET_SETTINGS`].
 pub struct Setting {
     pub field: &'static str,
     pub flag: &'static str,
@@ -23,7 +23,7 @@ pub struct Setting {
 
 impl Setting {
     pub fn all() -> impl Iterator<Item = Self> {
-        include_str!("settings.txt").lines().filter(|line| !line.starts_with('#')).filter_map(
+        kubernetes::KUBELET_SETTINGS.lines().filter(|line| !line.starts_with('#')).filter_map(
             |line| {
                 let mut columns = line.split('|').map(str::trim);
                 let (field, flag) = columns.next()?.split_once(' ')?;

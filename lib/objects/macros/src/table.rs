@@ -2,9 +2,6 @@
 //!
 //! `objects::schema` has the table's full reader, but cannot be used by its own macro.
 
-const TEXTS: [&str; 2] =
-    [include_str!("../../src/schema/v1_37.txt"), include_str!("../../src/schema/unlisted.txt")];
-
 pub struct Definition {
     /// As in the table: `api.core.v1.Pod`.
     pub name: &'static str,
@@ -30,7 +27,7 @@ pub enum Kind {
 /// The one definition whose name is `suffix`, or ends with a dot and `suffix`.
 pub fn definition(suffix: &str) -> Result<Definition, String> {
     let dotted = format!(".{suffix}");
-    let blocks = TEXTS.iter().flat_map(|text| text.split("\n# ").skip(1));
+    let blocks = kubernetes::SCHEMA.iter().flat_map(|text| text.split("\n# ").skip(1));
     let named = blocks.filter_map(|block| Some((block.split([' ', '\n']).next()?, block)));
     let found: Vec<_> =
         named.filter(|(name, _)| *name == suffix || name.ends_with(&dotted)).collect();

@@ -54,7 +54,7 @@ fn a_body_is_defaulted_alike_in_both_formats() {
         let api_version = json["apiVersion"].as_str().expect("every object has a version");
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         let kind = json["kind"].as_str().expect("every object has a kind");
-        let schema = schema::lookup(group, version, kind).expect("a kind of 1.37");
+        let schema = schema::lookup(group, version, kind).expect("a built-in kind");
         schema.check_types(&decoded).expect("the decoder's types are the schema's");
         assert_eq!(schema.unknown_fields(&decoded), [""; 0]);
         schema.default(&mut decoded);

@@ -1,35 +1,9 @@
-//! Fields behind feature gates that 1.37 has off, and on which no part of Coracle acts.
+//! Removal of the fields behind disabled feature gates.
 
+use kubernetes::GATED_FIELDS;
 use serde_json::Value;
 
 use super::types::{Schema, Type};
-
-/// Definition, field and gate.
-const DISABLED: [(&str, &str, &str); 15] = [
-    ("api.batch.v1.JobSpec", "scheduling", "WorkloadWithJob"),
-    ("api.core.v1.NodeSpec", "podPreemptionPolicy", "InPlacePodVerticalScalingSchedulerPreemption"),
-    ("api.core.v1.PodSpec", "evictionResponders", "EvictionRequestAPI"),
-    ("api.core.v1.PodSpec", "schedulingGroup", "GenericWorkload"),
-    ("api.resource.v1.Device", "nodeAllocatableResources", "DRANodeAllocatableResources"),
-    ("api.resource.v1.DeviceAttribute", "bools", "DRAListTypeAttributes"),
-    ("api.resource.v1.DeviceAttribute", "ints", "DRAListTypeAttributes"),
-    ("api.resource.v1.DeviceAttribute", "strings", "DRAListTypeAttributes"),
-    ("api.resource.v1.DeviceAttribute", "versions", "DRAListTypeAttributes"),
-    (
-        "api.resource.v1.DeviceCounterConsumption",
-        "compatibilityGroups",
-        "DRADeviceCompatibilityGroups",
-    ),
-    (
-        "api.resource.v1.DeviceRequestAllocationResult",
-        "skipNodeOperations",
-        "DRAOptionalNodeOperations",
-    ),
-    ("api.resource.v1.DeviceSubRequest", "derivedAttributes", "DRADerivedAttributes"),
-    ("api.resource.v1.ExactDeviceRequest", "derivedAttributes", "DRADerivedAttributes"),
-    ("api.resource.v1.ResourceSliceSpec", "partitionTypeAttribute", "DRAPartitionableDevicesType"),
-    ("api.resource.v1.ResourceSliceSpec", "skipNodeOperations", "DRAOptionalNodeOperations"),
-];
 
 /// Large parts of objects without any such field.
 const SKIPPED: [&str; 3] = ["metadata", "containers", "containerStatuses"];
@@ -61,7 +35,7 @@ impl Schema {
 
     fn retain_gated(&self, object: &mut Value, keep: &mut dyn FnMut(&str, &'static str) -> bool) {
         let Value::Object(members) = object else { return };
-        for (definition, field, gate) in DISABLED {
+        for &(definition, field, gate) in &GATED_FIELDS {
             if definition == self.name && members.contains_key(field) && !keep(field, gate) {
                 members.remove(field);
             }
@@ -91,7 +65,7 @@ mod tests {
 
     #[test]
     fn every_gated_field_exists() {
-        for (name, field, _) in DISABLED {
+        for (name, field, _) in GATED_FIELDS {
             assert!(definition(name).and_then(|it| it.field(field)).is_some(), "{name} {field}");
         }
     }

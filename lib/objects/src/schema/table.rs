@@ -1,4 +1,4 @@
-//! Reads `v1_37.txt` and `unlisted.txt`, lazily.
+//! Lazy reader of [`kubernetes::SCHEMA`].
 //!
 //! A definition is a heading and its fields, one a line, words separated by single blanks:
 //!
@@ -22,7 +22,6 @@ use super::types::{
     Default, Field, Kind, ListType, MergeStrategy, Numbers, Presence, Schema, Type,
 };
 
-const TEXTS: [&str; 2] = [include_str!("v1_37.txt"), include_str!("unlisted.txt")];
 const MALFORMED: &str = "every line of the schema table is parsed by a test";
 
 /// A definition that is parsed when first asked for.
@@ -46,7 +45,7 @@ struct Table {
     kinds: Vec<(&'static str, &'static str, &'static str, u16)>,
 }
 
-/// The definition of a kind; `None` when 1.37 has no such built-in kind. `DeleteOptions` and
+/// The definition of a kind; `None` when there is no such built-in kind. `DeleteOptions` and
 /// `WatchEvent` are found under every group and version, as every API group registers them.
 pub fn lookup(group: &str, version: &str, kind: &str) -> Option<&'static Schema> {
     let table = table();
@@ -83,7 +82,7 @@ fn index() -> Table {
     let mut entries = Vec::new();
     let mut kinds = Vec::new();
     let mut definitions: Vec<&str> =
-        TEXTS.into_iter().flat_map(|text| text.split("\n# ").skip(1)).collect();
+        kubernetes::SCHEMA.into_iter().flat_map(|text| text.split("\n# ").skip(1)).collect();
     definitions.sort_by_key(|definition| definition.split([' ', '\n']).next());
     for definition in definitions {
         let (heading, body) = definition.split_once('\n').unwrap_or((definition, ""));

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context, bail};
 
+pub const TABLE: &str = include_str!("../../../../lib/kubernetes/maintained/defaults.txt");
+
 /// Defaults by definition (without `io.k8s.`) and field, each in the form of the generated table:
 /// `=JSON`, or `?sibling=value|value=JSON` when it depends on a sibling field.
 pub struct Defaults(BTreeMap<(String, String), String>);
@@ -54,7 +56,7 @@ mod tests {
 
     #[test]
     fn the_table_in_the_repository_parses() {
-        Defaults::parse(include_str!("defaults.txt")).expect("defaults.txt is well formed");
+        Defaults::parse(TABLE).expect("defaults.txt is well formed");
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Parser of the JSON schema definitions.
+//! Parser of the definitions in an OpenAPI v2 document.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -30,7 +30,7 @@ pub struct Kind {
 #[derive(Deserialize)]
 pub struct Property {
     #[serde(default, rename = "type")]
-    pub kind: Option<TypeName>,
+    pub kind: Option<String>,
     #[serde(default)]
     pub format: Option<String>,
     #[serde(default, rename = "$ref")]
@@ -51,22 +51,9 @@ pub struct Property {
     pub merge_key: Option<String>,
 }
 
-/// The schema's `type`: `"string"`, or `["string", "null"]` for an optional value.
-#[derive(Deserialize)]
-#[serde(untagged)]
-pub enum TypeName {
-    One(String),
-    Several(Vec<String>),
-}
-
 impl Property {
     pub fn type_name(&self) -> Option<&str> {
-        match self.kind.as_ref()? {
-            TypeName::One(name) => Some(name),
-            TypeName::Several(names) => {
-                names.iter().map(String::as_str).find(|name| *name != "null")
-            }
-        }
+        self.kind.as_deref()
     }
 
     /// The name of the definition this property refers to.
@@ -78,7 +65,6 @@ impl Property {
 pub fn read(path: &Path) -> anyhow::Result<Definitions> {
     #[derive(Deserialize)]
     struct File {
-        #[serde(rename = "$defs")]
         definitions: Definitions,
     }
     let text =
