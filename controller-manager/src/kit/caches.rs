@@ -5,18 +5,17 @@ use std::collections::HashMap;
 use std::fmt::Debug;
 use std::sync::{Arc, Mutex};
 
-use client::Cache;
 use client::cache::Config as Selection;
+use client::{Cache, Decode};
 use kube::{Api, Client};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
 use super::lock;
 use crate::objects::Light;
 
 /// A kind that a cache can hold.
-pub trait Cached: Light + Clone + Debug + DeserializeOwned + Send + Sync + 'static {
+pub trait Cached: Light + Clone + Debug + Decode + Send + Sync + 'static {
     /// The objects that the cache holds.
     fn source(client: Client) -> (Api<Self>, Selection) {
         (Api::all(client), Selection::default())

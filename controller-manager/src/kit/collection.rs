@@ -93,7 +93,7 @@ impl Collection {
         params: ListParams,
         mut visit: impl FnMut(T) + Send,
     ) -> Result<()> {
-        let mut parse = |json: &[u8]| serde_json::from_slice::<T>(json).map(&mut visit);
+        let mut parse = |json: &str| serde_json::from_str::<T>(json).map(&mut visit);
         let listed = list::for_each(&self.client, &self.requests, form, params, &mut parse).await;
         listed.map(drop).map_err(|error| self.failed("list", "objects", error))
     }

@@ -30,6 +30,12 @@ fn essential<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ObjectMeta, D
     Ok(ObjectMeta { annotations: None, labels: None, ..light_metadata(deserializer)? })
 }
 
+impl client::Decode for Item {
+    fn decode(json: &str) -> serde_json::Result<Self> {
+        serde_json::from_str(json)
+    }
+}
+
 impl Resource for Item {
     type DynamicType = ApiResource;
     type Scope = DynamicResourceScope;

@@ -9,6 +9,7 @@ pub mod backoff;
 pub mod built_in;
 pub mod cache;
 mod connect;
+mod decode;
 pub mod event;
 pub mod https;
 mod key;
@@ -22,6 +23,7 @@ pub mod queue;
 
 pub use cache::{Cache, Delta};
 pub use connect::{Connector, connector, in_process};
+pub use decode::Decode;
 pub use event::{EventRate, EventRecorder, EventType};
 pub use key::ObjectKey;
 pub use queue::{WorkQueue, run_workers};

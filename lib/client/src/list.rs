@@ -13,7 +13,7 @@ const PAGE: u32 = 500;
 pub type Form = fn(&Request, &ListParams) -> Result<http::Request<Vec<u8>>, request::Error>;
 
 /// Takes the JSON of one object.
-pub type Visit<'a> = dyn FnMut(&[u8]) -> serde_json::Result<()> + Send + 'a;
+pub type Visit<'a> = dyn FnMut(&str) -> serde_json::Result<()> + Send + 'a;
 
 /// Visits each object of a consistent list, page by page. Returns the list's resourceVersion.
 pub async fn for_each(
@@ -89,7 +89,7 @@ impl Splitter {
                 (Place::Outside, b'}' | b']') => {
                     if self.depth == ITEM_DEPTH && self.is_in_array {
                         self.item.extend_from_slice(&chunk[start..=at]);
-                        visit(&self.item)?;
+                        visit(str::from_utf8(&self.item).map_err(serde::de::Error::custom)?)?;
                         self.item.clear();
                         start = at + 1;
                     }
@@ -124,7 +124,7 @@ mod tests {
         let (mut splitter, mut items) = (Splitter::default(), Vec::<Value>::new());
         for chunk in page.chunks(chunk_size) {
             splitter
-                .push(chunk, &mut |json| serde_json::from_slice(json).map(|one| items.push(one)))?;
+                .push(chunk, &mut |json| serde_json::from_str(json).map(|one| items.push(one)))?;
         }
         Ok((items, splitter.finish()?))
     }

@@ -5,11 +5,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use client::cache::Config;
-use client::{Cache, ObjectKey};
+use client::{Cache, Decode, ObjectKey};
 use kube::api::Patch;
 use kube::core::Request;
 use kube::{Api, Resource};
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -22,7 +21,7 @@ pub fn watch<K>(
     stop: &CancellationToken,
 ) -> Cache<K>
 where
-    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+    K: Resource<DynamicType = ()> + Clone + Debug + Decode + Send + Sync + 'static,
 {
     waking(Cache::start(Api::all(client.clone()), selectors, stop.clone()), wake)
 }
@@ -101,6 +100,6 @@ pub fn port_number(number: i32) -> Option<u16> {
 }
 
 #[cfg(test)]
-pub fn of<K: DeserializeOwned>(object: Value) -> K {
+pub fn of<K: serde::de::DeserializeOwned>(object: Value) -> K {
     serde_json::from_value(object).expect("an object of the kind")
 }

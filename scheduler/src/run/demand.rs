@@ -3,10 +3,9 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use client::Cache;
+use client::{Cache, Decode};
 use kube::core::{ApiResource, ObjectMeta};
 use kube::{Api, Client, Resource};
-use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{Csi, Devices, Labels, Objects, OnDemand, Owners, PodInfo};
@@ -73,7 +72,7 @@ impl Demand {
 
     async fn start<K>(&self, prune: fn(&mut K)) -> Cache<K>
     where
-        K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+        K: Resource<DynamicType = ()> + Clone + Debug + Decode + Send + Sync + 'static,
     {
         let api = Api::all(self.client.clone());
         let cache = Cache::start_pruned(api, Default::default(), self.token.clone(), prune);

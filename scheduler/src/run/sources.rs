@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use base::clock::Clock;
 use client::light::{Namespace, Node, Pod};
-use client::{Cache, cache};
+use client::{Cache, Decode, cache};
 use kube::{Api, Client, Resource};
-use serde::de::DeserializeOwned;
 use tokio_util::sync::CancellationToken;
 
 use super::demand::{Demand, lighten};
@@ -100,7 +99,7 @@ impl Sources {
 
 fn all<K>(client: &Client, token: &CancellationToken) -> Cache<K>
 where
-    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+    K: Resource<DynamicType = ()> + Clone + Debug + Decode + Send + Sync + 'static,
 {
     Cache::start(Api::all(client.clone()), cache::Config::default(), token.clone())
 }

@@ -11,11 +11,12 @@ use http::header::{ACCEPT_ENCODING, HeaderValue};
 use kube::api::{ListParams, WatchEvent, WatchParams};
 use kube::core::{Request, Status};
 use kube::{Api, Client, Resource};
-use serde::de::DeserializeOwned;
+use serde::{Deserialize, de};
+use serde_json::value::RawValue;
 use tokio::time::Instant;
 
 use crate::backoff::{Backoff, Bounds};
-use crate::list;
+use crate::{Decode, list};
 
 /// Longest silence of a watch. The server ends one after 290 s (kube's default), so a watch that is
 /// silent for longer is dead.
@@ -83,7 +84,7 @@ pub enum Event<K> {
 
 /// Tells `handle` of all objects and their changes, and keeps none. Never ends: after a panic of
 /// `handle` it lists again.
-pub fn follow<K: Resource + DeserializeOwned + 'static>(
+pub fn follow<K: Resource + Decode + 'static>(
     api: Api<K>,
     config: Config,
     handle: impl FnMut(Event<K>) + Send + 'static,
@@ -96,7 +97,7 @@ pub fn follow<K: Resource + DeserializeOwned + 'static>(
 /// The receiver of a feed of any kind.
 trait Sink: Send {
     fn start_list(&mut self);
-    fn add_listed(&mut self, json: &[u8]) -> serde_json::Result<()>;
+    fn add_listed(&mut self, json: &str) -> serde_json::Result<()>;
     fn end_list(&mut self, version: &str);
     /// Applies one line of a watch, and returns its resourceVersion.
     fn apply(&mut self, line: &str) -> Result<String, FeedError>;
@@ -110,13 +111,13 @@ impl<K> Parser<K> {
     }
 }
 
-impl<K: Resource + DeserializeOwned> Sink for Parser<K> {
+impl<K: Resource + Decode> Sink for Parser<K> {
     fn start_list(&mut self) {
         self.0(Event::ListStarted);
     }
 
-    fn add_listed(&mut self, json: &[u8]) -> serde_json::Result<()> {
-        self.0(Event::Listed(serde_json::from_slice(json)?));
+    fn add_listed(&mut self, json: &str) -> serde_json::Result<()> {
+        self.0(Event::Listed(K::decode(json)?));
         Ok(())
     }
 
@@ -126,13 +127,14 @@ impl<K: Resource + DeserializeOwned> Sink for Parser<K> {
     }
 
     fn apply(&mut self, line: &str) -> Result<String, FeedError> {
-        let mut tell = |object: K, event: fn(K) -> Event<K>| {
+        let mut tell = |json: &RawValue, event: fn(K) -> Event<K>| {
+            let object = K::decode(json.get())?;
             let version =
                 object.meta().resource_version.clone().ok_or(FeedError::NoResourceVersion)?;
             self.0(event(object));
             Ok::<_, FeedError>(version)
         };
-        let version = match serde_json::from_str::<WatchEvent<K>>(line)? {
+        let version = match read_event(line)? {
             WatchEvent::Added(object) | WatchEvent::Modified(object) => {
                 tell(object, Event::Changed)?
             }
@@ -143,6 +145,25 @@ impl<K: Resource + DeserializeOwned> Sink for Parser<K> {
         self.reach(&version);
         Ok(version)
     }
+}
+
+/// serde's own reading of the enum cannot borrow an object that comes before its type.
+fn read_event(line: &str) -> serde_json::Result<WatchEvent<&RawValue>> {
+    #[derive(Deserialize)]
+    struct Line<'a> {
+        r#type: &'a str,
+        #[serde(borrow)]
+        object: &'a RawValue,
+    }
+    let Line { r#type, object } = serde_json::from_str(line)?;
+    Ok(match r#type {
+        "ADDED" => WatchEvent::Added(object),
+        "MODIFIED" => WatchEvent::Modified(object),
+        "DELETED" => WatchEvent::Deleted(object),
+        "BOOKMARK" => WatchEvent::Bookmark(serde_json::from_str(object.get())?),
+        "ERROR" => WatchEvent::Error(serde_json::from_str(object.get())?),
+        other => return Err(de::Error::custom(format!("unknown type of event {other:?}"))),
+    })
 }
 
 struct Feed {
@@ -219,7 +240,7 @@ impl Feed {
         let form: list::Form =
             if *is_metadata_only { Request::list_metadata } else { Request::list };
         sink.start_list();
-        let mut visit = |json: &[u8]| sink.add_listed(json);
+        let mut visit = |json: &str| sink.add_listed(json);
         let version = list::for_each(client, requests, form, params, &mut visit).await?;
         let version = version.ok_or(FeedError::NoResourceVersion)?;
         sink.end_list(&version);

@@ -7,7 +7,6 @@ use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuar
 
 use base::task::Panic;
 use kube::{Api, Resource};
-use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
@@ -17,7 +16,7 @@ use super::index::{Delta, Index};
 use super::long_work::LongWork;
 use super::lookup::Indexer;
 use super::terms::Postings;
-use crate::ObjectKey;
+use crate::{Decode, ObjectKey};
 
 type Callback<K> = Box<dyn Fn(&Delta<K>) + Send + Sync>;
 
@@ -74,7 +73,7 @@ impl<K: Resource> Cache<K> {
     /// runtime. Returns at once: await [`Cache::synced`] before relying on the content.
     pub fn start(api: Api<K>, config: Config, cancel: CancellationToken) -> Self
     where
-        K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+        K: Clone + Debug + Decode + Send + Sync + 'static,
     {
         Self::start_pruned(api, config, cancel, |_| {})
     }
@@ -88,7 +87,7 @@ impl<K: Resource> Cache<K> {
         prune: fn(&mut K),
     ) -> Self
     where
-        K: Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+        K: Clone + Debug + Decode + Send + Sync + 'static,
     {
         let cache = Self::default();
         let (fed, mut listed) = (cache.clone(), Vec::new());

@@ -1,9 +1,15 @@
 //! Declaration of a light type as a kind.
 
-/// Implements `kube::Resource` for a struct with a `metadata` field.
+/// Implements `kube::Resource` and [`crate::Decode`] for a struct with a `metadata` field.
 #[macro_export]
 macro_rules! light_resource {
     ($type:ty, $group:literal, $version:literal, $kind:literal, $plural:literal, $scope:ty) => {
+        impl $crate::Decode for $type {
+            fn decode(json: &str) -> serde_json::Result<Self> {
+                serde_json::from_str(json)
+            }
+        }
+
         impl kube::Resource for $type {
             type DynamicType = ();
             type Scope = $scope;

@@ -7,9 +7,8 @@ use std::time::Duration;
 
 use client::cache::Config;
 use client::light::Namespace;
-use client::{Cache, ObjectKey};
+use client::{Cache, Decode, ObjectKey};
 use kube::{Api, Client, Resource};
-use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -108,7 +107,7 @@ impl Cluster {
 
 fn watch<K>(client: &Client, stop: &CancellationToken) -> Cache<K>
 where
-    K: Resource<DynamicType = ()> + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
+    K: Resource<DynamicType = ()> + Clone + Debug + Decode + Send + Sync + 'static,
 {
     Cache::start_pruned(Api::all(client.clone()), Config::default(), stop.clone(), prune)
 }
