@@ -6,6 +6,7 @@ use axum::Router;
 use axum::body::Body;
 use base::task::Panic;
 use certs::{LiveServer, TokenKeys};
+use futures::future::BoxFuture;
 use http::Request;
 use http_server::Limits;
 use resources::resource::Resource;
@@ -265,25 +266,27 @@ impl ApiServer {
 
     /// As [`ApiServer::serve`], with a router around [`ApiServer::router`]. Dropping the future closes the
     /// listener and all its connections, and leaves the apiserver running.
-    pub async fn serve_router(
+    pub fn serve_router(
         &self,
         listener: TcpListener,
         tls: LiveServer,
         router: Router,
         cancel: CancellationToken,
-    ) {
-        let settings = self.state.gate.authentication.clone();
-        let expired = self.audited(unauthorized(), whole_path);
-        let serving = serve_refusing(
-            Limits::DEFAULT,
-            listener,
-            tls,
-            router,
-            expired,
-            settings,
-            cancel.clone(),
-        );
-        self.serve_until(serving, cancel).await;
+    ) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let settings = self.state.gate.authentication.clone();
+            let expired = self.audited(unauthorized(), whole_path);
+            let serving = serve_refusing(
+                Limits::DEFAULT,
+                listener,
+                tls,
+                router,
+                expired,
+                settings,
+                cancel.clone(),
+            );
+            self.serve_until(serving, cancel).await;
+        })
     }
 
     /// Serves plain HTTP until `cancel`, like [`ApiServer::serve`]. Every client is an administrator, so

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use base::spare::Spare;
 use client::EventRecorder;
+use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::runtime::{WatchStreamExt, watcher};
@@ -155,7 +156,11 @@ impl Kubelet {
     ///
     /// When this has ended, panicked or been dropped, a clone may run in its place. It adopts the pods as
     /// the kubelet of a new process would, and [`Self::handle`] and [`Self::registered`] follow it.
-    pub async fn run(self, cancel: CancellationToken) {
+    pub fn run(self, cancel: CancellationToken) -> BoxFuture<'static, ()> {
+        Box::pin(self.run_until(cancel))
+    }
+
+    async fn run_until(self, cancel: CancellationToken) {
         let Self { config, client, registry, registered, metrics } = self;
         registry.lock().clear();
         registered.send_replace(false);

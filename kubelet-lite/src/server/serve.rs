@@ -7,6 +7,7 @@ use axum::extract::Request;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use certs::LiveServer;
+use futures::future::BoxFuture;
 use http_server::budget::Purpose;
 use http_server::{Client, Limits};
 use tokio::net::TcpListener;
@@ -39,7 +40,15 @@ impl KubeletServer {
         nodes: impl Into<LiveNodes>,
         cancel: CancellationToken,
     ) {
-        let nodes: LiveNodes = nodes.into();
+        Self::serve_live(listener, tls.into(), nodes.into(), cancel).await;
+    }
+
+    fn serve_live(
+        listener: TcpListener,
+        tls: LiveServer,
+        nodes: LiveNodes,
+        cancel: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
         let access = Arc::new(access::Access::new(nodes.clone()));
         let service =
             router(nodes).layer(from_fn_with_state(access, access::guard)).layer(from_fn(in_span));
@@ -52,7 +61,7 @@ impl KubeletServer {
                 request
             })
         };
-        http_server::serve(listener, tls.into(), LIMITS, service, cancel).await;
+        Box::pin(http_server::serve(listener, tls, LIMITS, service, cancel))
     }
 }
 

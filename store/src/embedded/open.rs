@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use base::memory::Share;
+use futures::future::BoxFuture;
 use openraft::Raft;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -59,11 +60,15 @@ impl Embedded {
         Self::open_over(config, Arc::new(network)).await
     }
 
-    /// Like [`Embedded::open`], over another network.
-    pub(crate) async fn open_over(
+    /// Like [`Embedded::open`], over another network. Without the box, each caller's crate would compile all of Raft.
+    pub(crate) fn open_over(
         config: Config,
         network: Arc<dyn Network>,
-    ) -> Result<Arc<Self>, OpenError> {
+    ) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
+        Box::pin(Self::assemble(config, network))
+    }
+
+    async fn assemble(config: Config, network: Arc<dyn Network>) -> Result<Arc<Self>, OpenError> {
         let failed = watch::Sender::new(None);
         let known = config.data_dir.as_deref().is_some_and(DataDir::is_known);
         let plan = if known { None } else { Some(membership::plan(&config, &*network).await?) };

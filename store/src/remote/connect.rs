@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use http::Uri;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::cluster_client::ClusterClient;
@@ -96,18 +97,20 @@ const MAX_MESSAGE_BYTES: usize = i32::MAX as usize;
 
 impl Remote {
     /// Connects to the first endpoint that responds, and reads its revision.
-    pub async fn connect(options: &Options) -> Result<Arc<Self>, ConnectError> {
-        let mut last = ConnectError::NoEndpoint;
-        for endpoint in &options.endpoints {
-            match Self::connect_one(endpoint, options).await {
-                Ok(remote) => return Ok(Arc::new(remote)),
-                Err(error) => {
-                    tracing::debug!(%error, "endpoint passed over");
-                    last = error;
+    pub fn connect(options: &Options) -> BoxFuture<'_, Result<Arc<Self>, ConnectError>> {
+        Box::pin(async move {
+            let mut last = ConnectError::NoEndpoint;
+            for endpoint in &options.endpoints {
+                match Self::connect_one(endpoint, options).await {
+                    Ok(remote) => return Ok(Arc::new(remote)),
+                    Err(error) => {
+                        tracing::debug!(%error, "endpoint passed over");
+                        last = error;
+                    }
                 }
             }
-        }
-        Err(last)
+            Err(last)
+        })
     }
 
     async fn connect_one(url: &str, options: &Options) -> Result<Self, ConnectError> {
@@ -134,25 +137,27 @@ impl Remote {
 
     /// Connects to any of these members of one cluster. If the connection breaks, the next request is
     /// sent to one that answers, with the certificates as they are then. `tls` is needed for `https`.
-    pub async fn connect_to_any(
+    pub fn connect_to_any(
         urls: &[String],
         tls: Option<ClientTls>,
-    ) -> Result<Arc<Self>, ConnectError> {
-        let Some(first) = urls.first() else { return Err(ConnectError::NoEndpoint) };
-        let endpoint = || urls.join(", ");
-        let malformed = |source| ConnectError::Malformed { endpoint: first.clone(), source };
-        let builder = Endpoint::from_shared(first.clone()).map_err(malformed)?;
-        let origin = builder.uri().clone();
-        let connector = Connector::new(urls, tls);
-        // The connector does TLS, which tonic would refuse to leave to it at an https URL.
-        let builder = with_limits(Endpoint::from(Uri::from_static("http://members")))
-            .origin(origin)
-            .connect_timeout(connector.timeout());
-        let channel = builder
-            .connect_with_connector(connector)
-            .await
-            .map_err(|source| ConnectError::Unreachable { endpoint: endpoint(), source })?;
-        Self::open(channel, endpoint()).await.map(Arc::new)
+    ) -> BoxFuture<'_, Result<Arc<Self>, ConnectError>> {
+        Box::pin(async move {
+            let Some(first) = urls.first() else { return Err(ConnectError::NoEndpoint) };
+            let endpoint = || urls.join(", ");
+            let malformed = |source| ConnectError::Malformed { endpoint: first.clone(), source };
+            let builder = Endpoint::from_shared(first.clone()).map_err(malformed)?;
+            let origin = builder.uri().clone();
+            let connector = Connector::new(urls, tls);
+            // The connector does TLS, which tonic would refuse to leave to it at an https URL.
+            let builder = with_limits(Endpoint::from(Uri::from_static("http://members")))
+                .origin(origin)
+                .connect_timeout(connector.timeout());
+            let channel = builder
+                .connect_with_connector(connector)
+                .await
+                .map_err(|source| ConnectError::Unreachable { endpoint: endpoint(), source })?;
+            Self::open(channel, endpoint()).await.map(Arc::new)
+        })
     }
 
     /// Reads the revision of a connected endpoint.

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Request;
+use futures::future::BoxFuture;
 use http_server::budget::Purpose;
 use http_server::{Client, Execution, Keepalive, Limits, Listener, Security};
 use hyper::body::Incoming;
@@ -85,14 +86,14 @@ pub async fn serve(
         .await;
 }
 
-async fn serve_for(
+fn serve_for(
     purpose: Purpose,
     front: Front,
     listener: Listener,
     security: Security,
     ConnectionLimits { max_streams, keepalive }: ConnectionLimits,
     shutdown: CancellationToken,
-) {
+) -> BoxFuture<'static, ()> {
     let limits = Limits {
         connections: usize::MAX,
         purpose,
@@ -117,5 +118,5 @@ async fn serve_for(
             request
         })
     };
-    http_server::serve(listener, security, limits, service, shutdown).await;
+    Box::pin(http_server::serve(listener, security, limits, service, shutdown))
 }

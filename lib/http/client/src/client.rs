@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::header::PROXY_AUTHORIZATION;
 use http::{Extensions, Request, Response};
 use http_body_util::{BodyExt, Full};
@@ -72,21 +73,23 @@ impl<B: Body<Data: Send, Error: Into<BoxError>> + Send + Unpin + 'static> Client
 
 impl Client {
     /// The whole response, of any status.
-    pub async fn fetch(
+    pub fn fetch(
         &self,
         request: Request<Bytes>,
         limits: Limits,
-    ) -> Result<Response<Bytes>, Error> {
-        let exchange = async {
-            let (head, body) = self.send(request.map(Full::new)).await?.into_parts();
-            let body = read_up_to(body, limits.response_bytes.saturating_add(1)).await?;
-            match body.len() > limits.response_bytes {
-                true => Err(Error::TooLarge(limits.response_bytes)),
-                false => Ok(Response::from_parts(head, body)),
-            }
-        };
-        let late = |_| Error::Timeout(limits.timeout);
-        tokio::time::timeout(limits.timeout, exchange).await.map_err(late)?
+    ) -> BoxFuture<'_, Result<Response<Bytes>, Error>> {
+        Box::pin(async move {
+            let exchange = async {
+                let (head, body) = self.send(request.map(Full::new)).await?.into_parts();
+                let body = read_up_to(body, limits.response_bytes.saturating_add(1)).await?;
+                match body.len() > limits.response_bytes {
+                    true => Err(Error::TooLarge(limits.response_bytes)),
+                    false => Ok(Response::from_parts(head, body)),
+                }
+            };
+            let late = |_| Error::Timeout(limits.timeout);
+            tokio::time::timeout(limits.timeout, exchange).await.map_err(late)?
+        })
     }
 }
 
