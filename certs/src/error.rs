@@ -18,40 +18,40 @@ pub enum Error {
     #[error("{path} holds no PEM {expected}: {reason}")]
     Malformed { path: PathBuf, expected: &'static str, reason: String },
     #[error(
-        "{present} is there but {missing} is not: an authority is never replaced, so put the \
+        "{present} is there but {missing} is not: a CA is never replaced, so put the \
          missing file back or remove both to start a new PKI"
     )]
     HalfPair { present: PathBuf, missing: PathBuf },
     #[error("the key in {key} does not belong to the certificate in {certificate}")]
     KeyMismatch { certificate: PathBuf, key: PathBuf },
     #[error(
-        "the authority in {path} expired at {not_after}: replace it, and all it has signed, or \
+        "the CA in {path} expired at {not_after}: replace it, and all it has signed, or \
          set this host's clock if that is wrong"
     )]
     AuthorityExpired { path: PathBuf, not_after: String },
     #[error(
-        "the authority in {path} is not valid before {not_before}, and this host's clock says \
-         {now}: set the clock, or replace the authority if it was made under a wrong one"
+        "the CA in {path} is not valid before {not_before}, and this host's clock says \
+         {now}: set the clock, or replace the CA if it was created under a wrong one"
     )]
     AuthorityNotYetValid { path: PathBuf, not_before: OffsetDateTime, now: OffsetDateTime },
-    #[error("{path} is a certificate but not an authority (CA:TRUE is missing)")]
+    #[error("{path} is a certificate but not a CA (CA:TRUE is missing)")]
     NotAnAuthority { path: PathBuf },
     #[error(
-        "the authority in {certificate} has no key here: the certificate of {subject} has to be \
+        "the CA in {certificate} has no key here: the certificate of {subject} has to be \
          signed where its key is"
     )]
     ExternalAuthority { certificate: PathBuf, subject: String },
-    #[error("the authority {authority} cannot roll over: {reason}")]
+    #[error("the CA {authority} cannot roll over: {reason}")]
     Rollover { authority: &'static str, reason: String },
     #[error("cannot revoke {subject}: {reason}")]
     Revoke { subject: String, reason: String },
-    #[error("{path} is there already: move it away, or overwrite it with --force")]
+    #[error("{path} already exists: move it away, or overwrite it with --force")]
     Exists { path: PathBuf },
     #[error("{0}")]
     Unsigned(UnsignedList),
-    #[error("the authority in {path} may not sign certificates: its key usage lacks keyCertSign")]
+    #[error("the CA in {path} may not sign certificates: its key usage lacks keyCertSign")]
     MayNotSign { path: PathBuf },
-    #[error("cannot make a key for {subject}: {reason}")]
+    #[error("cannot create a key for {subject}: {reason}")]
     Generate { subject: String, reason: String },
     #[error("cannot sign the certificate of {subject}: {reason}")]
     Sign { subject: String, reason: String },

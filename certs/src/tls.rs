@@ -160,7 +160,7 @@ fn presented(
 }
 
 pub(crate) fn roots(pem: &str) -> Result<RootCertStore, Error> {
-    let refuse = |reason: String| Error::Tls { purpose: "trusted authorities", reason };
+    let refuse = |reason: String| Error::Tls { purpose: "trusted CAs", reason };
     let mut store = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(normalized_pem(pem).as_bytes()) {
         let certificate = certificate.map_err(|error| refuse(pem_fault(&error).to_owned()))?;

@@ -64,12 +64,12 @@ pub enum Command {
     Node(Box<node::Command>),
     #[command(flatten)]
     Testing(test_commands::Command),
-    /// Print a folder with which envtest runs its suites on Coracle
+    /// Print a directory that makes envtest run its suites on Coracle
     ///
-    /// The folder is for KUBEBUILDER_ASSETS, and for KUBE_API_TEST_DIR of fabric8's kube-api-test. It has this
+    /// The directory is for KUBEBUILDER_ASSETS, and for KUBE_API_TEST_DIR of fabric8's kube-api-test. It has this
     /// binary as `etcd` and `kube-apiserver`, which end with the suite, and the `kubectl` of PATH. The variable
     /// CORACLE_ENVTEST adds to the API: `cleanup` the garbage collector and the namespace controller, `cluster` all
-    /// controllers, the scheduler and a hollow node.
+    /// controllers, the scheduler and a simulated node.
     Envtest,
     /// Run one member of the store alone, with etcd's flags
     ///
@@ -84,8 +84,8 @@ pub enum Command {
     Ctl(Box<ctl::Arguments>),
     /// Serve the Kubernetes API alone, on an external etcd
     ///
-    /// Also under the name `kube-apiserver`, with that program's flags. One that is known there and cannot
-    /// be honoured here is refused with the reason.
+    /// Also under the name `kube-apiserver`, with that program's flags. An unsupported upstream flag is
+    /// rejected with the reason.
     Apiserver(Box<settings::api::alone::Options>),
     /// Run the controllers alone
     ///
@@ -95,7 +95,7 @@ pub enum Command {
     ///
     /// Also under the name `kube-scheduler`. Replicas elect a leader, with upstream's too.
     Scheduler(Box<alone::component::SchedulerOptions>),
-    /// Tell for each node why it refuses a pod, or how it scores
+    /// Show for each node why it rejects a pod, or how it scores
     Explain(alone::explain::Arguments),
     /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///

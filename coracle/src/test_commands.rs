@@ -16,7 +16,7 @@ pub enum Command {
     /// Run a command with a test cluster of its own
     ///
     /// The command gets KUBECONFIG, CORACLE_CONTROLLER_KUBECONFIG, USE_EXISTING_CLUSTER=true and CORACLE, and its
-    /// exit code is returned. The cluster has hollow pods, listens on loopback, and keeps nothing.
+    /// exit code is returned. The cluster has simulated pods, listens on loopback, and keeps nothing.
     Run(Box<RunArguments>),
     /// Start a test cluster for a program, and print one line of JSON
     ///

@@ -44,14 +44,14 @@ impl std::fmt::Display for Condition {
         formatter.write_str(match self {
             Self::Valid => "is valid",
             Self::Due => "is due for renewal",
-            Self::Superseded => "was signed by the former authority",
+            Self::Superseded => "was signed by the former CA",
             Self::Missing => "is missing",
             Self::KeyMissing => "has no key",
             Self::Unreadable(reason) => return write!(formatter, "cannot be read: {reason}"),
             Self::WrongKey => "does not belong to its key",
             Self::NotYetValid => "is not valid yet by this host's clock",
             Self::Expired => "has expired",
-            Self::UnknownIssuer => "was not signed by its authority",
+            Self::UnknownIssuer => "was not signed by its CA",
             Self::Lacks(what) => return write!(formatter, "lacks {what}"),
         })
     }

@@ -309,7 +309,7 @@ impl Pass<'_> {
     ) -> Result<(), Error> {
         let unsigned = self.request(spec, path, condition, leaf)?;
         tracing::warn!(
-            "certificate {} {}, and the key of its authority is not here: have {} signed and put \
+            "certificate {} {}, and the key of its CA is not here: have {} signed and put \
              the certificate at {}",
             spec.name,
             unsigned.condition,

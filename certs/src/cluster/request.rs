@@ -39,7 +39,7 @@ impl std::fmt::Display for UnsignedList {
         let noun = if count == 1 { "certificate has" } else { "certificates have" };
         writeln!(
             formatter,
-            "{count} {noun} to be signed by an authority whose key is not here. Have each request \
+            "{count} {noun} to be signed by a CA whose key is not here. Have each request \
              signed, put the certificate where it says (with intermediates after it, if any), and \
              start again:"
         )?;

@@ -37,7 +37,7 @@ pub(super) fn redate(
     let pem: String = all.map(|one| if one == old { &fresh } else { one }.to_pem()).collect();
     write_public(authority.certificate_path(), pem.as_bytes())?;
     tracing::warn!(
-        "authority {} was valid from {} to {}, and this host's clock says {now}: it has new dates \
+        "CA {} was valid from {} to {}, and this host's clock says {now}: it has new dates \
          and the same key; copy the kubeconfig again if a copy is refused",
         kind.name(),
         former.not_before,

@@ -33,7 +33,7 @@ pub fn revoke(
         reason: reason.to_owned(),
     };
     if certificate.is_authority() {
-        return Err(refuse("it is an authority: roll that over instead"));
+        return Err(refuse("it is a CA: roll that over instead"));
     }
     for kind in AuthorityKind::ALL {
         let authority = ClusterAuthority::read(directory, kind, &Settings::default())?;
@@ -41,7 +41,7 @@ pub fn revoke(
             return revoke_serial(directory, kind, certificate.serial(), reason, now);
         }
     }
-    Err(refuse("no authority of this cluster has signed it"))
+    Err(refuse("no CA of this cluster has signed it"))
 }
 
 /// Adds a serial number to the list of an authority.
@@ -60,7 +60,7 @@ pub fn revoke_serial(
     let authority = ClusterAuthority::read(directory, kind, &Settings::default())?;
     let issuer = authority.as_ref().and_then(ClusterAuthority::issuer);
     let Some(issuer) = issuer else {
-        return Err(refuse("the authority's key is not here to sign its list".to_owned()));
+        return Err(refuse("the CA's key is not here to sign its list".to_owned()));
     };
     let path = directory.join(REVOCATION_LISTS);
     let text = read_optional(&path)?.unwrap_or_default();
@@ -154,6 +154,6 @@ mod tests {
         let stranger = crate::Authority::generate("stranger").expect("made");
         let stranger = stranger.issue(&crate::Leaf::client("a", None)).expect("issued");
         let refusal = revoke(directory, &parse(&stranger.certificate), Reason::Unspecified, now);
-        assert!(refusal.expect_err("refused").to_string().contains("no authority"));
+        assert!(refusal.expect_err("refused").to_string().contains("no CA"));
     }
 }

@@ -30,7 +30,7 @@ impl KeyAlgorithm {
             ("rsa", 2048 | 3072 | 4096 | 8192) => Ok(Self::Rsa(size as u32)),
             ("rsa", ..2048) => refuse("RSA keys under 2048 bits are too weak"),
             ("rsa", 8193..) => refuse("RSA keys end at 8192 bits"),
-            ("rsa", _) => refuse("RSA keys are made with 2048, 3072, 4096 or 8192 bits"),
+            ("rsa", _) => refuse("RSA keys are generated with 2048, 3072, 4096 or 8192 bits"),
             ("ecdsa", 256) => Ok(Self::EcdsaP256),
             ("ecdsa", 384) => Ok(Self::EcdsaP384),
             ("ecdsa", 521) => Ok(Self::EcdsaP521),

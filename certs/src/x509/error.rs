@@ -22,7 +22,7 @@ pub enum Error {
     Generate,
     #[error("the private key does not belong to the certificate")]
     KeyMismatch,
-    #[error("the signature of the {what} does not fit its contents and key")]
+    #[error("the signature of the {what} does not match its contents and key")]
     BadSignature { what: &'static str },
     #[error("the signature algorithm {algorithm} is not one that can be verified here")]
     UnknownSignature { algorithm: String },

@@ -190,7 +190,7 @@ fn key_size(bits: u32) -> Result<rsa::KeySize, Error> {
         _ => Err(Error::UnknownKeyKind {
             algorithm: "rsa".to_owned(),
             size: bits.into(),
-            reason: "RSA keys are made with 2048, 3072, 4096 or 8192 bits",
+            reason: "RSA keys are generated with 2048, 3072, 4096 or 8192 bits",
         }),
     }
 }

@@ -16,15 +16,13 @@ const BACKDATE: Duration = Duration::minutes(5);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("missing subject information: an authority needs a CN, or names that say something")]
+    #[error("missing subject information: a CA needs a CN, or names that say something")]
     NoSubject,
-    #[error(
-        "the certificate is not an authority's (CA:TRUE is missing): there is nothing to renew"
-    )]
+    #[error("the certificate is not a CA's (CA:TRUE is missing): there is nothing to renew")]
     NotAnAuthority,
     #[error(
-        "the certificate is an intermediate, signed by {issuer}: only that authority can renew it \
-         (make a request with gencsr -cert, and sign it there)"
+        "the certificate is an intermediate, signed by {issuer}: only that CA can renew it \
+         (create a request with gencsr -cert, and sign it there)"
     )]
     Intermediate { issuer: String },
     #[error("the new certificate would have expired already: see ca.expiry and ca.backdate")]

@@ -26,7 +26,7 @@ impl Group {
 
     pub fn title(self) -> &'static str {
         match self {
-            Self::Make => "Make keys, requests and authorities",
+            Self::Make => "Create keys, requests and CAs",
             Self::Sign => "Sign",
             Self::Inspect => "Inspect",
             Self::Revoke => "Revoke",

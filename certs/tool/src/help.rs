@@ -10,7 +10,7 @@ use crate::flag::{Flag, Kind, catalog};
 pub(crate) fn of_program(program: Program) -> String {
     let name = program.name();
     let mut text = format!(
-        "Makes, signs, inspects and revokes certificates, as CFSSL does, and manages a cluster's.\n\n\
+        "Creates, signs, inspects and revokes certificates, as CFSSL does, and manages a cluster's.\n\n\
          Usage: {name} COMMAND [FLAGS] [ARGUMENTS]\n"
     );
     for group in Group::ALL {
@@ -27,7 +27,7 @@ pub(crate) fn of_program(program: Program) -> String {
     push(
         &mut text,
         format_args!(
-            "\nA first authority and a certificate by it:\n\
+            "\nA first CA and a certificate by it:\n\
              \x20 {name} print-defaults csr > csr.json       # edit it: names, hosts, key\n\
              \x20 {name} gencert -initca csr.json | {json} -bare ca\n\
              \x20 {name} gencert -ca ca.pem -ca-key ca-key.pem -hostname a.example csr.json |\n\

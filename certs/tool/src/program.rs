@@ -97,7 +97,7 @@ fn call(
 fn not_included(name: &str) -> Option<String> {
     let alternative = match name {
         "mkbundle" => "join the PEM files of the intermediates for -int-bundle, or use -int-dir",
-        "multirootca" => "run one `coracle certs serve` per authority",
+        "multirootca" => "run one `coracle certs serve` per CA",
         _ => return None,
     };
     Some(format!("{name} is not included: {alternative}"))

@@ -21,7 +21,7 @@ pub struct Options {
     /// Do not print the addresses at the start
     #[arg(long)]
     quiet: bool,
-    /// List the plug-ins and exit
+    /// List the plugins and exit
     #[arg(long)]
     plugins: bool,
 }

@@ -38,7 +38,7 @@ pub struct Options {
     /// Prefix of the configuration and the leases in etcd
     #[arg(long, value_name = "PATH", default_value = "/coreos.com/network")]
     etcd_prefix: String,
-    /// Authorities of etcd's certificates [default: the system's]
+    /// CA certificates that verify etcd [default: the system's]
     #[arg(long, value_name = "FILE")]
     etcd_cafile: Option<PathBuf>,
     /// Client certificate for etcd
@@ -57,13 +57,13 @@ pub struct Options {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = false, default_missing_value = "true", action = ArgAction::Set)]
     ip_masq: bool,
-    /// File that tells CNI plug-ins this host's range
+    /// File that tells CNI plugins this host's range
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH)]
     subnet_file: PathBuf,
     /// Password of BGP sessions (TCP-MD5)
     #[arg(long, value_name = "FILE")]
     bgp_password_file: Option<PathBuf>,
-    /// Write 10-flannel.conflist there, for the CNI plug-ins `coracle` and `portmap`
+    /// Write 10-flannel.conflist there, for the CNI plugins `coracle` and `portmap`
     #[arg(long, value_name = "DIR")]
     cni_conf_dir: Option<PathBuf>,
 }

@@ -93,7 +93,7 @@ pub(crate) fn share_authority(these: &str, those: &str) -> bool {
 }
 
 fn authorities(entry: &Value) -> String {
-    certs::kubeconfig::decode_pem("the authority", text(entry, AUTHORITY)).unwrap_or_default()
+    certs::kubeconfig::decode_pem("the CA", text(entry, AUTHORITY)).unwrap_or_default()
 }
 
 fn field<'a>(entry: &'a Value, pointer: &str) -> &'a str {

@@ -55,7 +55,7 @@ pub enum Command {
     Install(install::Install),
     /// Stop and remove the services of `install`; data stays
     Uninstall(install::Uninstall),
-    /// Move a running cluster to this binary, one host after the other, or back
+    /// Upgrade a running cluster to this binary, one host at a time, or roll back
     Upgrade(upgrade::Arguments),
 }
 

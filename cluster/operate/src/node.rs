@@ -30,18 +30,18 @@ enum NodeCommand {
     },
     /// Stop a node and its pods, as if its machine were shut down
     Stop {
-        /// Its name or number
+        /// Name or number of the node
         node: String,
     },
     /// Start a stopped node, and wait until it is ready
     Start {
-        /// Its name or number
+        /// Name or number of the node
         node: String,
     },
     /// Remove a node with its pods; the data of its persistent volumes stays
     #[command(name = "rm", aliases = ["delete", "remove"])]
     Rm {
-        /// Its name or number
+        /// Name or number of the node
         node: String,
     },
 }

@@ -31,9 +31,9 @@ enum Command {
     },
     /// Remove the images that no pod or workload of the running cluster names, and free their space
     ///
-    /// The earlier revisions of a workload count as well, so that `kubectl rollout undo` goes on working.
+    /// The earlier revisions of a workload count as well, so that `kubectl rollout undo` keeps working.
     Prune {
-        /// Keep what was pushed within this time; with 0 a push that is going on fails
+        /// Keep what was pushed within this time; with 0 a push in progress fails
         #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration_or_zero)]
         older_than: Duration,
     },

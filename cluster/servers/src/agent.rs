@@ -54,7 +54,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
             None
         }
         Err(error) if is_gone && installed.is_some() => bail!(
-            "{error:#}; an agent removes this file once it has joined. To join anew, delete the Node and run `coracle install agent` with --token again"
+            "{error:#}; an agent removes this file once it has joined. To join again, delete the Node and run `coracle install agent` with --token again"
         ),
         Err(error) => return Err(error),
     };

@@ -39,9 +39,9 @@ pub enum Command {
     Leave(ClusterFlags),
     /// Print an administrator's kubeconfig for other hosts, with a context for each server
     Kubeconfig(ClusterFlags),
-    /// Make this stopped server the only one, after the majority is lost for good
+    /// Make this stopped server the only one, after the majority is permanently lost
     ///
-    /// It refuses while a quorum of the others is within reach. Writes that had not reached this server stay
+    /// It refuses while a quorum of the others is reachable. Writes that had not reached this server stay
     /// only in the directories of the others: keep these, and join the others with new ones.
     Recover(OwnChoice),
 }

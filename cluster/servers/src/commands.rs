@@ -99,7 +99,7 @@ fn own_name(data_dir: &Path) -> anyhow::Result<String> {
     let name = State::read(data_dir)?.name;
     ensure!(
         !name.is_empty(),
-        "{} is no server's directory; name one with --data-dir",
+        "{} is not a server's directory; name one with --data-dir",
         data_dir.display()
     );
     Ok(name)

@@ -125,7 +125,7 @@ async fn with_notices(waiting: impl Future<Output = ()>) {
     let mut waiting = std::pin::pin!(waiting);
     while tokio::time::timeout(WAITING_NOTICE, &mut waiting).await.is_err() {
         tracing::warn!(
-            "waiting for a majority of the servers, which must reach this one's --peer-port; if they are lost for good, see `coracle server recover --help`"
+            "waiting for a majority of the servers, which must reach this one's --peer-port; if they are permanently lost, see `coracle server recover --help`"
         );
     }
 }

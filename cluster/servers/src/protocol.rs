@@ -82,7 +82,7 @@ pub async fn call(
     answer.ok().context("the server does not answer")?.map_err(|error| match error {
         kube::Error::Api(status) if status.code >= 500 => anyhow!("{}", status.message),
         kube::Error::Api(status) if !status.reason.is_empty() => refused(status.code, format!(
-            "it is no `coracle server` ({}); start a cluster of `coracle up` again as one, with the same --data-dir", status.code
+            "it is not a `coracle server` ({}); start a cluster of `coracle up` again as one, with the same --data-dir", status.code
         )),
         kube::Error::Api(status) => refused(status.code, status.message),
         other => anyhow!("{}", anyhow::Error::from(other).root_cause()),

@@ -25,8 +25,8 @@ pub async fn diagnosis(data_dir: &Path) -> Option<String> {
     let voters = census.members().iter().filter(|member| !member.is_learner);
     let (running, lost): (Vec<_>, Vec<_>) = voters.partition(|voter| census.has_reached(voter));
     Some(format!(
-        "the servers have no quorum, so none can be added or removed. Running: {}. Out of reach: {}. \
-         Start those again; if they are lost for good, stop the others and run \
+        "the servers have no quorum, so none can be added or removed. Running: {}. Unreachable: {}. \
+         Start those again; if they are permanently lost, stop the others and run \
          `coracle server recover` on one",
         shown(&running),
         shown(&lost)
@@ -72,7 +72,7 @@ async fn check_others_are_lost(data_dir: &Path, name: &str) -> anyhow::Result<()
     let census = Census::take(members, urls, tls).await;
     if let Some(quorum) = census.quorum() {
         bail!(
-            "a quorum of the other servers is within reach, and may have writes that {name} lacks: {}. \
+            "a quorum of the other servers is reachable, and may have writes that {name} lacks: {}. \
              Nothing was changed: start {name} as it is, or stop those servers to give their writes up",
             shown(&quorum)
         );

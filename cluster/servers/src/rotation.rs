@@ -25,13 +25,13 @@ const ROTATE: &str = "rotate";
 
 #[derive(clap::Args)]
 pub struct Rotate {
-    /// The present server token, to check that this is the intended cluster
+    /// The current server token, to check that this is the intended cluster
     #[arg(long, short, value_name = "TOKEN")]
     token: Option<String>,
     /// The new server token [default: a random one]
     #[arg(long, value_name = "TOKEN")]
     new_token: Option<String>,
-    /// Time after which the new tokens admit no further host, 0 for no expiry
+    /// Time after which the new tokens admit no more hosts, 0 for no expiry
     #[arg(long, value_name = "DURATION", conflicts_with = "new_token",
         value_parser = settings::flags::duration_or_zero)]
     ttl: Option<Duration>,

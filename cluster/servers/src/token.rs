@@ -113,8 +113,7 @@ impl Token {
 
     /// Writes the token with the pin of the newest authority in `authorities`.
     pub fn write(&self, path: &Path, authorities: &str) -> anyhow::Result<()> {
-        let newest =
-            Certificate::all_from_pem(authorities)?.pop().context("there is no authority")?;
+        let newest = Certificate::all_from_pem(authorities)?.pop().context("there is no CA")?;
         let text = format!("{}{PIN}{}\n", self.secret, pin_of(&newest));
         if std::fs::read_to_string(path).ok().as_ref() != Some(&text) {
             let write = || anyhow::Ok(certs::write_private(path, text.as_bytes())?);
@@ -175,7 +174,7 @@ impl Token {
     pub fn trusted(&self, offered: &str) -> anyhow::Result<String> {
         let mut all = Certificate::all_from_pem(offered)?;
         all.retain(|one| self.pin.as_ref().is_none_or(|pin| *pin == pin_of(one)));
-        ensure!(!all.is_empty(), "its authority is not the one that the token names after {PIN}");
+        ensure!(!all.is_empty(), "its CA is not the one that the token names after {PIN}");
         Ok(all.iter().map(Certificate::to_pem).collect())
     }
 }

@@ -52,7 +52,7 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
         "node_ip" => flag.visible_alias("advertise-address"),
         "address" => flag.visible_alias("bind-address"),
         "config" => {
-            flag.help("The cluster's coracle.yaml, or a KubeletConfiguration; flags win over it")
+            flag.help("The cluster's coracle.yaml, or a KubeletConfiguration; flags override it")
         }
         _ => flag,
     }

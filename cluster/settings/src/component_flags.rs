@@ -55,7 +55,7 @@ pub fn translate(name: &str, mut arguments: Vec<OsString>) -> Result<Vec<OsStrin
             .iter()
             .find(|(prefixes, _)| prefixes.iter().any(|prefix| name.starts_with(prefix)))
         {
-            return Err(Usage(format!("--{name} cannot be honoured: {reason}; leave it out")));
+            return Err(Usage(format!("--{name} is not supported: {reason}; leave it out")));
         }
         if name == "feature-gates" {
             let gates = match flag.split_once('=') {

@@ -20,7 +20,7 @@ pub struct ControllerSettings {
     /// Prefix length of each node's part of the IPv4 range [default: 24]
     #[arg(long, alias = "node-cidr-mask-size-ipv4", value_name = "N", requires = "cluster_cidr")]
     pub node_cidr_mask_size: Option<u8>,
-    /// Greatest lifetime of certificates requested through the API
+    /// Maximum lifetime of certificates requested through the API
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
     pub cluster_signing_duration: Duration,
     /// Time without a heartbeat after which a node is unreachable [default: 50s]

@@ -9,7 +9,7 @@ pub struct LogOptions {
     /// Format of the log on standard error
     #[arg(long, global = true, value_enum, default_value_t, env = "CORACLE_LOG_FORMAT")]
     pub log_format: Format,
-    /// Least severe level to log: error, warn, info, debug or trace; or directives such as
+    /// Minimum log level: error, warn, info, debug or trace; or directives such as
     /// `info,apiserver=debug`
     #[arg(
         long,

@@ -7,7 +7,7 @@ use crate::kinds::Input;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct SchedulerSettings {
-    /// A KubeSchedulerConfiguration, with profiles, the weights of plug-ins and extenders
+    /// A KubeSchedulerConfiguration, with profiles, the weights of plugins and extenders
     #[arg(long, value_name = "FILE")]
     scheduler_config: Option<Input>,
 }

@@ -34,7 +34,7 @@ impl ServerSettings {
 
 #[derive(Debug, clap::Args)]
 pub struct ServerFlags {
-    /// Any server of the cluster to join; without it, the first start founds a cluster
+    /// Any server of the cluster to join; without it, the first start creates a cluster
     #[arg(long, value_name = "URL", value_parser = server_url)]
     pub server: Option<String>,
     #[command(flatten)]
@@ -42,10 +42,10 @@ pub struct ServerFlags {
     /// Remove this lost server before joining
     #[arg(long, value_name = "NAME", requires = "server", value_parser = node_name)]
     pub replace: Option<String>,
-    /// A free address of the servers' link, which one of them holds for the API; the same on all
+    /// A free address of the servers' subnet, used as the API's virtual IP; the same on all
     #[arg(long, value_name = "IP", value_parser = unicast)]
     pub vip: Option<IpAddr>,
-    /// Address of the `coracle witness` with which either of two servers goes on alone; the same on both
+    /// Address of the `coracle witness` with which either of two servers can continue alone; the same on both
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "etcd_servers", value_parser = host_and_port)]
     pub witness: Option<String>,
 }
@@ -73,7 +73,8 @@ impl ServerFlags {
         }
         if up.services.ingress && self.server.is_some() && self.vip.is_none() {
             return Err(Usage(
-                "--ingress on a further server needs --vip: an Ingress has one address".to_owned(),
+                "--ingress on an additional server needs --vip: an Ingress has one address"
+                    .to_owned(),
             ));
         }
         Ok(())

@@ -37,17 +37,17 @@ pub enum Level {
     Api,
     /// The garbage collector and the namespace controller
     Cleanup,
-    /// All controllers, the scheduler and hollow nodes
+    /// All controllers, the scheduler and simulated nodes
     Cluster,
 }
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(mut_args(for_tests))]
 pub struct TestSettings {
-    /// Number of hollow nodes at the level `cluster`; those of --from count, and all stay [default: 1]
+    /// Number of simulated nodes at the level `cluster`; those of --from count, and all stay [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(..=5000))]
     pub nodes: Option<u32>,
-    /// The parts that run beside the API server
+    /// The components that run alongside the API server
     #[arg(long, value_enum, default_value_t = Level::Cluster)]
     pub level: Level,
     #[command(flatten)]
@@ -87,7 +87,7 @@ impl TestSettings {
 
 fn for_tests(flag: clap::Arg) -> clap::Arg {
     match flag.get_long().unwrap_or_default() {
-"config" => flag.help("The cluster's coracle.yaml, as `up` takes it; flags win over it"),
+"config" => flag.help("The cluster's coracle.yaml, as `up` takes it; flags override it"),
 "service-cluster-ip-range" => flag.help("Addresses of Services: an IPv4 range, and for dual stack an IPv6 one [default: 10.96.0.0/16]"),
 name if MOOT.contains(name) && moot().any(|moot| moot == name) => flag.hide(true),
 _ => flag,

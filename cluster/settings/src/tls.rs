@@ -34,7 +34,7 @@ pub struct TlsSettings {
     /// Cipher suites of TLS 1.2 that the API and the kubelet of this process accept [default: all safe ones]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = cipher_suite)]
     tls_cipher_suites: Vec<String>,
-    /// Oldest version of TLS that they accept: VersionTLS12 or VersionTLS13 [default: VersionTLS12]
+    /// Minimum TLS version of the API and the kubelet: VersionTLS12 or VersionTLS13 [default: VersionTLS12]
     #[arg(long, value_name = "VERSION", value_parser = tls_version)]
     tls_min_version: Option<TlsVersion>,
 }

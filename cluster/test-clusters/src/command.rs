@@ -20,7 +20,7 @@ enum TestCommand {
     /// Set, show and clear the rules for pods and faults
     #[command(subcommand)]
     Rules(crate::rules::RulesCommand),
-    /// Add, stop, start and remove hollow nodes
+    /// Add, stop, start and remove simulated nodes
     #[command(subcommand)]
     Node(crate::nodes::NodeCommand),
     /// Report what clients did: requests, denials, loops, changes, and the role that they need
@@ -29,7 +29,7 @@ enum TestCommand {
     Quiet(crate::report::QuietCommand),
     /// Save the cluster's objects, to a file or for `reset`
     Save(crate::state::SaveArguments),
-    /// Bring a saved state back, while clients keep running
+    /// Restore a saved state, while clients keep running
     Reset(crate::state::ResetArguments),
     /// Show the cluster's time, or advance it
     Clock(crate::clock::ClockArguments),

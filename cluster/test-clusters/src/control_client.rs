@@ -72,5 +72,5 @@ fn is_unserved(error: &anyhow::Error) -> bool {
 /// An empty answer reads as `()`.
 fn decode<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
     serde_json::from_str(if text.is_empty() { "null" } else { text })
-        .context("cannot read the cluster's answer; use the binary that started it")
+        .context("cannot read the cluster's response; use the binary that started it")
 }

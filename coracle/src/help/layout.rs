@@ -8,7 +8,7 @@ pub const GROUPS: [(&str, &str); 8] = [
     ("More for clusters", "start config registry explain bundle clean test-cluster"),
     ("More for servers", "uninstall witness certs ctl"),
     ("kubeadm's, kind's and kubeasz's commands", "init join reset kind cluster"),
-    ("One part alone", "store apiserver controller-manager scheduler kubelet proxy dns network"),
+    ("Single components", "store apiserver controller-manager scheduler kubelet proxy dns network"),
     ("This program", "completion version"),
 ];
 pub const COMMON_GROUPS: usize = 3;

@@ -22,12 +22,12 @@ pub enum Command {
     /// Prints `ready in …` once kubectl can use it, and without -d an `export KUBECONFIG=…` line. The data
     /// directory keeps everything: the same directory brings the same cluster back.
     Up(Box<up::UpArguments>),
-    /// Show a cluster at a glance: addresses, parts, nodes, and why pods do not start
+    /// Show a cluster at a glance: addresses, components, nodes, and why pods do not start
     ///
-    /// Each problem comes with its reason and the command that tells more. The exit code is 0 if the cluster
+    /// Each problem comes with its reason and a command that shows details. The exit code is 0 if the cluster
     /// runs without a problem, and 1 if it has one or does not run.
     Status(status::StatusArguments),
-    /// Print the log of a cluster, or of one of its parts
+    /// Print the log of a cluster, or of one of its components
     ///
     /// Works for a cluster in the background, under systemd or in another terminal. `kubectl logs` prints the
     /// logs of pods.
@@ -38,14 +38,14 @@ pub enum Command {
     /// of variables, arguments and annotations are removed. Secrets, ConfigMaps, keys, kubeconfigs and the logs of
     /// pods are left out.
     Bundle(bundle::BundleArguments),
-    /// Run one of several servers: a member of the store, the control plane and a node
+    /// Run a server for high availability: a store member, the control plane and a node
     ///
-    /// The first founds the cluster, or goes on with the data directory of `up`. Others join with --server
+    /// The first server creates the cluster, or reuses the data directory of `up`. Others join with --server
     /// and --token. Three servers, or two and a witness, survive the loss of one.
     Server(Box<servers::Arguments>),
     /// Run a node that joins a cluster of servers, by a URL and a token
     Agent(Box<Given<settings::agent::AgentSettings>>),
-    /// Decide which of two servers goes on alone when they lose each other
+    /// Decide which of two servers continues alone when they lose contact
     ///
     /// It stores no objects and has no keys of the cluster. Both servers name it with --witness.
     Witness(servers::witness::Arguments),
@@ -59,11 +59,11 @@ pub enum Command {
     /// Also under the name `kube-proxy`, with that program's flags and configuration file. Its rules stay
     /// when it ends, until `--cleanup`.
     Proxy(alone::proxy::Options),
-    /// Serve DNS alone, as a Corefile says
+    /// Run the DNS server alone, configured by a Corefile
     ///
     /// Also under the name `coredns`, with that program's flags. SIGUSR1 reads the Corefile again.
     Dns(alone::dns::Options),
-    /// Run the pod network between hosts alone, for pods that CNI plug-ins attach
+    /// Run the pod network between hosts alone, for pods that CNI plugins attach
     ///
     /// Also under the name `flanneld`. `up` and `kubelet` have it built in.
     Network(Box<alone::pod_network::Options>),
@@ -83,18 +83,18 @@ pub enum Command {
     Registry(operate::registry::Arguments),
     /// Add, list, stop, start and remove the nodes of a cluster on this machine
     ///
-    /// For a cluster of `coracle up` that runs containers, with or without root. The cluster remembers its nodes,
+    /// For a cluster of `coracle up` that runs containers, as root or rootless. The cluster remembers its nodes,
     /// and which of them are stopped. All have the same images.
     Node(operate::node::NodeArguments),
-    /// Check this host and its running cluster, and print what mends each problem
+    /// Check this host and its running cluster, and print a fix for each problem
     ///
     /// Checks the kernel, namespaces, cgroups, routes, ports, disk, clock, proxy variables and firewalls, for the
-    /// user who runs it. If the cluster runs, two pods in a namespace of their own try DNS, a Service and the
+    /// user who runs it. If the cluster runs, two pods in a namespace of their own test DNS, a Service and the
     /// API. The exit code is 1 if there is a problem, and 0 if there are only warnings.
     Doctor(operate::doctor::Arguments),
     /// Remove what killed clusters have left on this host
     ///
-    /// After `kill -9` the pods of a cluster go on running, and its next start adopts them. If its data
+    /// After `kill -9` the pods of a cluster keep running, and its next start adopts them. If its data
     /// directory has been deleted meanwhile, nobody does. This removes what all such clusters have left: pods,
     /// mounts, interfaces, network namespaces and cgroups, and prints one line for each. Every start of a node
     /// does the same. Clusters that run, or can be started again, are left alone.

@@ -12,7 +12,7 @@ const PROGRAMS: [&str; 7] =
     ["coredns", "ezctl", "flanneld", "kind", "kube-proxy", "kubeadm", "kubelet"];
 
 pub const CLOSING: Option<&str> = Some(
-    "This binary was built without the feature `node`, which needs Linux. Its pods are hollow, and it lacks \
+    "This binary was built without the feature `node`, which needs Linux. Its pods are simulated, and it lacks \
      `up` and the other commands for real nodes.",
 );
 
@@ -64,7 +64,7 @@ fn command_of(arguments: &[OsString]) -> Option<&str> {
 fn left_out(what: &str) -> anyhow::Error {
     Usage(format!(
         "`{what}` is not in this binary: it was built without the feature `node`, which needs Linux. \
-         `coracle run -- COMMAND` gives a command a cluster with hollow pods; for real ones, install Coracle \
+         `coracle run -- COMMAND` gives a command a cluster with simulated pods; for real ones, install Coracle \
          on Linux without --no-default-features"
     ))
     .into()

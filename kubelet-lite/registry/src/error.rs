@@ -16,13 +16,13 @@ pub enum Error {
     #[error("the query is not valid: {0}")]
     Query(String),
     #[error(
-        "{0:?} is no name of a repository: at most 255 lower-case letters and digits, joined by \
+        "{0:?} is not a repository name: at most 255 lower-case letters and digits, joined by \
          . _ - or /, are expected"
     )]
     Name(String),
-    #[error("{0:?} is no tag: at most 128 letters, digits and _ . - are expected")]
+    #[error("{0:?} is not a tag: at most 128 letters, digits and _ . - are expected")]
     Tag(String),
-    #[error("{0:?} is no digest: sha256: and 64 lower-case hexadecimal digits are expected")]
+    #[error("{0:?} is not a digest: sha256: and 64 lower-case hexadecimal digits are expected")]
     Digest(String),
     #[error("the content has the digest {actual}, not {expected}")]
     Mismatch { expected: String, actual: String },

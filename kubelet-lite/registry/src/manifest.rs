@@ -46,7 +46,9 @@ impl Manifest {
         let told = document.media_type.as_deref().filter(|told| !told.is_empty()).unwrap_or(sent);
         let known = MANIFEST_TYPES.into_iter().chain(INDEX_TYPES).find(|known| *known == told);
         let media_type = known.ok_or_else(|| {
-            Error::Manifest(format!("{told:?} is no type of an OCI or Docker manifest or index"))
+            Error::Manifest(format!(
+                "{told:?} is not the media type of an OCI or Docker manifest or index"
+            ))
         })?;
         let (mut blobs, mut children) = (Vec::new(), Vec::new());
         if INDEX_TYPES.contains(&media_type) {

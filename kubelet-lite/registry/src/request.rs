@@ -26,9 +26,11 @@ pub fn admit(head: &Parts) -> Result<(), Error> {
     if !host.parse::<Authority>().is_ok_and(|host| http_client::is_loopback(host.host())) {
         Err(Error::Denied("this registry answers only as localhost or a loopback address"))
     } else if has_any(OF_PAGES) {
-        Err(Error::Denied("this registry has no login, so it does not answer browsers"))
+        Err(Error::Denied("this registry has no authentication, so it rejects browsers"))
     } else if has_any(OF_PROXIES) {
-        Err(Error::Denied("this registry has no login, so it does not answer through a proxy"))
+        Err(Error::Denied(
+            "this registry has no authentication, so it rejects requests through a proxy",
+        ))
     } else {
         Ok(())
     }

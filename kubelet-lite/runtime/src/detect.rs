@@ -37,7 +37,7 @@ pub fn choose(requested: RuntimeKind, checks: &[Check<'_>]) -> Result<Choice, Er
             }
             Some((name, reason)) => {
                 let line = format!(
-                    "runtime: hollow, pods only pretend to run (auto: containers are not possible here: {name}: {reason})"
+                    "runtime: hollow, pods are simulated (auto: containers are not possible here: {name}: {reason})"
                 );
                 Choice { kind: RuntimeKind::Hollow, line }
             }

@@ -55,7 +55,7 @@ impl Store {
         match read {
             Ok((certificate, key)) if key.fits(&certificate) => Some(certificate),
             Ok(_) => {
-                tracing::warn!(path = %path.display(), "the key does not fit the certificate");
+                tracing::warn!(path = %path.display(), "the key does not match the certificate");
                 None
             }
             Err(error) => {

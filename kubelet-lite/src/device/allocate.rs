@@ -105,7 +105,7 @@ fn plugin(shared: &Shared, resource: &str) -> Result<std::sync::Arc<Plugin>, Str
         .devices
         .plugins
         .get(resource)
-        .ok_or_else(|| format!("the device plug-in of {resource} is not registered"))
+        .ok_or_else(|| format!("the device plugin of {resource} is not registered"))
 }
 
 /// The devices of one resource that a pod may take.

@@ -32,7 +32,7 @@ pub async fn run(shared: &Shared) {
     let listener = match listen(directory) {
         Ok(listener) => listener,
         Err(error) => {
-            return tracing::warn!(path = %directory.display(), %error, "device plug-ins cannot register");
+            return tracing::warn!(path = %directory.display(), %error, "device plugins cannot register");
         }
     };
     let _socket = RemoveOnDrop(directory.join(SOCKET));
@@ -55,13 +55,13 @@ pub async fn run(shared: &Shared) {
 async fn follow(shared: &Shared, plugin: Register) {
     let client = Client::new(shared.layout.device_plugins().join(&plugin.endpoint));
     if let Err(error) = inventory::follow(shared, &plugin.resource, client).await {
-        tracing::warn!(resource = plugin.resource, error, "device plug-in lost");
+        tracing::warn!(resource = plugin.resource, error, "device plugin lost");
     }
 }
 
 async fn answer(socket: io::Result<UnixStream>, registrations: mpsc::Sender<Register>) {
     // Out of descriptors: the pause keeps the listener from spinning.
-    let socket = socket.inspect_err(|error| tracing::warn!(%error, "device plug-in not accepted"));
+    let socket = socket.inspect_err(|error| tracing::warn!(%error, "device plugin not accepted"));
     let Ok(socket) = socket else { return tokio::time::sleep(CONNECTION_TIMEOUT).await };
     let served = http2::serve(socket, move |request| accept(request, &registrations));
     let _ = tokio::time::timeout(CONNECTION_TIMEOUT, served).await;
@@ -98,9 +98,7 @@ fn accept(request: Bytes, registrations: &mpsc::Sender<Register>) -> Result<(), 
             plugin.endpoint
         ));
     }
-    registrations
-        .try_send(plugin)
-        .map_err(|_| format!("the node has {MAX_PLUGINS} device plug-ins"))
+    registrations.try_send(plugin).map_err(|_| format!("the node has {MAX_PLUGINS} device plugins"))
 }
 
 #[cfg(test)]
@@ -119,6 +117,6 @@ mod tests {
             accept(plugin.encode_to_vec().into(), &sender)
         };
         assert_eq!((0..256).try_for_each(register), Ok(()));
-        assert_eq!(register(256).unwrap_err(), "the node has 256 device plug-ins");
+        assert_eq!(register(256).unwrap_err(), "the node has 256 device plugins");
     }
 }

@@ -47,12 +47,12 @@ pub async fn run(shared: &Shared, socket: PathBuf, removed: CancellationToken) {
                 Ok(answer) => {
                     info = answer;
                     if let Err(error) = register(shared, &client, &info).await {
-                        tracing::warn!(plugin = info.name, error, "plug-in not registered");
+                        tracing::warn!(plugin = info.name, error, "plugin not registered");
                         let _ = notify(&client, error).await; // It may be gone.
                     }
                 }
                 // Left by a plug-in that was killed, or not listening yet.
-                Err(error) => tracing::debug!(%error, "no plug-in answers"),
+                Err(error) => tracing::debug!(%error, "no plugin answers"),
             }
             tokio::time::sleep(backoff.next(rand::random())).await;
         }
@@ -71,7 +71,7 @@ async fn register(shared: &Shared, client: &Client, info: &Info) -> Result<(), S
     };
     let hold = async {
         notify(client, String::new()).await?;
-        tracing::info!(plugin = info.name, kind = info.kind, "plug-in registered");
+        tracing::info!(plugin = info.name, kind = info.kind, "plugin registered");
         shared.pods.retry_all();
         std::future::pending().await
     };

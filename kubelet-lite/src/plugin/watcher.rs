@@ -34,16 +34,16 @@ pub async fn run(shared: &Shared) {
     // Manifests of drivers mount all three with `type: Directory`.
     for path in [&directory, &shared.layout.plugins(), &shared.layout.pods()] {
         if let Err(error) = DirBuilder::new().recursive(true).mode(0o755).create(path) {
-            return tracing::warn!(path = %path.display(), %error, "plug-ins cannot register");
+            return tracing::warn!(path = %path.display(), %error, "plugins cannot register");
         }
     }
     let mut changes = notifications(&directory)
-        .inspect_err(|error| tracing::info!(%error, "plug-ins are looked for at intervals"))
+        .inspect_err(|error| tracing::info!(%error, "plugins are looked for at intervals"))
         .ok();
     let (mut known, mut handshakes) = (HashMap::<Socket, _>::new(), FuturesUnordered::new());
     loop {
         let present = sockets(&directory).unwrap_or_else(|error| {
-            tracing::warn!(%error, "sockets of plug-ins not listed");
+            tracing::warn!(%error, "sockets of plugins not listed");
             known.keys().cloned().collect() // Registered drivers stay.
         });
         known.retain(|socket, _| present.contains(socket));
@@ -78,7 +78,7 @@ fn sockets(directory: &Path) -> Result<Vec<Socket>, checkpoint::Error> {
     };
     let mut found: Vec<Socket> = entries(directory)?.into_iter().filter_map(socket).collect();
     if found.len() > MAX_SOCKETS {
-        tracing::warn!(path = %directory.display(), "sockets over the limit of {MAX_SOCKETS} plug-ins are ignored");
+        tracing::warn!(path = %directory.display(), "sockets over the limit of {MAX_SOCKETS} plugins are ignored");
         found.truncate(MAX_SOCKETS);
     }
     Ok(found)

@@ -57,7 +57,7 @@ fn set_up_one(
     let group = ownership::group(pod);
     if let Some(group) = group.filter(|group| !Ids::groups().contains(*group)) {
         return Err(format!(
-            "fsGroup {group} is not available without root and ids in /etc/subgid"
+            "fsGroup {group} is not available in rootless mode without ids in /etc/subgid"
         ));
     }
     let path = layout.volume(pod.uid(), volume);

@@ -158,7 +158,7 @@ impl<'a> Datapath<'a> {
                 let nat = self.nat.insert(nat.with_ipv6(env.ipv6).without_admission());
                 if nat.install()? != Masquerade::Installed {
                     tracing::warn!(
-                        "--ip-masq needs a kernel with nf_tables: pods do not reach the world"
+                        "--ip-masq needs a kernel with nf_tables: pods do not reach the internet"
                     );
                 }
             }

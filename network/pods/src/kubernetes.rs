@@ -134,7 +134,7 @@ impl Nodes<'_> {
         let all = || async { tokio::join!(self.nodes.synced(), self.flannel.synced(), calico()) };
         if tokio::time::timeout(SYNC_NOTICE, all()).await.is_err() {
             tracing::warn!(
-                "pod network: cannot list Nodes and the ConfigMap {FLANNEL} yet; check the way \
+                "pod network: cannot list Nodes and the ConfigMap {FLANNEL} yet; check the connection \
                  to the API, and that this user may list and watch them"
             );
             all().await;

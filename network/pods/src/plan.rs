@@ -102,7 +102,7 @@ fn hop(
     range: IpNet,
 ) -> Result<Option<NextHop>, String> {
     if lease.backend_type != backend.name() {
-        return Err(format!("it has not changed to the back end {}", backend.name()));
+        return Err(format!("it has not changed to the backend {}", backend.name()));
     }
     let host = lease.public_ip;
     let is_on_link = underlay.on_link.iter().any(|link| link.contains(&IpAddr::V4(host)));

@@ -195,7 +195,7 @@ impl ProfileSettings {
             }
             for plugin in set.enabled.iter().filter(|one| !known.contains(&one.name.as_str())) {
                 let reason =
-                    format!("there is no plug-in {:?}, only {}", plugin.name, known.join(", "));
+                    format!("there is no plugin {:?}, only {}", plugin.name, known.join(", "));
                 findings.refuse(&field, reason);
             }
             for plugin in

@@ -153,7 +153,7 @@ pub enum BindError {
     Denied { plugin: &'static str, reason: String },
     #[error("extender {url} failed: {reason}")]
     Extender { url: String, reason: String },
-    #[error("no plug-in bound the pod")]
+    #[error("no plugin bound the pod")]
     Unhandled,
     #[error("the scheduler {0}")]
     Panic(#[from] base::task::Panic),

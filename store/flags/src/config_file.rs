@@ -27,7 +27,7 @@ pub struct Entry {
 pub enum FileError {
     #[error("{0}")]
     Unreadable(String),
-    #[error("{path} is no YAML map of settings: {reason}")]
+    #[error("{path} is not a YAML map of settings: {reason}")]
     Yaml { path: String, reason: String },
     #[error("unknown key {key:?} ({path}, line {line}): check its spelling and its indentation")]
     Unknown { path: String, key: String, line: u64 },
@@ -287,7 +287,7 @@ mod tests {
             ("name:\n  deep: 1\n", "(x, line 2): a value or a list is expected"),
             ("peer-transport-security: 1\n", "(x, line 1): a map is expected"),
             ("nomen: a\nsocket-options: {reuse: b}\nName: c", "2 settings are refused"),
-            ("name: [", "no YAML"),
+            ("name: [", "not a YAML map"),
         ] {
             let error = match read("x", text) {
                 Ok(contents) => contents.findings.finish().expect_err("refused").to_string(),

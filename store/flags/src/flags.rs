@@ -111,19 +111,19 @@ pub static SECTIONS: &[Section] = &[
                 "Memory for caches of stored data, such as 32MiB; by default an eighth of the cgroup's \
                  limit or of the host's memory, from 8MiB to 48MiB",
             ),
-            value("max-txn-ops", "128", "Greatest number of operations in a transaction"),
-            value("max-request-bytes", "1572864", "Greatest size of a request"),
+            value("max-txn-ops", "128", "Maximum number of operations in a transaction"),
+            value("max-request-bytes", "1572864", "Maximum size of a request"),
             value(
                 "max-concurrent-streams",
                 "4294967295",
-                "Greatest number of concurrent requests and watches of one connection",
+                "Maximum number of concurrent requests and watches of one connection",
             ),
             value(
                 "grpc-keepalive-interval",
                 "2h",
                 "Idle time before a client is pinged; 0 for never",
             ),
-            value("grpc-keepalive-timeout", "20s", "Time to wait for the answer to a ping"),
+            value("grpc-keepalive-timeout", "20s", "Time to wait for the response to a ping"),
             value("grpc-keepalive-min-time", "5s", "Shortest time between a client's pings")
                 .idle("clients may ping at any rate"),
             switch(
@@ -191,7 +191,7 @@ pub static SECTIONS: &[Section] = &[
                 "Refuse membership changes that would lose the quorum",
             ),
             switch("pre-vote", "true", "Run a pre-vote before each election"),
-            value("max-learners", "1", "Greatest number of learners"),
+            value("max-learners", "1", "Maximum number of learners"),
             value(
                 "auto-compaction-mode",
                 "periodic",
@@ -228,7 +228,7 @@ pub static SECTIONS: &[Section] = &[
         title: "Security",
         flags: &[
             value("cert-file", "", "Server certificate for clients"),
-            value("key-file", "", "Its key"),
+            value("key-file", "", "Key of --cert-file"),
             value(
                 "trusted-ca-file",
                 "",
@@ -256,7 +256,7 @@ pub static SECTIONS: &[Section] = &[
                 "Create a self-signed server certificate in the data directory",
             ),
             value("peer-cert-file", "", "Server certificate for other members"),
-            value("peer-key-file", "", "Its key"),
+            value("peer-key-file", "", "Key of --peer-cert-file"),
             value("peer-trusted-ca-file", "", "CA certificates for other members"),
             switch(
                 "peer-client-cert-auth",
@@ -264,7 +264,7 @@ pub static SECTIONS: &[Section] = &[
                 "Require client certificates of other members",
             ),
             value("peer-client-cert-file", "", "Client certificate towards other members"),
-            value("peer-client-key-file", "", "Its key"),
+            value("peer-client-key-file", "", "Key of --peer-client-cert-file"),
             value("peer-crl-file", "", "Revocation list of member certificates"),
             value("peer-cert-allowed-cn", "", "Accept only members with these common names"),
             value("peer-cert-allowed-hostname", "", "Accept only members with these host names"),
@@ -311,10 +311,18 @@ pub static SECTIONS: &[Section] = &[
             value("warning-apply-duration", "100ms", "Log writes that take longer to apply"),
             value("warning-unary-request-duration", "300ms", "Log requests that take longer"),
             switch("enable-distributed-tracing", "false", "Export traces").refused(NO_TRACING),
-            value("distributed-tracing-address", "localhost:4317", "Where to").refused(NO_TRACING),
-            value("distributed-tracing-service-name", "etcd", "As which").refused(NO_TRACING),
-            value("distributed-tracing-instance-id", "", "Of which").refused(NO_TRACING),
-            value("distributed-tracing-sampling-rate", "0", "How often").refused(NO_TRACING),
+            value(
+                "distributed-tracing-address",
+                "localhost:4317",
+                "Address of the trace collector",
+            )
+            .refused(NO_TRACING),
+            value("distributed-tracing-service-name", "etcd", "Service name in traces")
+                .refused(NO_TRACING),
+            value("distributed-tracing-instance-id", "", "Instance id in traces")
+                .refused(NO_TRACING),
+            value("distributed-tracing-sampling-rate", "0", "Sampling rate of traces")
+                .refused(NO_TRACING),
         ],
     },
     Section {

@@ -54,7 +54,7 @@ impl Embedded {
                 () = tokio::time::sleep(delay) => {}
             }
             match raft.initialize(initial_members).await {
-                Ok(()) => tracing::info!("founding the cluster in place of another member"),
+                Ok(()) => tracing::info!("creating the cluster in place of another member"),
                 // Another member has made contact.
                 Err(error) => tracing::debug!(%error, "the cluster is founded"),
             }

@@ -12,7 +12,7 @@ use super::envelope::{Envelope, SEED, Secret};
 const MAX_RESPONSE_BYTES: usize = 35 << 10;
 
 #[derive(Clone, Debug, thiserror::Error)]
-#[error("the KMS plug-in at {endpoint} failed in {method}: {reason}")]
+#[error("the KMS plugin at {endpoint} failed in {method}: {reason}")]
 pub struct Error {
     endpoint: String,
     method: &'static str,

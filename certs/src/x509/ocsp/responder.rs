@@ -46,7 +46,7 @@ impl Responder {
         key: PrivateKey,
     ) -> Result<Self, OcspError> {
         if !key.fits(&certificate) {
-            return Err(OcspError::Responder("the responder's key does not fit its certificate"));
+            return Err(OcspError::Responder("the responder's key does not match its certificate"));
         }
         if certificate.der() != issuer.der() {
             if certificate.verify_issued_by(&issuer).is_err() {

@@ -49,15 +49,17 @@ pub(crate) enum Error {
     SelfSigned,
     #[error(
         "no chain leads from the certificate to a root: {missing} is in neither -ca-bundle nor \
-         -int-bundle, or its certificate is out of its time (issuers are not fetched)"
+         -int-bundle, or its certificate is expired or not yet valid (issuers are not fetched)"
     )]
     NoChain { missing: String },
     #[error(
-        "no chain to a root was found within the limits of {MAX_DEPTH} authorities and \
+        "no chain to a root was found within the limits of {MAX_DEPTH} CAs and \
          {MAX_STEPS} signatures: give a shorter chain, or fewer intermediates"
     )]
     SearchLimit,
-    #[error("the certificates that were given are no chain: each must be signed by the next")]
+    #[error(
+        "the certificates that were given do not form a chain: each must be signed by the next"
+    )]
     Broken,
     #[error("the certificate expired at {not_after}")]
     Expired { not_after: OffsetDateTime },

@@ -23,8 +23,8 @@ pub(super) const COMMAND: Command = Command {
     group: Group::Cluster,
     summary: "List when the certificates of a cluster expire",
     usage: &["[--cluster NAME | --data-dir DIR | --cert-dir DIR] [-o text|json|yaml]"],
-    help: "Lists certificates and authorities with kubeadm's names and columns. EXTERNALLY MANAGED means\n\
-           that the authority's key is not here. Nothing is written, and the cluster need not run.\n\
+    help: "Lists certificates and CAs with kubeadm's names and columns. EXTERNALLY MANAGED means\n\
+           that the CA's key is not here. Nothing is written, and the cluster need not run.\n\
            Exits with code 1 if a certificate is missing, expired or otherwise unusable; standard error\n\
            lists these.\n\n\
            Example:\n  {name} check-expiration --cert-dir /etc/kubernetes/pki",

@@ -25,7 +25,9 @@ pub(super) fn layout(call: &Call<'_>, effect: Effect) -> anyhow::Result<Layout> 
     let mut given = [CERT_DIR, DATA_DIR, CLUSTER].into_iter().filter(|flag| path(*flag).is_some());
     if let (Some(first), Some(second)) = (given.next(), given.next()) {
         let (first, second) = (first.name, second.name);
-        return Err(Usage::error(format!("--{first} and --{second} exclude each other: use one")));
+        return Err(Usage::error(format!(
+            "--{first} and --{second} are mutually exclusive: use one"
+        )));
     }
     let pki = match path(CERT_DIR) {
         Some(pki) => pki,

@@ -13,10 +13,10 @@ pub(super) const COMMAND: Command = Command {
     group: Group::Cluster,
     summary: "Write keys and requests for all certificates of a cluster",
     usage: &["[--cert-dir DIR] [--kubeconfig-dir DIR] [--key-algorithm ALGORITHM] [--force]"],
-    help: "For a cluster with an external authority. Writes NAME.key and NAME.csr to the PKI directory,\n\
+    help: "For a cluster with an external CA. Writes NAME.key and NAME.csr to the PKI directory,\n\
            and for each kubeconfig one that contains the key, with NAME.conf.csr beside it. Have the\n\
            requests signed; put each certificate beside its key as NAME.crt, or base64-encoded as\n\
-           client-certificate-data into its kubeconfig; put the authorities' certificates there as\n\
+           client-certificate-data into its kubeconfig; put the CAs' certificates there as\n\
            ca.crt, front-proxy-ca.crt and etcd/ca.crt. `coracle up` then uses them, and lists what is\n\
            still missing. Nothing is overwritten without --force. Prints the paths of the requests.\n\n\
            Example:\n  {name} generate-csr --cert-dir ./pki --kubeconfig-dir . --node-name node-1",

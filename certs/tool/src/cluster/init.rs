@@ -20,12 +20,12 @@ use crate::failure::Usage;
 pub(super) const COMMAND: Command = Command {
     name: "init",
     group: Group::Cluster,
-    summary: "Make the whole PKI of a cluster without starting it",
+    summary: "Create the whole PKI of a cluster without starting it",
     usage: &[
         "[--data-dir DIR | --cert-dir DIR] [--kubeconfig-dir DIR] [--key-algorithm ALGORITHM]",
     ],
-    help: "As `kubeadm init phase certs all`: authorities, certificates and the service-account key,\n\
-           with kubeadm's names, subjects and usages. Existing valid files are kept, so an authority of\n\
+    help: "As `kubeadm init phase certs all`: CAs, certificates and the service-account key,\n\
+           with kubeadm's names, subjects and usages. Existing valid files are kept, so a CA of\n\
            your own in ca.crt and ca.key signs the certificates; the same holds for front-proxy-ca and\n\
            etcd/ca. With --kubeconfig-dir the kubeconfigs are written too, as by `kubeadm init phase\n\
            kubeconfig all`. `coracle up` does all this automatically.\n\n\

@@ -26,9 +26,9 @@ pub(super) const COMMAND: Command = Command {
     group: Group::Cluster,
     summary: "Print a kubeconfig for an additional user",
     usage: &["user --client-name NAME [--org GROUP,…] [--validity-period 24h] [--token TOKEN]"],
-    help: "The cluster's authority signs a certificate for NAME with the groups; permissions are granted\n\
+    help: "The cluster's CA signs a certificate for NAME with the groups; permissions are granted\n\
            by RBAC. The server is that of the administrator's kubeconfig unless --server is given.\n\n\
-           Example:\n  {name} kubeconfig user --client-name jane --org developers > jane.kubeconfig",
+           Example:\n  {name} kubeconfig user --client-name developer --org developers > dev.kubeconfig",
     flags: &[
         CLIENT_NAME,
         ORG,

@@ -40,10 +40,9 @@ const SERVER: Flag = Flag::text("server", "URL of the Kubernetes API, for kubeco
 const VALIDITY_PERIOD: Flag = Flag::text("validity-period", "validity period of new certificates")
     .of_kind(Kind::Duration)
     .with_default("8760h");
-const CA_VALIDITY_PERIOD: Flag =
-    Flag::text("ca-validity-period", "how long new authorities are valid")
-        .of_kind(Kind::Duration)
-        .with_default("87600h");
+const CA_VALIDITY_PERIOD: Flag = Flag::text("ca-validity-period", "how long new CAs are valid")
+    .of_kind(Kind::Duration)
+    .with_default("87600h");
 const FORCE: Flag = Flag::switch("force", "overwrite files that are there already");
 
 /// Fails for flags of CFSSL that these commands do not support. The parser accepts them for all

@@ -26,8 +26,8 @@ pub(super) const COMMAND: Command = Command {
     ],
     help: "NAME is one that check-expiration lists. The new certificate has a new key and the subject,\n\
            names and usages of the present one. It is renewed whether it is due or not, and a running\n\
-           cluster uses it without a restart. Authorities are not renewed: see rotate-ca. If an\n\
-           authority's key is not here, --csr-only writes requests to be signed there.\n\n\
+           cluster uses it without a restart. CAs are not renewed: see rotate-ca. If a\n\
+           CA's key is not here, --csr-only writes requests to be signed there.\n\n\
            Examples:\n  {name} renew all\n  {name} renew apiserver --cert-dir /etc/kubernetes/pki",
     flags: &[
         CLUSTER,
@@ -118,7 +118,7 @@ fn renew(
     }
     if !external.is_empty() {
         bail!(
-            "not renewed because the key of their authority is not here: {}. Write requests with \
+            "not renewed because the key of their CA is not here: {}. Write requests with \
              --csr-only --csr-dir DIR and have them signed where the key is",
             external.join(", ")
         );

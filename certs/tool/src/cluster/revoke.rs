@@ -30,7 +30,7 @@ pub(super) const COMMAND: Command = Command {
         "FILE [--cluster NAME | --data-dir DIR | --cert-dir DIR] [--reason REASON]",
         "--serial N --authority NAME [--cluster NAME | --data-dir DIR | --cert-dir DIR]",
     ],
-    help: "FILE is a certificate, or a kubeconfig with one inside. The authority's key signs a list in\n\
+    help: "FILE is a certificate, or a kubeconfig with one inside. The CA's key signs a list in\n\
            crl.pem, in the PKI directory. A running cluster reads it within two seconds: the API, the\n\
            kubelet and the store refuse new connections and close existing ones, including watches. A\n\
            revocation is permanent; replace a certificate of the cluster itself with `renew`.\n\n\

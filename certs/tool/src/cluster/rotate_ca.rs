@@ -27,7 +27,7 @@ const VALIDITY_PERIOD: Flag = super::VALIDITY_PERIOD.with_default("87600h");
 pub(super) const COMMAND: Command = Command {
     name: "rotate-ca",
     group: Group::Cluster,
-    summary: "Replace an authority of a cluster by a new one",
+    summary: "Replace a certificate authority (CA) of a cluster with a new one",
     usage: &[
         "all|NAME [--data-dir DIR | --cert-dir DIR] [--pace DURATION]",
         "all|NAME --step announce|switch|retire [--cert-dir DIR]",
@@ -35,11 +35,11 @@ pub(super) const COMMAND: Command = Command {
     help: "NAME is ca, etcd-ca or front-proxy-ca. The command generates a successor and announces it: from\n\
            then on both are trusted. `coracle up` takes the next steps automatically, now or when it is\n\
            started: after --pace the successor signs, and all certificates are issued again; after\n\
-           another --pace the former authority is no longer trusted. No connection is lost. With the\n\
+           another --pace the former CA is no longer trusted. No connection is lost. With the\n\
            default, kubeconfigs that were handed out expire before that; with a shorter --pace those\n\
            that were not replaced stop working. For ca the key that signs service-account tokens is\n\
            replaced too.\n\n\
-           With --step there are no automatic steps, so that hosts that share an authority can take each\n\
+           With --step there are no automatic steps, so that hosts that share a CA can take each\n\
            step together. Announce on one, copy NAME.next.crt and NAME.next.key to the others, announce\n\
            there; then switch on all, and run `{name} renew all` where no `coracle up` runs; then retire\n\
            on all.\n\n\
@@ -82,11 +82,11 @@ fn selected(arguments: &[String]) -> anyhow::Result<&'static [AuthorityKind]> {
         [name] if name == "all" => Ok(ALL),
         [name] => match ALL.iter().position(|kind| kind.name() == name) {
             Some(at) => Ok(&ALL[at..=at]),
-            None => Err(Usage::error(format!(
-                "no authority is called {name:?}: it is all, or one of {names}"
-            ))),
+            None => {
+                Err(Usage::error(format!("no CA is called {name:?}: it is all, or one of {names}")))
+            }
         },
-        _ => Err(Usage::error(format!("name one authority: all, or one of {names}"))),
+        _ => Err(Usage::error(format!("name one CA: all, or one of {names}"))),
     }
 }
 
@@ -120,7 +120,7 @@ fn sentence(kind: AuthorityKind, phase: Phase) -> String {
         Pace::ByHand => format!("{what} after --step {}", step.name()),
     };
     match phase {
-        Phase::Settled => format!("{name}: one authority signs and is trusted"),
+        Phase::Settled => format!("{name}: one CA signs and is trusted"),
         Phase::Announced { since, pace } => {
             let signs = next(since, pace, "it signs", Step::Switch);
             format!("{name}: a successor is trusted; {signs}")

@@ -29,7 +29,7 @@ const REFUSED: [(Flag, &str); 2] = [
 pub(crate) const COMMAND: Command = Command {
     name: "bundle",
     group: Group::Sign,
-    summary: "Put a certificate together with its chain",
+    summary: "Bundle a certificate with its chain",
     usage: &[
         "-cert FILE [-key KEY] [-ca-bundle FILE] [-int-bundle FILE] [-int-dir DIR] [-flavor FLAVOR]",
         "-domain HOST[:PORT] [-ip ADDRESS] [-ca-bundle FILE] [-int-bundle FILE] [-int-dir DIR]",

@@ -18,7 +18,7 @@ use crate::sign::{SignRequest, split_hosts};
 pub(crate) const COMMAND: Command = Command {
     name: "gencert",
     group: Group::Make,
-    summary: "Make a key and a signed certificate, or a new authority",
+    summary: "Create a key and a signed certificate, or a new CA",
     usage: &[
         "-initca [-ca-key KEY] CSRJSON",
         "-ca CERT -ca-key KEY [-config FILE] [-profile NAME] [-hostname LIST] CSRJSON",
@@ -27,8 +27,8 @@ pub(crate) const COMMAND: Command = Command {
     ],
     help: "CSRJSON is a file with the request, - is standard input; print-defaults csr shows one.\n\
            Prints JSON with cert, csr and key, which {json} -bare writes to files.\n\n\
-           -initca makes a self-signed authority, with -ca-key from an existing key.\n\
-           -renewca renews an authority with the same key, subject and lifetime.\n\
+           -initca creates a self-signed CA, with -ca-key from an existing key.\n\
+           -renewca renews a CA with the same key, subject and lifetime.\n\
            An unknown profile is an error here; CFSSL uses the default one instead.\n\n\
            Examples:\n  \
            {name} gencert -initca ca-csr.json | {json} -bare ca\n  \
@@ -57,7 +57,7 @@ fn run(call: &Call<'_>) -> anyhow::Result<()> {
 
 fn renew(call: &Call<'_>) -> anyhow::Result<()> {
     call.no_arguments()?;
-    let missing = || Usage::error("-renewca needs the authority: -ca CERT -ca-key KEY");
+    let missing = || Usage::error("-renewca needs the CA: -ca CERT -ca-key KEY");
     let ca = call.flags.text(catalog::CA).ok_or_else(missing)?;
     let ca_key = call.flags.text(catalog::CA_KEY).ok_or_else(missing)?;
     log::info!("re-generate a CA certificate from CA cert and key");

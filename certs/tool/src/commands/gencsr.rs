@@ -18,9 +18,9 @@ const HOST: Flag = Flag::text("host", "the same as -hostname");
 pub(crate) const COMMAND: Command = Command {
     name: "gencsr",
     group: Group::Make,
-    summary: "Make a request with an existing key",
+    summary: "Create a request with an existing key",
     usage: &["-key KEY [-hostname LIST] CSRJSON", "-key KEY [-hostname LIST] -cert CERT"],
-    help: "Makes a request from CSRJSON, or with the contents of the certificate in -cert, for the key in\n\
+    help: "Creates a request from CSRJSON, or with the contents of the certificate in -cert, for the key in\n\
            -key: a FILE, or env:VARIABLE. Prints JSON with csr and key.\n\n\
            Example:\n  {name} gencsr -key server-key.pem -cert server.pem | {json} -bare -force server",
     flags: &[catalog::KEY, catalog::CERT, catalog::HOSTNAME, HOST],

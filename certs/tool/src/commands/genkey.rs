@@ -12,10 +12,10 @@ use crate::output::Material;
 pub(crate) const COMMAND: Command = Command {
     name: "genkey",
     group: Group::Make,
-    summary: "Make a key and a request for a certificate",
+    summary: "Create a key and a request for a certificate",
     usage: &["[-initca] CSRJSON"],
     help: "CSRJSON is a file with the request, - is standard input; print-defaults csr shows one.\n\
-           Prints JSON with csr and key; with -initca also cert, a self-signed authority.\n\n\
+           Prints JSON with csr and key; with -initca also cert, a self-signed CA.\n\n\
            Example:\n  {name} genkey csr.json | {json} -bare server",
     flags: &[catalog::INITCA],
     run,

@@ -10,7 +10,7 @@ use crate::signer::Signer;
 pub(crate) const COMMAND: Command = Command {
     name: "info",
     group: Group::Inspect,
-    summary: "Print a server's authority certificate, and usages and expiry of a profile",
+    summary: "Print a server's CA certificate, and usages and expiry of a profile",
     usage: &[
         "-remote HOST:PORT [-label LABEL] [-profile NAME]",
         "-config FILE [-profile NAME] [-ca CERT -ca-key KEY]",

@@ -16,7 +16,7 @@ use crate::output::{Existing, NewFile, print_line, write_all};
 use crate::{Program, log};
 
 const BARE: Flag =
-    Flag::switch("bare", "the input is what a command printed, not a server's answer");
+    Flag::switch("bare", "the input is what a command printed, not a server's response");
 const FILE: Flag = Flag::text("f", "JSON input, - is standard input").with_default("-");
 const STDOUT: Flag = Flag::switch("stdout", "print the contents instead of writing files");
 const VERSION: Flag = Flag::switch("version", "print the version and exit");

@@ -16,7 +16,7 @@ use crate::signer::signing_config;
 pub(crate) const COMMAND: Command = Command {
     name: "selfsign",
     group: Group::Sign,
-    summary: "Make a key and a self-signed certificate, for tests",
+    summary: "Create a key and a self-signed certificate, for tests",
     usage: &["[-config FILE] [-profile NAME] HOSTNAME CSRJSON"],
     help: "Do not use self-signed certificates in production. HOSTNAME, or a comma-separated list, is\n\
            used if CSRJSON has no hosts. The certificate is valid for three months unless the\n\

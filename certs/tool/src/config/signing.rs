@@ -29,7 +29,7 @@ impl SigningConfig {
         let root = document.root();
         root.warn_unknown(&["signing", "ocsp", "auth_keys", "remotes"]);
         let signing = root.field("signing")?.ok_or_else(|| {
-            root.error("signing is missing: `print-defaults config` shows what belongs into it")
+            root.error("signing is missing: `print-defaults config` shows what belongs in it")
         })?;
         signing.warn_unknown(&["default", "profiles"]);
         let keys = Keys::read(&root)?;

@@ -108,7 +108,7 @@ impl Fields {
         let identity = match (self.cert, self.key) {
             (Some(certificate), Some(key)) => Some((certificate, key)),
             (None, None) => None,
-            _ => return Err("the fields \"cert\" and \"key\" go together".to_owned()),
+            _ => return Err("the fields \"cert\" and \"key\" must be given together".to_owned()),
         };
         let prefix = self.prefix.unwrap_or_else(|| PREFIX.to_owned());
         let prefix = prefix.trim_end_matches('/').to_owned();

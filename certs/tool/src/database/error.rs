@@ -21,7 +21,7 @@ pub enum DatabaseError {
     #[error("invalid record {name} of {what} in the store: {reason}")]
     Record { what: &'static str, name: String, reason: String },
     #[error(
-        "a certificate with serial number {} and authority key identifier {} is there already",
+        "a certificate with serial number {} and authority key identifier {} already exists",
         .0.serial, .0.aki
     )]
     Exists(Key),

@@ -14,9 +14,9 @@ catalog! {
     ADDRESS = Flag::text("address", "address to listen on").with_default("127.0.0.1");
     AKI = Flag::text("aki", "authority key identifier of the certificate, in hexadecimal");
     AUTHKEY = Flag::text("authkey", "key that authenticates requests to a remote server");
-    CA = Flag::text("ca", "the authority's certificate: FILE, file:FILE or env:VARIABLE");
+    CA = Flag::text("ca", "the CA's certificate: FILE, file:FILE or env:VARIABLE");
     CA_BUNDLE = Flag::text("ca-bundle", "file of trusted root certificates");
-    CA_KEY = Flag::text("ca-key", "the authority's private key: FILE, file:FILE or env:VARIABLE");
+    CA_KEY = Flag::text("ca-key", "the CA's private key: FILE, file:FILE or env:VARIABLE");
     CERT = Flag::text("cert", "certificate file");
     CN = Flag::text("cn", "common name, instead of the request's");
     CONFIG = Flag::text("config", "signing configuration, as JSON");
@@ -24,7 +24,7 @@ catalog! {
     CSR = Flag::text("csr", "certificate request file");
     CSV = Flag::text("csv", "file with hosts to scan");
     DB_CONFIG = Flag::text("db-config", "configuration of the certificates database");
-    DISABLE = Flag::text("disable", "endpoints that are not served, with commas between");
+    DISABLE = Flag::text("disable", "endpoints that are not served, separated by commas");
     DOMAIN = Flag::text("domain", "host, or host:port, of a server whose certificate is read");
     EXPIRY = Flag::text("expiry", "how long the revocation list is valid")
         .of_kind(Kind::Duration)
@@ -32,8 +32,8 @@ catalog! {
     FAMILY = Flag::text("family", "regular expression of scanner families");
     FLAVOR = Flag::text("flavor", "which chain is preferred: ubiquitous, optimal or force")
         .with_default("ubiquitous");
-    HOSTNAME = Flag::text("hostname", "names and addresses for the certificate, with commas between");
-    INITCA = Flag::switch("initca", "make a new authority");
+    HOSTNAME = Flag::text("hostname", "names and addresses for the certificate, separated by commas");
+    INITCA = Flag::switch("initca", "create a new CA");
     INTERVAL = Flag::text("interval", "time between OCSP updates")
         .of_kind(Kind::Duration)
         .with_default("96h");
@@ -50,7 +50,7 @@ catalog! {
     MAX_HOSTS = Flag::text("max-hosts", "how many hosts are scanned").of_kind(Kind::Number);
     METADATA = Flag::text("metadata", "which platforms trust which roots, as JSON");
     MIN_TLS_VERSION = Flag::text("min-tls-version", "oldest TLS version that is served");
-    MUTUAL_TLS_CA = Flag::text("mutual-tls-ca", "authority that must have signed client certificates");
+    MUTUAL_TLS_CA = Flag::text("mutual-tls-ca", "CA that must have signed client certificates");
     MUTUAL_TLS_CLIENT_CERT =
         Flag::text("mutual-tls-client-cert", "client certificate for a remote server");
     MUTUAL_TLS_CLIENT_KEY =
@@ -67,7 +67,7 @@ catalog! {
     PROFILE = Flag::text("profile", "profile of the signing configuration");
     REASON = Flag::text("reason", "why it is revoked, by number or by name").with_default("0");
     REMOTE = Flag::text("remote", "host:port or URL of a server that signs instead");
-    RENEWCA = Flag::switch("renewca", "renew the authority's certificate, with its key and lifetime");
+    RENEWCA = Flag::switch("renewca", "renew the CA's certificate, with its key and lifetime");
     RESPONDER = Flag::text("responder", "certificate of the OCSP responder");
     RESPONDER_KEY = Flag::text("responder-key", "private key of the OCSP responder");
     RESPONSES = Flag::text("responses", "file of OCSP responses");
@@ -80,6 +80,6 @@ catalog! {
         .with_default("5m");
     TLS_CERT = Flag::text("tls-cert", "certificate of the server");
     TLS_KEY = Flag::text("tls-key", "private key of the server");
-    TLS_REMOTE_CA = Flag::text("tls-remote-ca", "trusted authorities for remote servers");
+    TLS_REMOTE_CA = Flag::text("tls-remote-ca", "trusted CAs for remote servers");
     USAGE = Flag::text("usage", "what the private key is used for");
 }

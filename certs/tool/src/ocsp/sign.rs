@@ -22,7 +22,7 @@ pub(crate) const COMMAND: Command = Command {
         "-ca CERT -responder CERT -responder-key KEY -cert CERT [-interval DURATION]",
         "... -status revoked [-reason REASON] [-revoked-at DAY]",
     ],
-    help: "The responder is the authority itself, or has a certificate by it with the usage \
+    help: "The responder is the CA itself, or has a certificate by it with the usage \
            \"ocsp signing\".\nPrints JSON with the response as DER in base64 in ocspResponse.\n\n\
            Example:\n  {name} ocspsign -ca ca.pem -responder ca.pem -responder-key ca-key.pem \\\n\
            \x20     -cert server.pem -status revoked -reason keyCompromise | {json} -stdout server",

@@ -20,7 +20,7 @@ const LIMITS: Limits = Limits { timeout: Duration::from_secs(120), response_byte
 pub enum RemoteError {
     #[error("-remote: {0}")]
     Address(#[from] AddressError),
-    #[error("-mutual-tls-client-cert and -mutual-tls-client-key go together: name both")]
+    #[error("-mutual-tls-client-cert and -mutual-tls-client-key must be given together: name both")]
     HalfIdentity,
     #[error("cannot set up TLS for the remote CA server")]
     Tls(#[source] certs::Error),
@@ -28,7 +28,7 @@ pub enum RemoteError {
     Unreachable { address: Address, reason: String },
     #[error("the CA server at {address} refused: {message} (code {code})")]
     Refused { address: Address, code: i64, message: String },
-    #[error("the answer of the CA server at {address} is none of CFSSL's API: {reason}")]
+    #[error("the response of the CA server at {address} does not follow CFSSL's API: {reason}")]
     Answer { address: Address, reason: String },
 }
 

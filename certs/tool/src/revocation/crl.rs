@@ -20,7 +20,7 @@ pub(crate) const COMMAND: Command = Command {
     summary: "Sign the revocation list of the database",
     usage: &["-db-config FILE -ca CERT -ca-key KEY [-expiry DURATION]"],
     help: "Prints the list as DER in base64. It contains the revoked, unexpired certificates that this \
-           authority\nsigned.\n\n\
+           CA\nsigned.\n\n\
            Example:\n  {name} crl -db-config db.json -ca ca.pem -ca-key ca-key.pem | base64 -d > ca.crl",
     flags: &[catalog::DB_CONFIG, catalog::CA, catalog::CA_KEY, catalog::EXPIRY],
     run,

@@ -17,7 +17,7 @@ pub(crate) const COMMAND: Command = Command {
     summary: "Sign a revocation list of the serial numbers in a file",
     usage: &["INPUTFILE CERT KEY [TIME]"],
     help: "INPUTFILE has a serial number in decimal on each line. CERT and KEY are those of the \
-           authority.\nTIME is the validity of the list in seconds; without it, or 0, a week. A dash is \
+           CA.\nTIME is the validity of the list in seconds; without it, or 0, a week. A dash is \
            standard input.\nPrints the list as DER in base64.\n\n\
            Example:\n  {name} gencrl serials.txt ca.pem ca-key.pem 86400 | base64 -d > ca.crl",
     flags: &[],

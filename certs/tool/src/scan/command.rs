@@ -40,7 +40,7 @@ pub(crate) const COMMAND: Command = Command {
 
 /// Unsupported flags of CFSSL's scan, with the alternative.
 const REFUSED: [(Flag, &str); 2] = [
-    (catalog::CSV, "hosts stand on the command line"),
+    (catalog::CSV, "give the hosts on the command line"),
     (catalog::NUM_WORKERS, "hosts are scanned one after another"),
 ];
 

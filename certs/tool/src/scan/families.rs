@@ -116,7 +116,7 @@ impl Scan {
                 .map_or(Trust::System, Trust::Authorities))?,
         };
         if scan.chosen().next().is_none() {
-            return Err(format!("no scanner is called so: {MISSING}"));
+            return Err(format!("no scanner has that name: {MISSING}"));
         }
         Ok(scan)
     }

@@ -64,7 +64,7 @@ instead. With -db-config certificates are recorded before they are returned; the
   {\"driver\": \"etcd\", \"endpoints\": [...], \"ca\": FILE, \"cert\": FILE, \"key\": FILE, \"prefix\": ...}
 
 Without -tls-cert and -tls-key it serves plain HTTP, as CFSSL does, with a warning if other hosts can
-reach the address. With -mutual-tls-ca clients must present a certificate signed by that authority,
+reach the address. With -mutual-tls-ca clients must present a certificate signed by that CA,
 with -mutual-tls-cn one whose common name matches. Certificates that change on disk are reloaded.
 It stops gracefully on SIGTERM and SIGINT.
 

@@ -24,7 +24,7 @@ pub(super) fn tls(flags: &Flags) -> anyhow::Result<Option<Arc<ServerFiles>>> {
         (None, None) => {
             return Err(Usage::error("-mutual-tls-ca needs TLS: name -tls-cert and -tls-key"));
         }
-        _ => return Err(Usage::error("-tls-cert and -tls-key go together: name both")),
+        _ => return Err(Usage::error("-tls-cert and -tls-key must be given together: name both")),
     };
     let clients = path(catalog::MUTUAL_TLS_CA).map(|authorities| ClientFiles {
         authorities: Authorities::All(authorities),

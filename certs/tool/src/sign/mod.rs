@@ -27,7 +27,7 @@ pub(crate) fn sign_locally(
     let template = template(sign_request, config, Some(issuer.certificate()), now)?;
     if template.not_after > issuer.certificate().not_after() {
         log::warning!(
-            "the certificate outlives its authority, which expires at {}",
+            "the certificate outlives its CA, which expires at {}",
             issuer.certificate().not_after()
         );
     }

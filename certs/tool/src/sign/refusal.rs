@@ -10,11 +10,11 @@ pub(crate) enum Refusal {
     #[error(transparent)]
     Profile(#[from] UnknownProfile),
     #[error(
-        "the profile {profile:?} forbids authorities, and the request asks to be one: set \
+        "the profile {profile:?} forbids CAs, and the request asks to be one: set \
          ca_constraint.is_ca in it, or leave \"ca\" out of the request"
     )]
     Authority { profile: String },
-    #[error("the authority may sign no further authorities (path length {path_len})")]
+    #[error("the CA may not sign intermediate CAs (path length {path_len})")]
     PathLength { path_len: u32 },
     #[error("{name:?} does not match the name_whitelist of the profile {profile:?}")]
     Whitelist { profile: String, name: String },
@@ -32,13 +32,13 @@ pub(crate) enum Refusal {
     )]
     Expired { profile: String, not_after: OffsetDateTime },
     #[error(
-        "the authority's certificate expired at {not_after}: renew it (gencert -renewca), \
+        "the CA's certificate expired at {not_after}: renew it (gencert -renewca), \
          because clients refuse what it signs"
     )]
     IssuerExpired { not_after: OffsetDateTime },
-    #[error("the authority's certificate is valid from {not_before} on only")]
+    #[error("the CA's certificate is valid from {not_before} on only")]
     IssuerEarly { not_before: OffsetDateTime },
-    #[error("the certificate is not an authority's: it says CA:FALSE")]
+    #[error("the certificate is not a CA's: it says CA:FALSE")]
     NotAnAuthority,
     #[error(transparent)]
     X509(#[from] x509::Error),

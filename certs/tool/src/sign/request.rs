@@ -81,7 +81,7 @@ impl SignRequest {
         let request = Request::from_pem(field.text()?);
         let mut sign_request = Self::new(request.map_err(|error| field.error(error.to_string()))?);
         if node.boolean_of("ReturnPrecert")? {
-            return Err(node.error("precertificates are not made here"));
+            return Err(node.error("precertificates are not supported"));
         }
         // `hostname` is the older field.
         sign_request.hosts = match (node.text_of("hostname")?, node.texts_of("hosts")?) {

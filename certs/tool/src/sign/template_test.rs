@@ -117,7 +117,7 @@ fn a_whitelist_leaves_the_rest_out() {
 #[test]
 fn refusals_name_the_profile_and_what_it_forbids() {
     let rows = [
-        (r#"{"expiry": "1h", "usages": ["any"]}"#, authority_request(), "forbids authorities"),
+        (r#"{"expiry": "1h", "usages": ["any"]}"#, authority_request(), "forbids CAs"),
         (
             r#"{"expiry": "1h", "usages": ["any"], "name_whitelist": "\\.example$"}"#,
             request(&[]),

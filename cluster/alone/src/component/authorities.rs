@@ -15,10 +15,10 @@ const PUBLISHED: &str = "extension-apiserver-authentication";
 
 #[derive(Debug, clap::Args)]
 pub struct Authorities {
-    /// Authorities of client certificates [default: those that the API server publishes]
+    /// CA certificates that verify client certificates [default: those that the API server publishes]
     #[arg(long, value_name = "FILE")]
     client_ca_file: Option<PathBuf>,
-    /// Take no authorities from the API server [default: false]
+    /// Take no CAs from the API server [default: false]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, default_missing_value = "true")]
     authentication_skip_lookup: Option<bool>,
     #[command(flatten)]

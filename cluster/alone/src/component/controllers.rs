@@ -51,13 +51,13 @@ struct Controllers {
     /// Name of the cluster, for the log
     #[arg(long, value_name = "NAME")]
     cluster_name: Option<String>,
-    /// Authority to publish as kube-root-ca.crt [default: that of the kubeconfig]
+    /// CA certificate to publish as kube-root-ca.crt [default: that of the kubeconfig]
     #[arg(long, value_name = "FILE")]
     root_ca_file: Option<PathBuf>,
-    /// Authority that signs approved certificate requests
+    /// CA certificate that signs approved certificate requests
     #[arg(long, value_name = "FILE", requires = "cluster_signing_key_file")]
     cluster_signing_cert_file: Option<PathBuf>,
-    /// Key of that authority
+    /// Key of --cluster-signing-cert-file
     #[arg(long, value_name = "FILE", requires = "cluster_signing_cert_file")]
     cluster_signing_key_file: Option<PathBuf>,
 }

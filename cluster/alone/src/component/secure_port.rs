@@ -32,10 +32,10 @@ pub struct SecurePort {
     /// Address of health checks and metrics
     #[arg(long, value_name = "IP", default_value = "0.0.0.0")]
     bind_address: IpAddr,
-    /// Their port, 0 for none [default: 10257 for the controller manager, 10259 for the scheduler]
+    /// Port of health checks and metrics, 0 for none [default: 10257 for the controller manager, 10259 for the scheduler]
     #[arg(long, value_name = "P")]
     secure_port: Option<u16>,
-    /// Certificate of that port [default: one made at the start, in memory]
+    /// Serving certificate of --secure-port [default: one generated at startup, in memory]
     #[arg(long, value_name = "FILE", requires = "tls_private_key_file")]
     tls_cert_file: Option<PathBuf>,
     /// Key of that certificate
@@ -126,7 +126,7 @@ impl Server {
             });
             match self.authorities.settings(self.published.list().pop().as_deref()) {
                 Ok(new) => settings = new.into(),
-                Err(error) => tracing::warn!("the former authorities stay in use: {error:#}"),
+                Err(error) => tracing::warn!("the former CAs stay in use: {error:#}"),
             }
         }
         Ok(())

@@ -37,7 +37,7 @@ const UNSUPPORTED: [(&[&str], &str); 6] = [
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Options {
-    /// File with a KubeProxyConfiguration; flags win over it, and edits take effect within seconds
+    /// File with a KubeProxyConfiguration; flags override it, and edits take effect within seconds
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// Remove the rules of all modes and exit

@@ -62,7 +62,7 @@ async fn reload(
     current: watch::Sender<Config>,
     mut reported: Option<String>,
 ) -> std::convert::Infallible {
-    const KEPT: &str = "the former configuration stays in force";
+    const KEPT: &str = "the previous configuration stays in effect";
     loop {
         tokio::time::sleep(RELOAD_PERIOD).await;
         let old = current.borrow().clone();

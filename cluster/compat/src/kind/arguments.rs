@@ -66,7 +66,7 @@ pub(super) struct Creation {
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum Delete {
-    /// Delete a cluster and its context; one that does not exist is no failure
+    /// Delete a cluster and its context; one that does not exist is not an error
     Cluster {
         #[command(flatten)]
         name: Name,
@@ -88,7 +88,7 @@ pub(super) enum Delete {
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum Get {
-    /// List the clusters that `create cluster` has made
+    /// List the clusters that `create cluster` has created
     Clusters,
     /// List the nodes of a cluster
     Nodes {
@@ -183,7 +183,7 @@ impl KubeconfigFile {
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Address {
-    /// Refused: the nodes are in no network of Docker
+    /// Not supported: the nodes are not in a Docker network
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     internal: Option<bool>,
 }
@@ -192,7 +192,7 @@ impl Address {
     pub fn require_external(&self) -> anyhow::Result<()> {
         anyhow::ensure!(
             self.internal != Some(true),
-            "--internal is not supported: the nodes are in no network of Docker; leave it out, and give \
+            "--internal is not supported: the nodes are not in a Docker network; leave it out, and give \
              the container this host's network"
         );
         Ok(())

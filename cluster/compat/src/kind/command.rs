@@ -143,7 +143,7 @@ impl Call {
                 self.places.list()?.iter().any(|other| other.name.as_deref() == Some(name));
             ensure!(
                 !is_other,
-                "cluster {name:?} was not made by kind; `coracle rm {name}` deletes it"
+                "cluster {name:?} was not created by kind; `coracle rm {name}` deletes it"
             );
             return Ok(());
         };

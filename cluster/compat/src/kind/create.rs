@@ -26,7 +26,7 @@ pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
     );
     ensure!(
         !cluster.exists(),
-        "Coracle has a cluster {name:?} that was not made by kind; choose another --name"
+        "Coracle has a cluster {name:?} that was not created by kind; choose another --name"
     );
     for warning in warnings {
         eprintln!("warning: {warning}");

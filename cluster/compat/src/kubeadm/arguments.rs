@@ -38,7 +38,7 @@ pub struct Common {
     /// Checks whose failure is only a warning, or `all`
     #[arg(long, value_name = "CHECKS", value_delimiter = ',')]
     ignore_preflight_errors: Option<Vec<String>>,
-    /// Phases to leave out
+    /// Phases to skip
     #[arg(long, value_name = "PHASES", value_delimiter = ',')]
     skip_phases: Option<Vec<String>>,
     /// Print the phases and the command that would run, and change nothing
@@ -47,7 +47,7 @@ pub struct Common {
     /// Above 0, print the command that is started
     #[arg(short, long = "v", value_name = "LEVEL", default_value_t = 0)]
     pub verbosity: u8,
-    /// Further flags for `coracle server` or `coracle agent` on this host
+    /// Additional flags for `coracle server` or `coracle agent` on this host
     #[arg(last = true)]
     pub flags: Vec<String>,
 }
@@ -59,10 +59,10 @@ pub struct Init {
     pub words: Vec<String>,
     #[command(flatten)]
     pub common: Common,
-    /// Further names and addresses in the API's certificate
+    /// Additional names and addresses in the API's certificate
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     apiserver_cert_extra_sans: Option<Vec<String>>,
-    /// Address that leads to all servers, such as a load balancer's
+    /// Shared address of all servers, such as a load balancer's
     #[arg(long, value_name = "HOST[:PORT]")]
     control_plane_endpoint: Option<String>,
     /// Addresses of all pods [default: 10.244.0.0/16]
@@ -77,16 +77,16 @@ pub struct Init {
     /// Version of Kubernetes; it must be this binary's
     #[arg(long, value_name = "VERSION")]
     kubernetes_version: Option<String>,
-    /// Registry of the images that stock nodes pull
+    /// Registry of the images that upstream nodes pull
     #[arg(long, value_name = "REGISTRY")]
     image_repository: Option<String>,
-    /// Directory with authorities of your own; if missing, a link to the PKI [default: /etc/kubernetes/pki]
+    /// Directory with CAs of your own; if missing, a link to the PKI [default: /etc/kubernetes/pki]
     #[arg(long, value_name = "DIR")]
     cert_dir: Option<String>,
     /// Lifetime of the token, 0 for no expiry [default: 24h]
     #[arg(long, value_name = "DURATION")]
     token_ttl: Option<String>,
-    /// Keep the authorities, encrypted, in the cluster for two hours, for `join --control-plane`
+    /// Keep the CAs, encrypted, in the cluster for two hours, for `join --control-plane`
     #[arg(long)]
     pub upload_certs: bool,
     /// Do not print the token
@@ -107,7 +107,7 @@ pub struct Join {
     /// Join as a server
     #[arg(long)]
     control_plane: bool,
-    /// Hash of the public key of the cluster's authority
+    /// Hash of the public key of the cluster's CA
     #[arg(long, value_name = "sha256:HEX", value_delimiter = ',')]
     discovery_token_ca_cert_hash: Option<Vec<String>>,
     /// Trust any server that knows the token
@@ -116,7 +116,7 @@ pub struct Join {
     /// Token by which the cluster is recognized [default: --token]
     #[arg(long, value_name = "TOKEN")]
     discovery_token: Option<String>,
-    /// Kubeconfig with the cluster's server and authority, instead of a discovery by token
+    /// Kubeconfig with the cluster's server and CA, instead of a discovery by token
     #[arg(long, value_name = "FILE")]
     discovery_file: Option<String>,
     /// Token with which the node requests its certificate [default: --token]

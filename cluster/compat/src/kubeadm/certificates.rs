@@ -111,12 +111,12 @@ pub fn require_shared(pki: &Path, authorities: &str) -> anyhow::Result<()> {
     for name in ["ca.crt", "ca.key", "sa.key", "front-proxy-ca.key"] {
         ensure!(
             pki.join(name).exists(),
-            "{} is missing: add --certificate-key, or copy a server's authorities",
+            "{} is missing: add --certificate-key, or copy a server's CAs",
             pki.join(name).display()
         );
     }
     let is_same = base::textfile::read(&pki.join("ca.crt"))?.contains(authorities.trim());
-    ensure!(is_same, "{} has the authority of another cluster; run `reset` first", pki.display());
+    ensure!(is_same, "{} has the CA of another cluster; run `reset` first", pki.display());
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use super::{arguments, config, init, join, reset};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Found a cluster as `kubeadm init` does: start a server in the background
+    /// Create a cluster as `kubeadm init` does: start a server in the background
     #[command(after_help = super::phases::help(init::PHASES))]
     Init(Box<arguments::Init>),
     /// Join a cluster as `kubeadm join` does: start an agent or a server in the background

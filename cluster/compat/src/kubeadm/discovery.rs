@@ -98,10 +98,7 @@ fn by_token(settings: &Value, timeout: Duration) -> anyhow::Result<Discovered> {
     }
     let mut pinned = unverified.hashes()?;
     pinned.retain(|(hash, _)| pins.iter().any(|pin| pin.eq_ignore_ascii_case(hash)));
-    ensure!(
-        !pinned.is_empty(),
-        "the authority of {server} does not match --discovery-token-ca-cert-hash"
-    );
+    ensure!(!pinned.is_empty(), "the CA of {server} does not match --discovery-token-ca-cert-hash");
     // Whoever knows the token can sign a bundle that has the right authority beside their own.
     let pem: String = pinned.iter().map(|(_, authority)| authority.to_pem()).collect();
     read(ServerTrust::Pem(&pem))
@@ -120,7 +117,7 @@ fn signed_info(cluster: &Cluster, token: &str, timeout: Duration) -> anyhow::Res
         }
         ensure!(
             started.elapsed() < timeout,
-            "the token {id} is unknown or has expired; `token create --print-join-command` makes a new one"
+            "the token {id} is unknown or has expired; `token create --print-join-command` creates a new one"
         );
         eprintln!("waiting for the cluster's signature with the token {id}");
         std::thread::sleep(

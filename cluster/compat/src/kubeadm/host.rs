@@ -81,7 +81,7 @@ impl Host {
         {
             failures.push((
                 "Kubelet".to_owned(),
-                format!("{KUBERNETES}/kubelet.conf belongs to a stock node; reset that first"),
+                format!("{KUBERNETES}/kubelet.conf belongs to an upstream node; reset that first"),
             ));
         }
         if config.is_server()
@@ -178,7 +178,7 @@ impl Host {
             .parent()
             .map_or(Ok(()), fs::create_dir_all)
             .and_then(|()| std::os::unix::fs::symlink(target, link));
-        made.with_context(|| format!("cannot make the link {}", link.display()))
+        made.with_context(|| format!("cannot create the link {}", link.display()))
     }
 }
 

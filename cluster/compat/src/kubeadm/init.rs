@@ -16,7 +16,7 @@ pub const PHASES: &[Phase<Init>] = &[
     ("preflight", "Check the data directory and the API's port", |init| {
         init.host.preflight(&init.config)
     }),
-    ("certs", "Make the certificates", |init| init.host.complete_pki(&init.config).map(drop)),
+    ("certs", "Create the certificates", |init| init.host.complete_pki(&init.config).map(drop)),
     ("kubeconfig", "Write the administrator's kubeconfig", |init| {
         init.host.write_kubeconfig(&init.config)
     }),
@@ -26,11 +26,7 @@ pub const PHASES: &[Phase<Init>] = &[
     ("upload-config", "Publish the configuration for joining nodes", |init| {
         init.host.cluster(&init.config)?.apply_all(&objects::configuration(&init.config))
     }),
-    (
-        "upload-certs",
-        "Upload the encrypted authorities, if --upload-certs is given",
-        Init::upload_certs,
-    ),
+    ("upload-certs", "Upload the encrypted CAs, if --upload-certs is given", Init::upload_certs),
     ("mark-control-plane", "Label and taint the node", |init| {
         init.host.mark_control_plane(&init.config)
     }),

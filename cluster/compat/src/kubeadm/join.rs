@@ -22,7 +22,7 @@ pub const PHASES: &[Phase<Join>] = &[
     ("preflight", "Check the data directory and the node's name", Join::preflight),
     (
         "control-plane-prepare",
-        "Fetch the authorities and make a server's certificates",
+        "Fetch the CAs and create a server's certificates",
         Join::prepare_server,
     ),
     ("kubelet-start", "Start the agent or server", Join::start),
@@ -75,7 +75,7 @@ impl Join {
             let is_ours = text(&cluster.get("/version")?, "gitVersion").contains("coracle");
             ensure!(
                 is_ours,
-                "a server cannot join a stock control plane; leave out --control-plane"
+                "a server cannot join an upstream control plane; leave out --control-plane"
             );
             config.kubelet = cluster.document("kubelet-config", "kubelet")?;
             format!("--server={server}")

@@ -26,7 +26,7 @@ pub struct Arguments {
     /// Do not ask
     #[arg(short, long)]
     force: bool,
-    /// Phases to leave out
+    /// Phases to skip
     #[arg(long, value_name = "PHASES", value_delimiter = ',')]
     skip_phases: Vec<String>,
     /// Print the phases, and change nothing
@@ -44,7 +44,7 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         let foreign = data_dir::foreign_entry(&host.data_dir)?;
         ensure!(
             foreign.is_none() || arguments.choice.data_dir.is_none(),
-            "{directory} is no data directory of Coracle; check --data-dir"
+            "{directory} is not a Coracle data directory; check --data-dir"
         );
         println!("nothing to reset in {directory}");
         return Ok(());

@@ -50,7 +50,7 @@ impl Context {
                 let file = text(cluster, "/cluster/certificate-authority");
                 base::textfile::read(&files::parent(path).join(file)).ok()?
             }
-            data => certs::kubeconfig::decode_pem("the authority", data).ok()?,
+            data => certs::kubeconfig::decode_pem("the CA", data).ok()?,
         };
         let server = text(cluster, "/cluster/server").trim_end_matches('/');
         Some(Self { server: server.replace("//localhost:", "//127.0.0.1:"), authorities })

@@ -87,7 +87,7 @@ impl ClusterChoice {
             Ok(LocalCluster { data_dir, ..known })
         };
         match (&self.cluster, &self.data_dir) {
-            (Some(_), Some(_)) => bail!("--cluster and --data-dir exclude each other; use one"),
+            (Some(_), Some(_)) => bail!("--cluster and --data-dir are mutually exclusive; use one"),
             (Some(name), None) => return Ok(Some((by_name(name)?, Reason::CommandLine))),
             (None, Some(path)) => return Ok(Some((by_path(path.clone())?, Reason::CommandLine))),
             (None, None) => {}
@@ -235,7 +235,7 @@ mod tests {
             ([None, None, None, Some("/none/x")], "by $CORACLE_DATA_DIR"),
             ([None, None, Some("coracle"), Some("/none/up")], "cluster coracle in /none/up, named"),
             ([None, None, Some("dev"), Some("/none/x")], "unset one"),
-            ([Some("dev"), Some("/none/x"), None, None], "exclude each other"),
+            ([Some("dev"), Some("/none/x"), None, None], "mutually exclusive"),
             ([Some("typo"), None, None, None], "no cluster typo; name one with --cluster (dev)"),
             ([None, None, Some("../dev"), None], "$CORACLE_CLUSTER: a name has"),
         ] {

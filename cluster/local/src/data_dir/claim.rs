@@ -42,7 +42,7 @@ pub fn claim(path: &Path) -> anyhow::Result<File> {
         && !is_marked(path)?
     {
         bail!(
-            "{} is no data directory of Coracle: it contains {name:?}; move that away, or choose an \
+            "{} is not a Coracle data directory: it contains {name:?}; move that away, or choose an \
              empty directory with --data-dir",
             path.display()
         );
@@ -193,7 +193,7 @@ fn is_marked(path: &Path) -> anyhow::Result<bool> {
         }
         Some(format) => bail!(
             "data directory {shown} has a layout that this version does not know ({:?}); use the \
-             version of coracle that made it, or choose another --data-dir",
+             version of coracle that created it, or choose another --data-dir",
             format.lines().next().unwrap_or_default()
         ),
     }

@@ -94,7 +94,7 @@ pub fn lock(path: &Path) -> anyhow::Result<File> {
     let name = path.join(LOCK);
     ensure!(
         exists(path) || is_lock(&name),
-        "{} is no file of Coracle; choose another --data-dir",
+        "{} is not a Coracle file; choose another --data-dir",
         name.display()
     );
     let file = File::options().append(true).create(true).mode(files::PRIVATE).open(&name);

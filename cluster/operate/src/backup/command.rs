@@ -55,7 +55,7 @@ enum Command {
         #[command(flatten)]
         format: OutputFlag,
     },
-    /// Read a whole backup, and open its objects with its own keys
+    /// Read a whole backup, and decrypt its objects with its own keys
     Verify(Source),
     /// Remove old backups of a repository, and the data that only they use
     Prune {
@@ -116,7 +116,7 @@ fn check_file(path: &Path) -> anyhow::Result<()> {
     // Scripts reserve a name with an empty file.
     if path.is_file() && path.metadata()?.len() > 0 {
         let is_backup = Manifest::read(&mut GzDecoder::new(files::open(path)?)).is_ok();
-        ensure!(is_backup, "{} exists and is no backup; choose another name", path.display());
+        ensure!(is_backup, "{} exists and is not a backup; choose another name", path.display());
     }
     Ok(())
 }

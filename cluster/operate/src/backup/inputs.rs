@@ -164,7 +164,7 @@ impl Collector<'_> {
                 }
             }
         } else {
-            ensure!(path.is_file(), "{} is missing, or is no regular file", path.display());
+            ensure!(path.is_file(), "{} is missing, or is not a regular file", path.display());
             files::open(path)?;
             match dialect {
                 Some(dialect) => {

@@ -47,7 +47,10 @@ impl Manifest {
         ensure!(first.path()? == Path::new(MANIFEST), "it is not a backup of Coracle");
         let manifest: Self = serde_json::from_str(&base::textfile::read_from(first, MANIFEST)?)?;
         let Self { format, release, .. } = &manifest;
-        ensure!(*format == FORMAT, "it has format {format}; use coracle {release}, which made it");
+        ensure!(
+            *format == FORMAT,
+            "it has format {format}; use coracle {release}, which created it"
+        );
         Ok(manifest)
     }
 }

@@ -24,7 +24,7 @@ pub enum Fault {
     #[error("it lacks {0}")]
     Missing(String),
     #[error(
-        "it lacks the key that decrypts {0}, which belongs into the file of --encryption-provider-config or into pki/encryption.yaml"
+        "it lacks the key that decrypts {0}, which belongs in the file of --encryption-provider-config or into pki/encryption.yaml"
     )]
     NoKey(String),
 }
@@ -123,7 +123,7 @@ impl Trial {
         (config.access.encryption, config.shares_store) = (Some(keys), true);
         match ApiServer::new(config).await {
             Err(apiserver::Error::Undecryptable { key, .. }) => Err(Fault::NoKey(key).into()),
-            started => started.map(drop).context("its objects do not open with its keys"),
+            started => started.map(drop).context("its objects cannot be decrypted with its keys"),
         }
     }
 }
@@ -138,7 +138,7 @@ fn unlimited() -> store::Config {
 fn without_kms(file: &Path) -> anyhow::Result<Encryption> {
     // The parser's error could quote a key.
     let parsed = serde_saphyr::from_str::<Value>(&base::textfile::read(file)?).ok();
-    let mut document = parsed.context("the file is no YAML")?;
+    let mut document = parsed.context("the file is not YAML")?;
     let entries = document.get_mut("resources").and_then(Value::as_array_mut).into_iter().flatten();
     let providers =
         entries.filter_map(|entry| entry.get_mut("providers")?.as_array_mut()).flatten();

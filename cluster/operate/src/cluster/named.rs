@@ -80,7 +80,7 @@ impl Cluster {
         }
         if let Some(file) = self.first_file()? {
             bail!(
-                "{} is no cluster of Coracle: it contains {}; move that away, or choose another name",
+                "{} is not a Coracle cluster: it contains {}; move that away, or choose another name",
                 self.directory().display(),
                 file.display()
             );
@@ -145,7 +145,7 @@ impl Cluster {
     pub(super) fn refuse_service(&self, pid: u32) -> anyhow::Result<()> {
         let Some(unit) = systemd::unit_of(pid) else { return Ok(()) };
         bail!(
-            "cluster {} is a service of systemd; `systemctl stop {}` stops it",
+            "cluster {} is a systemd service; `systemctl stop {}` stops it",
             self.title(),
             quote(&unit)
         )

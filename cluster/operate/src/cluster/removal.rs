@@ -41,7 +41,7 @@ pub struct Removal {
     /// Delete all clusters that `coracle ls` lists by name
     #[arg(short, long, conflicts_with_all = ["name", "cluster", "data_dir"])]
     all: bool,
-    /// Do not ask, as it does on a terminal if the command line names no cluster
+    /// Skip the confirmation that a terminal gets if no cluster is named
     #[arg(short, long, visible_short_alias = 'y', alias = "yes")]
     force: bool,
 }
@@ -102,7 +102,7 @@ impl Cluster {
         );
         if let Some(role) = install::role_of(path) {
             bail!(
-                "{} belongs to a service of systemd; run `coracle uninstall {role}` first",
+                "{} belongs to a systemd service; run `coracle uninstall {role}` first",
                 path.display()
             );
         }
@@ -189,7 +189,7 @@ impl Cluster {
 fn report(mut left: Vec<PathBuf>) {
     if !left.is_empty() {
         left.sort();
-        eprintln!("note: these stay, because the cluster has not made them:");
+        eprintln!("note: these stay, because the cluster did not create them:");
         left.iter().for_each(|path| eprintln!("  {}", path.display()));
     }
 }

@@ -152,7 +152,7 @@ impl Cluster {
         let Some(former) = former else { return Err(error) };
         settings.flags = former;
         self.save(settings)?;
-        Err(anyhow!("{error:#}\nits settings are the former ones again"))
+        Err(anyhow!("{error:#}\nits previous settings are restored"))
     }
 
     /// The ready line, the export line and the notes that `up` prints once it is ready.

@@ -126,7 +126,7 @@ impl Launch {
     fn choose(&self, data_dir: Option<PathBuf>) -> anyhow::Result<Cluster> {
         ensure!(
             self.cluster.is_none() || data_dir.is_none(),
-            "--cluster and --data-dir exclude each other; use one"
+            "--cluster and --data-dir are mutually exclusive; use one"
         );
         // Unlike other commands, this one takes a name that is not known yet.
         let variable = std::env::var(CLUSTER_VARIABLE).ok().filter(|name| !name.is_empty());
@@ -171,7 +171,7 @@ impl Start {
         let path = &cluster.local.data_dir;
         if let Some(unit) = crate::install::unit_of(path) {
             anyhow::bail!(
-                "cluster {} is a service of systemd; `systemctl start {unit}` starts it",
+                "cluster {} is a systemd service; `systemctl start {unit}` starts it",
                 cluster.title()
             );
         }
@@ -180,7 +180,7 @@ impl Start {
             last.as_ref().filter(|last| last.role != Role::Up || last.is_temporary())
         {
             anyhow::bail!(
-                "{} is no cluster for the background; start it with: coracle {}",
+                "{} cannot run in the background; start it with: coracle {}",
                 path.display(),
                 last.command_line(path)
             );
@@ -189,7 +189,7 @@ impl Start {
         let has_saved = cluster.settings_file().exists();
         ensure!(
             has_saved || last.is_some() || !cluster.exists(),
-            "the settings of cluster {} are not recorded; start it once with the command that made it",
+            "the settings of cluster {} are not recorded; start it once with the command that created it",
             cluster.title()
         );
         let flags = last.filter(|_| !has_saved).map(|last| last.for_restore().values);

@@ -39,7 +39,7 @@ impl Engine {
             answers.push(format!("\n  {program}: {answer}"));
         }
         bail!(
-            "{} is neither a file nor an image of Docker or Podman; `coracle image pull` takes one \
+            "{} is neither a file nor an image of Docker or Podman; `coracle image pull` pulls one \
              from a registry{}",
             image.display(),
             answers.concat()

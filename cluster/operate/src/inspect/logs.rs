@@ -19,10 +19,10 @@ const WITHOUT_POD: [&str; 4] = ["kubelet", "certificates", "local-volumes", "reg
 
 #[derive(Debug, clap::Args)]
 pub struct LogsArguments {
-    /// One of the parts that `coracle status` lists, such as kubelet, apiserver or ingress [default: all]
-    #[arg(value_name = "PART")]
+    /// One of the components that `coracle status` lists, such as kubelet, apiserver or ingress [default: all]
+    #[arg(value_name = "COMPONENT")]
     part: Option<String>,
-    /// Go on printing new lines until the cluster stops
+    /// Keep printing new lines until the cluster stops
     #[arg(short, long)]
     follow: bool,
     /// Begin with the last N lines [default: all]
@@ -132,7 +132,7 @@ fn part(name: &str, known: &[String]) -> Result<String, Usage> {
     found.cloned().ok_or_else(|| {
         let (name, known) = (printable(name), known.join(", "));
         Usage(format!(
-            "this cluster has no part {name}; its parts are {known}. The log of a pod is printed by \
+            "this cluster has no component {name}; its components are {known}. The log of a pod is printed by \
              `kubectl logs {name}`"
         ))
     })

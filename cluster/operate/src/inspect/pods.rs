@@ -125,7 +125,7 @@ impl Case<'_> {
             }
             _ => "If it was built on this machine, import it",
         };
-        let message = format!("cannot get the image {image}: {cause}. {advice}");
+        let message = format!("cannot pull the image {image}: {cause}. {advice}");
         let command = format!("coracle image import {} {}", quote(image), self.commands.choice);
         self.problem(reason, &message, &command)
     }
@@ -176,10 +176,10 @@ impl Case<'_> {
             "Unhealthy" => (age > PROBE_GRACE)
                 .then(|| self.described(reason, &format!("it runs, but is not ready: {message}"))),
             "FailedMount" | "FailedAttachVolume" | "FailedMapVolume" if !is_running => {
-                Some(self.described(reason, &format!("a volume is not there: {message}")))
+                Some(self.described(reason, &format!("a volume is missing: {message}")))
             }
             "FailedCreatePodSandBox" | "NetworkNotReady" if !is_running => {
-                Some(self.described(reason, &format!("its sandbox cannot be made: {message}")))
+                Some(self.described(reason, &format!("its sandbox cannot be created: {message}")))
             }
             _ if age < STUCK_AFTER => None,
             _ if is_running => Some(self.described("NotReady", "it runs, but is not ready")),
@@ -276,7 +276,7 @@ mod tests {
                 ),
                 &none,
                 1,
-                "cannot get the image app:dev: denied.",
+                "cannot pull the image app:dev: denied.",
             ),
             (&waiting("CreateContainerConfigError", "no key"), &none, 1, "cannot start: no key"),
             (

@@ -20,7 +20,7 @@ pub struct Arguments {
     command: Command,
     #[command(flatten)]
     hosts: Hosts,
-    /// Do not ask at a terminal
+    /// Do not ask for confirmation
     #[arg(short, long, global = true)]
     yes: bool,
 }
@@ -29,12 +29,12 @@ pub struct Arguments {
 enum Command {
     /// Check the hosts and show the steps of `apply`
     Plan(Upgrade),
-    /// Save the way back, then restart one host after the other with the new binary
+    /// Save a rollback point, then restart one host at a time with the new binary
     #[command(visible_alias = "node")]
     Apply(Upgrade),
-    /// Bring back the binaries from before the last upgrade
+    /// Restore the binaries from before the last upgrade
     Rollback {
-        /// Bring back the store too: all hosts stop, and changes to objects since then are undone
+        /// Restore the store too: all hosts stop, and changes to objects since then are undone
         #[arg(long)]
         data: bool,
     },

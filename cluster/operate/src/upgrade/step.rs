@@ -34,14 +34,14 @@ impl std::fmt::Display for Step {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Report | Self::ReportForRollback => write!(f, "inspect the host"),
-            Self::Save => write!(f, "save the way back"),
+            Self::Save => write!(f, "save a rollback point"),
             Self::Drain { node, .. } => write!(f, "drain node {node}"),
             Self::Switch => write!(f, "restart with the new binary"),
             Self::Uncordon { node } => write!(f, "uncordon node {node}"),
             Self::Stop => write!(f, "stop"),
-            Self::RestoreStore => write!(f, "put the store back to before the upgrade"),
-            Self::DropStore => write!(f, "set the store aside, to join anew"),
-            Self::Revert => write!(f, "restart with the former binary"),
+            Self::RestoreStore => write!(f, "restore the store from before the upgrade"),
+            Self::DropStore => write!(f, "set the store aside, to join again"),
+            Self::Revert => write!(f, "restart with the previous binary"),
         }
     }
 }
@@ -51,7 +51,7 @@ impl Step {
     pub fn perform(&self, binary: &Path, path: &Path) -> anyhow::Result<()> {
         data_dir::require(path)?;
         let lock = files::open(path)?;
-        lock.try_lock().context("another upgrade is at work on this host")?;
+        lock.try_lock().context("another upgrade is in progress on this host")?;
         let print = |report: Report| Ok(serde_json::to_writer(std::io::stdout(), &report)?);
         match self {
             Self::Report => print(Report::current(path)?),
@@ -116,9 +116,9 @@ fn switch(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
     instance.stop()?;
     let Err(error) = instance.start() else { return Ok(()) };
     match revert(instance) {
-        Ok(()) => bail!("{error:#}\nthe former binary runs again"),
+        Ok(()) => bail!("{error:#}\nthe previous binary runs again"),
         Err(also) => bail!(
-            "{error:#}\nthe former binary fails too; see `coracle upgrade rollback --data`: {also:#}"
+            "{error:#}\nthe previous binary fails too; see `coracle upgrade rollback --data`: {also:#}"
         ),
     }
 }

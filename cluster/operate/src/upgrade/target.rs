@@ -17,7 +17,7 @@ const COPY_PREFIX: &str = "/var/tmp/coracle-upgrade.";
 
 #[derive(Debug, clap::Args)]
 pub struct Hosts {
-    /// Servers and agents to reach by ssh, separated by commas; --cluster or --data-dir then holds on
+    /// Servers and agents to reach by ssh, separated by commas; --cluster or --data-dir then applies on
     /// each of them [default: this host alone]
     #[arg(long, value_name = "[USER@]HOST", value_delimiter = ',', global = true)]
     host: Vec<String>,

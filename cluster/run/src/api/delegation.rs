@@ -26,7 +26,7 @@ pub struct Delegation {
     /// Kubeconfig for TokenReviews [default: tokens are anonymous]
     #[arg(long, value_name = "FILE")]
     authentication_kubeconfig: Option<PathBuf>,
-    /// Kubeconfig for SubjectAccessReviews [default: only system:masters has rights]
+    /// Kubeconfig for SubjectAccessReviews [default: only system:masters has access]
     #[arg(long, value_name = "FILE")]
     authorization_kubeconfig: Option<PathBuf>,
     /// Paths that anybody may read; one that ends in `*` is a prefix

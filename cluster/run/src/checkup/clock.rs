@@ -30,7 +30,7 @@ fn judge(
     };
     let shown = format!("the clock shows {}", text(now));
     if let Some(start) = valid_from.filter(|start| now < *start) {
-        let cause = format!("{shown}, and the cluster's authority is valid from {}", text(start));
+        let cause = format!("{shown}, and the cluster's CA is valid from {}", text(start));
         return Finding::problem(CHECK, cause, SYNCHRONIZE);
     }
     match built.filter(|built| now < built.saturating_sub(TOLERANCE)) {

@@ -45,7 +45,7 @@ impl Finding {
 
     /// One line for the output of `up`; `None` if there is nothing to mend.
     pub fn note(&self) -> Option<String> {
-        Some(format!("{}; to mend it: `{}`", self.message, self.fix.as_ref()?))
+        Some(format!("{}; to fix it: `{}`", self.message, self.fix.as_ref()?))
     }
 }
 

@@ -11,7 +11,7 @@ const CHECK: &str = "firewall";
 /// checks of their network, an operator's own rules may admit them.
 pub fn check(is_root: bool, cluster: Option<&Names>, have_passed: bool) -> Vec<Finding> {
     if !is_root {
-        let reason = "without root, pods use this user's sockets and need no rule";
+        let reason = "in rootless mode, pods use this user's sockets and need no rule";
         return vec![Finding::ok(CHECK, reason)];
     }
     let judge = |Firewall { name, admits, command }| match (cluster, admits) {

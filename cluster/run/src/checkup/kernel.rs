@@ -50,7 +50,7 @@ fn version(release: &str, is_root: bool) -> Option<Finding> {
 pub fn nf_tables() -> Option<Finding> {
     matches!(network::nftables::is_supported(), Ok(false)).then(|| {
         let cause = "the kernel lacks nf_tables, without which pods have no host ports and no network policies, and \
-                     root's pods do not reach the world";
+                     root's pods do not reach the internet";
         Finding::problem(CHECK, cause, "sudo modprobe nf_tables")
     })
 }

@@ -61,7 +61,7 @@ fn judge(pods: Ipv4Net, services: Ipv4Net, routes: &[cidr::Route]) -> Vec<Findin
         let cidr::Route { destination, link } = route?;
         let cause = format!(
             "the {owner} range {range} overlaps this host's route to {destination} on {link}, so machines with \
-             addresses of both are out of reach"
+             addresses of both are unreachable"
         );
         let fix =
             format!("coracle up --data-dir NEW {flag} FREE-RANGE  # if there are such machines");

@@ -82,7 +82,7 @@ fn clean_directory(directory: &Path) -> anyhow::Result<()> {
     }
     let tags = tags_of(&runtime_dir);
     if tags.is_empty() && !is_data_dir {
-        bail!("{} is no data directory of Coracle", directory.display());
+        bail!("{} is not a Coracle data directory", directory.display());
     }
     let mut removed = 0;
     for names in tags {

@@ -32,7 +32,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 fn erase(directory: &Path, mut kept: Vec<PathBuf>) -> anyhow::Result<()> {
-    ensure!(data_dir::exists(directory), "{} is no data directory of Coracle", directory.display());
+    ensure!(data_dir::exists(directory), "{} is not a Coracle data directory", directory.display());
     let _lock = data_dir::hold(directory)?;
     require_no_mounts(directory, |_| false)?;
     let format = Entry::Format.at(directory);

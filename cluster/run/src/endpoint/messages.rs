@@ -10,7 +10,7 @@ pub const STATE: &str = "/process";
 pub const LOG: &str = "/process/log";
 pub const NODES: &str = "/process/nodes";
 pub const NO_NODES: &str = "`coracle node` is for real nodes of `coracle up --runtime containers`, and this cluster \
-    simulates its pods, is a server, or has CNI plug-ins or a CRI runtime; `kubectl get nodes` lists its nodes";
+    simulates its pods, is a server, or has CNI plugins or a CRI runtime; `kubectl get nodes` lists its nodes";
 
 #[derive(Deserialize)]
 pub struct LogQuery {

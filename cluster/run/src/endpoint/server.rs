@@ -57,7 +57,7 @@ impl Endpoint {
             started: Timestamp::now(),
         };
         let listener = bind(data_dir).inspect_err(|error| {
-            tracing::warn!(%error, "no {}: `coracle status` shows no parts, and `coracle node` fails", path.display());
+            tracing::warn!(%error, "no {}: `coracle status` shows no components, and `coracle node` fails", path.display());
         });
         let routes = server.routes();
         // Not by `http_server`, whose budget of connections other clients can use up.

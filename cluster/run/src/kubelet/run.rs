@@ -155,7 +155,7 @@ impl Node<'_> {
             );
         }
         if runs_containers {
-            tracing::info!("{}", crate::node::exposure::pods());
+            tracing::info!("other machines reach {}", crate::node::exposure::workloads());
         }
         let kubelet = Kubelet::new(config);
         let nodes = Nodes::new(vec![kubelet.handle()]);

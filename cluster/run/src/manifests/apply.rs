@@ -87,7 +87,7 @@ async fn apply_one(client: &Client, object: &Value, all: &[Manifest]) -> Result<
         let reason = format!("the cluster has no kind {kind} in {version}");
         return Err(match all.iter().any(|other| provides(&other.object, version, kind)) {
             true => Failure::Passing(reason),
-            false => Failure::Final(format!("{reason}; mend it, or add its definition")),
+            false => Failure::Final(format!("{reason}; fix it, or add its definition")),
         });
     };
     let scope = match flag(&resource, "namespaced") {

@@ -4,29 +4,23 @@ use std::net::IpAddr;
 
 use network::{forwarding, node_netns};
 
-/// For the listeners of the API, the kubelet, the store and Ingresses.
-pub fn listeners(address: IpAddr) -> String {
-    match address {
-        _ if address.is_loopback() => {
-            format!("other machines do not reach the API, which listens on {address}")
-        }
-        _ if address.is_unspecified() => {
-            "other machines reach the API and the cluster's other ports, at all addresses"
-                .to_owned()
-        }
-        _ => format!("other machines reach the API and the cluster's other ports, at {address}"),
+/// The note of `up` and of a server, whose API listens on `address`. `workloads` is the result of
+/// [`workloads`] if a node runs containers.
+pub fn note(address: IpAddr, workloads: Option<&str>) -> String {
+    const HINT: &str = "--bind-address 127.0.0.1 closes the API";
+    match (address.is_loopback(), workloads) {
+        (true, None) => format!("other machines do not reach the API, which listens on {address}"),
+        (true, Some(open)) => format!("other machines reach {open}, but not the API"),
+        (false, None) => format!("other machines reach the cluster's ports; {HINT}"),
+        (false, Some(open)) => format!("other machines reach the API, {open}; {HINT}"),
     }
 }
 
-/// For a node with containers, once it has its network.
-pub fn pods() -> &'static str {
-    if node_netns::is_separate() {
-        "node ports and host ports are open to the network"
-    } else if forwarding::is_restricted() {
-        "node ports, host ports and load balancers are open to the network, and this host forwards only \
-         for the cluster"
+/// What a node with containers exposes, once it has its network.
+pub fn workloads() -> &'static str {
+    if node_netns::is_separate() || forwarding::is_restricted() {
+        "node ports and host ports"
     } else {
-        "node ports, host ports and load balancers are open to the network; this host forwards for its \
-         neighbours, so they reach pods too unless a firewall stops them"
+        "node ports, host ports and pods"
     }
 }

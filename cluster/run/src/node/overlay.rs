@@ -31,7 +31,7 @@ impl Overlay {
         }
         if network::node_netns::is_separate() {
             return tracing::warn!(
-                "without root, this node's pods and those of other hosts do not reach each other"
+                "in rootless mode, this node's pods and those of other hosts do not reach each other"
             );
         }
         let work = |host: HostState, stop| {

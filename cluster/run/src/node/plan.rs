@@ -63,7 +63,7 @@ impl NodePlan {
 /// Resolves `auto` to a runtime that works on this host.
 pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
     let namespaces = || match rootless::refusal() {
-        Some(reason) => Err(format!("without root: {reason}")),
+        Some(reason) => Err(format!("rootless: {reason}")),
         None => containers::check(),
     };
     let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };

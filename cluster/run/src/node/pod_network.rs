@@ -106,7 +106,7 @@ impl PodNetwork {
             [IpNet::V4(pod_cidr)].into_iter().chain(ipv6.map(|ranges| IpNet::V6(ranges.node)));
         let own = Vec::from_iter(own);
         if !uses_cni && let Err(error) = forwarding::restrict(&chosen.names(), own, runtime_dir) {
-            tracing::warn!(%error, "this host forwards for its neighbours too, without a filter");
+            tracing::warn!(%error, "this host also forwards packets for other machines, without a filter");
         }
         if let Some(ranges) = ipv6.filter(|_| !uses_cni)
             && let Err(error) = ipv6::prepare_bridge(&chosen.names().bridge(), ranges.node).await

@@ -57,8 +57,8 @@ impl Announcement<'_> {
 
 /// Note if containers run without root.
 pub fn rootless_note() -> String {
-    "without root, pods have a network of their own: they reach this host and the world, and a node port or \
-     `hostPort` leads to them"
+    "in rootless mode, pods have a network of their own: they reach this host and the internet, and a node port or \
+     `hostPort` exposes them"
         .to_owned()
 }
 

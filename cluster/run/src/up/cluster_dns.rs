@@ -42,7 +42,7 @@ pub async fn start(
             || address != for_pods.address && for_pods.address == service_address)
     {
         tracing::warn!(
-            "the cluster's DNS was made with {address} and the domain {domain}; to have it follow --cluster-dns and \
+            "the cluster's DNS was created with {address} and the domain {domain}; to have it follow --cluster-dns and \
              --cluster-domain, run `kubectl -n kube-system delete configmap/coredns service/kube-dns`"
         );
     }

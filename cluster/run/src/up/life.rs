@@ -83,7 +83,10 @@ impl Running {
         addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
         addresses.extend(options.per_node.publish.iter().map(|port| {
             let (host, target, node) = (port.host_port, port.node_port, port.node);
-            Address::new("published", format!("port {host} leads to port {target} of node {node}"))
+            Address::new(
+                "published",
+                format!("port {host} is forwarded to port {target} of node {node}"),
+            )
         }));
         Facts {
             addresses,
@@ -216,9 +219,8 @@ impl Life<'_> {
             reserve::refill(data_dir.path());
         }
         notes.extend(cluster.store.is_read_only().then(|| space::READ_ONLY.to_owned()));
-        let mut reach = vec![exposure::listeners(options.bind_address)];
-        reach.extend(nodes.run_containers().then(|| exposure::pods().to_owned()));
-        notes.push(reach.join("; "));
+        let exposed = nodes.run_containers().then(exposure::workloads);
+        notes.push(exposure::note(options.bind_address, exposed));
         notes.extend(options.hardened_note());
         signals.or_stop(role.ready()).await?;
         let announcement = Announcement {

@@ -64,7 +64,7 @@ impl Nodes {
         let (ports, roster) = (PublishedPorts::of(options)?, Roster::read(data_dir.path())?);
         anyhow::ensure!(
             roster.neighbours.is_empty() || options.is_simulated() || options.can_share_runtime(),
-            "this cluster has further nodes, which need `coracle up` with the built-in runtime and \
+            "this cluster has additional nodes, which need `coracle up` with the built-in runtime and \
              network: start it so, and remove them with `coracle node rm`"
         );
         let mut plans = plan(options, data_dir).await?;

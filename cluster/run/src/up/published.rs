@@ -63,8 +63,8 @@ impl PublishedPorts {
                 SocketAddr::new(port.address.unwrap_or(self.bind_address), port.host_port);
             let socket = Published::bind(address, port.protocol).with_context(|| {
                 format!(
-                    "cannot listen on {address} for --publish; choose a free port, without root one \
-                     from 1024"
+                    "cannot listen on {address} for --publish; choose a free port, 1024 or above \
+                     in rootless mode"
                 )
             })?;
             sockets.push((socket, port.node_port));

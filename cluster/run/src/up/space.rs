@@ -15,7 +15,7 @@ use crate::supervisor::Stage;
 
 /// For the log and the announcement.
 pub const READ_ONLY: &str = "the cluster is read-only, because a server's disk or the store's quota \
-    is full: free disk space or delete objects, and it goes on by itself";
+    is full: free disk space or delete objects, and it recovers automatically";
 /// Pause between the attempts at a write that was put off.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 

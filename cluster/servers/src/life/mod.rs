@@ -125,7 +125,7 @@ impl<'a> Server<'a> {
         }
         ensure!(
             !self.options.encrypt_secrets || pki.join("encryption.yaml").exists(),
-            "--encrypt-secrets, which --hardened includes, would make a key that the other servers lack; give all of them one --encryption-provider-config"
+            "--encrypt-secrets, which --hardened includes, would create a key that the other servers lack; give all of them one --encryption-provider-config"
         );
         Ok(())
     }

@@ -14,10 +14,10 @@ const ESSENTIAL: [&str; 3] = ["NamespaceLifecycle", "NodeRestriction", "ServiceA
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct AdmissionPlugins {
-    /// Admission plug-ins to run besides the default ones
+    /// Admission plugins to run besides the default ones
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     enable_admission_plugins: Vec<String>,
-    /// Default admission plug-ins to leave out
+    /// Default admission plugins to disable
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     disable_admission_plugins: Vec<String>,
     /// AdmissionConfiguration: defaults and exemptions of PodSecurity, limits of EventRateLimit, credentials for webhooks
@@ -70,7 +70,7 @@ impl AdmissionPlugins {
         if plugins.has(EVENT_LIMIT) != settings.limits_events() && !self.is_disabled(EVENT_LIMIT) {
             return Err(Usage(format!(
                 "{EVENT_LIMIT} in --enable-admission-plugins and its limits in \
-                 --admission-control-config-file go together; add the one that is missing"
+                 --admission-control-config-file must be given together; add the one that is missing"
             )));
         }
         Ok(plugins.with(settings))

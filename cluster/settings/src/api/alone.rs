@@ -47,13 +47,13 @@ pub struct Options {
     /// Directory of the self-signed certificate
     #[arg(long, value_name = "DIR", default_value = "/var/run/kubernetes")]
     pub cert_dir: PathBuf,
-    /// Authorities of client certificates; without them only tokens are known
+    /// CA certificates that verify client certificates; without them only tokens are known
     #[arg(long, value_name = "FILE")]
     pub client_ca_file: Option<PathBuf>,
     /// Key that signs service-account tokens [default: one that ends with the process]
     #[arg(long, value_name = "FILE")]
     pub service_account_signing_key_file: Option<PathBuf>,
-    /// Further keys with which service-account tokens are verified; may be given several times
+    /// Additional keys with which service-account tokens are verified; may be repeated
     #[arg(long, value_name = "FILE", requires = "service_account_signing_key_file")]
     pub service_account_key_file: Vec<PathBuf>,
     /// Range of Service addresses; for dual stack one of each family, the default family first
@@ -65,13 +65,13 @@ pub struct Options {
     /// Key of --kubelet-client-certificate
     #[arg(long, value_name = "FILE", requires = "kubelet_client_certificate")]
     pub kubelet_client_key: Option<PathBuf>,
-    /// Client certificate for aggregated APIs, which believe the user in its requests' headers
+    /// Client certificate for aggregated APIs, which trust the user in its requests' headers
     #[arg(long, value_name = "FILE", requires = "proxy_client_key_file")]
     pub proxy_client_cert_file: Option<PathBuf>,
     /// Key of --proxy-client-cert-file
     #[arg(long, value_name = "FILE", requires = "proxy_client_cert_file")]
     pub proxy_client_key_file: Option<PathBuf>,
-    /// Authorities of the kubelets' certificates [default: any certificate is accepted]
+    /// CA certificates that verify kubelets [default: any certificate is accepted]
     #[arg(long, value_name = "FILE")]
     pub kubelet_certificate_authority: Option<PathBuf>,
     #[command(flatten)]

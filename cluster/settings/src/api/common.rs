@@ -18,10 +18,10 @@ pub struct ApiSettings {
     /// Interval at which old versions are removed from the store, 0 for never
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = duration_or_zero)]
     pub etcd_compaction_interval: Duration,
-    /// Seconds that a watch without `timeoutSeconds` lasts at least
+    /// Minimum duration of a watch without `timeoutSeconds`
     #[arg(long, value_name = "SECONDS", default_value_t = 1800, value_parser = clap::value_parser!(u32).range(1..))]
     pub min_request_timeout: u32,
-    /// Time limit of all requests but watches, logs and streams
+    /// Timeout of all requests except watches, logs and streams
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration)]
     pub request_timeout: Duration,
     #[command(flatten)]

@@ -22,7 +22,7 @@ pub struct EtcdOptions {
     /// URLs of an etcd cluster to use as the store, separated by commas
     #[arg(long, value_name = "URLS", value_delimiter = ',', value_parser = endpoint)]
     pub etcd_servers: Vec<String>,
-    /// Authorities of the servers' certificates [default: the system's]
+    /// CA certificates that verify the etcd servers [default: the system's]
     #[arg(long, value_name = "FILE", requires = "etcd_servers")]
     pub etcd_cafile: Option<Input>,
     /// Client certificate for etcd

@@ -33,8 +33,7 @@ pub fn judge_versions(findings: &mut Findings, field: &str, entries: &str) {
             ("api/all", true) => findings.ignore(format!("{field} {entry}")),
             (_, is_on) if key != "api/all" && is_on == is_served(key) => {}
             _ => {
-                let reason =
-                    "cannot be honoured: the served versions cannot be chosen; leave it out";
+                let reason = "is not supported: the served versions cannot be chosen; leave it out";
                 findings.refuse(field, format!("{entry} {reason}"));
             }
         }
@@ -62,7 +61,7 @@ mod tests {
             ("--runtime-config=resource.k8s.io/v1=true,api/v1 --runtime-config=", "passes"),
             ("--runtime-config=api/alpha=false,batch/v1/jobs=true", "passes"),
             ("--runtime-config=api/all=true", "no effect here: --runtime-config api/all=true"),
-            ("--runtime-config=api/all=false", "api/all=false cannot be honoured"),
+            ("--runtime-config=api/all=false", "api/all=false is not supported"),
             ("--runtime-config=batch/v1,kites/v1", "--runtime-config: kites/v1 cannot"),
             ("--feature-gates=WatchList=true,KMSv1=true", "--feature-gates: KMSv1=true is no"),
         ] {

@@ -33,7 +33,7 @@ impl InsecurePort {
         let port = self.insecure_port;
         (port != 0).then(|| {
             format!(
-                "http://127.0.0.1:{port} is the API without TLS and without login: every user and program of \
+                "http://127.0.0.1:{port} is the API without TLS or authentication: every user and program of \
                  this host is an administrator there (--insecure-port)"
             )
         })

@@ -4,7 +4,7 @@ use base::memory::Budget;
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct MemoryBudget {
-    /// Memory for caches of stored data, such as 32MiB; it is no limit of the process [default: an
+    /// Memory for caches of stored data, such as 32MiB; it does not limit the process [default: an
     /// eighth of the cgroup's limit or of the host's memory, from 8MiB to 48MiB]
     #[arg(long, value_name = "SIZE", env = "CORACLE_MEMORY_BUDGET")]
     memory_budget: Option<Budget>,

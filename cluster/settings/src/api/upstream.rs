@@ -36,8 +36,12 @@ const FIXED: &[Fixed] = &[
         "a kubelet is called at its InternalIP, ExternalIP or Hostname, in this order",
     ),
     ("profiling", &["false"], "there are no profiles"),
-    ("service-account-extend-token-expiration", &["false"], "no token outlasts the time asked for"),
-    ("service-account-lookup", &["true"], "a token always ends with its account"),
+    ("service-account-extend-token-expiration", &["false"], "token lifetimes are never extended"),
+    (
+        "service-account-lookup",
+        &["true"],
+        "deleting a service account always invalidates its tokens",
+    ),
     ("storage-backend", &["etcd3"], "the store is etcd3"),
     ("storage-media-type", &["application/json"], "objects are stored as JSON"),
     ("watch-cache", &["true"], "lists and watches always come from a cache"),
@@ -166,7 +170,7 @@ fn is_boolean(name: &str) -> bool {
 fn refuse(name: &str) -> Result<(), Usage> {
     match reason(name) {
         Some(reason) if fixed(name).is_none() => {
-            Err(Usage(format!("--{name} cannot be honoured: {reason}; leave it out")))
+            Err(Usage(format!("--{name} is not supported: {reason}; leave it out")))
         }
         _ => Ok(()),
     }
@@ -186,7 +190,7 @@ fn settle(name: &str, value: &str) -> Result<Option<OsString>, Usage> {
             Some((_, values, behaviour)) if !values.contains(&value) => {
                 let accepted = values.join("\" or \"");
                 Err(Usage(format!(
-                    "--{name}={value} cannot be honoured: {behaviour}; leave it out, or give \"{accepted}\""
+                    "--{name}={value} is not supported: {behaviour}; leave it out, or give \"{accepted}\""
                 )))
             }
             _ => Ok(None),

@@ -12,13 +12,13 @@ const FINISHED_PODS: usize = 1000;
 /// Upstream's flags, which are accepted with the value that holds anyway.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Settled {
-    /// There are no profiles
+    /// Accepted for compatibility: profiling is not supported
     #[arg(long, value_name = "BOOL", hide_short_help = true, value_parser = ["false"])]
     pub profiling: Option<String>,
-    /// No token outlasts the time asked for
+    /// Accepted for compatibility: token lifetimes are never extended
     #[arg(long, value_name = "BOOL", hide_short_help = true, value_parser = ["false"])]
     pub service_account_extend_token_expiration: Option<String>,
-    /// A token always ends with its account
+    /// Accepted for compatibility: deleting a service account always invalidates its tokens
     #[arg(long, value_name = "BOOL", hide_short_help = true, value_parser = ["true"])]
     #[arg(num_args = 0..=1, default_missing_value = "true")]
     pub service_account_lookup: Option<String>,

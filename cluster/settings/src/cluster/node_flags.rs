@@ -11,11 +11,11 @@ use super::node_marks::{at_node, check_numbers};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct NodeFlags {
-    /// Lead a port of this host to a node port or a pod's hostPort, on the first node or on NODE; may be
+    /// Forward a port of this host to a node port or a pod's hostPort, on the first node or on NODE; may be
     /// repeated
     #[arg(long, value_name = "[IP:]HOSTPORT:NODEPORT[/udp][@NODE]", value_parser = published_port)]
     pub publish: Vec<PublishedPort>,
-    /// Let hostPath volumes below NODEPATH lead to HOSTPATH, on all nodes or on NODE; may be repeated
+    /// Map hostPath volumes below NODEPATH to HOSTPATH, on all nodes or on NODE; may be repeated
     #[arg(long, value_name = "HOSTPATH:NODEPATH[:ro][@NODE]", value_parser = node_mount)]
     #[arg(value_hint = clap::ValueHint::AnyPath)]
     pub mount: Vec<NodeMount>,
@@ -76,7 +76,7 @@ pub fn published_port(text: &str) -> Result<PublishedPort, String> {
     };
     let port = |text: &str| match text.parse::<NonZeroU16>() {
         Ok(port) => Ok(port.get()),
-        Err(_) => Err(format!("{text:?} is no port from 1 to 65535")),
+        Err(_) => Err(format!("{text:?} is not a port from 1 to 65535")),
     };
     let (host_port, node_port) = (port(host_port)?, port(node_port)?);
     Ok(PublishedPort { address, host_port, node_port, protocol, node: node.unwrap_or(1) })
@@ -87,7 +87,7 @@ fn ip_address(text: &str) -> Result<IpAddr, String> {
         Some(inner) => inner.parse::<Ipv6Addr>().map(IpAddr::V6),
         None => text.parse().map(IpAddr::V4),
     };
-    parsed.map_err(|_| format!("{text:?} is no address such as 127.0.0.1 or [::1]"))
+    parsed.map_err(|_| format!("{text:?} is not an address such as 127.0.0.1 or [::1]"))
 }
 
 /// Parser of `--mount`, for clap.
@@ -139,8 +139,8 @@ mod tests {
             ),
             (&["--publish", "127.0.0.1:1:2"], "Some(127.0.0.1)"),
             (&["--publish", "80"], "8080:80"),
-            (&["--publish", "0:80"], "no port"),
-            (&["--publish", "localhost:1:2"], "no address"),
+            (&["--publish", "0:80"], "not a port"),
+            (&["--publish", "localhost:1:2"], "not an address"),
             (&["--publish", "1:2/sctp"], "tcp or udp"),
             (
                 &["--mount", "/proc/..:/a@b/c:ro@2"],

@@ -32,7 +32,7 @@ pub struct Settings {
     /// Data directory of the cluster [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
     pub data_dir: Option<Directory>,
-    /// Number of nodes. Several run real containers with --runtime containers, and simulate their pods without
+    /// Number of nodes. With more than one, pods are simulated unless you give --runtime containers
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=5000))]
     pub nodes: u32,
     /// Container runtime; `hollow` simulates pods without running anything, `none` starts no node
@@ -63,7 +63,7 @@ pub struct Settings {
     /// in use]
     #[arg(long, value_name = "P")]
     pub peer_port: Option<u16>,
-    /// Further names and addresses in the API's certificate, separated by commas
+    /// Additional names and addresses in the API's certificate, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = crate::flags::alternative_name)]
     pub tls_san: Vec<String>,
     /// Address of the controller manager's port for metrics and health [default: --bind-address]
@@ -106,7 +106,7 @@ pub struct Settings {
     /// Lifetime of the cluster's own certificates; they are renewed after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "8760h", value_parser = duration)]
     pub cert_lifetime: Duration,
-    /// Lifetime of its authorities; they are replaced after two thirds of it
+    /// Lifetime of the cluster's certificate authorities; they are replaced after two thirds of it
     #[arg(long, value_name = "DURATION", default_value = "87600h", value_parser = duration)]
     pub ca_lifetime: Duration,
     /// Use a temporary data directory that is removed at exit

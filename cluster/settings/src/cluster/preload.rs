@@ -40,7 +40,7 @@ pub fn image(text: &str) -> Result<Image, String> {
     if !is_archive(text, Path::new(".")) {
         return Reference::parse(text)
             .map(|_| Image::Name(text.to_owned()))
-            .map_err(|error| format!("it is no file, and no image's name: {error}"));
+            .map_err(|error| format!("it is neither a file nor an image name: {error}"));
     }
     let path = std::fs::metadata(text).and_then(|_| std::path::absolute(text));
     path.map(Image::Archive).map_err(|error| error.to_string())

@@ -5,10 +5,10 @@ pub struct LocalRegistryOptions {
     /// Serve an image registry on localhost, from which all nodes pull
     ///
     /// Push to it with `docker push localhost:5001/NAME`; Tilt and other tools find it by the ConfigMap
-    /// kube-public/local-registry-hosting. It has no login: every user of this host can read and replace its images.
+    /// kube-public/local-registry-hosting. It has no authentication: every user of this host can read and replace its images.
     #[arg(long)]
     pub registry: bool,
-    /// Port of that registry, 0 for a free one [default: that of the last start, else 5001, or a free one if it is
+    /// Port of the built-in registry, 0 for a free one [default: that of the last start, else 5001, or a free one if it is
     /// in use]
     #[arg(long, value_name = "P", requires = "registry")]
     pub registry_port: Option<u16>,

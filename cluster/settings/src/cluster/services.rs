@@ -6,7 +6,7 @@ use proxy::load_balancer;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ServiceOptions {
-    /// Leave Services to another proxy, such as a stock kube-proxy
+    /// Leave Services to another proxy, such as an upstream kube-proxy
     #[arg(long)]
     pub no_proxy: bool,
     #[command(flatten)]
@@ -18,10 +18,10 @@ pub struct ServiceOptions {
     /// Serve Ingress objects
     #[arg(long)]
     pub ingress: bool,
-    /// Port of Ingresses for HTTP [default: 80; if `up` cannot have that, 8080 or a free one]
+    /// Port of Ingresses for HTTP [default: 80; if `up` cannot bind it, 8080 or a free one]
     #[arg(long, value_name = "P", requires = "ingress")]
     pub ingress_http_port: Option<NonZeroU16>,
-    /// Port of Ingresses for HTTPS [default: 443; if `up` cannot have that, 8443 or a free one]
+    /// Port of Ingresses for HTTPS [default: 443; if `up` cannot bind it, 8443 or a free one]
     #[arg(long, value_name = "P", requires = "ingress")]
     pub ingress_https_port: Option<NonZeroU16>,
 }

@@ -82,7 +82,7 @@ impl Flags {
         }
         match name {
             "kubelet-config" => self.add_kubelet_file(field, value),
-            "config" | "help" => self.findings.refuse(field, "it is no setting; leave it out"),
+            "config" | "help" => self.findings.refuse(field, "it is not a setting; leave it out"),
             _ => self.add_own(field, name, value),
         }
     }

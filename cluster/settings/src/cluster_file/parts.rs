@@ -34,7 +34,7 @@ const UNREAD: [Unread; 5] = [
 ];
 
 const UNREAD_OF_KUBELET: [Unread; 7] = [
-    Unread::behaviour("address", "0.0.0.0", "all parts listen at --bind-address"),
+    Unread::behaviour("address", "0.0.0.0", "all components listen at --bind-address"),
     Unread::behaviour("port", "10250", "the kubelet takes 10250, or a free port if that is in use"),
     Unread::tuning("client-ca-file", "/etc/kubernetes/pki/ca.crt"),
     Unread::tuning("healthz-bind-address", "127.0.0.1"),
@@ -210,7 +210,7 @@ impl Flags {
 
     fn refuse_of_component(&mut self, field: &str, command: &str) {
         let reason = format!(
-            "it is unknown, or cannot be honoured within one process; leave it out, or run `coracle {command}` alone"
+            "it is unknown, or is not supported within one process; leave it out, or run `coracle {command}` alone"
         );
         self.findings.refuse(field, reason);
     }
@@ -219,7 +219,7 @@ impl Flags {
     fn refuse_of<A: Args>(&mut self, field: &str, command: &str, name: &str) {
         let reason = match declares::<A>(name) {
             true => format!(
-                "it cannot be honoured within one process; leave it out, or run `coracle {command}` alone"
+                "it is not supported within one process; leave it out, or run `coracle {command}` alone"
             ),
             false => format!("it is unknown or not supported; see `coracle {command} --help`"),
         };

@@ -15,7 +15,7 @@ const ARGUMENTS: [&str; 4] =
 // The flags that `resolve` replaces. A doc comment would become that of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Sources {
-    /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input; flags win over it
+    /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input; flags override it
     #[arg(long, value_name = "FILE")]
     config: Option<Input>,
     #[command(flatten)]
@@ -33,7 +33,7 @@ pub struct Sources {
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct KubeletSources {
-    /// A KubeletConfiguration; flags win over it
+    /// A KubeletConfiguration; flags override it
     #[arg(long, value_name = "FILE")]
     kubelet_config: Option<Input>,
     /// A flag of the kubelet, such as max-pods=250; may be repeated

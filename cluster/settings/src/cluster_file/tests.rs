@@ -125,9 +125,9 @@ fn all_mistakes_of_a_file_come_at_once() {
             "registries: a map is expected",
             "images: it is given twice",
             "kubelet.args.max-pods: invalid value",
-            "kubelet.args.root-dir: it cannot be honoured within one process",
+            "kubelet.args.root-dir: it is not supported within one process",
             "flags.sideways: there is no flag",
-            "flags.config: it is no setting",
+            "flags.config: it is not a setting",
         ],
     );
     for (file, part) in [

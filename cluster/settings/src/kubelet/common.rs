@@ -10,10 +10,10 @@ use crate::kinds::{Input, OptionalInput};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct CommonOptions {
-    /// Greatest number of pods on a node [default: 110]
+    /// Maximum number of pods on a node [default: 110]
     #[arg(long, value_name = "N")]
     pub max_pods: Option<u32>,
-    /// Address of the DNS server that pods ask [default: that of the Service kube-system/kube-dns]
+    /// Address of the DNS server that pods use [default: that of the Service kube-system/kube-dns]
     #[arg(long, value_name = "IP")]
     pub cluster_dns: Option<IpAddr>,
     /// DNS domain of Services and pods [default: the cluster's, or cluster.local]

@@ -37,7 +37,7 @@ pub struct Options {
     /// Address of the node [default: --address, or that of the default route]
     #[arg(long, value_name = "IP")]
     pub node_ip: Option<IpAddr>,
-    /// Leave Services and network policies to other programs, such as a stock kube-proxy
+    /// Leave Services and network policies to other programs, such as an upstream kube-proxy
     #[arg(long)]
     pub no_proxy: bool,
     /// Hold no volumes of the StorageClass `standard` on this node
@@ -79,16 +79,16 @@ pub struct Options {
     /// Key of --tls-cert-file
     #[arg(long, value_name = "FILE", value_parser = |text: &str| absolute(text).map(Input), requires = "tls_cert_file")]
     pub tls_private_key_file: Option<Input>,
-    /// Authorities of the clients of this kubelet [default: the cluster's authority]
+    /// CA certificates that verify the clients of this kubelet [default: the cluster's CA]
     #[arg(long, value_name = "FILE", value_parser = |text: &str| absolute(text).map(Input))]
     pub client_ca_file: Option<Input>,
-    /// KubeletConfiguration, as kubeadm writes it; flags win over it
+    /// KubeletConfiguration, as kubeadm writes it; flags override it
     #[arg(long, value_name = "FILE")]
     pub config: Option<Input>,
     /// Port of /healthz over plain HTTP, 0 for none
     #[arg(long, value_name = "P", default_value_t = 0)]
     pub healthz_port: u16,
-    /// Address of that port
+    /// Address of --healthz-port
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
     pub healthz_bind_address: IpAddr,
     #[command(flatten)]

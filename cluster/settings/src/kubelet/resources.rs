@@ -27,10 +27,10 @@ pub struct ResourceOptions {
     /// Thresholds at which pods are evicted after a grace period
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = threshold)]
     eviction_soft: Vec<Threshold>,
-    /// Those grace periods: memory.available=90s
+    /// Grace periods of --eviction-soft: memory.available=90s
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = grace_period)]
     eviction_soft_grace_period: Vec<(Signal, Duration)>,
-    /// Longest time for a pod to end at a soft threshold; negative for the pod's own
+    /// Maximum termination grace period at a soft threshold; negative for the pod's own
     #[arg(long, value_name = "SECONDS", default_value_t = 0, allow_negative_numbers = true)]
     eviction_max_pod_grace_period: i64,
     /// Margins above the thresholds at which evictions end: nodefs.available=1Gi
@@ -42,10 +42,10 @@ pub struct ResourceOptions {
     /// Time by which a shutdown of the host is delayed to end the pods; needs systemd-logind
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration)]
     shutdown_grace_period: Duration,
-    /// The last part of that time, in which critical pods end
+    /// Final share of --shutdown-grace-period, reserved for critical pods
     #[arg(long, value_name = "DURATION", default_value = "0s", value_parser = duration)]
     shutdown_grace_period_critical_pods: Duration,
-    /// Instead, seconds for the pods from each priority up: 0=60,1000=10
+    /// Shutdown grace periods in seconds by minimum pod priority, instead of the two flags above: 0=60,1000=10
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = stage, conflicts_with = "shutdown_grace_period")]
     shutdown_grace_period_by_pod_priority: Vec<(i32, u32)>,
 }

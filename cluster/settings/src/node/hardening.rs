@@ -22,7 +22,7 @@ const KERNEL_SETTINGS: [(&str, &str); 6] = [
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct HardeningOptions {
-    /// Greatest number of processes and threads in a pod, -1 for no limit [default: -1]
+    /// Maximum number of processes and threads in a pod, -1 for no limit [default: -1]
     #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = value_parser!(i64).range(-1..=MAX_PIDS))]
     pub pod_max_pids: Option<i64>,
     /// Time without traffic after which exec, attach and port-forward end, 0 for never [default: 4h]
@@ -32,10 +32,10 @@ pub struct HardeningOptions {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_missing_value = "true", action = ArgAction::Set)]
     pub protect_kernel_defaults: Option<bool>,
-    /// Events that the kubelet writes in a second, 0 for no limit [default: 0]
+    /// Maximum events per second that the kubelet writes, 0 for no limit [default: 0]
     #[arg(long, value_name = "N")]
     pub event_qps: Option<u32>,
-    /// Events that it writes at once before --event-qps applies
+    /// Size of a burst of events before --event-qps applies
     #[arg(long, value_name = "N", default_value = "100")]
     pub event_burst: NonZeroU32,
     #[command(flatten)]

@@ -82,7 +82,7 @@ fn chosen(given: Option<&Path>, default: Option<&str>) -> Option<PathBuf> {
 pub fn fault(directory: &Path) -> Option<String> {
     let nearest = directory.ancestors().find(|path| path.exists())?;
     let reason = match access(nearest, Access::WRITE_OK) {
-        _ if !nearest.is_dir() => "it is no directory".to_owned(),
+        _ if !nearest.is_dir() => "it is not a directory".to_owned(),
         Err(errno) => errno.to_string(),
         Ok(()) => return None,
     };
@@ -102,7 +102,7 @@ mod tests {
             (&*beside, NONE, None),
             (NONE, NONE, None),
             (&*below, NONE, Some("--pod-logs-dir: ")),
-            (&*beside, &*below, Some("it is no directory")),
+            (&*beside, &*below, Some("it is not a directory")),
             (NONE, &*beside, Some("needs a --pod-logs-dir")),
         ] {
             let flags = ["--pod-logs-dir", pods, "--container-logs-dir", links];

@@ -12,7 +12,7 @@ pub struct NetworkOptions {
     /// Attach pods by the first CNI configuration in DIR, not to the built-in network [DIR: /etc/cni/net.d]
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = "/etc/cni/net.d")]
     pub cni_conf_dir: Option<Directory>,
-    /// Directories of CNI plug-ins, separated by commas
+    /// Directories of CNI plugins, separated by commas
     #[arg(
         long,
         value_name = "DIRS",
@@ -21,7 +21,7 @@ pub struct NetworkOptions {
         requires = "cni_conf_dir"
     )]
     cni_bin_dir: Vec<Directory>,
-    /// File that tells the node's range once the cluster spans hosts
+    /// File that records the node's pod CIDR once the cluster spans hosts
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
     pub subnet_file: Output,
     /// Password of BGP sessions (TCP-MD5)

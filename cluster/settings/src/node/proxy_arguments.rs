@@ -5,7 +5,7 @@ use tokio::sync::watch;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ProxyArguments {
-    /// A flag of `coracle proxy` for the built-in proxy, which wins over the ConfigMap kube-proxy; may be repeated
+    /// A flag of `coracle proxy` for the built-in proxy, which overrides the ConfigMap kube-proxy; may be repeated
     #[arg(long, value_name = "NAME=VALUE", value_parser = setting, allow_hyphen_values = true, conflicts_with = "no_proxy")]
     kube_proxy_arg: Vec<(usize, String)>,
 }
@@ -40,7 +40,7 @@ fn setting(text: &str) -> Result<(usize, String), String> {
     let (name, value) = crate::flags::name_and_value(text);
     if matches!(name, "kubeconfig" | "hostname-override" | "config") {
         return Err(format!(
-            "{name} cannot be honoured: the proxy is a part of its node, and reads the ConfigMap kube-proxy; leave it out"
+            "{name} is not supported: the proxy is a part of its node, and reads the ConfigMap kube-proxy; leave it out"
         ));
     }
     let at = FIELDS.iter().position(|field| field.flags.contains(&name));

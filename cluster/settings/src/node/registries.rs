@@ -9,19 +9,19 @@ use crate::kinds::{Directory, Input, OptionalInput, owned};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct RegistryOptions {
-    /// Mirrors, TLS and logins of registries, as k3s has them [default: /etc/rancher/k3s/registries.yaml]
+    /// Mirrors, TLS and credentials of registries, in k3s's format [default: /etc/rancher/k3s/registries.yaml]
     #[arg(long, value_name = "FILE")]
     private_registry: Option<Input>,
-    /// A mirror to ask before a registry, such as docker.io=https://mirror.gcr.io; may be repeated
+    /// A mirror to try before a registry, such as docker.io=https://mirror.gcr.io; may be repeated
     #[arg(long, value_name = "REGISTRY=URL", value_parser = mirror)]
     registry_mirror: Vec<(String, String)>,
-    /// Never ask a registry itself that has mirrors
+    /// Never fall back from a registry's mirrors to the registry, as on an air-gapped host
     #[arg(long)]
     disable_default_registry_endpoint: bool,
-    /// Directory with HOST/hosts.toml, as containerd has it [default: /etc/containerd/certs.d, /etc/docker/certs.d]
+    /// Directory with HOST/hosts.toml, in containerd's format [default: /etc/containerd/certs.d, /etc/docker/certs.d]
     #[arg(long, value_name = "DIR")]
     registry_hosts_dir: Option<OptionalInput>,
-    /// Registries that are not verified and may do without TLS, separated by commas
+    /// Registries that are not verified and may use plain HTTP, separated by commas
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = host)]
     insecure_registry: Vec<String>,
     /// CredentialProviderConfig, or a directory of them

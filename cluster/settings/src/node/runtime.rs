@@ -23,16 +23,16 @@ pub struct RuntimeOptions {
     /// Socket of a CRI runtime; implies --runtime cri [default: unix:///run/containerd/containerd.sock]
     #[arg(long, value_name = "URL", value_parser = |text: &str| socket(text).map(Socket))]
     pub container_runtime_endpoint: Option<Socket>,
-    /// Socket of its image service, if that is another
+    /// Socket of the CRI image service, if it is separate
     #[arg(long, value_name = "URL", value_parser = |text: &str| socket(text).map(Socket))]
     pub image_service_endpoint: Option<Socket>,
-    /// cgroup driver of a CRI runtime that does not tell its own
+    /// cgroup driver of a CRI runtime that does not report its own
     #[arg(long, value_name = "NAME", default_value = "cgroupfs", value_parser = ["cgroupfs", "systemd"])]
     pub cgroup_driver: String,
     /// A CRI runtime's CNI configurations, where the built-in network is added [default: /etc/cni/net.d]
     #[arg(long, value_name = "DIR", conflicts_with = "cni_conf_dir")]
     pub cri_cni_conf_dir: Option<Directory>,
-    /// Its CNI plug-ins, where this program is linked [default: /opt/cni/bin, /usr/lib/cni]
+    /// A CRI runtime's CNI plugin directory, where this program is linked [default: /opt/cni/bin, /usr/lib/cni]
     #[arg(long, value_name = "DIR", conflicts_with = "cni_conf_dir")]
     pub cri_cni_bin_dir: Option<Directory>,
     /// Start containers with runc or crun: all, or those of a RuntimeClass handler; may be repeated
@@ -49,13 +49,13 @@ pub struct RuntimeOptions {
     /// LimitedSwap lets Burstable pods swap in proportion to their memory requests
     #[arg(long, value_name = "NAME", default_value = "NoSwap", value_parser = ["NoSwap", LIMITED_SWAP])]
     swap_behavior: String,
-    /// Use of the disk above which unused images are removed; 100 for never
+    /// Disk usage above which unused images are removed; 100 for never
     #[arg(long, value_name = "PERCENT", default_value_t = 85, value_parser = value_parser!(u64).range(..=100))]
     image_gc_high_threshold: u64,
-    /// Use of the disk at which their removal ends
+    /// Disk usage at which image garbage collection stops
     #[arg(long, value_name = "PERCENT", default_value_t = 80, value_parser = value_parser!(u64).range(..=100))]
     image_gc_low_threshold: u64,
-    /// Time after its pull for which an image is not removed
+    /// Minimum time between an image's pull and its garbage collection
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = crate::flags::duration)]
     minimum_image_ttl_duration: Duration,
     /// Images that are never removed, separated by commas

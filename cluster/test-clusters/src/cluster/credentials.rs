@@ -27,7 +27,7 @@ impl Credentials {
         write(&directory.join("ca.key"), &keys.authority_key)?;
         let authority =
             ClusterAuthority::read(directory, AuthorityKind::Kubernetes, &Settings::default())?;
-        let authority = authority.context("the authority has no certificate")?;
+        let authority = authority.context("the CA has no certificate")?;
         Ok(Self { keys, directory: directory.to_owned(), authority })
     }
 

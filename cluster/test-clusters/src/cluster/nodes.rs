@@ -307,7 +307,7 @@ impl Fleet for Nodes {
 
 fn unknown(name: &str) -> Refusal {
     Refusal::not_found(format!(
-        "there is no hollow node {name}; `coracle test node ls` has them all"
+        "there is no simulated node {name}; `coracle test node ls` has them all"
     ))
 }
 

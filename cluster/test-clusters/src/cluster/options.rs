@@ -19,7 +19,7 @@ pub struct TestClusterOptions {
     /// Start the cluster's clock at this distance from real time, such as -24h
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = crate::clock::parse_start)]
     pub clock_start: Option<jiff::SignedDuration>,
-    /// Let the controller's kubeconfig act as this ServiceAccount, with only the rights that manifests give it
+    /// Let the controller's kubeconfig act as this ServiceAccount, with only the permissions that manifests give it
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = account)]
     pub controller_account: Option<Account>,
     #[command(flatten)]

@@ -156,7 +156,9 @@ async fn preload(plan: &Plan, connector: &Connector) -> anyhow::Result<()> {
         manifests::until_served(&admin, name).await?;
     }
     let Some(account) = &plan.options.controller_account else {
-        return grant_everything(&admin).await.context("cannot give the controller its rights");
+        return grant_everything(&admin)
+            .await
+            .context("cannot give the controller its permissions");
     };
     let accounts: Api<ServiceAccount> = Api::namespaced(admin, &account.namespace);
     if accounts.get_opt(&account.name).await?.is_none() {

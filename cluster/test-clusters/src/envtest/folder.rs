@@ -28,7 +28,7 @@ pub fn run() -> anyhow::Result<()> {
         .iter()
         .try_for_each(|directory| fill(directory, &links))
         .with_context(|| {
-            format!("cannot make {}; choose another place with $XDG_CACHE_HOME", folder.display())
+            format!("cannot create {}; choose another place with $XDG_CACHE_HOME", folder.display())
         })?;
     let line = [folder.as_os_str().as_encoded_bytes(), b"\n"].concat();
     io::stdout().write_all(&line).context("cannot print the folder")

@@ -8,7 +8,7 @@ use crate::ControlClient;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum NodeCommand {
-    /// Add a hollow node, and print its name once it is Ready
+    /// Add a simulated node, and print its name once it is Ready
     Add {
         /// Name of the node [default: the first free one of node-1, node-2, …]
         #[arg(value_parser = node_name)]
@@ -16,7 +16,7 @@ pub enum NodeCommand {
         /// Label of the node; may be repeated
         #[arg(long, value_name = "KEY=VALUE", value_parser = local::nodes::label)]
         label: Vec<(String, String)>,
-        /// Processors that pods can request [default: 64]
+        /// CPUs that pods can request [default: 64]
         #[arg(long, value_name = "QUANTITY")]
         cpu: Option<String>,
         /// Memory that pods can request [default: 256Gi]
@@ -42,7 +42,7 @@ pub enum NodeCommand {
         #[arg(value_parser = node_name)]
         name: String,
     },
-    /// List the hollow nodes
+    /// List the simulated nodes
     #[command(name = "ls", alias = "list")]
     List(OutputFlag),
 }

@@ -106,7 +106,7 @@ impl ReportFile {
         };
         let directory = base::file::parent(&path);
         if !directory.is_dir() {
-            return Err(format!("{} is no directory; create it first", directory.display()));
+            return Err(format!("{} is not a directory; create it first", directory.display()));
         }
         Ok(Self { path, form })
     }

@@ -49,7 +49,8 @@ fn join(sections: impl IntoIterator<Item = String>) -> String {
 fn totals(report: &Report) -> String {
     let all: u64 = report.users.iter().map(|user| user.requests).sum();
     let built_in: u64 = report.users_of(UserKind::BuiltIn).map(|user| user.requests).sum();
-    let own = if built_in == 0 { String::new() } else { format!(", {built_in} by built-in parts") };
+    let own =
+        if built_in == 0 { String::new() } else { format!(", {built_in} by built-in components") };
     let mut text = format!("Requests in {:.1} s: {all}{own}\n", report.seconds);
     for sentence in report.dropped.sentences() {
         text += &format!("{sentence}\n");

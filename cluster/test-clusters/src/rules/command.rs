@@ -16,7 +16,7 @@ pub enum RulesCommand {
         /// The document, or - for standard input
         file: PathBuf,
     },
-    /// Print the rules in force, as JSON that `set` takes
+    /// Print the active rules, as JSON that `set` takes
     Show,
     /// Remove all rules
     Clear,

@@ -60,7 +60,7 @@ impl Rootless {
     pub(crate) fn confine(&self, identity: &mut Identity, asked: &[i64]) -> Result<(), String> {
         let missing = |kind: &str, id: u32| {
             format!(
-                "{kind} {id} is not available without root: it takes newuidmap, newgidmap and ids in \
+                "{kind} {id} is not available in rootless mode: it needs newuidmap, newgidmap and ids in \
                  /etc/subuid and /etc/subgid; `coracle doctor` prints the commands"
             )
         };

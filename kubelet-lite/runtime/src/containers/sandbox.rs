@@ -182,7 +182,7 @@ impl Containers {
             match nat.install() {
                 Ok(network::nat::Masquerade::Installed) => {}
                 Ok(network::nat::Masquerade::NoNft) => tracing::warn!(
-                    "the kernel has no nf_tables: pods reach this machine and each other, not the world"
+                    "the kernel has no nf_tables: pods reach this machine and each other, not the internet"
                 ),
                 Err(error) => tracing::warn!(%error, "pods will not reach beyond this machine"),
             }

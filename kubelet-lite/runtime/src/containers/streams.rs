@@ -86,9 +86,7 @@ async fn connect(netns: Option<String>, address: IpAddr, port: u16) -> Result<Tc
 
 async fn open(pod: &Pod, request: Request) -> Result<Ends, String> {
     if pod.state().record.shim_version < STREAMING_SHIM {
-        return Err(
-            "the pod was started by an earlier version of coracle: create it anew".to_owned()
-        );
+        return Err("the pod was started by an earlier version of coracle: recreate it".to_owned());
     }
     let shim = pod.state().shim.clone().ok_or("the pod does not run")?;
     // In a task: a client that leaves must not cut a frame to the shim short.

@@ -80,7 +80,7 @@ impl BuiltinNetwork {
     /// Beside each `portmap`, since CRI does not tell which directory the runtime uses.
     fn link_plugin(&self) -> Result<(), String> {
         let mut linked = Err(format!(
-            "no {PORTMAP} in {:?}: install the standard CNI plug-ins, or set --cri-cni-bin-dir",
+            "no {PORTMAP} in {:?}: install the standard CNI plugins, or set --cri-cni-bin-dir",
             self.plugin_dirs
         ));
         for directory in self.plugin_dirs.iter().filter(|one| one.join(PORTMAP).exists()) {

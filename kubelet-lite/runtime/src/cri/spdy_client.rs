@@ -76,7 +76,7 @@ async fn upgrade(url: &str, protocol: &str) -> io::Result<(OwnedWriteHalf, Recei
     }
     match head.lines().next().unwrap_or_default() {
         line if line.starts_with("HTTP/1.1 101") => Ok((writer, Receiver(Box::new(reader)))),
-        line => Err(io::Error::other(format!("the runtime's streaming server answers {line}"))),
+        line => Err(io::Error::other(format!("the runtime's streaming server returned {line}"))),
     }
 }
 

@@ -127,7 +127,7 @@ impl Document {
         match (is_index, is_manifest) {
             (true, true) => Err(Error::InvalidDocument {
                 what: what.to_owned(),
-                reason: "it is both a manifest and an index: build the image anew".to_owned(),
+                reason: "it is both a manifest and an index: rebuild the image".to_owned(),
             }),
             (true, false) => parse(bytes, what).map(Self::Index),
             (false, _) => parse(bytes, what).map(Self::Manifest),

@@ -101,7 +101,7 @@ impl Config {
 
 async fn ask(helper: &str, server: &str) -> Result<Option<PullAuth>, String> {
     if helper.contains('/') {
-        return Err("is no name of a program on PATH".to_owned());
+        return Err("is not the name of a program on PATH".to_owned());
     }
     let mut command = Command::new(helper);
     command.arg("get");

@@ -168,8 +168,8 @@ fn auth(account: Account) -> Result<PullAuth, &'static str> {
     if account.auth.is_empty() {
         return Ok(PullAuth { username: account.username, password: account.password });
     }
-    let plain = decode(&account.auth).ok_or("its auth is no base64")?;
-    let plain = String::from_utf8(plain).map_err(|_| "its auth is no text")?;
+    let plain = decode(&account.auth).ok_or("its auth is not base64")?;
+    let plain = String::from_utf8(plain).map_err(|_| "its auth is not text")?;
     let (username, password) = plain.split_once(':').ok_or("its auth lacks a colon")?;
     Ok(PullAuth { username: username.to_owned(), password: password.to_owned() })
 }

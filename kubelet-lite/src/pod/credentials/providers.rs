@@ -179,7 +179,7 @@ impl Plugin {
         let (kind, version) = ("CredentialProviderResponse", &self.config.api_version);
         match response.kind == kind && response.api_version == *version {
             true => Ok(response),
-            false => Err(format!("its answer is no {kind} of {version}")),
+            false => Err(format!("its response is not a {kind} of {version}")),
         }
     }
 
@@ -311,7 +311,7 @@ mod tests {
             (String::new(), "failed with exit status: 1"),
             ("\"SECRET\"".to_owned(), "its answer: malformed at line 1"),
             (answer("Pod", None), "its cacheKeyType is none of"),
-            (answer("Image", None).replace("/v1", "/v1beta1"), "its answer is no"),
+            (answer("Image", None).replace("/v1", "/v1beta1"), "its response is not a"),
         ] {
             let (image, mut faults) = (Reference::parse("a.example/a").unwrap(), vec![]);
             assert!(

@@ -139,7 +139,7 @@ mod tests {
         assert!(found.is_empty());
         assert_eq!(faults[0], "gone");
         assert!(faults[1].starts_with("b: .dockerconfigjson: "), "{faults:?}");
-        assert_eq!(faults[2], "a: entry quay.io: its auth is no base64");
+        assert_eq!(faults[2], "a: entry quay.io: its auth is not base64");
         assert_eq!(faults[3], "o: it has no .dockerconfigjson");
     }
 }

@@ -38,7 +38,7 @@ pub async fn run(shared: &Shared, registered: watch::Receiver<bool>, stop: &Canc
     });
     let ended = tokio::time::timeout(STOP_TIMEOUT, join_all(ends.collect::<Vec<_>>())).await;
     if !ended.is_ok_and(|results| results.iter().all(Result::is_ok)) {
-        tracing::debug!("the pods of built-in parts are not marked as stopped");
+        tracing::debug!("the pods of built-in components are not marked as stopped");
     }
 }
 
@@ -77,7 +77,7 @@ impl Mirror<'_> {
             let cause = failure.as_ref().filter(|e| !matches!(rest::code(e), Some(404 | 409)));
             let cause = cause.map(kube::Error::to_string);
             if let Some(error) = cause.as_ref().filter(|_| cause != told) {
-                tracing::warn!(error, "the pod of a built-in part is not written");
+                tracing::warn!(error, "the pod of a built-in component is not written");
             }
             told = cause;
             if failure.is_none() {

@@ -21,7 +21,7 @@ pub(super) fn directives(text: &str, depth: usize) -> Result<Vec<Directive>, Fau
 
 pub(super) fn check_servers(servers: &[Directive]) -> Result<(), Fault> {
     match servers.iter().find(|server| server.block.is_empty()) {
-        Some(server) => Err(server.expected("ZONE[:PORT] { PLUG-INS }")),
+        Some(server) => Err(server.expected("ZONE[:PORT] { PLUGINS }")),
         None if servers.is_empty() => Err(Fault {
             line: 1,
             reason: "there is no server block, such as .:53 { … }".to_owned(),

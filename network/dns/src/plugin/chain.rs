@@ -30,7 +30,7 @@ pub trait Plugin: Send + Sync {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    #[error("no plug-in answers for this name")]
+    #[error("no plugin answers for this name")]
     Unanswered,
     #[error("forward: more than {0} concurrent queries")]
     Busy(usize),

@@ -85,7 +85,7 @@ async fn a_fault_names_its_line_and_changes_nothing() {
         ("", "1: there is no server block"),
         (".:0 {\nerrors\n", "1: this { is not closed"),
         (".:0 {\nlog \"\n}", "2: a quote is not closed"),
-        (".:0 {\n\nproxy . a\n}", "3: proxy: no such plug-in"),
+        (".:0 {\n\nproxy . a\n}", "3: proxy: no such plugin"),
         (".:0 {\ncache\ncache\n}", "3: cache: a server block can have it only once"),
         (".:0 {\nhealth {\nlameduck soon\n}\n}", "3: lameduck: \"soon\" is not a duration"),
         (".:0 {\nforward . ::1 {\npolicy best\n}\n}", "3: \"policy best\" is not supported"),

@@ -76,7 +76,7 @@ impl<'a> Setup<'a> {
                 findings.ignore(other.name());
             } else {
                 faults.push(
-                    other.fault(format_args!("no such plug-in; there are {}", known.join(", "))),
+                    other.fault(format_args!("no such plugin; there are {}", known.join(", "))),
                 );
             }
         }
@@ -88,7 +88,7 @@ impl<'a> Setup<'a> {
                 }
                 faults.extend(configure(directive, self).err());
                 if self.chain.len() > MAX_CHAIN {
-                    let reason = format!("more than {MAX_CHAIN} plug-ins: split the server block");
+                    let reason = format!("more than {MAX_CHAIN} plugins: split the server block");
                     return faults.push(directive.fault(reason));
                 }
             }

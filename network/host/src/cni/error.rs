@@ -9,14 +9,14 @@ pub enum Error {
     #[error("CNI configuration {path}: {reason}")]
     Config { path: PathBuf, reason: String },
     #[error(
-        "CNI plug-in {name:?} is not in {path}: install it, or name its directory with --cni-bin-dir"
+        "CNI plugin {name:?} is not in {path}: install it, or name its directory with --cni-bin-dir"
     )]
     Missing { name: String, path: String },
-    #[error("CNI plug-in {name:?} failed ({command}): {reason}")]
+    #[error("CNI plugin {name:?} failed ({command}): {reason}")]
     Failed { name: String, command: &'static str, reason: String },
-    #[error("hostPort needs a CNI plug-in with the capability portMappings, such as portmap")]
+    #[error("hostPort needs a CNI plugin with the capability portMappings, such as portmap")]
     NoPortMappings,
-    #[error("the CNI plug-ins gave the pod no IPv4 address: check their ipam section")]
+    #[error("the CNI plugins gave the pod no IPv4 address: check their ipam section")]
     NoAddress,
     #[error(transparent)]
     Network(#[from] crate::Error),

@@ -127,7 +127,7 @@ impl Egress {
         if refused > 0 {
             let limit = within_files(MAX_CONNECTIONS);
             tracing::warn!(
-                "{refused} connections of pods were reset: without root, pods have at most {limit} to the outside"
+                "{refused} connections of pods were reset: in rootless mode, pods have at most {limit} to the outside"
             );
         }
     }

@@ -108,7 +108,10 @@ impl Filter {
     fn repair(&mut self) {
         let failure = self.write().err().map(|error| error.to_string());
         if let Some(error) = failure.as_ref().filter(|_| failure != self.told) {
-            tracing::warn!(error, "this host forwards for its neighbours too, without a filter");
+            tracing::warn!(
+                error,
+                "this host also forwards packets for other machines, without a filter"
+            );
         }
         self.told = failure;
     }

@@ -172,7 +172,7 @@ impl Kernel {
         self.0.exchange(&bytes, &mut |_| {}).map_err(|error| {
             let hint = match error.raw_os_error().map(Errno::from_raw) {
                 Some(Errno::EMSGSIZE) => {
-                    "without root, the sysctl net.core.wmem_max has to be raised"
+                    "in rootless mode, the sysctl net.core.wmem_max has to be raised"
                 }
                 Some(Errno::ENOENT) => "the table was removed, or the kernel lacks a module nft_*",
                 _ => return error,

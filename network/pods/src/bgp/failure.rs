@@ -26,7 +26,7 @@ pub enum Failure {
         "it has not connected: check TCP port 179, and that both have the same password or none"
     )]
     NotConnected,
-    #[error("{0}: does it have this node as a neighbour?")]
+    #[error("{0}: does it have this node as a peer?")]
     Io(#[from] io::Error),
 }
 

@@ -93,7 +93,7 @@ pub const FIELDS: &[Field] = &[
         &["iptables-min-sync-period", "ipvs-min-sync-period"],
         "DURATION",
     )
-    .help("Least time between two changes of the rules [default: 0s]")
+    .help("Minimum time between two changes of the rules [default: 0s]")
     .sets(|config, text| put(&mut config.min_sync_period, duration(text)?)),
     Field::new("ipvs.scheduler", &["ipvs-scheduler"], "NAME")
         .help("rr (the default), wrr, lc, wlc, lblc, lblcr, sh, dh, mh, sed or nq")
@@ -114,10 +114,10 @@ pub const FIELDS: &[Field] = &[
         .help("IPVS's timeout for UDP flows")
         .sets(|config, text| put(&mut config.ipvs.timeouts[2], seconds(text)?)),
     Field::new("conntrack.maxPerCore", &["conntrack-max-per-core"], "N")
-        .help("Tracked connections for each processor [default: 0, the host's limit stays]")
+        .help("Tracked connections per CPU core [default: 0, the host's limit stays]")
         .sets(|config, text| put(&mut config.conntrack_per_core, number(text)?)),
     Field::new("conntrack.min", &["conntrack-min"], "N")
-        .help("Least limit that --conntrack-max-per-core sets [default: 131072]")
+        .help("Minimum limit that --conntrack-max-per-core sets [default: 131072]")
         .sets(|config, text| put(&mut config.conntrack_min, number(text)?)),
     Field::new(
         "conntrack.tcpEstablishedTimeout",

@@ -128,7 +128,7 @@ fn default_certificate() -> Result<Arc<CertifiedKey>, String> {
 
 pub fn server(certificates: watch::Receiver<Certificates>) -> certs::LiveServer {
     let default = default_certificate()
-        .inspect_err(|error| tracing::error!(%error, "cannot make the default certificate"))
+        .inspect_err(|error| tracing::error!(%error, "cannot create the default certificate"))
         .ok();
     let mut config = ServerConfig::builder_with_provider(default_provider().into())
         .with_safe_default_protocol_versions()

@@ -90,7 +90,7 @@ pub enum Permission {
 #[derive(Debug, Args)]
 pub struct Keys {
     pub key: OsString,
-    /// Keys from KEY up to, but without, this one
+    /// Keys from KEY up to, but excluding, this one
     #[arg(value_name = "ENDKEY")]
     pub end: Option<OsString>,
     /// Keys that start with KEY

@@ -35,7 +35,7 @@ pub struct Global {
     /// Idle time after which a connection is pinged, 0 for never
     #[arg(hide_short_help = true, long, global = true, value_name = "DURATION", default_value = "2s", value_parser = duration::parse, env = "ETCDCTL_KEEPALIVE_TIME")]
     pub keepalive_time: Duration,
-    /// Time to wait for the answer to a ping
+    /// Time to wait for the response to a ping
     #[arg(hide_short_help = true, long, global = true, value_name = "DURATION", default_value = "6s", value_parser = duration::parse, env = "ETCDCTL_KEEPALIVE_TIMEOUT")]
     pub keepalive_timeout: Duration,
     /// Largest request to send, in bytes; 0 for 2 MiB
@@ -48,7 +48,7 @@ pub struct Global {
         env = "ETCDCTL_MAX_REQUEST_BYTES"
     )]
     pub max_request_bytes: usize,
-    /// Largest answer to accept, in bytes; 0 for 2 GiB
+    /// Largest response to accept, in bytes; 0 for 2 GiB
     #[arg(
         hide_short_help = true,
         long,

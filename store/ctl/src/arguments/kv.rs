@@ -9,7 +9,7 @@ use super::values::lease_id;
 #[derive(Debug, Args)]
 pub struct Get {
     pub key: OsString,
-    /// Keys from KEY up to, but without, this one
+    /// Keys from KEY up to, but excluding, this one
     pub range_end: Option<OsString>,
     /// Keys that start with KEY
     #[arg(long)]
@@ -17,7 +17,7 @@ pub struct Get {
     /// Keys from KEY on, in byte order
     #[arg(long)]
     pub from_key: bool,
-    /// Greatest number of results, 0 for all
+    /// Maximum number of results, 0 for all
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     pub limit: i64,
     /// Read at this revision, 0 for the latest
@@ -100,7 +100,7 @@ pub struct Put {
 #[derive(Debug, Args)]
 pub struct Del {
     pub key: OsString,
-    /// Keys from KEY up to, but without, this one
+    /// Keys from KEY up to, but excluding, this one
     pub range_end: Option<OsString>,
     /// Keys that start with KEY
     #[arg(long)]
@@ -127,7 +127,7 @@ pub struct Txn {
 pub struct Watch {
     /// Key to watch, or $ETCDCTL_WATCH_KEY
     pub key: Option<OsString>,
-    /// Keys from KEY up to, but without, this one, or $ETCDCTL_WATCH_RANGE_END
+    /// Keys from KEY up to, but excluding, this one, or $ETCDCTL_WATCH_RANGE_END
     pub range_end: Option<OsString>,
     /// Command to run for each event, with $ETCD_WATCH_REVISION, $ETCD_WATCH_EVENT_TYPE,
     /// $ETCD_WATCH_KEY and $ETCD_WATCH_VALUE

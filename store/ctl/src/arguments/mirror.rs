@@ -14,7 +14,7 @@ pub struct MakeMirror {
     /// Start with the changes of this revision, without copying existing keys first
     #[arg(long, default_value_t = 0)]
     pub rev: i64,
-    /// Greatest number of operations in one transaction at the destination
+    /// Maximum number of operations in one transaction at the destination
     #[arg(long, default_value_t = 128)]
     pub max_txn_ops: usize,
     /// Replacement of --prefix at the destination

@@ -121,7 +121,7 @@ impl Configuration {
             // Stock kubelets may join too, and they may honour it.
             Err(refusals) => {
                 eprintln!(
-                    "warning: only stock workers can join with this KubeletConfiguration: {refusals}"
+                    "warning: only upstream workers can join with this KubeletConfiguration: {refusals}"
                 )
             }
         }
@@ -133,7 +133,7 @@ fn check_discovery(discovery: &Value) -> anyhow::Result<()> {
     if !text(discovery, "file.kubeConfigPath").is_empty() {
         ensure!(
             by_token.is_null(),
-            "--discovery-file names the server and its authority: leave out HOST:PORT and the discovery token"
+            "--discovery-file names the server and its CA: leave out HOST:PORT and the discovery token"
         );
     } else if text(by_token, "token").is_empty() || text(by_token, "apiServerEndpoint").is_empty() {
         bail!(

@@ -37,7 +37,7 @@ pub struct Options {
     /// Profile in --s3-credentials-file
     #[arg(long, value_name = "NAME", default_value = "default", requires = "s3_credentials_file")]
     s3_profile: String,
-    /// Authorities of the service's certificate [default: the system's]
+    /// CA certificates that verify the S3 service [default: the system's]
     #[arg(long, value_name = "FILE", requires = "repository")]
     s3_ca_file: Option<PathBuf>,
 }

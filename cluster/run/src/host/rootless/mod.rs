@@ -34,7 +34,7 @@ pub fn enter(runtime_dir: &Path) {
         if let Err(error) = delegation::follow(shim.pid) {
             tracing::warn!(
                 %error,
-                "cannot join the cgroup of the running pods, so no further container may start: stop the cluster and start it again"
+                "cannot join the cgroup of the running pods, so new containers may fail to start: stop the cluster and start it again"
             );
         }
     };

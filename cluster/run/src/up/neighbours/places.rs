@@ -46,7 +46,7 @@ impl Places {
     pub fn next(&self, roster: &Roster) -> anyhow::Result<Neighbour> {
         let number = (2..=MAX_NODES).find(|number| !has(roster, *number)).with_context(|| {
             format!(
-                "one host runs at most {MAX_NODES} nodes; join further hosts with `coracle agent`"
+                "one host runs at most {MAX_NODES} nodes; join additional hosts with `coracle agent`"
             )
         })?;
         self.numbered(roster, number)

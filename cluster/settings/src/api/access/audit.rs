@@ -25,7 +25,7 @@ pub struct AuditOptions {
     /// Rotated audit logs to keep, 0 for all [default: 100]
     #[arg(long, value_name = "N", hide_short_help = true)]
     audit_log_maxbackup: Option<usize>,
-    /// Days to keep rotated audit logs, 0 for ever [default: 366]
+    /// Days to keep rotated audit logs, 0 for no limit [default: 366]
     #[arg(long, value_name = "DAYS", hide_short_help = true)]
     audit_log_maxage: Option<u32>,
     /// Kubeconfig of a webhook that receives audit events

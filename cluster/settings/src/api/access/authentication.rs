@@ -25,25 +25,25 @@ pub struct AuthenticationOptions {
     /// Static tokens, in lines of token,user,uid,"group,group"
     #[arg(long, value_name = "FILE")]
     token_auth_file: Option<Input>,
-    /// Take requests without credentials as system:anonymous; never with AlwaysAllow [default: true]
+    /// Treat requests without credentials as system:anonymous; never with AlwaysAllow [default: true]
     #[arg(long, value_name = "BOOL", hide_short_help = true)]
     #[arg(num_args = 0..=1, default_missing_value = "true")]
     anonymous_auth: Option<bool>,
     /// Kubeconfig of a webhook that reviews unknown tokens
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     authentication_token_webhook_config_file: Option<Input>,
-    /// Version of its TokenReviews
+    /// API version of the webhook's TokenReviews
     #[arg(long, value_name = "VERSION", hide_short_help = true)]
     #[arg(default_value = "v1beta1", value_parser = ["v1", "v1beta1"])]
     authentication_token_webhook_version: String,
-    /// Time for which its answers are remembered
+    /// Time to cache the authentication webhook's responses
     #[arg(long, value_name = "DURATION", hide_short_help = true)]
     #[arg(default_value = "2m", value_parser = duration_or_zero)]
     authentication_token_webhook_cache_ttl: Duration,
-    /// Issuer of service-account tokens; further ones are accepted [default: https://kubernetes.default.svc]
+    /// Issuer of service-account tokens; additional ones are accepted [default: https://kubernetes.default.svc]
     #[arg(long, value_name = "URL", hide_short_help = true, value_parser = NonEmptyStringValueParser::new())]
     service_account_issuer: Vec<String>,
-    /// Address of their keys in the discovery document [default: at this server]
+    /// URL of the service-account public keys in the discovery document [default: at this server]
     #[arg(long, value_name = "URL", hide_short_help = true)]
     service_account_jwks_uri: Option<String>,
     /// Audiences of tokens for this API [default: the issuers]
@@ -60,7 +60,7 @@ struct OidcOptions {
     /// Audience of these tokens
     #[arg(long, value_name = "ID", hide_short_help = true)]
     oidc_client_id: Option<String>,
-    /// Authorities of the provider's certificate [default: the system's]
+    /// CA certificates that verify the provider [default: the system's]
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     oidc_ca_file: Option<Input>,
     /// Claim with the user's name
@@ -75,7 +75,7 @@ struct OidcOptions {
     /// Prefix of groups
     #[arg(long, value_name = "TEXT", hide_short_help = true)]
     oidc_groups_prefix: Option<String>,
-    /// Claim that tokens must have; may be given several times
+    /// Claim that tokens must have; may be repeated
     #[arg(long, value_name = "CLAIM=VALUE", value_parser = required_claim, hide_short_help = true)]
     oidc_required_claim: Vec<Value>,
     /// Accepted signature algorithms

@@ -26,15 +26,15 @@ pub struct AuthorizationOptions {
     /// Kubeconfig of the mode Webhook
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     authorization_webhook_config_file: Option<Input>,
-    /// Version of its SubjectAccessReviews
+    /// API version of the webhook's SubjectAccessReviews
     #[arg(long, value_name = "VERSION", hide_short_help = true)]
     #[arg(default_value = "v1beta1", value_parser = ["v1", "v1beta1"])]
     authorization_webhook_version: String,
-    /// Time for which its permissions are remembered
+    /// Time to cache the webhook's "authorized" responses
     #[arg(long, value_name = "DURATION", hide_short_help = true)]
     #[arg(default_value = "5m", value_parser = duration_or_zero)]
     authorization_webhook_cache_authorized_ttl: Duration,
-    /// Time for which its refusals are remembered
+    /// Time to cache the webhook's "unauthorized" responses
     #[arg(long, value_name = "DURATION", hide_short_help = true)]
     #[arg(default_value = "30s", value_parser = duration_or_zero)]
     authorization_webhook_cache_unauthorized_ttl: Duration,
@@ -62,7 +62,7 @@ impl AuthorizationOptions {
     pub fn open(&self) -> anyhow::Result<Vec<(String, Mode)>> {
         let has_webhook = self.authorization_mode.iter().any(|mode| mode == "Webhook");
         if has_webhook != self.authorization_webhook_config_file.is_some() {
-            let text = "--authorization-webhook-config-file and Webhook in --authorization-mode go together";
+            let text = "--authorization-webhook-config-file and Webhook in --authorization-mode must be given together";
             return Err(Usage(text.to_owned()).into());
         }
         match (&self.authorization_config, &self.authorization_mode[..]) {

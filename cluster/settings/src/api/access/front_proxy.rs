@@ -10,22 +10,22 @@ use certs::Authorities;
 #[derive(Clone, Debug, clap::Args)]
 #[group(requires = "requestheader_client_ca_file")]
 pub struct FrontProxyOptions {
-    /// Authorities of proxies that name the user in headers
+    /// CA certificates that verify proxies that name the user in headers
     #[arg(long, value_name = "FILE")]
     requestheader_client_ca_file: Option<PathBuf>,
     /// Common names of these proxies [default: any]
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
     requestheader_allowed_names: Vec<String>,
-    /// Headers with the user's name, as a rule X-Remote-User
+    /// Headers with the user's name, usually X-Remote-User
     #[arg(long, value_name = "HEADERS", value_delimiter = ',', value_parser = header)]
     requestheader_username_headers: Vec<String>,
-    /// Headers with its uid, as a rule X-Remote-Uid
+    /// Headers with its uid, usually X-Remote-Uid
     #[arg(long, value_name = "HEADERS", value_delimiter = ',', value_parser = header)]
     requestheader_uid_headers: Vec<String>,
-    /// Headers with its groups, as a rule X-Remote-Group
+    /// Headers with its groups, usually X-Remote-Group
     #[arg(long, value_name = "HEADERS", value_delimiter = ',', value_parser = header)]
     requestheader_group_headers: Vec<String>,
-    /// Prefixes of headers with further attributes, as a rule X-Remote-Extra-
+    /// Prefixes of headers with further attributes, usually X-Remote-Extra-
     #[arg(long, value_name = "PREFIXES", value_delimiter = ',', value_parser = header)]
     requestheader_extra_headers_prefix: Vec<String>,
 }

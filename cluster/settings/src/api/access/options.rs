@@ -41,7 +41,7 @@ pub struct AccessOptions {
     #[arg(long, value_name = "BOOL", hide_short_help = true, action = ArgAction::Set, num_args = 0..=1)]
     #[arg(default_value = "true", default_missing_value = "true")]
     enable_priority_and_fairness: bool,
-    /// Requests at a time that the priority levels share [default: 400]
+    /// Concurrent requests that the priority levels share [default: 400]
     #[arg(long, value_name = "N", hide_short_help = true)]
     max_requests_inflight: Option<u32>,
     /// Added to --max-requests-inflight [default: 200]
@@ -121,7 +121,7 @@ impl AccessOptions {
             false if sum(0, 0) == 0 => Ok(None),
             _ => Err(Usage(
                 "--max-requests-inflight and --max-mutating-requests-inflight must add up to more than 0 \
-                 with --enable-priority-and-fairness, and cannot be honoured without it"
+                 with --enable-priority-and-fairness, and is not supported without it"
                     .to_owned(),
             )),
         }

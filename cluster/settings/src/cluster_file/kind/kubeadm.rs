@@ -74,7 +74,7 @@ impl Patches<'_> {
                 match as_document(operation) {
                     Some(document) => self.document(&field, kind, &document),
                     None => {
-                        self.flags.findings.refuse(&field, "only add and replace can be honoured")
+                        self.flags.findings.refuse(&field, "only add and replace are supported")
                     }
                 }
             }
@@ -151,10 +151,9 @@ impl Patches<'_> {
                     }
                 }
             }
-            _ => self
-                .flags
-                .findings
-                .refuse(field, "it is unknown or cannot be honoured; leave it out"),
+            _ => {
+                self.flags.findings.refuse(field, "it is unknown or is not supported; leave it out")
+            }
         }
     }
 

@@ -33,7 +33,7 @@ pub struct SeedOptions {
     /// Try all seeds, and print each distinct failure
     #[arg(long, requires = "seeds", conflicts_with = "seed")]
     keep_going: bool,
-    /// Time limit of each run of a search [default: 2m plus five times the first run's time]
+    /// Timeout of each run of a search [default: 2m plus five times the first run's time]
     #[arg(long, value_name = "DURATION", requires = "search", value_parser = base::duration::parse)]
     run_timeout: Option<Duration>,
 }
@@ -86,10 +86,7 @@ impl<'a> Search<'a> {
         self.write_report(&first)?;
         if !first.has_passed() {
             first.show()?;
-            eprintln!(
-                "error: the suite fails without faults ({}); mend that first",
-                first.ending()
-            );
+            eprintln!("error: the suite fails without faults ({}); fix that first", first.ending());
             self.print_denials();
             return Ok(first.exit_code());
         }

@@ -98,7 +98,7 @@ impl Order {
         drop(progress);
         if !directory.join(OUTCOME).exists() {
             show(directory)?;
-            let text = "the run could not be made; its output is above".to_owned();
+            let text = "the run could not be started; its output is above".to_owned();
             return Err(if code == 2 { Usage(text).into() } else { anyhow::Error::msg(text) });
         }
         Ok(Finished { outcome: read(&directory.join(OUTCOME))?, took: started.elapsed(), scratch })

@@ -499,7 +499,7 @@ function drawTables() {
       const target = builtIn.has(user.name) ? targetText(count) : actionLink(count);
       return [target, verb, count.count, failed, denied, unchanged, faults];
     });
-    const kind = { client: "a client", administrator: "an administrator", builtIn: "a built-in part" }[user.kind];
+    const kind = { client: "a client", administrator: "an administrator", builtIn: "a built-in component" }[user.kind];
     const header = ["Resource", "Verb", "Requests", "Failed", "Denied", "No change", "Faults"];
     byId("requests").append(...table(user.name, `Requests of ${kind}: ${number(user.requests)}.`, header, rows));
   }

@@ -115,7 +115,7 @@ pub(crate) fn process_limit(resources: &Resources) -> Option<i64> {
 pub(crate) fn refuse_process_limit(resources: &Resources, reason: &str) -> io::Result<()> {
     process_limit(resources).map_or(Ok(()), |limit| {
         Err(io::Error::other(format!(
-            "the limit of {limit} processes cannot be enforced, because {reason}: mend that, or \
+            "the limit of {limit} processes cannot be enforced, because {reason}: fix that, or \
              start the node with --pod-max-pids=-1"
         )))
     })

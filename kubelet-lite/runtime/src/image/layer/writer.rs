@@ -168,7 +168,7 @@ impl Writer {
 
     fn set_root(&mut self, entry: &Entry) -> io::Result<()> {
         if entry.kind != Kind::Directory {
-            return Err(io::Error::other("the root is no directory"));
+            return Err(io::Error::other("the root is not a directory"));
         }
         let owner = (Some(Uid::from_raw(entry.uid)), Some(Gid::from_raw(entry.gid)));
         self.unless_unprivileged(fchown(&self.root, owner.0, owner.1))?;

@@ -305,7 +305,7 @@ impl<'a> Registry<'a> {
             }
         }
         if reason.contains(UNTRUSTED) {
-            reason += "; name its authority in registries.yaml or hosts.toml, and a name that its \
+            reason += "; name its CA in registries.yaml or hosts.toml, and a name that its \
                        certificate has";
         } else if reason.contains(NOT_TLS) {
             reason += &format!(
@@ -339,7 +339,7 @@ impl<'a> Registry<'a> {
         while let Some(data) = self.next(body).await? {
             bytes.extend_from_slice(&data);
             if bytes.len() > limit {
-                return Err(self.failed(format!("an answer has more than {limit} bytes")).into());
+                return Err(self.failed(format!("a response has more than {limit} bytes")).into());
             }
         }
         Ok(bytes.into())

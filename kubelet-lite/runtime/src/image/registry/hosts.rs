@@ -77,7 +77,7 @@ impl<'a> Hosts<'a> {
                 Ok(answer) => {
                     // A mirror need not have everything.
                     for error in errors.iter().filter(|one| !matches!(one, Error::Unknown { .. })) {
-                        tracing::warn!(image = %self.reference, %error, "a mirror is passed over");
+                        tracing::warn!(image = %self.reference, %error, "a mirror is skipped");
                     }
                     return Ok(answer);
                 }

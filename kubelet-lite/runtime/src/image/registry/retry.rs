@@ -59,7 +59,7 @@ pub(super) async fn repeat<T>(
         let Some(pause) = pause(attempt, failure.retry) else {
             return Err(failure.error);
         };
-        tracing::info!(error = %failure.error, ?pause, "request to a registry is repeated");
+        tracing::info!(error = %failure.error, ?pause, "request to a registry is retried");
         tokio::time::sleep(pause).await;
         attempt += 1;
     }

@@ -77,7 +77,8 @@ impl Endpoint {
             // It is not quoted: the error becomes an event.
             return Err("an address has a password in it: give that as credentials".to_owned());
         }
-        let invalid = || format!("{address:?} is no address such as https://mirror.example:5000");
+        let invalid =
+            || format!("{address:?} is not an address such as https://mirror.example:5000");
         let (scheme, rest) = match address.trim().split_once("://") {
             None => (None, address.trim()),
             Some(("https", rest)) => (Some(Scheme::Https), rest),

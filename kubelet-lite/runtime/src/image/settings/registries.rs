@@ -74,7 +74,7 @@ impl Registries {
                 match path.is_dir() {
                     true => hosts.push((registry_of(&path), path)),
                     false => notes.push(format!(
-                        "{} is not used: it belongs into a directory with a registry's name",
+                        "{} is not used: it belongs in a directory with a registry's name",
                         path.display()
                     )),
                 }

@@ -38,7 +38,7 @@ pub fn setup(directive: &Directive, setup: &mut Setup<'_>) -> Result<(), Fault> 
 
 fn cluster(directive: &Directive, setup: &Setup<'_>) -> Result<(Arc<Cluster>, Name), Fault> {
     let Some(kubernetes) = setup.directives("kubernetes").next() else {
-        return Err(directive.fault("@kubernetes needs the plug-in kubernetes in its server block"));
+        return Err(directive.fault("@kubernetes needs the plugin kubernetes in its server block"));
     };
     let options = Options::parse(kubernetes, setup.zones)?;
     let cluster = setup.environment.clusters.get(options.kubeconfig.as_deref());

@@ -12,7 +12,7 @@ use crate::corefile::{Directive, Fault};
 use crate::plugin::{Next, Outcome, Plugin, Query, Serving, Setup};
 use crate::wire::Rcode;
 
-const UNSYNCED: &str = "cannot list Services, EndpointSlices and namespaces yet: check the way to the API \
+const UNSYNCED: &str = "cannot list Services, EndpointSlices and namespaces yet: check the connection to the API \
                         and the role system:coredns; --log-level debug shows the cause";
 
 struct Kubernetes {
