@@ -1,4 +1,4 @@
-# Makes a draft of a release from a tag vVERSION. Started by hand, it only builds and tries the files.
+# Creates a draft of a release from a tag vVERSION. Started by hand, it only builds and tests the files.
 name: release
 
 on:
@@ -10,6 +10,9 @@ permissions:
   contents: read
 
 jobs:
+  gate:
+    uses: ./.github/workflows/gate.yml
+
   compile:
     strategy:
       matrix:
@@ -59,7 +62,7 @@ jobs:
           if-no-files-found: error
 
   pack:
-    needs: compile
+    needs: [gate, compile]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
@@ -72,6 +75,8 @@ jobs:
         with:
           pattern: "*-linux-musl"
           path: target/binaries
+      - name: Install the toolchain, from which the notices are generated
+        run: rustup toolchain install
       - name: Pack both architectures
         run: >-
           tools/packaging/build
@@ -81,7 +86,7 @@ jobs:
         with:
           name: packages
           path: target/packages
-      - name: Make the draft
+      - name: Create the draft
         if: github.ref_type == 'tag'
         env:
           GH_TOKEN: ${{ github.token }}
