@@ -1,37 +1,12 @@
 //! `coracle apiserver` on an external store, through stock kubectl and the insecure port.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-use tests::{Answer, Follow, find_etcd, find_tool, run};
+use nix::sys::signal::Signal;
+use tests::{Answer, Process, require_etcd, run, start_single_member};
 
-use crate::member::{Member, free_ports, store, until};
-
-/// A store with one member for plain HTTP: the given etcd, or this binary.
-struct Etcd {
-    program: Option<PathBuf>,
-    directory: PathBuf,
-    ports: [u16; 2],
-}
-
-impl Etcd {
-    fn url(&self) -> String {
-        format!("http://127.0.0.1:{}", self.ports[0])
-    }
-
-    fn start(&self) -> Member {
-        let mut command = self.program.as_ref().map_or_else(store, Command::new);
-        let peer = format!("http://127.0.0.1:{}", self.ports[1]);
-        command
-            .args(["--name", "one", "--data-dir"])
-            .arg(&self.directory)
-            .args(["--listen-client-urls", &self.url(), "--advertise-client-urls", &self.url()])
-            .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer])
-            .args(["--initial-cluster", &format!("one={peer}")])
-            .env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH);
-        Member::ready(command)
-    }
-}
+use crate::member::{free_ports, store, until};
 
 /// The binary under the name `kube-apiserver`.
 fn kube_apiserver(directory: &Path) -> Command {
@@ -44,7 +19,7 @@ fn kube_apiserver(directory: &Path) -> Command {
 
 struct Api {
     server: String,
-    _process: Follow,
+    _process: Process,
 }
 
 impl Api {
@@ -58,7 +33,7 @@ impl Api {
             .arg(format!("--cert-dir={}", directory.display()))
             .arg(format!("--insecure-port={port}"))
             .args(flags);
-        let process = Follow::start(command);
+        let process = Process::start(command);
         let lines = process.take(3);
         assert!(lines[0].starts_with("ready in "), "{lines:?}");
         assert!(lines[1].starts_with("serving https://127.0.0.1:"), "{lines:?}");
@@ -78,30 +53,29 @@ impl Api {
 }
 
 /// Two clusters in one etcd, which restarts meanwhile.
-fn serves_on(program: Option<PathBuf>) {
-    if find_tool(&["kubectl"]).is_none() {
-        return;
-    }
+fn serves_on(program: impl Fn() -> Command) {
     let directory = tempfile::tempdir().expect("a temporary directory can be made");
     let path = |name: &str| directory.path().join(name);
-    let etcd = Etcd { program, directory: path("etcd"), ports: free_ports() };
-    let mut member = etcd.start();
+    let ports = free_ports::<2>();
+    let url = format!("http://127.0.0.1:{}", ports[0]);
+    let start = || start_single_member(program(), &path("etcd"), ports);
+    let mut member = start();
     let [closed] = free_ports();
-    let servers = format!("http://127.0.0.1:{closed},{}", etcd.url());
+    let servers = format!("http://127.0.0.1:{closed},{url}");
     let api = Api::start(directory.path(), &servers, &[]);
-    let other = Api::start(directory.path(), &etcd.url(), &["--etcd-prefix=/other"]);
+    let other = Api::start(directory.path(), &url, &["--etcd-prefix=/other"]);
     api.ask(&["create", "configmap", "before"]).ok();
     let names = ["get", "configmaps", "-o", "name"];
     assert_eq!(api.ask(&names).ok(), "configmap/before\n");
     assert_eq!(other.ask(&names).ok(), "");
 
-    let watch = Follow::start(api.kubectl(&[
+    let watch = Process::start(api.kubectl(&[
         "get",
         "--raw",
         "/api/v1/namespaces/default/configmaps?watch=true&fieldSelector=metadata.name%3Dafter",
     ]));
-    member.end("-KILL");
-    let _member = etcd.start();
+    member.end(Signal::SIGKILL);
+    let _member = start();
     until("a write after the restart", || {
         api.ask(&["create", "configmap", "after"]).succeeded().then_some(())
     });
@@ -113,13 +87,17 @@ fn serves_on(program: Option<PathBuf>) {
 
 #[test]
 fn the_api_is_served_on_etcd() {
-    let Some(program) = find_etcd("etcd") else { return };
-    serves_on(Some(program));
+    let program = require_etcd("etcd");
+    serves_on(|| {
+        let mut etcd = Command::new(&program);
+        etcd.env("ETCD_UNSUPPORTED_ARCH", std::env::consts::ARCH);
+        etcd
+    });
 }
 
 #[test]
 fn the_api_is_served_on_the_store_alone() {
-    serves_on(None);
+    serves_on(store);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
-use tests::{Answer, Follow, eventually, free_port, free_ports, require_tool, run};
+use tests::{Answer, Process, eventually, free_port, free_ports, require_tool, run};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_coracle");
 
@@ -21,11 +21,11 @@ fn folder(command: &mut Command) -> PathBuf {
 }
 
 /// A program below a shell that stands for the suite. Dropping it kills only the shell.
-fn start_below_a_shell(program: &Path, line: &str, level: &str) -> (Follow, String) {
+fn start_below_a_shell(program: &Path, line: &str, level: &str) -> (Process, String) {
     let mut shell = Command::new("sh");
     shell.args(["-c", r#""$@" >/dev/null & echo $!; wait"#, "sh"]).arg(program);
     shell.args(line.split_whitespace()).env("CORACLE_ENVTEST", level);
-    let shell = Follow::start(shell);
+    let shell = Process::start(shell);
     let pid = shell.next_line().expect("the pid");
     (shell, pid)
 }
@@ -45,7 +45,7 @@ fn etcd_flags(data: &Path, port: u16) -> String {
 
 /// Both servers, with envtest's flags and some that suites add.
 struct Suite {
-    shells: Vec<Follow>,
+    shells: Vec<Process>,
     /// Of etcd and of the API.
     ports: [u16; 2],
     directory: TempDir,

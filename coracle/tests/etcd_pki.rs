@@ -4,7 +4,9 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::member::{Member, free_ports, store};
+use tests::{Process, await_member};
+
+use crate::member::{free_ports, store};
 
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
 
@@ -39,7 +41,7 @@ fn ours(directory: &Path) -> PathBuf {
 }
 
 /// Starts three members with the certificates in `pki`; returns them and the first one's client URL.
-fn start(directory: &Path, pki: &Path) -> (Vec<Member>, String) {
+fn start(directory: &Path, pki: &Path) -> (Vec<Process>, String) {
     let (clients, peers): ([u16; 3], [u16; 3]) = {
         let [a, b, c, d, e, f] = free_ports();
         ([a, b, c], [d, e, f])
@@ -49,7 +51,7 @@ fn start(directory: &Path, pki: &Path) -> (Vec<Member>, String) {
         .collect::<Vec<_>>()
         .join(",");
     let file = |name: String| pki.join(name).display().to_string();
-    let mut members: Vec<Member> = std::iter::zip(MEMBERS, std::iter::zip(clients, peers))
+    let mut members: Vec<Process> = std::iter::zip(MEMBERS, std::iter::zip(clients, peers))
         .map(|(name, (client, peer))| {
             let (client, peer) =
                 (format!("https://127.0.0.1:{client}"), format!("https://127.0.0.1:{peer}"));
@@ -65,16 +67,16 @@ fn start(directory: &Path, pki: &Path) -> (Vec<Member>, String) {
             command.arg(file("ca.pem".into()));
             command.args(["--peer-cert-file", &file(format!("{name}-peer.pem"))]);
             command.args(["--peer-key-file", &file(format!("{name}-peer-key.pem"))]);
-            Member::start(command)
+            Process::start(command)
         })
         .collect();
-    members.iter_mut().for_each(Member::wait_ready);
+    members.iter_mut().for_each(await_member);
     (members, format!("https://127.0.0.1:{}", clients[0]))
 }
 
 /// Runs stock etcdctl with the client certificate `certificate`.
 fn etcdctl(pki: &Path, endpoint: &str, certificate: Option<&str>, arguments: &[&str]) -> Output {
-    let mut command = Command::new("etcdctl");
+    let mut command = Command::new(tests::require_tool("etcdctl"));
     command.env("ETCDCTL_API", "3").args(["--endpoints", endpoint, "--dial-timeout", "5s"]);
     command.args(["--command-timeout", "10s"]).arg("--cacert").arg(pki.join("ca.pem"));
     if let Some(name) = certificate {
@@ -87,7 +89,7 @@ fn etcdctl(pki: &Path, endpoint: &str, certificate: Option<&str>, arguments: &[&
 /// Verifies the key usages of the profiles with openssl.
 fn check_usages(pki: &Path) {
     let verify = |purpose: &str, name: &str| {
-        let mut command = Command::new("openssl");
+        let mut command = Command::new(tests::require_tool("openssl"));
         command.args(["verify", "-x509_strict", "-purpose", purpose, "-CAfile"]);
         command.arg(pki.join("ca.pem")).arg(pki.join(format!("{name}.pem")));
         command.output().expect("openssl runs").status.success()
@@ -158,9 +160,7 @@ fn the_example_makes_a_cluster_with_our_cfssl() {
 
 #[test]
 fn the_example_makes_a_cluster_with_cloudflares_cfssl() {
-    if tests::find_tool(&["cfssl"]).is_none() {
-        return;
-    }
+    tests::require_tool("cfssl");
     let directory = tempfile::tempdir().expect("a directory");
     let pki = make(directory.path(), None);
     check_usages(&pki);
@@ -169,9 +169,7 @@ fn the_example_makes_a_cluster_with_cloudflares_cfssl() {
 
 #[test]
 fn each_reads_what_the_other_wrote_and_both_say_the_same() {
-    if tests::find_tool(&["cfssl"]).is_none() {
-        return;
-    }
+    tests::require_tool("cfssl");
     let directory = tempfile::tempdir().expect("a directory");
     let programs = ours(directory.path());
     let by_us = make(&directory.path().join("us"), Some(&programs));

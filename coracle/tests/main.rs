@@ -8,6 +8,6 @@ mod etcd_pki;
 mod etcdctl;
 mod hostile;
 mod member;
-mod operations;
 mod rotation;
 mod store_command;
+mod store_how_to;

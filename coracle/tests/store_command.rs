@@ -7,10 +7,12 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use nix::sys::signal::Signal;
 use store::remote::{Remote, Tls};
 use store::{KeyRange, PutRequest, RangeRequest, Store};
+use tests::{Process, await_member, start_member};
 
-use crate::member::{Member, Pki, connect, etcd, free_ports, get, store, until};
+use crate::member::{Pki, connect, etcd, free_ports, get, store, until};
 
 pub fn put(key: &str, value: &str) -> PutRequest {
     PutRequest {
@@ -43,7 +45,7 @@ async fn one_port_takes_grpc_and_http_and_data_outlive_the_process() {
     let data = directory.path().join("data");
     let [client, peer] = free_ports();
     let endpoint = format!("http://127.0.0.1:{client}");
-    let mut first = Member::ready(alone(&data, client, peer));
+    let mut first = start_member(alone(&data, client, peer));
     let remote = connect(&endpoint, None).await.expect("it answers");
     remote.put(put("a", "1")).await.expect("written");
     let http = get(TcpStream::connect(("127.0.0.1", client)).expect("it listens"), "/health");
@@ -51,8 +53,8 @@ async fn one_port_takes_grpc_and_http_and_data_outlive_the_process() {
     let peers = get(TcpStream::connect(("127.0.0.1", peer)).expect("it listens"), "/version");
     assert!(peers.contains("etcdserver"), "{peers}");
     drop(remote);
-    assert_eq!(first.end("-TERM").code(), Some(0));
-    let _second = Member::ready(alone(&data, client, peer));
+    assert_eq!(first.end(Signal::SIGTERM).code(), Some(0));
+    let _second = start_member(alone(&data, client, peer));
     let remote = connect(&endpoint, None).await.expect("it answers");
     assert_eq!(value(&remote, "a").await.as_deref(), Some("1"));
     let members = remote.members().await.expect("members are told");
@@ -91,13 +93,13 @@ fn under_the_name_etcd_it_behaves_as_etcd() {
         "--advertise-client-urls=http://127.0.0.1:1",
         "--listen-peer-urls=http://127.0.0.1:0",
     ]);
-    let mut member = Member::ready(command);
+    let mut member = start_member(command);
     assert!(directory.path().join("e1.etcd").is_dir(), "the default data directory");
     let log = member.log();
     let first: serde_json::Value =
         serde_json::from_str(log.lines().next().expect("a line")).expect("zap's JSON");
     assert_eq!(first["level"], "info", "{log}");
-    assert_eq!(member.end("-INT").signal(), Some(2));
+    assert_eq!(member.end(Signal::SIGINT).signal(), Some(2));
 }
 
 #[test]
@@ -117,11 +119,11 @@ fn a_file_or_the_environment_say_what_flags_do() {
     std::fs::write(&file, utf16).expect("written");
     let mut command = store();
     command.arg("--config-file").arg(&file);
-    let mut member = Member::ready(command);
+    let mut member = start_member(command);
     let answer = get(UnixStream::connect(&socket).expect("it listens"), "/version");
     assert!(answer.contains("etcdserver"), "{answer}");
     assert!(member.log().contains("from-file"), "{}", member.log());
-    assert_eq!(member.end("-TERM").code(), Some(0));
+    assert_eq!(member.end(Signal::SIGTERM).code(), Some(0));
     assert!(!socket.exists(), "the socket is removed");
 
     let mut command = store();
@@ -131,7 +133,7 @@ fn a_file_or_the_environment_say_what_flags_do() {
         .env("ETCD_WAL_DIR", directory.path().join("log"))
         .env("ETCD_LISTEN_CLIENT_URLS", format!("unix://{}", socket.display()))
         .env("ETCD_LISTEN_PEER_URLS", "http://127.0.0.1:0");
-    let member = Member::ready(command);
+    let member = start_member(command);
     assert!(member.log().contains("from-environment"), "{}", member.log());
     let log = std::fs::read_dir(directory.path().join("log")).expect("the log's directory");
     assert!(log.count() > 0, "the log lies where it was told to");
@@ -220,12 +222,12 @@ async fn a_member_with_damaged_files_says_what_to_do() {
     let data = directory.path().join("data");
     let [client, peer] = free_ports();
     let endpoint = format!("http://127.0.0.1:{client}");
-    let mut member = Member::ready(alone(&data, client, peer));
+    let mut member = start_member(alone(&data, client, peer));
     let remote = connect(&endpoint, None).await.expect("it answers");
     remote.put(put("a", "1")).await.expect("written");
     remote.put(put("b", "2")).await.expect("written");
     drop(remote);
-    assert_eq!(member.end("-TERM").code(), Some(0));
+    assert_eq!(member.end(Signal::SIGTERM).code(), Some(0));
     let log = only_file(&data.join("wal"), ".wal");
     let identity = data.join("member.json");
     for file in [&log, &identity] {
@@ -243,7 +245,7 @@ async fn a_member_with_damaged_files_says_what_to_do() {
         }
         std::fs::write(file, whole).expect("the file is written");
     }
-    let _again = Member::ready(alone(&data, client, peer));
+    let _again = start_member(alone(&data, client, peer));
     let remote = connect(&endpoint, None).await.expect("it answers");
     assert_eq!(value(&remote, "b").await.as_deref(), Some("2"));
 }
@@ -273,7 +275,7 @@ async fn certificates_are_demanded_and_replaced_under_load() {
     let pki = Pki::new(directory.path(), "first");
     let [port] = free_ports();
     let endpoint = format!("https://127.0.0.1:{port}");
-    let member = Member::ready(with_client_auth(&pki, port));
+    let member = start_member(with_client_auth(&pki, port));
     for (who, tls, taken) in [
         ("the client", pki.client("client"), true),
         ("somebody else", pki.client("stranger"), false),
@@ -379,9 +381,9 @@ async fn three_members_found_a_cluster_over_mutual_tls() {
         command.arg("--peer-cert-allowed-cn=a,b,c");
         command
     };
-    let mut members: Vec<Member> = (0..3).map(|at| Member::start(command(at))).collect();
+    let mut members: Vec<Process> = (0..3).map(|at| Process::start(command(at))).collect();
     for member in &mut members {
-        member.wait_ready();
+        await_member(member);
     }
     let tls = Some(pki.client("client"));
     let first = connect(&client(0), tls.clone()).await.expect("it answers");
@@ -408,7 +410,7 @@ async fn three_members_found_a_cluster_over_mutual_tls() {
     second_put(&third).await;
     let mut anew = command(0);
     anew.arg("--initial-cluster=stale=https://127.0.0.1:1");
-    let _again = Member::ready(anew);
+    let _again = start_member(anew);
     let first = connect(&client(0), tls).await.expect("it answers");
     assert_eq!(value(&first, "a").await.as_deref(), Some("2"));
 }
@@ -435,10 +437,10 @@ fn made_certificates_serve_and_stay() {
         ]);
         command
     };
-    let mut member = Member::ready(command());
-    assert_eq!(member.end("-TERM").code(), Some(0));
+    let mut member = start_member(command());
+    assert_eq!(member.end(Signal::SIGTERM).code(), Some(0));
     let made = std::fs::read(data.join("fixtures/client/cert.pem")).expect("it was made");
     assert!(data.join("fixtures/peer/key.pem").is_file());
-    drop(Member::ready(command()));
+    drop(start_member(command()));
     assert_eq!(std::fs::read(data.join("fixtures/client/cert.pem")).expect("it is there"), made);
 }

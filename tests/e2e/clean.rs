@@ -1,14 +1,11 @@
 //! Cleanup after killed clusters: `coracle clean`, and the reaper of temporary ones. Needs root.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use serde_json::json;
-use tempfile::TempDir;
 use tests::{Answer, Cluster, Up, coracle, eventually, leftovers, run, shims, tag};
 
 fn pod(name: &str) -> String {
@@ -28,64 +25,9 @@ fn pod(name: &str) -> String {
     .to_string()
 }
 
-/// A cluster of `coracle up --ephemeral`.
-pub struct Ephemeral {
-    process: Child,
-    temporary: TempDir,
-    pub data_dir: PathBuf,
-}
-
-impl Ephemeral {
-    fn start(runtime: &str) -> Self {
-        let temporary = tempfile::tempdir().expect("a temporary directory can be made");
-        Self::start_in(temporary, coracle(), runtime)
-    }
-
-    /// Starts it with `command`, which is the binary.
-    pub fn start_in(temporary: TempDir, mut command: Command, runtime: &str) -> Self {
-        command
-            .args(["up", "--ephemeral", "--bind-address", "127.0.0.1", "--runtime", runtime])
-            .args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"])
-            .env("TMPDIR", temporary.path())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        let mut process = command.spawn().expect("built");
-        let mut stdout = BufReader::new(process.stdout.take().expect("piped"));
-        let mut lines = [String::new(), String::new()];
-        for line in &mut lines {
-            stdout.read_line(line).expect("readable");
-        }
-        let kubeconfig = lines[1].trim().strip_prefix("export KUBECONFIG=").expect("a kubeconfig");
-        let data_dir = Path::new(kubeconfig).parent().expect("in the data directory").to_owned();
-        Self { process, temporary, data_dir }
-    }
-
-    pub fn run_pod(&self) {
-        let cache = tempfile::tempdir().expect("a temporary directory can be made");
-        let kubectl = |args: &[&str], input: &str| {
-            let kubeconfig = self.data_dir.join("admin.kubeconfig");
-            run(&mut tests::kubectl(&kubeconfig, cache.path(), args), input).ok()
-        };
-        kubectl(&["create", "-f", "-"], &pod("brief"));
-        kubectl(&["wait", "--for=condition=Ready", "pod/brief", "--timeout=80s"], "");
-    }
-
-    /// Sends signals at once, one after the other, and returns the log.
-    pub fn end(&mut self, signals: &[Signal]) -> String {
-        let pid = Pid::from_raw(self.process.id().try_into().expect("small"));
-        for signal in signals {
-            kill(pid, *signal).expect("our own child");
-        }
-        self.process.wait().expect("our own child");
-        let mut log = String::new();
-        let mut stderr = self.process.stderr.take().expect("piped");
-        stderr.read_to_string(&mut log).expect("UTF-8");
-        log
-    }
-
-    pub fn files(&self) -> usize {
-        fs::read_dir(self.temporary.path()).expect("readable").count()
-    }
+pub fn run_pod(cluster: &Cluster) {
+    cluster.kubectl_with(&["create", "-f", "-"], &pod("brief")).ok();
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/brief", "--timeout=80s"]).ok();
 }
 
 #[test]
@@ -95,11 +37,11 @@ fn an_ephemeral_cluster_leaves_nothing_however_it_ends() {
         // Two of a kind may be delivered as one.
         (&[Signal::SIGTERM, Signal::SIGINT], "stopped at once"),
     ] {
-        let mut cluster = Ephemeral::start("containers");
+        let mut cluster = Up::containers().ephemeral().start();
         let tag = tag(&cluster.data_dir).expect("a node with a pod network");
-        cluster.run_pod();
+        run_pod(&cluster);
         assert!(leftovers(&cluster.data_dir, &tag).len() > 4);
-        let log = cluster.end(signals);
+        let log = cluster.end(signals).stderr;
         assert!(log.contains(message), "{log}");
         eventually("the end of its directory", || cluster.files() == 0);
         // The reaper, which has the directory on its command line, ends last.
@@ -110,7 +52,7 @@ fn an_ephemeral_cluster_leaves_nothing_however_it_ends() {
 
 #[test]
 fn the_data_of_an_ephemeral_cluster_goes_without_a_node_too() {
-    let mut cluster = Ephemeral::start("none");
+    let mut cluster = Up::bare().ephemeral().start();
     assert_eq!(cluster.files(), 1);
     cluster.end(&[Signal::SIGKILL]);
     eventually("the end of its directory", || cluster.files() == 0);

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tests::{Follow, Up, coracle, isolate_network, run, until};
+use tests::{Process, Up, coracle, isolate_network, run, until};
 
 use crate::workloads::{create, kubectl, wait};
 
@@ -117,7 +117,7 @@ fn kubeadms_command_lines_serve_metrics_to_those_with_the_right() {
         );
         command.args(["--leader-elect-renew-deadline=2m", "--leader-elect-lease-duration=3m"]);
         command.args(flags.split_whitespace());
-        Follow::start(command)
+        Process::start(command)
     };
     let _scheduler = start("scheduler", "--leader-elect=true");
     let _controllers = start(

@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use tests::{Follow, TestCluster, coracle, kubectl, require_tool, run, until};
+use tests::{Process, TestCluster, coracle, kubectl, require_tool, run, until};
 
 const ACCOUNT: &str = "{apiVersion: v1, kind: ServiceAccount, metadata: {name: operator}}";
 const ALL_RIGHTS: &str = "
@@ -85,7 +85,7 @@ fn quiet_ignores_an_open_watch_but_not_a_lagging_one() {
     let watch =
         ["get", "configmaps", "--watch", "--field-selector=metadata.name!=kube-root-ca.crt"];
     cluster.apply(SETTINGS);
-    let watcher = Follow::start(kubectl(&cluster.controller_kubeconfig, cache.path(), &watch));
+    let watcher = Process::start(kubectl(&cluster.controller_kubeconfig, cache.path(), &watch));
     assert!(watcher.take(2)[1].contains("settings"));
     cluster.test(&["quiet"], "").ok();
 

@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::json;
-use tests::{Cluster, Follow, Up, coracle, eventually, require_tool, run, until};
+use tests::{Cluster, Process, Up, coracle, eventually, require_tool, run, until};
 
 /// Waits until `dig +short` prints `expected`.
 fn resolves(arguments: &str, expected: &str) {
@@ -72,7 +72,7 @@ fn alone_it_reloads_its_corefile_and_answers_from_the_address_asked() {
         command
     };
     write("192.0.2.1");
-    let _server = Follow::start(command());
+    let _server = Process::start(command());
     resolves("@127.0.0.2 -p 1053 a.test", "192.0.2.1");
     let second = run(&mut command(), "").err();
     assert!(second.contains("Corefile:1: cannot listen on"), "{second}");

@@ -5,10 +5,19 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
-use tests::{Answer, Up, coracle, eventually, isolate_network, isolate_run, run};
+use tests::{Answer, Up, coracle, eventually, isolate_network, isolate_run, run, search_path};
 
 pub fn doctor(data_dir: &Path, arguments: &[&str]) -> Answer {
-    run(coracle().env_clear().arg("doctor").arg("--data-dir").arg(data_dir).args(arguments), "")
+    run(
+        coracle()
+            .env_clear()
+            .env("PATH", search_path())
+            .arg("doctor")
+            .arg("--data-dir")
+            .arg(data_dir)
+            .args(arguments),
+        "",
+    )
 }
 
 /// The exit code, and the check of this name.

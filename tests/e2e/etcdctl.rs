@@ -1,6 +1,6 @@
 //! Stock etcdctl against a cluster's store.
 
-use tests::{Follow, Up, run};
+use tests::{Process, Up, run};
 
 #[test]
 fn keys_are_put_read_and_deleted() {
@@ -54,7 +54,7 @@ fn a_watch_sees_history_and_what_follows() {
     let put = cluster.etcdctl(&["put", "-w", "json", "w/1", "first"]).json();
     let revision = put["header"]["revision"].to_string();
     let watch =
-        Follow::start(cluster.etcdctl_command(&["watch", "--prefix", "w/", "--rev", &revision]));
+        Process::start(cluster.etcdctl_command(&["watch", "--prefix", "w/", "--rev", &revision]));
     assert_eq!(watch.take(3), ["PUT", "w/1", "first"]);
     cluster.etcdctl(&["put", "w/2", "second"]).ok();
     assert_eq!(watch.take(3), ["PUT", "w/2", "second"]);

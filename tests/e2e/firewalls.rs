@@ -22,6 +22,7 @@ pub fn shell(script: &str) -> String {
 
 /// Sets up a firewall as ufw does: answers come in, and nothing else does or is forwarded.
 pub fn close(iptables: &str) {
+    tests::require_tool(iptables);
     shell(&format!(
         "{iptables} -A INPUT -i lo -j ACCEPT
          {iptables} -A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT

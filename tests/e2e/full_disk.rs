@@ -7,7 +7,7 @@ use std::process::Command;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use tests::{Follow, coracle, eventually, isolate_network, isolate_run, kubectl, run, until};
+use tests::{Process, coracle, eventually, isolate_network, isolate_run, kubectl, run, until};
 
 /// Takes the last block of the disk.
 fn fill(filler: &Path) {
@@ -17,11 +17,11 @@ fn fill(filler: &Path) {
 }
 
 /// Returns the process, and whether it has announced a read-only cluster.
-fn start(role: &str, data_dir: &Path, port: u16) -> (Follow, bool) {
+fn start(role: &str, data_dir: &Path, port: u16) -> (Process, bool) {
     let mut command = coracle();
     command.args([role, "--runtime=hollow", "--secure-port"]).arg(port.to_string());
     command.arg("--data-dir").arg(data_dir);
-    let process = Follow::start(command);
+    let process = Process::start(command);
     let mut is_read_only = false;
     loop {
         let line = process.next_line().expect("the cluster starts");
@@ -32,7 +32,7 @@ fn start(role: &str, data_dir: &Path, port: u16) -> (Follow, bool) {
     }
 }
 
-fn stop(process: Follow, data_dir: &Path) {
+fn stop(process: Process, data_dir: &Path) {
     let run_file = data_dir.join("run.json");
     let text = fs::read(&run_file).expect("a running cluster");
     let running: serde_json::Value = serde_json::from_slice(&text).expect("JSON");

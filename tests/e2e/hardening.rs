@@ -7,7 +7,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tests::{
-    Follow, HOST_ADDRESS, Up, container_processes, coracle, eventually, isolate_network, kubectl,
+    HOST_ADDRESS, Process, Up, container_processes, coracle, eventually, isolate_network, kubectl,
     require_tool, run, until,
 };
 
@@ -115,7 +115,7 @@ fn an_agent_joins_a_hardened_server_whose_own_routes_are_audited() {
         let mut command = coracle();
         command.current_dir(&directory).args(line.split(' '));
         command.args(["--hardened", "--log-level=error"]);
-        Follow::start(command)
+        Process::start(command)
     };
     let server = start("server --runtime=none --data-dir=s --node-name=s");
     let mut lines = std::iter::from_fn(|| server.next_line());

@@ -7,15 +7,15 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::CloneFlags;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, sethostname};
 use serde_json::json;
 use tempfile::TempDir;
 use tests::{
-    Answer, Cluster, Follow, HOST_ADDRESS, Namespace, Up, container_processes, coracle, eventually,
-    give_to_nobody, install, ip, isolate_network, isolate_run, kubectl, run, until,
-    users_can_create_namespaces,
+    Answer, Clock, Cluster, HOST_ADDRESS, Namespace, Process, Up, container_processes, coracle,
+    eventually, give_to_nobody, install, ip, isolate_network, isolate_run, kubectl,
+    require_user_namespaces, run, unshare, until,
 };
 
 const NEW_ADDRESS: &str = "203.0.113.7";
@@ -128,9 +128,8 @@ fn a_cluster_follows_its_host_out_of_one_network_and_into_another() {
 
 #[test]
 fn a_cluster_without_root_follows_its_host_too() {
-    if users_can_create_namespaces() {
-        follows_the_address(&without_root(&directory()));
-    }
+    require_user_namespaces();
+    follows_the_address(&without_root(&directory()));
 }
 
 #[test]
@@ -167,7 +166,7 @@ fn a_server_and_its_agent_follow_their_hosts_and_the_agent_its_directory() {
     let start = |line: &str| {
         let mut command = coracle();
         command.current_dir(&files).args(line.split(' ')).arg("--log-level=error");
-        let process = Follow::start(command);
+        let process = Process::start(command);
         process.next_line().expect("it has started");
         process
     };
@@ -210,7 +209,7 @@ fn a_server_and_its_agent_follow_their_hosts_and_the_agent_its_directory() {
 }
 
 fn name_host(name: &str) {
-    unshare(CloneFlags::CLONE_NEWUTS).expect("run as root: a host name of its own needs it");
+    unshare(CloneFlags::CLONE_NEWUTS);
     sethostname(name).expect("the test's own");
 }
 
@@ -290,38 +289,13 @@ fn a_moved_directory_keeps_its_pods_logs_and_volumes() {
 
 #[test]
 fn a_moved_directory_keeps_them_without_root_too() {
-    if users_can_create_namespaces() {
-        follows_its_directory(&without_root(&directory()));
-    }
-}
-
-/// The wall clock of a cluster's process. That of kubectl stays right.
-struct Clock(TempDir);
-
-impl Clock {
-    fn new() -> Self {
-        let (clock, source) = (Self(directory()), include_str!("shifted_clock.c"));
-        let mut compiler = Command::new("cc");
-        compiler.args(["-shared", "-fPIC", "-xc", "-", "-ldl", "-o"]);
-        run(compiler.arg(clock.0.path().join("clock.so")), source).ok();
-        clock
-    }
-
-    fn of(&self, up: Up) -> Up {
-        let path = self.0.path();
-        up.env("LD_PRELOAD", path.join("clock.so")).env("CLOCK_SHIFT", path.join("shift"))
-    }
-
-    fn shift(&self, seconds: i64) {
-        let new = self.0.path().join("new");
-        std::os::unix::fs::symlink(seconds.to_string(), &new).expect("writable");
-        fs::rename(new, self.0.path().join("shift")).expect("writable");
-    }
+    require_user_namespaces();
+    follows_its_directory(&without_root(&directory()));
 }
 
 #[test]
 fn a_clock_that_was_wrong_at_the_first_start_locks_nobody_out() {
-    let clock = Clock::new();
+    let clock = Clock::shifted_by(0);
     for (shift, restarts) in
         [(2 * HOUR, true), (-30 * YEAR, true), (20 * YEAR, false), (-30 * YEAR, false)]
     {
@@ -344,7 +318,7 @@ fn a_clock_that_was_wrong_at_the_first_start_locks_nobody_out() {
 
 #[test]
 fn tokens_of_pods_are_renewed_after_a_sleep_and_after_a_step_back() {
-    let clock = Clock::new();
+    let clock = Clock::shifted_by(0);
     let cluster = clock.of(Up::containers()).start();
     create_pod(&cluster);
     let token = || cluster.kubectl(&["exec", "p", "--", "cat", TOKEN]).ok();

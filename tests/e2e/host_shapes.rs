@@ -10,8 +10,8 @@ use nix::sys::stat::{Mode, umask};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tests::{
-    Cluster, Content, Follow, Up, as_nobody, built, give_to_nobody, hello_program, ip,
-    isolate_network, isolate_run, run, until, write_layers,
+    Cluster, Content, Process, Up, as_nobody, built, give_to_nobody, hello_program, ip,
+    isolate_network, isolate_run, run, search_path, until, write_layers,
 };
 
 use super::rootless::Installed;
@@ -119,6 +119,7 @@ fn a_layer_deletes_and_replaces_directories_without_root() {
 /// The group stands for a terminal's scope: the user may write there, but no systemd answers.
 #[test]
 fn on_cgroup_v2_alone_a_user_gets_containers_and_the_terminals_group_stays() {
+    tests::require_user_namespaces();
     let (installed, home) = (Installed::new(), tempfile::tempdir().expect("made"));
     isolate_network();
     isolate_run();
@@ -133,7 +134,7 @@ fn on_cgroup_v2_alone_a_user_gets_containers_and_the_terminals_group_stays() {
     let data_dir = home.path().join("data");
     let (up, mut command) = (installed.up().command(&data_dir), Command::new("sh"));
     command.args(["-euc", script, "sh"]).arg(&group).arg(up.get_program()).args(up.get_args());
-    let cluster = Follow::start(command);
+    let cluster = Process::start(command);
     let output = std::iter::from_fn(|| cluster.next_line()).take_while(|line| !line.is_empty());
     let output = Vec::from_iter(output).join("\n");
     assert!(output.starts_with("ready in") && !output.contains("simulated"), "{output}");
@@ -142,7 +143,8 @@ fn on_cgroup_v2_alone_a_user_gets_containers_and_the_terminals_group_stays() {
     }
 
     let mut doctor = as_nobody(installed.binary());
-    let report = run(doctor.env_clear().arg("doctor").arg("--data-dir").arg(&data_dir), "").ok();
+    doctor.env_clear().env("PATH", search_path());
+    let report = run(doctor.arg("doctor").arg("--data-dir").arg(&data_dir), "").ok();
     assert!(report.contains("a pod can reach another through its Service"), "{report}");
     let read = |file| fs::read_to_string(group.join(file)).expect("readable");
     assert_eq!((read("cgroup.type").trim(), read("cgroup.subtree_control").trim()), ("domain", ""));
@@ -196,7 +198,7 @@ fn the_limit_of_open_files_is_raised() {
     let up = Up::bare().command(directory.path());
     let mut command = Command::new("prlimit");
     command.arg("--nofile=1024:4000").arg(built("coracle")).args(up.get_args());
-    let cluster = Follow::start(command);
+    let cluster = Process::start(command);
     assert!(cluster.next_line().is_some_and(|line| line.starts_with("ready in")));
     let pid = fs::read_to_string(directory.path().join("lock")).expect("a running cluster");
     let limits = fs::read_to_string(format!("/proc/{}/limits", pid.trim())).expect("readable");

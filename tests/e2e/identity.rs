@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use tests::{Follow, Namespace, built, eventually, kubectl, run, until};
+use tests::{Namespace, Process, built, eventually, kubectl, run, until};
 
 const SERVER: &str = "--server=https://127.0.0.1:7001";
 
@@ -34,7 +34,7 @@ fn a_name_stays_with_its_host_which_keeps_no_token_and_returns_after_a_rotation(
     let ask = |line: &str| host.enter(|| run(&mut command(line), ""));
     let start = |line: &str| {
         until(line, || {
-            let process = host.enter(|| Follow::start(command(line)));
+            let process = host.enter(|| Process::start(command(line)));
             process.next_line().map(|_| process).ok_or("it has ended")
         })
     };

@@ -1,6 +1,6 @@
 //! Stock kubectl, verb by verb, with simulated pods.
 
-use tests::{Cluster, Follow, Up, eventually, run};
+use tests::{Cluster, Process, Up, eventually, run};
 
 const DEPLOYMENT: &str = "
 apiVersion: apps/v1
@@ -115,7 +115,7 @@ fn objects_are_created_changed_and_deleted() {
 #[test]
 fn a_watch_prints_changes_as_rows() {
     let cluster = Up::hollow().start();
-    let watch = Follow::start(cluster.kubectl_command(&[
+    let watch = Process::start(cluster.kubectl_command(&[
         "get",
         "configmaps",
         "-w",
@@ -159,7 +159,7 @@ fn logs_are_read_and_followed() {
     let pod = cluster.field(&["pods"], "{.items[0].metadata.name}");
     assert!(!cluster.kubectl(&["logs", &pod]).ok().is_empty());
     let follow = cluster.kubectl_command(&["logs", "-f", "--timestamps", &pod]);
-    assert!(Follow::start(follow).next_line().expect("a line").starts_with("20"));
+    assert!(Process::start(follow).next_line().expect("a line").starts_with("20"));
     let refusal = cluster.kubectl(&["logs", &pod, "-c", "nobody"]).err();
     assert!(refusal.contains("nobody"), "{refusal}");
 }

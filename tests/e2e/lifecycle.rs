@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
-use tests::{Follow, Proxy, Up, coracle, eventually, give_to_nobody, run};
+use tests::{Process, Proxy, Up, coracle, eventually, give_to_nobody, run};
 
 #[test]
 fn a_cluster_says_where_it_is_and_stops_cleanly() {
@@ -31,7 +31,7 @@ fn the_user_behind_sudo_gets_a_kubeconfig() {
     let data_dir = home.path().join("data");
     let mut command = Up::bare().arg("--memory").command(&data_dir);
     command.env("SUDO_UID", "65534").env("SUDO_GID", "65534").env("SUDO_HOME", home.path());
-    let cluster = Follow::start(command);
+    let cluster = Process::start(command);
     assert!(cluster.next_line().expect("a line").starts_with("ready in"));
     let export = cluster.next_line().expect("a line");
     let path = export.strip_prefix("export KUBECONFIG=").expect("a path");
@@ -135,23 +135,10 @@ fn a_torn_end_of_the_log_is_dropped() {
 
 #[test]
 fn an_ephemeral_cluster_leaves_nothing() {
-    let temporary = tempfile::tempdir().expect("a temporary directory can be made");
-    let mut command = coracle();
-    command
-        .args(["up", "--ephemeral", "--bind-address", "127.0.0.1", "--runtime", "none"])
-        .args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"])
-        .env("TMPDIR", temporary.path());
-    let left = || fs::read_dir(temporary.path()).expect("readable").count();
-    let mut child = command.stdout(std::process::Stdio::piped()).spawn().expect("built");
-    let mut ready = String::new();
-    let mut stdout = std::io::BufReader::new(child.stdout.take().expect("piped"));
-    std::io::BufRead::read_line(&mut stdout, &mut ready).expect("readable");
-    assert!(ready.starts_with("ready in"), "{ready}");
-    assert_eq!(left(), 1);
-    let pid = nix::unistd::Pid::from_raw(child.id().try_into().expect("small"));
-    nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM).expect("our own child");
-    assert_eq!(child.wait().expect("our own child").code(), Some(0));
-    assert_eq!(left(), 0);
+    let mut cluster = Up::bare().ephemeral().start();
+    assert_eq!(cluster.files(), 1);
+    cluster.end(&[nix::sys::signal::Signal::SIGTERM]).ok();
+    assert_eq!(cluster.files(), 0);
 }
 
 #[test]
@@ -254,7 +241,7 @@ fn the_store_of_a_cluster_runs_alone_only_with_certificates() {
     let command = command.replace(":2379", ":0").replace(":2380", ":0");
     let mut member = coracle();
     member.args(command.split_whitespace()).args(["--log-outputs", "stdout"]);
-    let member = Follow::start(member);
+    let member = Process::start(member);
     while !member.next_line().expect("it goes on").contains("ready to serve client requests") {}
 }
 

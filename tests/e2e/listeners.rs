@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use serde_json::Value;
-use tests::{Cluster, Follow, Up, coracle, eventually, isolate_network, openssl, run};
+use tests::{Cluster, Process, Up, coracle, eventually, isolate_network, openssl, run};
 
 use crate::security::{Credential, address, certificate, status, statuses};
 
@@ -190,10 +190,10 @@ fn summary(routes: &[&Route]) -> String {
 }
 
 /// Starts a program in the cluster's directory, and waits until it trusts the cluster's authority.
-fn listening(cluster: &Cluster, line: &str, address: &str) -> Follow {
+fn listening(cluster: &Cluster, line: &str, address: &str) -> Process {
     let mut command = coracle();
     command.current_dir(&cluster.data_dir).args(line.split(' ')).arg("--log-level=error");
-    let process = Follow::start(command);
+    let process = Process::start(command);
     let admin = certificate(cluster, "ca", "/O=system:masters/CN=probe");
     eventually(line, || status(address, "/metrics", &admin) == "200");
     process

@@ -3,15 +3,14 @@
 use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use serde_json::json;
 use tempfile::TempDir;
 use tests::{
-    Answer, Cluster, Follow, HOST_ADDRESS, Namespace, Up, container_processes, coracle, eventually,
-    ip, run, until,
+    Answer, Cluster, HOST_ADDRESS, Namespace, Process, Up, container_processes, coracle,
+    eventually, ip, run, until,
 };
 
 use crate::firewalls;
@@ -71,7 +70,7 @@ pub fn running(cluster: &Cluster, name: &str) -> (String, Namespace) {
 pub struct Joined {
     host: Namespace,
     pub directory: TempDir,
-    pub kubelet: Option<Follow>,
+    pub kubelet: Option<Process>,
 }
 
 impl Joined {
@@ -88,7 +87,7 @@ impl Joined {
         let line = "kubelet --runtime=containers --hostname-override=second --root-dir=root --kubeconfig=conf \
                     --bootstrap-kubeconfig=join --subnet-file=subnet.env --log-level=error";
         let command = command(&self.directory, line);
-        self.kubelet.insert(self.host.enter(|| Follow::start(command))).take(1);
+        self.kubelet.insert(self.host.enter(|| Process::start(command))).take(1);
     }
 }
 
@@ -214,7 +213,7 @@ fn calico_replaces_flannel(cluster: &Cluster, second: &Joined, client: &Namespac
 
 #[test]
 fn the_kubelet_runs_stock_plug_ins_and_ours() {
-    assert!(Path::new("/usr/lib/cni/bridge").exists(), "install containernetworking-plugins");
+    let upstream = tests::require_cni_plugins();
     let files = directory();
     let path = files.path().display();
     let configure = |first| {
@@ -223,7 +222,7 @@ fn the_kubelet_runs_stock_plug_ins_and_ours() {
         fs::write(files.path().join("10.conflist"), list.to_string()).expect("writable");
     };
     let up = Up::containers().arg(format!("--cni-conf-dir={path}"));
-    let cluster = up.arg(format!("--cni-bin-dir={path},/usr/lib/cni")).start();
+    let cluster = up.arg(format!("--cni-bin-dir={path},{}", upstream.display())).start();
 
     let ipam = json!({"type": "host-local", "subnet": "10.7.0.0/24", "dataDir": files.path(), "routes": [{"dst": "0.0.0.0/0"}]});
     configure(json!({"type": "bridge", "bridge": "stock0", "isGateway": true, "ipam": ipam}));
@@ -248,7 +247,7 @@ fn the_kubelet_runs_stock_plug_ins_and_ours() {
         "network -kube-subnet-mgr -net-config-path conf -subnet-file subnet.env -kubeconfig-file",
     );
     flanneld.arg(cluster.kubeconfig()).env_remove("NODE_NAME");
-    let _flanneld = Follow::start(flanneld);
+    let _flanneld = Process::start(flanneld);
     let (b, in_b) = running(&cluster, "b");
     shows("hello from b at 10.244.0.", || call(&format!("{b}:8080")));
     assert!(in_b.enter(|| ip("link show eth0")).contains("mtu 1472"));
@@ -265,7 +264,7 @@ fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
     let url = format!("http://{HOST_ADDRESS}:2379");
     let urls = format!("--listen-client-urls={url} --advertise-client-urls={url}");
     let store = format!("store --data-dir=store --log-level=error {urls}");
-    let _store = Follow::start(command(&files, &store));
+    let _store = Process::start(command(&files, &store));
     let conf =
         json!({"Network": "10.5.0.0/16", "Backend": {"Type": "vxlan", "VNI": 7, "Port": 4789}});
     let put = format!("ctl --endpoints={url} put /coreos.com/network/config {conf}");
@@ -273,7 +272,7 @@ fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
     let _daemons = [0, 1].map(|at| {
         let line =
             format!("network --ip-masq --iface=eth0 --etcd-endpoints={url} --subnet-file={at}.env");
-        hosts[at].enter(|| Follow::start(command(&files, &line)))
+        hosts[at].enter(|| Process::start(command(&files, &line)))
     });
 
     let pods = [Namespace::empty(), Namespace::empty()];
@@ -304,7 +303,7 @@ fn hosts_without_kubernetes_lease_their_ranges_in_etcd() {
 fn simulated_nodes_say_that_they_do_not_use_the_range_of_the_flag() {
     let says_so = |up: Up| {
         let data = directory();
-        let cluster = Follow::start(up.command(data.path()));
+        let cluster = Process::start(up.command(data.path()));
         let lines = std::iter::repeat_with(|| cluster.next_line().expect("a running cluster"));
         let mut greeting = lines.take_while(|line| !line.starts_with("Ctrl-C"));
         greeting.any(|line| line.starts_with("note: --cluster-cidr"))
@@ -329,7 +328,7 @@ fn a_node_and_a_stock_bird_learn_routes_from_each_other() {
     fs::write(files.path().join("bird.conf"), config).expect("writable");
     let mut bird = Command::new(tests::require_tool("bird"));
     bird.current_dir(&files).args(["-f", "-c", "bird.conf", "-s", "bird.socket"]);
-    let _bird = router.enter(|| Follow::start(bird));
+    let _bird = router.enter(|| Process::start(bird));
     let start = |kind: &str, asn: u32| {
         let backend = json!({"Type": kind, "Peers": [{"Address": "198.51.100.2", "ASN": asn}]});
         let conf = json!({"Network": "10.5.0.0/16", "Backend": backend});
@@ -337,7 +336,7 @@ fn a_node_and_a_stock_bird_learn_routes_from_each_other() {
         let line = "network -kube-subnet-mgr -node-name n -net-config-path conf -subnet-file env";
         let mut flanneld = command(&files, line);
         flanneld.arg("-kubeconfig-file").arg(cluster.kubeconfig());
-        Follow::start(flanneld)
+        Process::start(flanneld)
     };
     let mistaken = start("bgp", 65001);
     shows("it is in AS 65000", || cluster.field(&["node", "n"], "{.status.conditions[*].message}"));

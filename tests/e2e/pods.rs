@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use tests::{Cluster, Follow, Up, container_processes, eventually, get, until};
+use tests::{Cluster, Process, Up, container_processes, eventually, get, until};
 
 /// Grace period so long that a container that ended got SIGTERM, not SIGKILL.
 const FOREVER: i64 = 3600;
@@ -81,7 +81,7 @@ fn the_example_runs_as_the_readme_says() {
     }
 
     let (name, ip) = &pods[0];
-    let follow = Follow::start(cluster.kubectl_command(&["logs", "-f", "--tail=1", name]));
+    let follow = Process::start(cluster.kubectl_command(&["logs", "-f", "--tail=1", name]));
     assert!(follow.next_line().expect("the request above").ends_with("GET / 200"));
     get(&format!("{ip}:8080")).expect("it answered before");
     assert!(follow.next_line().expect("the request now").ends_with("GET / 200"));

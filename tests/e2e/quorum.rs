@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::OpenOptionsExt;
 use std::process::Command;
 
-use tests::{Follow, Namespace, built, run, until};
+use tests::{Namespace, Process, built, run, until};
 
 const JOIN: &str = "--server=https://127.0.0.1:7001 --token-file=s1/server-token";
 
@@ -28,7 +28,7 @@ fn failed_joins_and_a_needless_recovery_cost_no_quorum() {
     };
     let start = |number: u8, more: &str| {
         until("a start", || {
-            let process = host.enter(|| Follow::start(command(number, &server(number, more))));
+            let process = host.enter(|| Process::start(command(number, &server(number, more))));
             process.next_line().map(|_| process).ok_or("it has ended")
         })
     };
@@ -56,7 +56,7 @@ fn failed_joins_and_a_needless_recovery_cost_no_quorum() {
 
     // Killed after the start of its API, while it reads a pipe in place of that file.
     run(Command::new("mkfifo").arg(&obstacle), "").ok();
-    let killed = host.enter(|| Follow::start(command(2, &server(2, JOIN))));
+    let killed = host.enter(|| Process::start(command(2, &server(2, JOIN))));
     let pipe = until("a reader of the pipe", || {
         fs::File::options().write(true).custom_flags(nix::libc::O_NONBLOCK).open(&obstacle)
     });

@@ -8,17 +8,16 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::Command;
 
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::CloneFlags;
 use nix::sys::signal::Signal;
 use serde_json::json;
 use tempfile::TempDir;
 use tests::{
-    Answer, Cluster, Follow, Up, as_nobody, eventually, get, give_to_nobody, install, run,
-    sharing_users_with, shims, until, users_can_create_namespaces,
+    Answer, Cluster, Process, Up, as_nobody, eventually, get, give_to_nobody, install,
+    require_user_namespaces, run, sharing_users_with, shims, unshare, until,
 };
 
-use super::clean::Ephemeral;
-use super::services;
+use super::{clean, services};
 
 /// Address of the host in the test's network.
 const HOST: &str = "192.0.2.1";
@@ -49,14 +48,13 @@ impl Installed {
     }
 }
 
-/// Moves this thread, and what it starts, into a new network. False, which skips the test, if this host does
-/// not let users create namespaces.
-pub fn is_possible() -> bool {
-    unshare(CloneFlags::CLONE_NEWNET).expect("run as root: it becomes somebody else");
+/// Moves this thread, and what it starts, into a new network, and requires user namespaces.
+pub fn prepare_host() {
+    unshare(CloneFlags::CLONE_NEWNET);
     for args in [&["link", "set", "lo", "up"][..], &["address", "add", HOST, "dev", "lo"]] {
         run(Command::new("ip").args(args), "").ok();
     }
-    users_can_create_namespaces()
+    require_user_namespaces();
 }
 
 fn create(cluster: &Cluster, name: &str, host_port: Option<u16>) {
@@ -95,9 +93,7 @@ fn curl_in_a_pod(cluster: &Cluster, url: &str) -> String {
 
 #[test]
 fn pods_run_without_root() {
-    if !is_possible() {
-        return;
-    }
+    prepare_host();
     let installed = Installed::new();
     let mut cluster = installed.up().start();
     assert!(cluster.log().contains("runtime: containers"), "{}", cluster.log());
@@ -153,9 +149,7 @@ fn pods_run_without_root() {
 
 #[test]
 fn killed_clusters_without_root_are_cleaned_up() {
-    if !is_possible() {
-        return;
-    }
+    prepare_host();
     let installed = Installed::new();
     let mut cluster = installed.up().start();
     create(&cluster, "orphan", None);
@@ -187,15 +181,10 @@ fn killed_clusters_without_root_are_cleaned_up() {
 
 #[test]
 fn an_ephemeral_cluster_without_root_leaves_nothing() {
-    if !is_possible() {
-        return;
-    }
+    prepare_host();
     let installed = Installed::new();
-    let temporary = tempfile::tempdir().expect("a temporary directory can be made");
-    give_to_nobody(temporary.path());
-    let binary = as_nobody(installed.binary());
-    let mut cluster = Ephemeral::start_in(temporary, binary, "containers");
-    cluster.run_pod();
+    let mut cluster = Up::containers().as_nobody(installed.binary()).ephemeral().start();
+    clean::run_pod(&cluster);
     let processes = sharing_users_with(shims(&cluster.data_dir)[0]);
     cluster.end(&[Signal::SIGKILL]);
     eventually("the end of all processes", || processes().is_empty());
@@ -223,7 +212,7 @@ fn where_the_kernel_refuses_pods_are_simulated() {
     let refusal = run(&mut command("containers"), "").err();
     assert!(refusal.contains("the kernel refuses a user namespace"), "{refusal}");
 
-    let cluster = Follow::start(command("auto"));
+    let cluster = Process::start(command("auto"));
     let note = until("the note", || {
         let line = cluster.next_line().expect("a running cluster");
         line.strip_prefix("note: ").map(str::to_owned).ok_or(line)

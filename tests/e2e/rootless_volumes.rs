@@ -6,7 +6,7 @@ use nix::sys::statvfs::{FsFlags, statvfs};
 use serde_json::json;
 use tests::{Cluster, as_nobody, eventually, give_to_nobody, run, sharing_users_with, shims};
 
-use super::rootless::{Installed, is_possible};
+use super::rootless::{Installed, prepare_host};
 
 fn create(cluster: &Cluster, name: &str, host_path: &str) {
     let pod = json!({
@@ -55,9 +55,7 @@ fn has_sealed_program(pid: i32) -> bool {
 
 #[test]
 fn mounts_without_root_outlive_a_crash_and_go_with_clean() {
-    if !is_possible() {
-        return;
-    }
+    prepare_host();
     let host = tempfile::tempdir().expect("a temporary directory can be made");
     give_to_nobody(host.path());
     let marker = host.path().join("place/marker");

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 
 use serde_json::{Value, json};
-use tests::{Cluster, Containerd, Follow, Up, eventually, get, isolate_run, run};
+use tests::{Cluster, Containerd, Process, Up, eventually, get, isolate_run, run};
 
 use super::streams::sh;
 
@@ -36,7 +36,7 @@ fn pods_run_in_containerd_and_outlive_a_crash() {
     let answer =
         cluster.kubectl_with(&["exec", "-i", "web", "--", "sh", "-c", "cat; exit 7"], "in");
     assert_eq!((answer.code, answer.stdout.as_str()), (Some(7), "in"), "{answer:?}");
-    let forward = Follow::start(cluster.kubectl_command(&["port-forward", "web", ":8080"]));
+    let forward = Process::start(cluster.kubectl_command(&["port-forward", "web", ":8080"]));
     let line = forward.next_line().expect("Forwarding from ADDRESS");
     let answer = get(line.split(' ').nth(2).expect("an address")).expect("an answer");
     assert_eq!(answer.body, "hello from web at 127.0.0.1\n");

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use tests::{Follow, TestCluster, eventually, kubectl};
+use tests::{Process, TestCluster, eventually, kubectl};
 
 use crate::test_clusters::WIDGETS;
 
@@ -73,7 +73,7 @@ fn a_watch_sees_a_reset_as_ordinary_changes() {
     let mut watch = words("get configmaps --watch --output-watch-events");
     watch.push(r#"-o=jsonpath={.type} {.object.metadata.name}{.object.metadata.labels}{"\n"}"#);
     let cache = cache.expect("a directory");
-    let watch = Follow::start(kubectl(&cluster.kubeconfig, cache.path(), &watch));
+    let watch = Process::start(kubectl(&cluster.kubeconfig, cache.path(), &watch));
     watch.take(4);
 
     cluster.test(&["reset"], "").ok();

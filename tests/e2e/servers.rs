@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use tempfile::TempDir;
-use tests::{Answer, Follow, Namespace, built, eventually, kubectl, run, until};
+use tests::{Answer, Namespace, Process, built, eventually, kubectl, run, until};
 
 const VIP: &str = "198.51.100.100";
 /// Pause between runs of kubectl while a Lease expires.
@@ -44,14 +44,14 @@ impl Hosts {
     }
 
     /// Returns after the first line of output. A start fails if the store times out on a busy machine.
-    fn start(&self, host: usize, line: &str) -> Follow {
+    fn start(&self, host: usize, line: &str) -> Process {
         until(line, || {
-            let process = self.hosts[host - 2].enter(|| Follow::start(self.command(host, line)));
+            let process = self.hosts[host - 2].enter(|| Process::start(self.command(host, line)));
             process.next_line().map(|_| process).ok_or("it has ended")
         })
     }
 
-    fn node(&self, host: usize, line: &str) -> Follow {
+    fn node(&self, host: usize, line: &str) -> Process {
         self.start(host, &format!("{line} --runtime=hollow --node-name=h{host}"))
     }
 

@@ -223,7 +223,7 @@ fn the_proxy_runs_alone() {
     pod(&cluster, "a");
     let mut command = coracle();
     command.args(["proxy", "--kubeconfig"]).arg(cluster.kubeconfig());
-    let proxy = tests::Follow::start(command);
+    let proxy = tests::Process::start(command);
     answered_by(&service, &["a"]);
     curl_finds(r#""healthy":true"#, "127.0.0.1:10256/healthz");
     event(&cluster, "metrics on 127.0.0.1:10249");

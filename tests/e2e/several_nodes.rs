@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 use tests::{Answer, Cluster, Up, coracle, eventually, get, run, sharing_users_with, shims, until};
 
-use super::rootless::{Installed, is_possible};
+use super::rootless::{Installed, prepare_host};
 use super::streams::sh;
 
 /// Leads to the hostPort 80 of node 2.
@@ -176,9 +176,7 @@ fn nodes_run_pods_and_change_at_run_time() {
 
 #[test]
 fn nodes_run_without_root_and_outlive_a_kill() {
-    if !is_possible() {
-        return;
-    }
+    prepare_host();
     let installed = Installed::new();
     let up = Up::containers().as_nobody(installed.binary()).on_all_addresses();
     let mut cluster = three_nodes(up).start();

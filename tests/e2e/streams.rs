@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use tests::{Answer, Cluster, Follow, Up, eventually, get, run};
+use tests::{Answer, Cluster, Process, Up, eventually, get, run};
 
 /// kubectl over WebSocket, or over SPDY as before 1.30.
 fn kubectl(cluster: &Cluster, websockets: &str, args: &[&str]) -> Command {
@@ -55,7 +55,7 @@ fn streams_reach_pods_that_outlived_a_crash() {
         assert!(fs::read(path("back")).expect("copied") == content);
 
         let forward =
-            Follow::start(kubectl(&cluster, websockets, &["port-forward", "svc/web", ":8080"]));
+            Process::start(kubectl(&cluster, websockets, &["port-forward", "svc/web", ":8080"]));
         let line = forward.next_line().expect("Forwarding from ADDRESS");
         for _ in 0..3 {
             let answer = get(line.split(' ').nth(2).expect("an address")).expect("an answer");

@@ -1,14 +1,11 @@
 //! Running pods when `up` stops or is killed, and clusters side by side. Needs root.
 
 use std::collections::BTreeMap;
-use std::process::Stdio;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
-use tests::{
-    Cluster, Follow, Up, container_processes, coracle, eventually, get, run, shims, until,
-};
+use tests::{Cluster, Process, Up, container_processes, eventually, get, shims, until};
 
 fn serving(name: &str) -> Value {
     json!({
@@ -80,7 +77,7 @@ fn pods_outlive_kill_9_and_are_adopted() {
     let logs = cluster.kubectl(&["logs", "one"]).ok();
     assert_eq!(logs.matches("one listens on port 8080").count(), 1, "{logs}");
     assert!(logs.matches("GET / 200").count() >= 2, "what came in between too: {logs}");
-    let follow = Follow::start(cluster.kubectl_command(&["logs", "-f", "--tail=0", "two"]));
+    let follow = Process::start(cluster.kubectl_command(&["logs", "-f", "--tail=0", "two"]));
     let address = format!("{}:8080", before["two"].2);
     until("a line of the adopted container", || {
         get(&address).expect("it serves");
@@ -152,33 +149,13 @@ fn ctrl_c_ends_every_pod_and_leaves_nothing() {
 
 #[test]
 fn an_ephemeral_cluster_takes_its_pods_along() {
-    let temporary = tempfile::tempdir().expect("a temporary directory can be made");
-    let mut command = coracle();
-    command
-        .args(["up", "--ephemeral", "--bind-address", "127.0.0.1", "--runtime", "containers"])
-        .args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"])
-        .env("TMPDIR", temporary.path());
-    let mut child = command.stdout(Stdio::piped()).spawn().expect("built");
-    let mut stdout = std::io::BufReader::new(child.stdout.take().expect("piped"));
-    let mut lines = [String::new(), String::new()];
-    for line in &mut lines {
-        std::io::BufRead::read_line(&mut stdout, line).expect("readable");
-    }
-    let kubeconfig = lines[1].trim().trim_start_matches("export KUBECONFIG=").to_owned();
-    let data_dir = std::path::Path::new(&kubeconfig).parent().expect("in the data directory");
-    let tag = tests::tag(data_dir).expect("a node with a pod network");
-    let cache = tempfile::tempdir().expect("a temporary directory can be made");
-    let kubectl = |args: &[&str], input: &str| {
-        run(&mut tests::kubectl(kubeconfig.as_ref(), cache.path(), args), input)
-    };
-    let created = kubectl(&["create", "-f", "-"], &serving("brief").to_string());
-    let ready = kubectl(&["wait", "--for=condition=Ready", "pod/brief", "--timeout=80s"], "");
-    kill(Pid::from_raw(child.id().try_into().expect("small")), Signal::SIGTERM).expect("our child");
-    assert_eq!(child.wait().expect("our own child").code(), Some(0));
-    created.ok();
-    ready.ok();
-    assert_eq!(tests::leftovers(data_dir, &tag), [""; 0]);
-    assert_eq!(std::fs::read_dir(temporary.path()).expect("readable").count(), 0);
+    let mut cluster = Up::containers().ephemeral().start();
+    let tag = tests::tag(&cluster.data_dir).expect("a node with a pod network");
+    cluster.kubectl_with(&["create", "-f", "-"], &serving("brief").to_string()).ok();
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/brief", "--timeout=80s"]).ok();
+    cluster.end(&[Signal::SIGTERM]).ok();
+    assert_eq!(tests::leftovers(&cluster.data_dir, &tag), [""; 0]);
+    assert_eq!(cluster.files(), 0);
 }
 
 #[test]

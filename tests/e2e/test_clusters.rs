@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, setsid};
 use serde_json::Value;
 use tempfile::TempDir;
-use tests::{Follow, TestCluster, Up, built, coracle, free_ports, require_tool, run, until};
+use tests::{Process, TestCluster, Up, built, coracle, free_ports, require_tool, run, until};
 
 pub const WIDGETS: &str = "
 apiVersion: apiextensions.k8s.io/v1
@@ -125,7 +125,7 @@ fn up_and_server_never_pass_for_test_clusters() {
     for (flag, port) in ["secure", "client", "peer"].into_iter().zip(free_ports::<3>()) {
         command.arg(format!("--{flag}-port={port}"));
     }
-    let server = Follow::start(command);
+    let server = Process::start(command);
     assert!(server.next_line().is_some_and(|line| line.starts_with("ready")));
     for kubeconfig in [up.kubeconfig(), data.path().join("data/admin.kubeconfig")] {
         for words in
@@ -174,7 +174,7 @@ fn a_signal_reaches_the_command_while_the_cluster_serves() {
     let place = Place::new();
     let script = r#"trap '"$CORACLE" test save && echo served; exit' TERM
         "$CORACLE" test save; sleep 600 & echo $PPID; wait"#;
-    let running = Follow::start(place.script(&[], script));
+    let running = Process::start(place.script(&[], script));
     send(&running.take(1)[0], Signal::SIGTERM);
     assert_eq!(running.take(1), ["served"]);
     place.becomes_empty();
@@ -185,23 +185,23 @@ fn nothing_is_left_whoever_is_killed() {
     let place = Place::new();
     for victim in ["$PPID", "$$"] {
         let script = format!(r#""$CORACLE" test save; sleep 600 & echo {victim}; wait"#);
-        let running = Follow::start(place.script(&[], &script));
+        let running = Process::start(place.script(&[], &script));
         send(&running.take(1)[0], Signal::SIGKILL);
         place.becomes_empty();
     }
     // In the background of a shell, standard input is /dev/null.
     let mut shell = place.enter(Command::new("sh"));
     shell.args(["-c", r#""$0" test-cluster --level=api & wait"#]).arg(built("coracle"));
-    let pid = |parent: &Follow| {
+    let pid = |parent: &Process| {
         serde_json::from_str::<Value>(&parent.take(1)[0]).expect("JSON")["pid"].to_string()
     };
-    let parent = Follow::start(shell);
+    let parent = Process::start(shell);
     pid(&parent);
     drop(parent);
     place.becomes_empty();
     let mut alone = place.enter(coracle());
     alone.args(["test-cluster", "--level=api"]);
-    let cluster = Follow::start(alone);
+    let cluster = Process::start(alone);
     send(&pid(&cluster), Signal::SIGKILL);
     place.becomes_empty();
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
-use tests::{Cluster, Follow, Up, coracle, eventually, run, until};
+use tests::{Cluster, Process, Up, coracle, eventually, run, until};
 
 #[track_caller]
 pub fn kubectl(cluster: &Cluster, line: &str) -> String {
@@ -273,7 +273,7 @@ fn separate_components_take_over_a_lease_and_autoscale() {
         command.args(arguments).arg("--kubeconfig").arg(cluster.kubeconfig());
         command.args(["--secure-port=0", "--log-level=error", "--leader-elect-retry-period=300ms"]);
         command.args(["--leader-elect-renew-deadline=2m", "--leader-elect-lease-duration=3m"]);
-        Follow::start(command)
+        Process::start(command)
     };
     let _scheduler = start(&["scheduler"]);
     let _controllers = start(&[

@@ -90,7 +90,7 @@ fn sample(row: &Resource, name: &str) -> Value {
 
 /// `samples/<plural>.<group>.json`, without apiVersion, kind and metadata.
 fn sample_file(resource: &str) -> Value {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/trials/conformance/samples");
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/conformance/samples");
     let path = format!("{folder}/{resource}.json");
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("{path}: {error}"))

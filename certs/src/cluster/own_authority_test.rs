@@ -20,9 +20,9 @@ struct Openssl {
 }
 
 impl Openssl {
-    fn new() -> Option<Self> {
-        ::tests::find_tool(&["openssl"])?;
-        Some(Self { directory: tempfile::tempdir().expect("temporary directory") })
+    fn new() -> Self {
+        ::tests::require_tool("openssl");
+        Self { directory: tempfile::tempdir().expect("temporary directory") }
     }
 
     fn path(&self, name: &str) -> std::path::PathBuf {
@@ -109,7 +109,7 @@ fn own_root(kind: AuthorityKind) -> String {
 
 #[test]
 fn openssl_verifies_each_leaf_for_its_purpose() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     openssl.ensure().expect("made");
     openssl.verify_all(own_root);
     let told =
@@ -122,7 +122,7 @@ fn openssl_verifies_each_leaf_for_its_purpose() {
 
 #[test]
 fn every_algorithm_makes_a_whole_pki() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     for (algorithm, told) in [
         (KeyAlgorithm::Rsa(2048), "Public-Key: (2048 bit)"),
         (KeyAlgorithm::EcdsaP384, "ASN1 OID: secp384r1"),
@@ -141,7 +141,7 @@ fn every_algorithm_makes_a_whole_pki() {
 
 #[test]
 fn a_root_of_one_s_own_signs() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     for key in ["rsa:2048", "ec -pkeyopt ec_paramgen_curve:P-384", "ed25519"] {
         let _ = fs::remove_dir_all(openssl.pki());
         openssl.root("mine", key);
@@ -159,7 +159,7 @@ fn a_root_of_one_s_own_signs() {
 
 #[test]
 fn an_intermediate_signs_and_leaves_carry_the_chain() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     openssl.root("corporate", "rsa:2048");
     openssl.intermediate("cluster", "corporate");
     openssl.put(&["cluster.crt", "corporate.crt"], "ca.crt");
@@ -181,7 +181,7 @@ fn an_intermediate_signs_and_leaves_carry_the_chain() {
 
 #[test]
 fn without_authority_keys_requests_are_written_and_signed_ones_are_used() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     openssl.root("corporate", "rsa:2048");
     openssl.intermediate("cluster", "corporate");
     openssl.put(&["cluster.crt", "corporate.crt"], "ca.crt");
@@ -252,7 +252,7 @@ fn without_authority_keys_requests_are_written_and_signed_ones_are_used() {
 
 #[test]
 fn a_directory_of_kubeadm_s_is_taken_as_it_is() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     let names = "subjectAltName=DNS:n1,DNS:localhost,DNS:kubernetes,DNS:kubernetes.default,\
                  DNS:kubernetes.default.svc,DNS:kubernetes.default.svc.cluster.local,\
                  IP:127.0.0.1,IP:::1,IP:192.0.2.7,IP:10.96.0.1";
@@ -324,7 +324,7 @@ fn a_directory_of_kubeadm_s_is_taken_as_it_is() {
 
 #[test]
 fn requests_for_all_are_verified_by_openssl_and_overwrite_nothing() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     let layout = Layout::beside(&openssl.pki());
     let settings = Settings::default();
     let write = |force| write_all_requests(&layout, &host(), "https://n1:6443", &settings, force);
@@ -344,7 +344,7 @@ fn requests_for_all_are_verified_by_openssl_and_overwrite_nothing() {
 
 #[test]
 fn an_expired_authority_is_named() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     let validity = super::Validity {
         not_before: time::OffsetDateTime::now_utc() - time::Duration::days(2),
         not_after: time::OffsetDateTime::now_utc() - time::Duration::days(1),
@@ -366,7 +366,7 @@ fn an_expired_authority_is_named() {
 
 #[test]
 fn a_certificate_without_ca_constraint_is_named() {
-    let Some(openssl) = Openssl::new() else { return };
+    let openssl = Openssl::new();
     for (extensions, reason) in [
         ("basicConstraints=critical,CA:FALSE", "CA:TRUE is missing"),
         ("keyUsage=critical,digitalSignature", "keyCertSign"),

@@ -7,9 +7,9 @@ use time::{Duration, OffsetDateTime};
 
 use super::*;
 
-/// The output of openssl in `directory`, or `None` if it is not installed. `line` is split at blanks.
-fn openssl(directory: &Path, line: &str) -> Option<String> {
-    let mut command = Command::new(::tests::find_tool(&["openssl"])?);
+/// The output of openssl in `directory`. `line` is split at blanks.
+fn openssl(directory: &Path, line: &str) -> String {
+    let mut command = Command::new(::tests::require_tool("openssl"));
     let output = command
         .args(line.split_whitespace())
         .current_dir(directory)
@@ -18,7 +18,7 @@ fn openssl(directory: &Path, line: &str) -> Option<String> {
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "openssl {line}: {errors}");
-    Some(text + &errors)
+    text + &errors
 }
 
 fn read(directory: &Path, name: &str) -> String {
@@ -75,16 +75,14 @@ fn keys_of_openssl_are_read_in_all_their_formats() {
     ];
     for (arguments, label, algorithm) in rows {
         let arguments = format!("{arguments} -out key.pem");
-        if openssl(directory, &arguments).is_none() {
-            return;
-        }
+        openssl(directory, &arguments);
         let text = read(directory, "key.pem");
         assert!(text.contains(&format!("-----BEGIN {label}-----")), "{arguments:?}");
         let key = PrivateKey::from_pem(&text).expect("read");
         assert_eq!(key.algorithm(), algorithm);
         for text in [key.to_pem(), key.to_pkcs8_pem()] {
             write(directory, "again.pem", &text.expect("written"));
-            let public = openssl(directory, "pkey -in again.pem -pubout").expect("present");
+            let public = openssl(directory, "pkey -in again.pem -pubout");
             assert!(public.starts_with(&key.public_key_pem()), "{arguments:?}");
         }
     }
@@ -97,9 +95,7 @@ fn a_request_with_an_unusual_salt_is_refused_for_that() {
     let directory = tempfile::tempdir().expect("temporary directory");
     let arguments =
         format!("req -new -nodes -newkey rsa:2048 -keyout key.pem -out x.csr -subj /CN=a {PSS}");
-    if openssl(directory.path(), &arguments).is_none() {
-        return;
-    }
+    openssl(directory.path(), &arguments);
     let refused = Request::from_pem(&read(directory.path(), "x.csr")).expect_err("refused");
     assert!(refused.to_string().contains("salt"), "{refused}");
 }
@@ -126,9 +122,7 @@ fn requests_of_openssl_are_verified_and_lose_nothing() {
              -addext subjectAltName=DNS:a.example,IP:10.0.0.1,email:a@b.c \
              -addext 1.2.3.4.5=ASN1:UTF8String:unknown {key} {signed}"
         );
-        if openssl(directory, &arguments).is_none() {
-            return;
-        }
+        openssl(directory, &arguments);
         let request = Request::from_pem(&read(directory, "x.csr")).expect(name);
         assert_eq!(request.signature_algorithm().name(), name);
         assert_eq!(request.subject().organizations(), ["system:masters", "second"]);
@@ -201,15 +195,12 @@ fn openssl_verifies_chains_of_every_algorithm() {
         write(directory, "x.csr", &request.to_pem());
         write(directory, "ca.pem", &issuer.certificate().to_pem());
         write(directory, "x.pem", &certificate.to_pem());
-        let Some(verified) = openssl(directory, "req -in x.csr -verify -noout") else {
-            return;
-        };
+        let verified = openssl(directory, "req -in x.csr -verify -noout");
         assert!(verified.contains("OK"), "{verified}");
         let verified =
             openssl(directory, "verify -x509_strict -purpose sslserver -CAfile ca.pem x.pem");
-        assert!(verified.expect("present").contains("x.pem: OK"));
+        assert!(verified.contains("x.pem: OK"));
         let text = openssl(directory, "x509 -in x.pem -noout -text");
-        let text = text.expect("present");
         for expected in [
             "O = extra + O = system:nodes, CN = b.example",
             "DNS:b.example, IP Address:0:0:0:0:0:0:0:1, URI:spiffe://x/y",

@@ -3,41 +3,41 @@
 
 use tests::eventually;
 
-use super::{Following, Server, free_port, ours, run, server, stock};
+use super::{Server, follow, free_port, ours, run, server, stock, terminate};
 
-fn start() -> Option<Server> {
-    Some(Server::start(&server()?, free_port()))
+fn start() -> Server {
+    Server::start(&server(), free_port())
 }
 
 #[test]
 fn the_next_endpoint_is_tried() {
-    let Some(server) = start() else { return };
+    let server = start();
     let dead = format!("127.0.0.1:{}", free_port());
     let both = format!("http://{dead},{}", server.endpoint);
-    assert_eq!(run(&ours(), &["--endpoints", &both, "put", "k", "v"], "").out, "OK\n");
+    assert_eq!(run(&ours(), &["--endpoints", &both, "put", "k", "v"], "").stdout, "OK\n");
     let twice = ["--endpoints", &dead, "--endpoints", &server.endpoint, "get", "k"];
-    assert_eq!(run(&ours(), &twice, "").out, "k\nv\n");
+    assert_eq!(run(&ours(), &twice, "").stdout, "k\nv\n");
     let none = run(&ours(), &["--endpoints", &dead, "get", "k"], "");
     assert_eq!(none.code, Some(1));
-    assert!(none.err.contains(&dead) && none.err.contains("refused"), "{none:?}");
+    assert!(none.stderr.contains(&dead) && none.stderr.contains("refused"), "{none:?}");
     let health = run(&ours(), &["--endpoints", &both, "endpoint", "health"], "");
     assert_eq!(health.code, Some(1));
-    assert!(health.out.contains(&format!("{} is healthy", server.endpoint)), "{health:?}");
-    assert!(health.err.contains(&format!("{dead} is unhealthy")), "{health:?}");
+    assert!(health.stdout.contains(&format!("{} is healthy", server.endpoint)), "{health:?}");
+    assert!(health.stderr.contains(&format!("{dead} is unhealthy")), "{health:?}");
     let status = run(&ours(), &["--endpoints", &both, "endpoint", "status"], "");
-    assert_eq!((status.code, status.out.lines().count()), (Some(1), 1), "{status:?}");
+    assert_eq!((status.code, status.stdout.lines().count()), (Some(1), 1), "{status:?}");
 }
 
 #[test]
 fn unix_sockets_are_endpoints() {
-    let Some(server) = start() else { return };
+    let server = start();
     let socket = server.socket();
-    assert_eq!(run(&ours(), &["--endpoints", &socket, "put", "k", "v"], "").out, "OK\n");
+    assert_eq!(run(&ours(), &["--endpoints", &socket, "put", "k", "v"], "").stdout, "OK\n");
 }
 
 #[test]
 fn a_watch_outlives_its_server_and_its_token() {
-    let Some(server) = start() else { return };
+    let server = start();
     for words in [
         &["user", "add", "root:secret"][..],
         &["auth", "enable"],
@@ -53,14 +53,14 @@ fn a_watch_outlives_its_server_and_its_token() {
     let put = server.ours(&["--user", "root:secret", "put", "k", "after"]);
     assert_eq!(put.code, Some(0), "{put:?}");
     assert_eq!(watching.take(3), ["PUT", "k", "after"]);
-    assert!(watching.is_silent(), "nothing comes twice");
+    assert!(watching.try_line().is_none(), "nothing comes twice");
 }
 
 #[test]
 fn a_lease_is_kept_over_a_restart() {
-    let Some(server) = start() else { return };
+    let server = start();
     let granted = server.ours(&["lease", "grant", "6"]);
-    let id = granted.out.split_whitespace().nth(1).expect("an id").to_owned();
+    let id = granted.stdout.split_whitespace().nth(1).expect("an id").to_owned();
     let keeping = server.follow(&ours(), &["lease", "keep-alive", &id]);
     let kept = format!("lease {id} keepalived with TTL(6)");
     assert_eq!(keeping.take(1), [kept.as_str()]);
@@ -72,43 +72,45 @@ fn a_lease_is_kept_over_a_restart() {
 
 #[test]
 fn a_lock_is_one_with_stock_etcdctls() {
-    let (Some(server), Some(stock)) = (start(), stock()) else { return };
+    let (server, stock) = (start(), stock());
     let order: [(&std::path::Path, &std::path::Path); 2] = [(&stock, &ours()), (&ours(), &stock)];
     for (first, second) in order {
         let holding = server.follow(first, &["lock", "l"]);
         let held = holding.take(2);
         assert!(held[0].starts_with("l/"), "{held:?}");
         let waiting = server.follow(second, &["lock", "l"]);
-        let waits = || server.ours(&["get", "l/", "--prefix", "--keys-only"]).out.lines().count();
+        let waits =
+            || server.ours(&["get", "l/", "--prefix", "--keys-only"]).stdout.lines().count();
         eventually("the second's place in the queue", || waits() == 4);
-        assert!(waiting.is_silent());
-        assert_eq!(holding.end(), Some(0));
+        assert!(waiting.try_line().is_none());
+        assert_eq!(terminate(holding), Some(0));
         assert_ne!(waiting.take(2)[0], held[0]);
-        assert_eq!(waiting.end(), Some(0));
+        assert_eq!(terminate(waiting), Some(0));
         eventually("an empty queue", || waits() == 0);
     }
 }
 
 #[test]
 fn an_election_is_watched() {
-    let Some(server) = start() else { return };
+    let server = start();
     let listening = server.follow(&ours(), &["elect", "-l", "e"]);
     let first = server.follow(&ours(), &["elect", "e", "one"]);
     assert_eq!(first.take(2)[1], "one");
     assert_eq!(listening.take(2)[1], "one");
     let second = server.follow(&ours(), &["elect", "e", "two"]);
-    let candidates = || server.ours(&["get", "e/", "--prefix", "--keys-only"]).out.lines().count();
+    let candidates =
+        || server.ours(&["get", "e/", "--prefix", "--keys-only"]).stdout.lines().count();
     eventually("the second candidate", || candidates() == 4);
-    assert_eq!(first.end(), Some(0));
+    assert_eq!(terminate(first), Some(0));
     assert_eq!(second.take(2)[1], "two");
     assert_eq!(listening.take(2)[1], "two");
-    assert_eq!(second.end(), Some(0));
-    assert_eq!(listening.end(), Some(0));
+    assert_eq!(terminate(second), Some(0));
+    assert_eq!(terminate(listening), Some(0));
 }
 
 #[test]
 fn a_mirror_follows() {
-    let (Some(source), Some(destination)) = (start(), start()) else { return };
+    let (source, destination) = (start(), start());
     for number in 0..5 {
         let key = format!("a/{number}");
         assert_eq!(source.ours(&["put", &key, "old"]).code, Some(0));
@@ -116,24 +118,24 @@ fn a_mirror_follows() {
     source.ours(&["put", "b", "other"]);
     let words = ["make-mirror", "--prefix", "a/", "--dest-prefix", "z/", "--max-txn-ops", "2"];
     let words = [&words[..], &[destination.endpoint.as_str()]].concat();
-    let mirroring: Following = source.follow(&ours(), &words);
-    let copied = || destination.ours(&["get", "", "--prefix", "--keys-only"]).out;
+    let mirroring = source.follow(&ours(), &words);
+    let copied = || destination.ours(&["get", "", "--prefix", "--keys-only"]).stdout;
     eventually("the copy", || copied() == "z/0\n\nz/1\n\nz/2\n\nz/3\n\nz/4\n\n");
     source.ours(&["put", "a/1", "new"]);
     source.ours(&["del", "a/", "a/1", "--range"]);
-    let all = || destination.ours(&["get", "", "--prefix"]).out;
+    let all = || destination.ours(&["get", "", "--prefix"]).stdout;
     let expected = "z/1\nnew\nz/2\nold\nz/3\nold\nz/4\nold\n";
     eventually("the changes", || all() == expected);
-    assert_eq!(mirroring.end(), None, "it ends by the signal alone");
+    assert_eq!(terminate(mirroring), None, "it ends by the signal alone");
 }
 
 #[test]
 fn progress_is_told_when_asked_for() {
-    let Some(server) = start() else { return };
+    let server = start();
     let words = ["--endpoints", server.endpoint.as_str(), "watch", "-i"];
-    let watching = Following::start(&ours(), &words, "watch k --rev 1\n");
+    let mut watching = follow(&ours(), &words, "watch k --rev 1\n");
     server.ours(&["put", "k", "v"]);
     assert_eq!(watching.take(3), ["PUT", "k", "v"]);
-    let watching = watching.says("progress\n");
+    watching.write("progress\n");
     assert_eq!(watching.take(1), ["progress notify: 2"]);
 }

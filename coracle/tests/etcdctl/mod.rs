@@ -4,16 +4,12 @@ mod long_running;
 mod stock;
 mod tls;
 
-use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, Instant};
-use tests::free_port;
+use std::process::Command;
 
-/// Timeout of every wait.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use nix::sys::signal::Signal;
+use tests::{Answer, Process, eventually, free_port, require_etcd};
 
 /// This binary, to run under the name `etcdctl`.
 fn ours() -> PathBuf {
@@ -21,22 +17,18 @@ fn ours() -> PathBuf {
 }
 
 /// Stock etcdctl of the release whose output `coracle ctl` matches, or the program in `CTL_TEST_ETCDCTL`.
-fn stock() -> Option<PathBuf> {
-    if let Some(path) = std::env::var_os("CTL_TEST_ETCDCTL") {
-        return Some(path.into());
-    }
-    tests::find_etcd("etcdctl")
+fn stock() -> PathBuf {
+    std::env::var_os("CTL_TEST_ETCDCTL").map_or_else(|| require_etcd("etcdctl"), PathBuf::from)
 }
 
 /// A stock etcd, or the program in `CTL_TEST_SERVER`, which takes its flags.
-fn server() -> Option<PathBuf> {
-    let named = std::env::var_os("CTL_TEST_SERVER").map(PathBuf::from);
-    named.or_else(|| tests::find_etcd("etcd"))
+fn server() -> PathBuf {
+    std::env::var_os("CTL_TEST_SERVER").map_or_else(|| require_etcd("etcd"), PathBuf::from)
 }
 
 /// A running server with an empty store. Its ids depend only on its port.
 struct Server {
-    child: Child,
+    process: Process,
     program: PathBuf,
     endpoint: String,
     directory: tempfile::TempDir,
@@ -47,8 +39,8 @@ impl Server {
         let directory = tempfile::tempdir().expect("a temporary directory can be made");
         let endpoint = format!("http://127.0.0.1:{port}");
         // Unoptimized and on a busy machine, a login at the default cost outlasts etcdctl's dial timeout.
-        let child = spawn(program, &endpoint, directory.path(), &["--bcrypt-cost=4"]);
-        Self { child, program: program.to_owned(), endpoint, directory }.ready()
+        let process = spawn(program, &endpoint, directory.path(), &["--bcrypt-cost=4"]);
+        Self { process, program: program.to_owned(), endpoint, directory }.ready()
     }
 
     /// With TLS, from the files `ca.crt`, `server.crt` and `server.key` in a directory.
@@ -66,34 +58,25 @@ impl Server {
             "--trusted-ca-file",
             &authority,
         ];
-        let child = spawn(program, &endpoint, directory.path(), &flags);
-        Self { child, program: program.to_owned(), endpoint, directory }
+        let process = spawn(program, &endpoint, directory.path(), &flags);
+        Self { process, program: program.to_owned(), endpoint, directory }
     }
 
     /// The same store in a new process, which has no connections and tokens of the old one.
     fn restart(mut self) -> Self {
-        self.stop();
-        self.child = spawn(&self.program, &self.endpoint, self.directory.path(), &[]);
+        self.process.end(Signal::SIGKILL);
+        // Etcd does not start where a killed one left its socket.
+        let _ = std::fs::remove_file(self.directory.path().join("socket:1"));
+        self.process = spawn(&self.program, &self.endpoint, self.directory.path(), &[]);
         self.ready()
     }
 
     fn ready(self) -> Self {
-        let deadline = Instant::now() + TIMEOUT;
         // A refusal shows that it is ready too: with authentication on, `member list` needs a user.
-        let answers = |outcome: Outcome| outcome.ok() || outcome.err.contains("user name is empty");
-        while !answers(self.ours(&["member", "list"])) {
-            assert!(Instant::now() < deadline, "the server does not get ready");
-            std::thread::sleep(Duration::from_millis(50));
-        }
+        let answers =
+            |outcome: Answer| outcome.succeeded() || outcome.stderr.contains("user name is empty");
+        eventually("the server", || answers(self.ours(&["member", "list"])));
         self
-    }
-
-    fn stop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-        // Etcd does not start where a killed one left its socket.
-        let _ = std::fs::remove_file(self.directory.path().join("socket:1"));
     }
 
     /// Its Unix socket.
@@ -102,19 +85,19 @@ impl Server {
     }
 
     /// Runs `coracle ctl` against it.
-    fn ours(&self, words: &[&str]) -> Outcome {
+    fn ours(&self, words: &[&str]) -> Answer {
         run(&ours(), &[&["--endpoints", self.endpoint.as_str()], words].concat(), "")
     }
 
-    fn follow(&self, program: &Path, words: &[&str]) -> Following {
-        Following::start(program, &[&["--endpoints", self.endpoint.as_str()], words].concat(), "")
+    fn follow(&self, program: &Path, words: &[&str]) -> Process {
+        follow(program, &[&["--endpoints", self.endpoint.as_str()], words].concat(), "")
     }
 }
 
-fn spawn(program: &Path, endpoint: &str, directory: &Path, flags: &[&str]) -> Child {
-    let log = std::fs::File::create(directory.join("log")).expect("writable");
+fn spawn(program: &Path, endpoint: &str, directory: &Path, flags: &[&str]) -> Process {
     let listen = format!("{endpoint},unix://socket:1");
-    Command::new(program)
+    let mut command = Command::new(program);
+    command
         .arg0("etcd")
         .arg("--data-dir")
         .arg(directory.join("data"))
@@ -123,40 +106,13 @@ fn spawn(program: &Path, endpoint: &str, directory: &Path, flags: &[&str]) -> Ch
         .args(["--listen-peer-urls", "http://127.0.0.1:0"])
         .args(["--listen-client-urls", &listen, "--advertise-client-urls", endpoint])
         .args(flags)
-        .current_dir(directory)
-        .stdout(Stdio::null())
-        .stderr(log)
-        .spawn()
-        .expect("the server starts")
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.stop();
-    }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Outcome {
-    code: Option<i32>,
-    out: String,
-    err: String,
-}
-
-impl Outcome {
-    fn ok(&self) -> bool {
-        self.code == Some(0)
-    }
+        .current_dir(directory);
+    Process::start(command)
 }
 
 fn command(program: &Path, words: &[&str]) -> Command {
     let mut command = Command::new(program);
-    command
-        .arg0("etcdctl")
-        .args(words)
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    command.arg0("etcdctl").args(words);
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("ETCDCTL_") {
             command.env_remove(name);
@@ -167,73 +123,16 @@ fn command(program: &Path, words: &[&str]) -> Command {
 }
 
 /// Runs a program to its end.
-fn run(program: &Path, words: &[&str], input: &str) -> Outcome {
-    let mut child = command(program, words).spawn().expect("the program starts");
-    let mut stdin = child.stdin.take().expect("piped");
-    // The program may have ended without reading its input.
-    let _ = stdin.write_all(input.as_bytes());
-    drop(stdin);
-    let output = child.wait_with_output().expect("the program ends");
-    Outcome {
-        code: output.status.code(),
-        out: String::from_utf8_lossy(&output.stdout).into_owned(),
-        err: String::from_utf8_lossy(&output.stderr).into_owned(),
-    }
+fn run(program: &Path, words: &[&str], input: &str) -> Answer {
+    tests::run(&mut command(program, words), input)
 }
 
-/// A long-running program whose output is read line by line.
-struct Following {
-    child: Child,
-    stdin: std::process::ChildStdin,
-    lines: Receiver<String>,
+/// Starts a long-running program.
+fn follow(program: &Path, words: &[&str], input: &str) -> Process {
+    Process::with_input(command(program, words), input)
 }
 
-impl Drop for Following {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-impl Following {
-    fn start(program: &Path, words: &[&str], input: &str) -> Self {
-        let mut child = command(program, words).spawn().expect("the program starts");
-        let mut stdin = child.stdin.take().expect("piped");
-        stdin.write_all(input.as_bytes()).expect("the program reads");
-        stdin.flush().expect("the program reads");
-        let output = BufReader::new(child.stdout.take().expect("piped"));
-        let (sender, lines) = channel();
-        std::thread::spawn(move || {
-            for line in output.lines().map_while(Result::ok) {
-                if sender.send(line).is_err() {
-                    break;
-                }
-            }
-        });
-        Self { child, stdin, lines }
-    }
-
-    /// The next lines of its output.
-    fn take(&self, count: usize) -> Vec<String> {
-        (0..count).map(|_| self.lines.recv_timeout(TIMEOUT).expect("another line")).collect()
-    }
-
-    /// Writes to its standard input.
-    fn says(mut self, input: &str) -> Self {
-        self.stdin.write_all(input.as_bytes()).expect("the program reads");
-        self
-    }
-
-    /// True if it has printed nothing more.
-    fn is_silent(&self) -> bool {
-        self.lines.try_recv().is_err()
-    }
-
-    /// Sends SIGTERM and waits for the end.
-    fn end(mut self) -> Option<i32> {
-        let pid = nix::unistd::Pid::from_raw(i32::try_from(self.child.id()).expect("a pid"));
-        nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM).expect("it runs");
-        self.child.wait().expect("it ends").code()
-    }
+/// Sends SIGTERM and returns the exit code.
+fn terminate(mut process: Process) -> Option<i32> {
+    process.end(Signal::SIGTERM).code()
 }

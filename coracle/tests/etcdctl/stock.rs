@@ -5,7 +5,9 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{Following, Outcome, Server, free_port, ours, run};
+use tests::Answer;
+
+use super::{Server, follow, free_port, ours, run, terminate};
 
 /// One command line.
 #[derive(Clone, Copy)]
@@ -66,9 +68,9 @@ impl Step {
 }
 
 /// Runs all steps and returns a first answer and their outcomes, with ids and times masked.
-fn transcript(program: &Path, server: &Path, port: u16, steps: &[Step]) -> (String, Vec<Outcome>) {
+fn transcript(program: &Path, server: &Path, port: u16, steps: &[Step]) -> (String, Vec<Answer>) {
     let server = Server::start(server, port);
-    let header = server.ours(&["-w", "json", "member", "list"]).out;
+    let header = server.ours(&["-w", "json", "member", "list"]).stdout;
     let mut ids: Vec<String> = Vec::new();
     let mut outcomes = Vec::new();
     for step in steps {
@@ -79,16 +81,16 @@ fn transcript(program: &Path, server: &Path, port: u16, steps: &[Step]) -> (Stri
         let mut outcome = match step.kind {
             Kind::Ends => run(program, &words, &input),
             Kind::Lines(count) => {
-                let following = Following::start(program, &words, &input);
+                let following = follow(program, &words, &input);
                 let out = following.take(count).join("\n");
-                Outcome { code: following.end(), out, err: String::new() }
+                Answer { code: terminate(following), stdout: out, stderr: String::new() }
             }
         };
         if let Some(word) = step.tells {
-            let id = outcome.out.split_whitespace().nth(word);
+            let id = outcome.stdout.split_whitespace().nth(word);
             ids.push(id.unwrap_or_else(|| panic!("{:?}: {outcome:?}", step.line)).to_owned());
         }
-        for text in [&mut outcome.out, &mut outcome.err] {
+        for text in [&mut outcome.stdout, &mut outcome.stderr] {
             *text = text
                 .lines()
                 .filter(|line| !line.starts_with("{\"level\""))
@@ -96,10 +98,10 @@ fn transcript(program: &Path, server: &Path, port: u16, steps: &[Step]) -> (Stri
                 .collect();
         }
         if !step.says {
-            outcome.err.clear();
+            outcome.stderr.clear();
         }
         if step.code_only {
-            outcome.out.clear();
+            outcome.stdout.clear();
         }
         outcomes.push(outcome);
     }
@@ -176,7 +178,7 @@ fn without_times(line: &str) -> String {
 
 /// Runs the steps with both programs, and fails with a list of all differences.
 fn compare(name: &str, steps: &[Step]) {
-    let Some(stock) = super::stock() else { return };
+    let stock = super::stock();
     let server = std::env::var_os("CTL_TEST_SERVER").map_or_else(ours, PathBuf::from);
     let port = free_port();
     let (theirs, ours) = loop {

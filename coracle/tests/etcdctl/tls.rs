@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use tests::eventually;
+use tests::{Answer, eventually};
 
-use super::{Outcome, Server, free_port, ours, run, server};
+use super::{Server, free_port, ours, run, server};
 
 /// Writes an authority, and certificates of a server and a client.
 fn write_certificates(directory: &Path) {
@@ -29,20 +29,20 @@ fn write_certificates(directory: &Path) {
 
 #[test]
 fn errors_name_the_missing_certificate() {
-    let Some(program) = server() else { return };
+    let program = server();
     let files = tempfile::tempdir().expect("a temporary directory can be made");
     write_certificates(files.path());
     let server = Server::start_secured(&program, free_port(), files.path());
     let path = |name: &str| files.path().join(name).display().to_string();
     let (authority, certificate, key) = (path("ca.crt"), path("client.crt"), path("client.key"));
-    let ask = |endpoint: &str, flags: &[&str]| -> Outcome {
+    let ask = |endpoint: &str, flags: &[&str]| -> Answer {
         run(&ours(), &[&["--endpoints", endpoint], flags, &["get", "k"]].concat(), "")
     };
     let endpoint = server.endpoint.as_str();
     let bare = endpoint.trim_start_matches("https://");
     let client = ["--cert", &certificate, "--key", &key];
     let all = [&["--cacert", &authority][..], &client].concat();
-    eventually("an answer with all certificates", || ask(endpoint, &all).ok());
+    eventually("an answer with all certificates", || ask(endpoint, &all).succeeded());
     let trusting = [&["--insecure-skip-tls-verify"][..], &client].concat();
     for (endpoint, flags) in [(bare, &all), (endpoint, &trusting), (bare, &trusting)] {
         let answer = ask(endpoint, flags);
@@ -59,6 +59,6 @@ fn errors_name_the_missing_certificate() {
     for (endpoint, flags, expected) in cases {
         let answer = ask(endpoint, flags);
         assert_ne!(answer.code, Some(0), "{flags:?}");
-        assert!(answer.err.contains(expected), "{flags:?}: {answer:?}");
+        assert!(answer.stderr.contains(expected), "{flags:?}: {answer:?}");
     }
 }

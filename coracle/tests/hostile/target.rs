@@ -5,14 +5,15 @@ use std::sync::Arc;
 
 use store::remote::Remote;
 use store::{PutRequest, Store};
+use tests::{Process, start_single_member};
 
-use crate::member::{Member, TIMEOUT, connect, free_ports, store};
+use crate::member::{TIMEOUT, connect, free_ports, store};
 
 const KIB: u64 = 1024;
 pub const MIB: u64 = 1024 * KIB;
 
 pub struct Target {
-    pub member: Member,
+    pub member: Process,
     pub client: u16,
     pub peer: u16,
     _directory: tempfile::TempDir,
@@ -24,14 +25,11 @@ impl Target {
     }
 
     /// `command` runs `coracle store`; the flags are added.
-    pub fn start_as(mut command: Command) -> Self {
+    pub fn start_as(command: Command) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let [client, peer] = free_ports();
-        command.arg("--data-dir").arg(directory.path().join("data"));
-        command.arg(format!("--listen-client-urls=http://127.0.0.1:{client}"));
-        command.arg(format!("--advertise-client-urls=http://127.0.0.1:{client}"));
-        command.arg(format!("--listen-peer-urls=http://127.0.0.1:{peer}"));
-        Self { member: Member::ready(command), client, peer, _directory: directory }
+        let member = start_single_member(command, &directory.path().join("data"), [client, peer]);
+        Self { member, client, peer, _directory: directory }
     }
 
     pub async fn connect(&self) -> Arc<Remote> {

@@ -1,26 +1,12 @@
-//! Store members as child processes, and clients for them.
+//! Commands, clients and certificates for store members.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::process::Command;
+use std::sync::Arc;
 
 use store::remote::{Options, Remote, Tls};
-pub use tests::free_ports;
-
-/// Longer than any wait on a busy machine.
-pub const TIMEOUT: Duration = Duration::from_secs(90);
-/// Polling interval.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-
-pub const READY: &str = "ready to serve client requests";
-
-/// A running member. Killed when it is dropped.
-pub struct Member {
-    child: Child,
-    log: Arc<Mutex<String>>,
-}
+pub use tests::{TIMEOUT, free_ports};
 
 /// `coracle store`.
 pub fn store() -> Command {
@@ -48,82 +34,9 @@ fn clean(mut command: Command) -> Command {
     command
 }
 
-impl Member {
-    pub fn start(mut command: Command) -> Self {
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the binary runs");
-        let stderr = child.stderr.take().expect("it is piped");
-        let log = Arc::new(Mutex::new(String::new()));
-        let lines = Arc::clone(&log);
-        std::thread::spawn(move || {
-            for line in BufReader::new(stderr).lines().map_while(Result::ok) {
-                let mut log = lines.lock().expect("nobody panics with the log");
-                log.push_str(&line);
-                log.push('\n');
-            }
-        });
-        Self { child, log }
-    }
-
-    /// Starts and waits until it serves.
-    pub fn ready(command: Command) -> Self {
-        let mut member = Self::start(command);
-        member.wait_ready();
-        member
-    }
-
-    pub fn wait_ready(&mut self) {
-        self.wait_for_log(READY);
-    }
-
-    pub fn wait_for_log(&mut self, text: &str) {
-        until(text, || {
-            if let Some(status) = self.child.try_wait().expect("a child can be asked") {
-                panic!("ended with {status} before {text:?}:\n{}", self.log());
-            }
-            self.log().contains(text).then_some(())
-        });
-    }
-
-    pub fn log(&self) -> String {
-        self.log.lock().expect("nobody panics with the log").clone()
-    }
-
-    pub fn pid(&self) -> u32 {
-        self.child.id()
-    }
-
-    /// Exit status, if it has ended.
-    pub fn ended(&mut self) -> Option<ExitStatus> {
-        self.child.try_wait().expect("a child can be asked")
-    }
-
-    /// Sends a signal and waits for the end.
-    pub fn end(&mut self, signal: &str) -> ExitStatus {
-        let pid = self.child.id().to_string();
-        let sent = Command::new("kill").args([signal, &pid]).status().expect("kill runs");
-        assert!(sent.success());
-        until("the end of a member", || self.child.try_wait().expect("a child can be asked"))
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 /// Polls until `look` returns a value. Panics after [`TIMEOUT`].
 pub fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited too long for {what}");
-        std::thread::sleep(POLL_INTERVAL);
-    }
+    tests::until(what, || look().ok_or("not yet"))
 }
 
 /// The answer to `GET path` over any connection.

@@ -11,10 +11,11 @@ use certs::rotation::{self, Pace, Step};
 use certs::{HostNames, Pair};
 use store::Store;
 use store::remote::Tls;
+use tests::{Process, await_member, start_member};
 use time::OffsetDateTime;
 
 use super::request::{get, read_pair};
-use crate::member::{Member, connect, free_ports, store, until};
+use crate::member::{connect, free_ports, store, until};
 use crate::store_command::put;
 
 const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -38,13 +39,13 @@ fn round(pki: &Path, name: &str) {
 }
 
 /// The PKIs of three hosts, rotated as by a running cluster.
-struct Hosts {
+struct HostPkis {
     directories: Vec<PathBuf>,
     stop: Arc<AtomicBool>,
     rotations: Vec<JoinHandle<()>>,
 }
 
-impl Hosts {
+impl HostPkis {
     fn new(directory: &Path) -> Self {
         let directories: Vec<PathBuf> = NAMES.map(|name| directory.join(name)).to_vec();
         for (directory, name) in directories.iter().zip(NAMES) {
@@ -109,7 +110,7 @@ fn copy(from: &Path, to: &Path, names: &[&str]) {
 }
 
 /// Writes until stopped, with a new connection every [`WRITES`] writes. Panics if a write fails.
-async fn load(endpoint: String, hosts: Arc<Hosts>, stop: Arc<AtomicBool>, done: Arc<AtomicU64>) {
+async fn load(endpoint: String, hosts: Arc<HostPkis>, stop: Arc<AtomicBool>, done: Arc<AtomicU64>) {
     while !stop.load(Ordering::Relaxed) {
         let remote = connect(&endpoint, Some(hosts.tls())).await.expect("a connection");
         for _ in 0..WRITES {
@@ -122,7 +123,7 @@ async fn load(endpoint: String, hosts: Arc<Hosts>, stop: Arc<AtomicBool>, done: 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn an_authority_of_three_members_rolls_over_and_no_write_fails() {
     let directory = tempfile::tempdir().expect("a directory");
-    let hosts = Arc::new(Hosts::new(directory.path()));
+    let hosts = Arc::new(HostPkis::new(directory.path()));
     let ports: [u16; 6] = free_ports();
     let peer = |at: usize| format!("https://127.0.0.1:{}", ports[at + 3]);
     let client = |at: usize| format!("https://127.0.0.1:{}", ports[at]);
@@ -150,8 +151,8 @@ async fn an_authority_of_three_members_rolls_over_and_no_write_fails() {
         }
         command
     };
-    let mut members: Vec<Member> = (0..3).map(|at| Member::start(command(at))).collect();
-    members.iter_mut().for_each(Member::wait_ready);
+    let mut members: Vec<Process> = (0..3).map(|at| Process::start(command(at))).collect();
+    members.iter_mut().for_each(await_member);
 
     let (stop, done) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let workers: Vec<_> = (0..3)
@@ -200,7 +201,7 @@ async fn an_authority_of_three_members_rolls_over_and_no_write_fails() {
 
     // A restarted member has only certificates of the new authority.
     let _ = members.remove(0);
-    members.insert(0, Member::ready(command(0)));
+    members.insert(0, start_member(command(0)));
     let remote = connect(&client(0), Some(hosts.tls())).await.expect("a connection");
     remote.put(put("after", "the restart")).await.expect("a write");
     drop(members);

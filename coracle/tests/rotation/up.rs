@@ -8,9 +8,10 @@ use std::sync::{Arc, Mutex};
 
 use certs::cluster::{AuthorityKind, ClusterAuthority, Settings};
 use certs::{Embedded, Pair};
+use tests::Process;
 
 use super::request::{connect, get, request, send};
-use crate::member::{Member, free_ports, until};
+use crate::member::{free_ports, until};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const ROOT_CA: &str = "/api/v1/namespaces/kube-system/configmaps/kube-root-ca.crt";
@@ -21,7 +22,7 @@ fn coracle() -> Command {
     command
 }
 
-fn up(directory: &Path, api: u16, etcd: u16) -> Member {
+fn up(directory: &Path, api: u16, etcd: u16) -> Process {
     let mut command = coracle();
     command
         .args(["up", "--runtime", "hollow", "--bind-address", "127.0.0.1", "--peer-port", "0"])
@@ -30,7 +31,7 @@ fn up(directory: &Path, api: u16, etcd: u16) -> Member {
         .arg(format!("--client-port={etcd}"))
         .arg("--data-dir")
         .arg(directory);
-    let member = Member::start(command);
+    let member = Process::start(command);
     until("the cluster is ready", || directory.join("run.json").exists().then_some(()));
     member
 }

@@ -177,9 +177,9 @@ mod tests {
         }
     }
 
-    /// Needs root.
     #[test]
     fn each_start_mounts_the_place_as_it_is_then() {
+        ::tests::require_root();
         let dir = tempfile::tempdir().expect("a directory");
         let (volume, mounts) = (dir.path().join("v"), dir.path().join("mounts"));
         let target = mounts.join("v/c/0");

@@ -20,6 +20,7 @@ async fn map(cluster: &Cluster, name: &str, data: Value) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn volumes_and_variables_are_filled_and_follow_their_objects() {
+    tests::require_root();
     let recorder = Arc::new(Recorder::new());
     let cluster = Cluster::with(recorder.clone()).await;
     let _kubelet = cluster.kubelet().await;

@@ -1,4 +1,4 @@
-//! Guards against pods: their paths, their files, their secrets and their end. Needs root.
+//! Guards against pods: their paths, their files, their secrets and their end.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -36,6 +36,7 @@ fn is_tmpfs(path: &Path) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_sub_path_that_becomes_a_link_shows_nothing_outside_its_volume() {
+    tests::require_root();
     let (recorder, cluster) = start().await;
     let _kubelet = cluster.kubelet().await;
     let host = tempfile::tempdir().expect("a directory");
@@ -120,6 +121,7 @@ async fn until_restarted(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn secrets_lie_in_memory_and_come_back_after_a_reboot() {
+    tests::require_root();
     let (recorder, cluster) = start().await;
     let kubelet = cluster.kubelet().await;
     let volumes = pod_with_secrets(&recorder, &cluster).await;
@@ -140,6 +142,7 @@ async fn secrets_lie_in_memory_and_come_back_after_a_reboot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_secret_on_disk_is_kept_up_to_date_until_the_next_sandbox() {
+    tests::require_root();
     let (recorder, cluster) = start().await;
     let kubelet = cluster.kubelet().await;
     let [volume, ..] = pod_with_secrets(&recorder, &cluster).await;

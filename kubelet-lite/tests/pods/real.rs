@@ -24,8 +24,9 @@ async fn get(address: &str) -> std::io::Result<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pods_run_for_real() {
+    tests::require_root();
     if let Err(reason) = container_runtime::containers::check() {
-        panic!("this test runs real containers and cannot here: {reason}");
+        tests::cannot_run(format!("real containers ({reason})"));
     }
     let files = tempfile::tempdir().expect("a directory");
     let cidr = POD_CIDR.parse().expect("a network");

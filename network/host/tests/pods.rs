@@ -8,20 +8,12 @@ use network::overlay::{RouteChanges, Tunnel, Underlay, Vxlan, remove_tunnels};
 use network::{Error, HostPort, Ipam, LinkOptions, Names, NatTable, PodLink, PodPorts};
 use network::{attach_pod, cleanup, detach_pod, ensure_bridge, leftovers, nat, netns, nftables};
 
-fn require_root() {
-    assert!(
-        nix::unistd::geteuid().is_root(),
-        "this test makes network namespaces and needs root: run it as root"
-    );
-}
-
 /// A /24 of the documentation range that nothing else here uses.
 const CIDR: &str = "198.51.100.0/24";
 
 #[tokio::test]
 async fn pods_reach_each_other_and_nothing_stays() {
-    require_root();
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    tests::unshare(nix::sched::CloneFlags::CLONE_NEWNET);
     let names = Names::of(&format!("network-test-{}", std::process::id()));
     let cidr: ipnet::Ipv4Net = CIDR.parse().expect("a literal network");
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -73,8 +65,7 @@ async fn pods_reach_each_other_and_nothing_stays() {
 
 #[tokio::test]
 async fn a_failed_attachment_leaves_nothing() {
-    require_root();
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    tests::unshare(nix::sched::CloneFlags::CLONE_NEWNET);
     let names = Names::of(&format!("network-fail-{}", std::process::id()));
     let link = PodLink {
         netns: names.netns("cccccccc"),
@@ -92,8 +83,7 @@ async fn a_failed_attachment_leaves_nothing() {
 
 #[test]
 fn rules_come_and_go() {
-    require_root();
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    tests::unshare(nix::sched::CloneFlags::CLONE_NEWNET);
     let (names, kernel) = (Names::of("abcd"), nftables::Kernel::open().unwrap());
     let pods = "198.51.100.0/24".parse().expect("a literal network");
     let is_there = || kernel.has_table(nftables::Family::Ip, &names.nft_table()).unwrap();
@@ -111,9 +101,9 @@ fn rules_come_and_go() {
 /// The node is a namespace of its own, so that no firewall of this machine has a say.
 #[test]
 fn a_host_port_leads_to_its_pod() {
-    require_root();
+    tests::require_root();
     let node = std::thread::spawn(|| {
-        nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+        tests::unshare(nix::sched::CloneFlags::CLONE_NEWNET);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             ip("link set lo up");
@@ -185,8 +175,7 @@ async fn host_port_leads_to_its_pod() {
 /// `ip` reads back what our netlink messages have made.
 #[tokio::test]
 async fn links_addresses_and_routes_are_as_asked() {
-    require_root();
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
+    tests::unshare(nix::sched::CloneFlags::CLONE_NEWNET);
     let names = Names::of(&format!("network-links-{}", std::process::id()));
     let (cidr, range6) = (CIDR.parse().unwrap(), "fd00::/64".parse().unwrap());
     let (changes, changed) = (RouteChanges::open().unwrap(), tokio::sync::Notify::new());
@@ -242,7 +231,10 @@ async fn links_addresses_and_routes_are_as_asked() {
 
 /// The output of `ip` in the calling thread's namespace.
 fn ip(arguments: &str) -> String {
-    let output = std::process::Command::new("ip").args(arguments.split(' ')).output().unwrap();
+    let output = std::process::Command::new(tests::require_tool("ip"))
+        .args(arguments.split(' '))
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }

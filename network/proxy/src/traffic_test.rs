@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use network::{HostPort, Names, NatTable, PodPorts, Protocol};
-use nix::sched::{CloneFlags, setns, unshare};
+use nix::sched::{CloneFlags, setns};
 
 use crate::config::Mode;
 use crate::dataplane::Backend;
@@ -50,10 +50,15 @@ struct Lab {
 impl Lab {
     fn new(mode: Mode, family: Family) -> Self {
         let namespaces = [(); 3].map(|()| {
-            unshare(CloneFlags::CLONE_NEWNET).expect("run as root");
+            ::tests::unshare(CloneFlags::CLONE_NEWNET);
             set_sysctl("ipv6/conf/default/accept_dad", 0).unwrap();
             File::open("/proc/thread-self/ns/net").unwrap()
         });
+        ::tests::require_tool("ip");
+        ::tests::require_tool("nft");
+        if mode == Mode::Iptables {
+            ::tests::require_tool("iptables");
+        }
         let (dataplane, settings) = Default::default();
         let mut lab = Self { family, namespaces, dataplane, settings, client_port: 40_000.into() };
         lab.wire();

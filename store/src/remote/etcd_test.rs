@@ -10,7 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes_the_conformance_cases() {
-    let Some(program) = tests::find_etcd("etcd") else { return };
+    let program = tests::require_etcd("etcd");
     let wanted = wanted();
     let mut differ = Vec::new();
     let mut next = Etcd::start(&program);
@@ -29,7 +29,7 @@ async fn etcd_passes_the_conformance_cases() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes_the_grpc_cases() {
-    let Some(program) = tests::find_etcd("etcd") else { return };
+    let program = tests::require_etcd("etcd");
     let wanted = wanted();
     let mut differ = Vec::new();
     let mut next = Etcd::start(&program);

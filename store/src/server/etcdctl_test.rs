@@ -15,8 +15,8 @@ pub(super) struct Etcdctl {
 }
 
 impl Etcdctl {
-    pub(super) fn of(served: &Served) -> Option<Self> {
-        let program = tests::find_tool(&["etcdctl"])?;
+    pub(super) fn of(served: &Served) -> Self {
+        let program = tests::require_tool("etcdctl");
         let files = tempfile::tempdir().expect("a directory is made");
         let options = served.options();
         let tls = options.tls.expect("the server wants TLS");
@@ -24,7 +24,7 @@ impl Etcdctl {
         for (name, pem) in [("ca", tls.authorities), ("crt", certificate), ("key", key)] {
             std::fs::write(files.path().join(name), pem).expect("a file is written");
         }
-        Some(Self { program, endpoint: options.endpoints[0].clone(), files })
+        Self { program, endpoint: options.endpoints[0].clone(), files }
     }
 
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
@@ -59,9 +59,7 @@ impl Etcdctl {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcdctl_commands_work() {
     let served = Served::start().await;
-    let Some(etcdctl) = Etcdctl::of(&served) else {
-        return served.stop().await;
-    };
+    let etcdctl = Etcdctl::of(&served);
     assert_eq!(etcdctl.run(&["put", "a", "1"]).await, "OK\n");
     assert_eq!(etcdctl.run(&["put", "b", "2"]).await, "OK\n");
     assert_eq!(etcdctl.run(&["get", "", "--from-key"]).await, "a\n1\nb\n2\n");

@@ -134,9 +134,7 @@ async fn etcdctls_watches_and_locks_survive_a_restart() {
     let files = tempfile::tempdir().expect("a directory is made");
     let config = Config { data_dir: Some(files.path().to_owned()), ..Config::default() };
     let mut served = Served::with(config).await;
-    let Some(etcdctl) = Etcdctl::of(&served) else {
-        return served.stop().await;
-    };
+    let etcdctl = Etcdctl::of(&served);
     put(&served, "lock/1", "").await;
     put(&served, "election/1", "first").await;
     let mut watch = Running::start(&etcdctl, &["watch", "a"]);

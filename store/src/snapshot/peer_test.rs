@@ -75,9 +75,9 @@ struct Tools {
 }
 
 impl Tools {
-    fn find() -> Option<Self> {
-        let find = ::tests::find_etcd;
-        Some(Self { etcd: find("etcd")?, etcdctl: find("etcdctl")?, etcdutl: find("etcdutl")? })
+    fn find() -> Self {
+        let find = ::tests::require_etcd;
+        Self { etcd: find("etcd"), etcdctl: find("etcdctl"), etcdutl: find("etcdutl") }
     }
 }
 
@@ -181,7 +181,7 @@ fn restored_by_etcd(tools: &Tools, file: &Path, dir: &Path) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn data_moves_into_etcd_and_back() {
-    let Some(tools) = Tools::find() else { return };
+    let tools = Tools::find();
     let files = tempfile::tempdir().expect("a temporary directory");
     let path = |name: &str| files.path().join(name);
     // Etcd's own history into a store of ours.
@@ -215,7 +215,7 @@ async fn data_moves_into_etcd_and_back() {
 /// etcdutl and we agree on our file and on its own.
 #[test]
 fn etcdutl_reports_the_same_status() {
-    let Some(etcdutl) = ::tests::find_etcd("etcdutl") else { return };
+    let etcdutl = ::tests::require_etcd("etcdutl");
     let files = tempfile::tempdir().expect("a temporary directory");
     let file = files.path().join("db");
     let mut machine = crate::mvcc::Machine::new(Default::default(), Default::default());

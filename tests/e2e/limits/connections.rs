@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-use tests::{Follow, Up, coracle, eventually, free_port, request};
+use tests::{Process, Up, coracle, eventually, free_port, request};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -52,7 +52,7 @@ fn the_store_bounds_nesting_calls_and_unread_requests() {
     store.arg(format!("--listen-client-urls=http://{address}"));
     store.arg(format!("--advertise-client-urls=http://{address}"));
     store.arg("--listen-peer-urls=http://127.0.0.1:0");
-    let _store = Follow::start(store);
+    let _store = Process::start(store);
 
     let nested = |levels: usize| {
         let open = r#"{"success":[{"request_txn":"#.repeat(levels);
@@ -87,7 +87,7 @@ fn a_further_client_of_a_witness_waits_until_another_has_left() {
     let mut witness = coracle();
     witness.args(["witness", "--listen=127.0.0.1:0", "--token=0123456789abcdef"]);
     witness.arg("--data-dir").arg(directory.path().join("witness"));
-    let witness = Follow::start(witness);
+    let witness = Process::start(witness);
     let line = witness.next_line().expect("it says where it listens");
     let address = line.rsplit(' ').next().expect("split gives one part at least");
     let greeted = |_| {

@@ -8,11 +8,12 @@ use std::sync::mpsc;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::tools;
+use crate::needs::require_tool;
+use crate::process::spawn;
 use crate::wait::TIMEOUT;
 
 /// Output and exit status of a program.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
     pub code: Option<i32>,
     pub stdout: String,
@@ -61,12 +62,7 @@ impl Answer {
 #[track_caller]
 pub fn run(command: &mut Command, input: &str) -> Answer {
     let shown = format!("{command:?}");
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap_or_else(|error| panic!("cannot run {shown}: {error}"));
+    let mut child = spawn(command, Stdio::piped());
     let pid = Pid::from_raw(child.id().try_into().expect("pids are small"));
     let (ended, watched) = mpsc::channel::<()>();
     let watchdog = std::thread::spawn(move || {
@@ -91,7 +87,7 @@ pub fn run(command: &mut Command, input: &str) -> Answer {
 
 /// A command for a program that must be installed.
 fn stock(program: &str) -> Command {
-    Command::new(tools::require_tool(program))
+    Command::new(require_tool(program))
 }
 
 /// Stock kubectl, with a cache of its own so that tests do not share discovery.

@@ -2,26 +2,21 @@
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
 use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::process::Command;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::{Pid, Uid, chown, geteuid};
+use nix::sys::signal::Signal;
+use nix::unistd::{Uid, chown};
 use tempfile::TempDir;
 
 use crate::client::{self, Answer};
 use crate::leftovers::{leftovers, tag};
+use crate::needs::{require_root, require_tool, search_path};
 use crate::network::isolate_network;
+use crate::process::Process;
 use crate::user::{NOBODY, as_nobody};
-use crate::wait::TIMEOUT;
-
-/// Polling interval for the end of a cluster.
-const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The path of a program that the same cargo run has built, given relative to `target/<profile>`.
 pub fn built(program: &str) -> PathBuf {
@@ -56,7 +51,7 @@ pub fn install(directory: &Path) -> PathBuf {
 
 /// Makes `nobody` the owner of a directory.
 pub fn give_to_nobody(directory: &Path) {
-    assert!(geteuid().is_root(), "run as root: it becomes somebody else");
+    require_root();
     chown(directory, Some(Uid::from_raw(NOBODY)), None).expect("root may");
 }
 
@@ -67,6 +62,7 @@ pub struct Up {
     address: &'static str,
     /// Path of the binary for `nobody`, who runs the cluster then.
     rootless: Option<PathBuf>,
+    is_ephemeral: bool,
     extra: Vec<String>,
     environment: Vec<(&'static str, PathBuf)>,
 }
@@ -77,6 +73,7 @@ impl Up {
             runtime,
             address: "127.0.0.1",
             rootless: None,
+            is_ephemeral: false,
             extra: Vec::new(),
             environment: Vec::new(),
         }
@@ -89,8 +86,9 @@ impl Up {
 
     /// Real containers. Moves the test into a network of its own.
     pub fn containers() -> Self {
-        assert!(geteuid().is_root(), "run as root: real containers need it");
         isolate_network();
+        // The check for leftover rules reads them with it.
+        require_tool("nft");
         Self::with("containers")
     }
 
@@ -117,6 +115,12 @@ impl Up {
         self
     }
 
+    /// With `--ephemeral`: the cluster creates its data directory, inside the directory that it is given.
+    pub fn ephemeral(mut self) -> Self {
+        self.is_ephemeral = true;
+        self
+    }
+
     pub fn arg(mut self, argument: impl Into<String>) -> Self {
         self.extra.push(argument.into());
         self
@@ -133,22 +137,24 @@ impl Up {
             None => coracle(),
             Some(binary) => {
                 let mut command = as_nobody(binary);
-                command.env_clear();
+                command.env_clear().env("PATH", search_path());
                 command
             }
         };
-        command
-            .args(["up", "--bind-address", self.address, "--runtime", self.runtime])
-            .args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"])
-            .arg("--data-dir")
-            .arg(data_dir)
-            .args(&self.extra)
-            .envs(self.environment.iter().cloned());
+        command.args(["up", "--bind-address", self.address, "--runtime", self.runtime]);
+        command.args(["--secure-port", "0", "--client-port", "0", "--peer-port", "0"]);
+        if self.is_ephemeral {
+            command.arg("--ephemeral").env("TMPDIR", data_dir);
+        } else {
+            command.arg("--data-dir").arg(data_dir);
+        }
+        command.args(&self.extra).envs(self.environment.iter().cloned());
         command
     }
 
     /// The command as `nobody`, who may lack access to the binary's directory.
     pub fn command_as_nobody(&self, data_dir: &Path) -> Command {
+        require_root();
         let configured = self.command(data_dir);
         let binary = File::open(configured.get_program()).expect("readable");
         let mut command = Command::new(format!("/proc/self/fd/{}", binary.as_raw_fd()));
@@ -170,7 +176,8 @@ impl Up {
         if self.rootless.is_some() {
             give_to_nobody(directory.path());
         }
-        let data_dir = directory.path().join("data");
+        let path = directory.path();
+        let data_dir = if self.is_ephemeral { path.to_owned() } else { path.join("data") };
         self.start_on(data_dir, Some(directory))
     }
 
@@ -194,37 +201,27 @@ pub struct Cluster {
     pub data_dir: PathBuf,
     directory: Option<TempDir>,
     cache: TempDir,
-    process: Option<(Child, Arc<Mutex<String>>)>,
+    process: Option<Process>,
     /// The line `ready in …`.
     pub ready: Option<String>,
 }
 
 impl Cluster {
     fn boot(&mut self) -> Result<(), String> {
-        let mut command = self.up.command(&self.data_dir);
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the binary was built");
-        let log = Arc::new(Mutex::new(String::new()));
-        let stderr = child.stderr.take().expect("piped");
-        let sink = log.clone();
-        std::thread::spawn(move || {
-            for line in BufReader::new(stderr).lines().map_while(Result::ok) {
-                let mut sink = sink.lock().expect("no reader panics");
-                sink.push_str(&line);
-                sink.push('\n');
-            }
-        });
-        let mut stdout = BufReader::new(child.stdout.take().expect("piped"));
-        let (mut line, mut export) = (String::new(), String::new());
-        stdout.read_line(&mut line).expect("readable");
+        let mut process = Process::start(self.up.command(&self.data_dir));
+        let line = process.next_line().unwrap_or_default();
         if !line.starts_with("ready in") {
-            let status = child.wait();
-            let log = log.lock().expect("no reader panics");
-            return Err(format!("no cluster: {line:?}, {status:?}, log:\n{log}"));
+            let status = process.wait();
+            return Err(format!("no cluster: {line:?}, {status}, log:\n{}", process.log()));
         }
-        stdout.read_line(&mut export).expect("readable");
+        let export = process.next_line().unwrap_or_default();
+        if self.up.is_ephemeral {
+            let kubeconfig = Path::new(export.trim_start_matches("export KUBECONFIG="));
+            assert!(kubeconfig.starts_with(&self.data_dir), "{export}");
+            self.data_dir = kubeconfig.parent().expect("in the data directory").to_owned();
+        }
         self.ready = Some(line);
-        self.process = Some((child, log));
+        self.process = Some(process);
         assert_eq!(export.trim(), format!("export KUBECONFIG={}", self.kubeconfig().display()));
         Ok(())
     }
@@ -235,12 +232,11 @@ impl Cluster {
 
     /// The log so far.
     pub fn log(&self) -> String {
-        let (_, log) = self.process.as_ref().expect("running");
-        log.lock().expect("no reader panics").clone()
+        self.process.as_ref().expect("running").log()
     }
 
     pub fn pid(&self) -> u32 {
-        self.process.as_ref().expect("running").0.id()
+        self.process.as_ref().expect("running").pid()
     }
 
     /// `run.json`.
@@ -292,31 +288,26 @@ impl Cluster {
         client::run(&mut command, input)
     }
 
-    /// Sends a signal and waits for the end; returns the log and the exit code.
-    fn signal(&mut self, signal: Signal) -> Answer {
-        let (mut child, log) = self.process.take().expect("running");
-        let pid = Pid::from_raw(child.id().try_into().expect("pids are small"));
-        kill(pid, signal).expect("our own child");
-        let status = ended(&mut child);
-        let stderr = log.lock().expect("no reader panics").clone();
-        match status {
-            Some(status) => Answer { code: status.code(), stdout: String::new(), stderr },
-            None => {
-                let _ = child.kill();
-                let _ = child.wait();
-                panic!("not ended {TIMEOUT:?} after {signal}, log:\n{stderr}")
-            }
+    /// Sends signals without a pause and waits for the end; returns the log and the exit code.
+    pub fn end(&mut self, signals: &[Signal]) -> Answer {
+        let mut process = self.process.take().expect("running");
+        for signal in signals {
+            process.signal(*signal);
         }
+        let code = process.wait().code();
+        // The children of other clusters may outlive them with the log open.
+        let stderr = if self.up.is_ephemeral { process.whole_log() } else { process.log() };
+        Answer { code, stdout: String::new(), stderr }
     }
 
     /// Ctrl-C, until it has ended.
     pub fn stop(&mut self) -> Answer {
-        self.signal(Signal::SIGINT)
+        self.end(&[Signal::SIGINT])
     }
 
     /// kill -9.
     pub fn kill(&mut self) {
-        self.signal(Signal::SIGKILL);
+        self.end(&[Signal::SIGKILL]);
     }
 
     /// Starts it again on the same data directory.
@@ -325,22 +316,15 @@ impl Cluster {
         self.boot().unwrap_or_else(|reason| panic!("{reason}"));
     }
 
+    /// The number of entries in the temporary directory that holds the data directory.
+    pub fn files(&self) -> usize {
+        fs::read_dir(self.directory.as_ref().expect("its own directory")).expect("readable").count()
+    }
+
     /// Processes, mounts, interfaces, namespaces and cgroups of the cluster.
     pub fn leftovers(&self) -> Vec<String> {
         tag(&self.data_dir).map(|tag| leftovers(&self.data_dir, &tag)).unwrap_or_default()
     }
-}
-
-/// Waits for the end of a process.
-fn ended(child: &mut Child) -> Option<ExitStatus> {
-    let start = Instant::now();
-    while start.elapsed() < TIMEOUT {
-        if let Some(status) = child.try_wait().expect("our own child") {
-            return Some(status);
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
-    None
 }
 
 impl Drop for Cluster {
@@ -350,9 +334,6 @@ impl Drop for Cluster {
             || self.up.runtime == "containers" && self.data_dir.exists() && self.boot().is_ok();
         let stopped = is_up.then(|| self.stop());
         if std::thread::panicking() {
-            if let Some(Answer { stderr, .. }) = stopped {
-                eprintln!("log of {}:\n{stderr}", self.data_dir.display());
-            }
             return;
         }
         assert_eq!(self.leftovers(), [""; 0], "of {}: {stopped:?}", self.data_dir.display());

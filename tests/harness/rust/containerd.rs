@@ -1,12 +1,13 @@
 //! A containerd of a test's own, with the built-in image.
 
 use std::fs;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use serde_json::json;
 
 use crate::{
-    Content, Up, coracle, eventually, isolate_network, isolate_run, require_tool, run, write_oci,
+    Content, Process, Up, coracle, eventually, isolate_network, isolate_run, require_cni_plugins,
+    require_tool, run, write_oci,
 };
 
 /// In the test's own `/run`, so that it goes with the test.
@@ -29,21 +30,25 @@ bin_dir = "/run/test/bin"
 conf_dir = "/run/test/net.d"
 "#;
 
-pub struct Containerd(Child);
+pub struct Containerd {
+    _process: Process,
+}
 
 impl Containerd {
     pub fn start() -> Self {
         isolate_network();
         isolate_run();
+        require_tool("runc");
+        let plugins = require_cni_plugins();
         fs::create_dir_all(format!("{ROOT}/bin")).expect("our own");
         for plugin in ["loopback", "portmap"] {
             let link = format!("{ROOT}/bin/{plugin}");
-            std::os::unix::fs::symlink(format!("/usr/lib/cni/{plugin}"), link).expect("our own");
+            std::os::unix::fs::symlink(plugins.join(plugin), link).expect("our own");
         }
         fs::write(format!("{ROOT}/config.toml"), CONFIG).expect("our own");
         let mut command = Command::new(require_tool("containerd"));
-        command.current_dir(ROOT).args(["--config", "config.toml"]).stderr(Stdio::null());
-        let containerd = Self(command.spawn().expect("containerd starts"));
+        command.current_dir(ROOT).args(["--config", "config.toml"]);
+        let containerd = Self { _process: Process::start(command) };
         eventually("containerd listens", || fs::exists(format!("{ROOT}/socket")).unwrap_or(false));
         containerd.import_images();
         containerd
@@ -74,12 +79,5 @@ impl Containerd {
         for archive in ["hello.tar", "pause.tar"] {
             self.ctr(&["images", "import", "--snapshotter=native", archive]);
         }
-    }
-}
-
-impl Drop for Containerd {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
     }
 }

@@ -4,9 +4,10 @@ use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::process::Command;
 
-use nix::sched::{CloneFlags, setns, unshare};
+use nix::sched::{CloneFlags, setns};
 
 use crate::client::run;
+use crate::needs::unshare;
 use crate::network::isolate_network;
 
 /// Runs `ip` with one command on each line.
@@ -21,10 +22,10 @@ pub struct Namespace(File);
 impl Namespace {
     pub fn empty() -> Self {
         let made = std::thread::spawn(|| {
-            unshare(CloneFlags::CLONE_NEWNET).expect("run as root: a network namespace needs it");
+            unshare(CloneFlags::CLONE_NEWNET);
             Self::of_process("thread-self")
         });
-        made.join().expect("a namespace")
+        made.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }
 
     pub fn of_process(pid: impl std::fmt::Display) -> Self {

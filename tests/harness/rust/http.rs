@@ -2,11 +2,10 @@
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use crate::cluster::Cluster;
-use crate::follow::Follow;
+use crate::process::Process;
 use crate::wait::TIMEOUT;
 
 const CONNECT: Duration = Duration::from_secs(5);
@@ -84,16 +83,15 @@ fn join_chunks(mut rest: &[u8]) -> Option<Vec<u8>> {
 /// `kubectl proxy`: the API over plain HTTP, so that a test decides on every byte of a request.
 pub struct Proxy {
     address: String,
-    /// The lock only makes the proxy shareable between threads.
-    _process: Mutex<Follow>,
+    _process: Process,
 }
 
 impl Proxy {
     pub fn start(cluster: &Cluster) -> Self {
-        let process = Follow::start(cluster.kubectl_command(&["proxy", "--port=0"]));
+        let process = Process::start(cluster.kubectl_command(&["proxy", "--port=0"]));
         let line = process.next_line().expect("kubectl proxy says where it listens");
         let address = line.rsplit(' ').next().expect("split gives one part at least").to_owned();
-        Self { address, _process: Mutex::new(process) }
+        Self { address, _process: process }
     }
 
     /// Sends a body of some content type.

@@ -3,9 +3,10 @@
 use std::fs;
 use std::process::Command;
 
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::CloneFlags;
 
 use crate::client::run;
+use crate::needs::unshare;
 
 /// Address of the host in the test's network.
 pub const HOST_ADDRESS: &str = "198.51.100.1";
@@ -17,7 +18,7 @@ pub fn isolate_network() {
     if namespace("thread-self") != namespace("self") {
         return;
     }
-    unshare(CloneFlags::CLONE_NEWNET).expect("run as root: a network namespace needs it");
+    unshare(CloneFlags::CLONE_NEWNET);
     let setup = format!(
         "link set lo up
          link add host0 type bridge

@@ -1,20 +1,20 @@
 //! Runs `coracle kubelet` as a node that joins a test cluster.
 
 use std::path::PathBuf;
-use std::process::Stdio;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
 use crate::client::{self, Answer};
 use crate::cluster::{Cluster, coracle};
+use crate::process::Process;
 
 /// A node with simulated pods, in its own directory. Killed when dropped.
 pub struct Node {
     name: String,
+    process: Option<Process>,
+    earlier_log: String,
     directory: TempDir,
-    process: Option<std::process::Child>,
 }
 
 impl Node {
@@ -33,7 +33,7 @@ impl Node {
             authority.display(),
         );
         std::fs::write(directory.path().join("bootstrap.conf"), text).expect("writable");
-        Self { name: name.to_owned(), directory, process: None }
+        Self { name: name.to_owned(), directory, process: None, earlier_log: String::new() }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -56,10 +56,7 @@ impl Node {
 
     pub fn start(&mut self) {
         assert!(self.process.is_none(), "kill it first");
-        let log = std::fs::OpenOptions::new().create(true).append(true).open(self.path("log"));
-        let mut command = self.command();
-        command.stdout(Stdio::null()).stderr(log.expect("writable"));
-        self.process = Some(command.spawn().expect("the binary was built"));
+        self.process = Some(Process::start(self.command()));
     }
 
     /// Runs it until it ends by itself.
@@ -69,10 +66,9 @@ impl Node {
 
     /// kill -9.
     pub fn kill(&mut self) {
-        let mut child = self.process.take().expect("running");
-        let pid = Pid::from_raw(child.id().try_into().expect("pids are small"));
-        kill(pid, Signal::SIGKILL).expect("our own child");
-        child.wait().expect("our own child");
+        let mut process = self.process.take().expect("running");
+        process.end(Signal::SIGKILL);
+        self.earlier_log.push_str(&process.whole_log());
     }
 
     /// Path of the `client` or the `server` certificate.
@@ -86,17 +82,7 @@ impl Node {
 
     /// The log of all its starts.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(self.path("log")).unwrap_or_default()
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        if self.process.is_some() {
-            self.kill();
-        }
-        if std::thread::panicking() {
-            eprintln!("log of node {}:\n{}", self.name, self.log());
-        }
+        let current = self.process.as_ref().map(Process::log).unwrap_or_default();
+        format!("{}{current}", self.earlier_log)
     }
 }

@@ -2,15 +2,16 @@
 
 use std::process::Command;
 
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::CloneFlags;
 
 use crate::client::run;
+use crate::needs::unshare;
 
 /// Gives this thread, and what it starts, mounts of their own with an empty `/run` and `/var/lib/cni`.
 ///
 /// The records of clusters stay shared: without them, clusters would take each other for dead.
 pub fn isolate_run() {
-    unshare(CloneFlags::CLONE_NEWNS).expect("run as root: a mount namespace needs it");
+    unshare(CloneFlags::CLONE_NEWNS);
     let script = "mount --make-rprivate /
         mkdir -p /run/coracle /var/lib/cni
         cd /run/coracle

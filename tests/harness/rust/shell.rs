@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::{Answer, built, isolate_network, isolate_run, require_tool, run};
+use crate::{Answer, built, isolate_network, isolate_run, require_tool, run, search_path};
 
 /// Has a home directory, a network and a `/var/lib` of its own. Its clusters end with it.
 pub struct Shell {
@@ -43,7 +43,7 @@ impl Shell {
     pub fn run(&self, line: &str) -> Answer {
         let (mut bash, home) = (Command::new("bash"), self.home());
         bash.args(["-ec", line]).current_dir(home).env_clear().env("HOME", home);
-        bash.env("PATH", format!("{}:/usr/sbin:/usr/bin:/bin", home.display()));
+        bash.env("PATH", format!("{}:{}", home.display(), search_path()));
         bash.envs(self.data_dir.iter().map(|path| ("CORACLE_DATA_DIR", path)));
         bash.env("CORACLE_POD_LOGS_DIR", "none");
         run(bash.env("CORACLE_CLUSTERS_DIR", home.join("clusters")), "")

@@ -1,14 +1,13 @@
 //! Starts and queries a `coracle test-cluster`.
 
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Command;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::client::{Answer, kubectl, run};
-use crate::{coracle, until};
+use crate::{Process, coracle};
 
 /// Dropping it closes its standard input, and fails the test unless it ends well and leaves no file.
 pub struct TestCluster {
@@ -16,23 +15,25 @@ pub struct TestCluster {
     pub announced: Value,
     pub kubeconfig: PathBuf,
     pub controller_kubeconfig: PathBuf,
-    process: Child,
+    process: Process,
     /// Its `TMPDIR`.
     temporary: TempDir,
     cache: TempDir,
 }
 
 impl TestCluster {
-    /// Its log goes to the test's standard error.
     #[track_caller]
     pub fn start(flags: &[&str]) -> Self {
+        Self::start_as(coracle(), flags)
+    }
+
+    /// `command` is the binary, with the environment that the test wants.
+    #[track_caller]
+    pub fn start_as(mut command: Command, flags: &[&str]) -> Self {
         let [temporary, cache] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
-        let mut command = coracle();
         command.arg("test-cluster").args(flags).env("TMPDIR", temporary.path());
-        let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-        let (mut process, mut line) = (spawned.expect("the binary starts"), String::new());
-        let mut output = BufReader::new(process.stdout.take().expect("piped"));
-        output.read_line(&mut line).expect("readable");
+        let mut process = Process::with_input(command, "");
+        let line = process.next_line().unwrap_or_default();
         let announced: Value = serde_json::from_str(&line)
             .unwrap_or_else(|_| panic!("it printed {line:?} and ended with {:?}", process.wait()));
         let path = |name: &str| PathBuf::from(announced[name].as_str().expect("a path"));
@@ -75,13 +76,11 @@ impl TestCluster {
 
 impl Drop for TestCluster {
     fn drop(&mut self) {
-        drop(self.process.stdin.take());
+        self.process.close_input();
         if std::thread::panicking() {
             return;
         }
-        let status = until("the end of the test cluster", || {
-            self.process.try_wait().expect("a child").ok_or("it runs")
-        });
+        let status = self.process.wait();
         assert!(status.success(), "the test cluster ended with {status}");
         let left = std::fs::read_dir(self.temporary.path()).expect("readable");
         let left: Vec<_> = left.flatten().map(|entry| entry.path()).collect();

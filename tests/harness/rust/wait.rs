@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 /// Polling interval.
 const INTERVAL: Duration = Duration::from_millis(20);
 /// Far longer than anything takes on a busy two-core machine; only a failing test reaches it.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
+pub const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Polls until `look` returns a value.
 ///

@@ -19,9 +19,10 @@ const CONFIG: &str = r#"{
     "auth_keys": {"shared": {"type": "standard", "key": "0123456789ABCDEF0123456789ABCDEF"}}
 }"#;
 
-/// The stock program, if it is installed.
-fn stock() -> Option<&'static str> {
-    tests::find_tool(&["cfssl"]).map(|_| "cfssl")
+/// The name of the upstream program.
+fn stock() -> &'static str {
+    tests::require_tool("cfssl");
+    "cfssl"
 }
 
 fn dir() -> TestDir {
@@ -56,7 +57,7 @@ fn client_config(address: impl ToString) -> String {
 
 #[test]
 fn the_stock_client_is_served() {
-    let Some(cfssl) = stock() else { return };
+    let cfssl = stock();
     let dir = dir();
     let server =
         dir.serve("serve -ca ca.pem -ca-key ca-key.pem -config config.json -db-config db.json");
@@ -121,7 +122,7 @@ impl Drop for StockServer {
 
 #[test]
 fn our_client_works_with_the_stock_server() {
-    let Some(cfssl) = stock() else { return };
+    let cfssl = stock();
     let dir = dir();
     let server = StockServer::start(&dir, cfssl, "config.json");
     let remote = &server.address;

@@ -83,9 +83,7 @@ fn comparable(certificate: &Certificate) -> impl PartialEq + std::fmt::Debug {
 
 #[test]
 fn both_sign_a_request_into_the_same_certificate() {
-    if tests::find_tool(&["cfssl"]).is_none() {
-        return;
-    }
+    tests::require_tool("cfssl");
     let dir = dir();
     for maker in [our_cfssl(), "cfssl"] {
         let made = dir.json(maker, "genkey request.json");
@@ -107,9 +105,7 @@ fn both_sign_a_request_into_the_same_certificate() {
 
 #[test]
 fn both_read_a_request_file_alike() {
-    if tests::find_tool(&["cfssl"]).is_none() {
-        return;
-    }
+    tests::require_tool("cfssl");
     let dir = dir();
     let [ours, stock] = both(&dir, "genkey request.json");
     let [ours, stock] = [ours, stock].map(|printed| {
@@ -131,9 +127,7 @@ fn both_read_a_request_file_alike() {
 
 #[test]
 fn both_describe_a_certificate_alike() {
-    if tests::find_tool(&["cfssl"]).is_none() {
-        return;
-    }
+    tests::require_tool("cfssl");
     let dir = dir();
     let words = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json -profile peer \
                  -hostname a.example,::1 request.json";
@@ -161,9 +155,7 @@ fn pad_key_ids(printed: &mut Value) {
 
 #[test]
 fn piped_commands_make_a_pki_that_openssl_verifies() {
-    if tests::find_tool(&["openssl"]).is_none() {
-        return;
-    }
+    tests::require_tool("openssl");
     let dir = dir();
     let made = texts(&dir.output(our_cfssl(), "gencert -initca authority.json")).0;
     let written = run_with_input(&dir, our_cfssl(), "cfssljson", "-bare root -", &made);
@@ -251,9 +243,7 @@ fn assert_private(path: &Path) {
 
 #[test]
 fn both_bundle_the_same_chain() {
-    if tests::find_tool(&["cfssl"]).is_none() {
-        return;
-    }
+    tests::require_tool("cfssl");
     let dir = dir();
     let intermediate = "gencert -ca ca.pem -ca-key ca-key.pem -config config.json \
                         -profile intermediate request.json";

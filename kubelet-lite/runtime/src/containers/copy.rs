@@ -106,9 +106,9 @@ mod tests {
 
     use super::*;
 
-    /// Needs root.
     #[test]
     fn a_copy_has_the_owners_modes_times_and_links() {
+        ::tests::require_root();
         let directory = tempfile::tempdir().unwrap();
         let (from, to) = (directory.path().join("from"), directory.path().join("to"));
         fs::create_dir_all(from.join("below")).unwrap();

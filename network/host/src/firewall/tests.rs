@@ -3,19 +3,22 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::CloneFlags;
 
 use super::*;
 use crate::{Names, Protocol, program};
 
 #[track_caller]
 fn shell(script: &str) -> String {
-    program::run("sh", &["-ec", &format!("PATH=$PATH:/usr/sbin; {script}")]).unwrap()
+    program::run("sh", &["-ec", script]).unwrap()
 }
 
 /// Moves the test's thread into a new network namespace with a firewall.
 fn host(firewall: &str) -> Names {
-    unshare(CloneFlags::CLONE_NEWNET).expect("run as root");
+    ::tests::unshare(CloneFlags::CLONE_NEWNET);
+    for tool in ["nft", "iptables-nft", "iptables-legacy"] {
+        ::tests::require_tool(tool);
+    }
     shell(firewall);
     Names::of("abcd")
 }

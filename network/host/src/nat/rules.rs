@@ -95,13 +95,14 @@ fn hairpins((pod, port): &Forward, cluster: IpNet) -> impl Iterator<Item = Rule>
 
 #[cfg(test)]
 mod tests {
-    use nix::sched::{CloneFlags, unshare};
+    use nix::sched::CloneFlags;
 
     use super::*;
     use crate::nftables::Family;
 
     fn listed(cluster: &str, forwards: &[Forward]) -> String {
-        unshare(CloneFlags::CLONE_NEWNET).expect("run as root");
+        ::tests::unshare(CloneFlags::CLONE_NEWNET);
+        ::tests::require_tool("nft");
         let cluster: IpNet = cluster.parse().unwrap();
         let mut table = Table::open(Family::of(cluster.addr()), "test").unwrap();
         stage(&mut table, &Names::of("abcd"), cluster, forwards);

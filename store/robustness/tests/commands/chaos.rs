@@ -15,6 +15,15 @@ fn alone() -> MutexGuard<'static, ()> {
     TURN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+fn require_sandbox() {
+    if !nix::unistd::geteuid().is_root() {
+        tests::require_user_namespaces();
+    }
+    for tool in ["cc", "ip", "tc"] {
+        tests::require_tool(tool);
+    }
+}
+
 fn chaos(arguments: &[&str]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_robustness"));
     command.arg("chaos").args(["--output", "json"]).args(arguments);
@@ -34,6 +43,7 @@ fn violations(report: &Value) -> Vec<&Value> {
 
 #[test]
 fn members_survive_every_fault_without_violations() {
+    require_sandbox();
     let _alone = alone();
     let kept = tempfile::tempdir().expect("a directory");
     let keep = kept.path().to_str().expect("text");
@@ -63,6 +73,7 @@ fn members_survive_every_fault_without_violations() {
 /// The same cluster without syncs loses writes in a power loss, which must be detected.
 #[test]
 fn data_loss_without_fsync_is_detected() {
+    require_sandbox();
     let _alone = alone();
     let kept = tempfile::tempdir().expect("a directory");
     let keep = kept.path().to_str().expect("text");

@@ -245,7 +245,7 @@ impl Side {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_answers_alike() {
-    let Some(program) = tests::find_etcd("etcd") else { return };
+    let program = tests::require_etcd("etcd");
     let mut denied = 0;
     for seed in SEEDS {
         let mut etcd = Etcd::start(&program);

@@ -23,9 +23,7 @@ async fn etcdctl_logs_in() {
     const ROOT: &str = "root:pass";
     const ANN: &str = "ann:secret";
     let served = Served::with(Config { bcrypt_cost: 4, ..Config::default() }).await;
-    let Some(etcdctl) = Etcdctl::of(&served) else {
-        return served.stop().await;
-    };
+    let etcdctl = Etcdctl::of(&served);
     let steps: [(&str, &str, bool, &str); 28] = [
         ("", "user add root:pass", true, "User root created"),
         ("", "user add root:pass", false, "user name already exists"),

@@ -115,7 +115,7 @@ async fn waiters_are_served_in_order() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes_the_same_lock_cases() {
-    let Some(program) = tests::find_etcd("etcd") else { return };
+    let program = tests::require_etcd("etcd");
     let mut etcd = Etcd::start(&program);
     etcd.connect().await;
     wait_in_turn(etcd.address()).await;

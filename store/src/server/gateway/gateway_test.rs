@@ -285,7 +285,7 @@ async fn requests_are_answered_as_etcd_answers_them() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes_the_same_gateway_cases() {
-    let Some(program) = tests::find_etcd("etcd") else { return };
+    let program = tests::require_etcd("etcd");
     let mut etcd = Etcd::start(&program);
     etcd.connect().await;
     converse(etcd.address()).await;

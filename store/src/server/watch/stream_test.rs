@@ -277,7 +277,7 @@ async fn streams_behave_like_etcds() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_passes_the_same_stream_cases() {
-    let Some(program) = tests::find_etcd("etcd") else { return };
+    let program = tests::require_etcd("etcd");
     shared_cases(|| async {
         let mut etcd = Etcd::start(&program);
         (etcd.connect().await, etcd)

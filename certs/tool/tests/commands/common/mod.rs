@@ -63,6 +63,9 @@ impl TestDir {
 
     /// Runs a program here, with words split at blanks.
     pub fn output(&self, program: impl AsRef<Path>, words: &str) -> Output {
+        if program.as_ref().is_relative() {
+            tests::require_tool(&program.as_ref().to_string_lossy());
+        }
         Command::new(program.as_ref())
             .args(words.split_whitespace())
             .current_dir(self.directory.path())
@@ -196,7 +199,7 @@ impl Server {
     /// SIGTERM; whether it ended well.
     pub fn stop(mut self) -> bool {
         let pid = self.child.id().to_string();
-        let printed = Command::new("kill").arg(&pid).status().expect("kill runs");
+        let printed = Command::new("sh").args(["-c", "kill $0", &pid]).status().expect("kill runs");
         assert!(printed.success());
         self.child.wait().expect("gone").success()
     }

@@ -188,9 +188,9 @@ mod tests {
         assert!(scene.path().join("outside/marker").exists());
     }
 
-    /// Needs root.
     #[test]
     fn a_mount_is_neither_measured_nor_emptied() {
+        ::tests::require_root();
         let scene = scene();
         let (tree, outside) = (scene.path().join("tree"), scene.path().join("outside"));
         let point = tree.join("point");

@@ -40,8 +40,9 @@ impl Node {
 
     /// With this name for the runtime's directory.
     pub async fn start_in(name: &str) -> Self {
+        tests::require_root();
         if let Err(reason) = container_runtime::containers::check() {
-            panic!("this test runs real containers and cannot here: {reason}");
+            tests::cannot_run(format!("real containers ({reason})"));
         }
         let directory = tempfile::tempdir().expect("a temporary directory");
         // Documentation ranges (198.18.0.0/15), one /24 for each runtime of each test process.

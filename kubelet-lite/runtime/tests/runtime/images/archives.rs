@@ -13,6 +13,7 @@ use super::support::{
 
 #[test]
 fn an_oci_layout_is_imported_listed_and_removed() {
+    tests::require_root();
     let test = TestStore::new();
     let (layers, stored) = two_layers();
     let made = image(ARCHITECTURE, &layers, &stored);

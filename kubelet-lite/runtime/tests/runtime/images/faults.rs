@@ -67,6 +67,7 @@ fn deep_through_links() -> Vec<u8> {
 
 #[test]
 fn an_image_over_a_limit_is_refused_and_changes_nothing() {
+    tests::require_root();
     let test = TestStore::new();
     let (layers, _) = two_layers();
     let good = test.store.import(&test.file("good.tar", &archive_of(&layers)), |_| ()).unwrap();
@@ -157,6 +158,7 @@ fn links_names_and_indexes_past_their_limits_are_refused() {
 
 #[test]
 fn layers_that_were_never_synced_are_checked_and_mended() {
+    tests::require_root();
     let test = TestStore::new();
     let archive = test.file("web.tar", &archive_of(&two_layers().0));
     let imported = test.store.import(&archive, |_| ()).unwrap();
@@ -198,7 +200,7 @@ fn the_built_in_image_is_made_again_from_empty_files() {
 
 /// Makes the mounts of this thread end with it.
 fn isolate_mounts() {
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNS).unwrap();
+    tests::unshare(nix::sched::CloneFlags::CLONE_NEWNS);
     let private = MsFlags::MS_REC | MsFlags::MS_PRIVATE;
     mount(None::<&str>, "/", None::<&str>, private, None::<&str>).unwrap();
 }
@@ -221,13 +223,17 @@ fn cut_power(disk: &Path) {
 
 #[test]
 fn an_imported_image_survives_a_power_cut() {
+    tests::require_root();
+    if !Path::new("/dev/loop-control").exists() {
+        tests::cannot_run("loop devices");
+    }
     let test = TestStore::new();
     let archive = test.file("web.tar", &archive_of(&two_layers().0));
     let (device, disk) =
         (test.directory.path().join("disk.img"), test.directory.path().join("disk"));
     fs::create_dir(&disk).unwrap();
     fs::File::create(&device).unwrap().set_len(64 << 20).unwrap();
-    tests::run(Command::new("/usr/sbin/mkfs.ext4").arg("-qF").arg(&device), "").ok();
+    tests::run(Command::new("mkfs.ext4").arg("-qF").arg(&device), "").ok();
     let on_own_disk = || {
         isolate_mounts();
         let power_on = || {
@@ -257,6 +263,7 @@ fn an_imported_image_survives_a_power_cut() {
 
 #[test]
 fn a_full_disk_fails_one_import_and_leaves_nothing() {
+    tests::require_root();
     let test = TestStore::new();
     let root = test.directory.path().join("images");
     let zeros = vec![0; 2 << 20];
@@ -276,6 +283,7 @@ fn a_full_disk_fails_one_import_and_leaves_nothing() {
 
 #[test]
 fn replicas_that_start_at_once_take_the_room_of_one_layer() {
+    tests::require_root();
     let test = TestStore::new();
     let root = test.directory.path().join("images");
     let zeros = vec![0; 4 << 20];

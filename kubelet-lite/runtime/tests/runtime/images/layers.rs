@@ -121,6 +121,7 @@ struct Mounted {
 
 impl Mounted {
     fn new(layers: &[Vec<u8>]) -> Self {
+        tests::require_root();
         let test = TestStore::new();
         let made = image(ARCHITECTURE, layers, layers);
         let archive = test.file("image.tar", &layout(&[(&made, named("layers:1"))]));

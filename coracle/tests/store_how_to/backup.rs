@@ -3,11 +3,12 @@
 use std::path::Path;
 
 use store::{PutRequest, Store};
+use tests::{Process, start_member};
 
 use super::document;
 use super::hosts::{Hosts, copy};
 use super::load::{Load, assert_whole, contents};
-use crate::member::{Member, connect, free_ports, store};
+use crate::member::{connect, free_ports, store};
 
 const FOUNDING: &str = "Three members with TLS";
 const BACKUP: &str = "Backup and restore";
@@ -23,7 +24,7 @@ fn revision(hosts: &Hosts, name: char, file: &str) -> i64 {
 }
 
 /// Restores a snapshot into a single member and starts it.
-fn alone(hosts: &Hosts, file: &Path, client: u16) -> Member {
+fn alone(hosts: &Hosts, file: &Path, client: u16) -> Process {
     let data = file.with_extension("data");
     let (from, into) = (file.display(), data.display());
     let restore = format!("coracle ctl snapshot restore {from} --name default --data-dir {into}");
@@ -34,7 +35,7 @@ fn alone(hosts: &Hosts, file: &Path, client: u16) -> Member {
     command.arg(format!("--listen-client-urls=http://127.0.0.1:{client}"));
     command.arg(format!("--advertise-client-urls=http://127.0.0.1:{client}"));
     command.arg("--listen-peer-urls=http://127.0.0.1:0");
-    Member::ready(command)
+    start_member(command)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,21 +1,14 @@
 //! Moving data from a real etcd to the store and back.
 
 use store::{KeyRange, RangeRequest, Store};
+use tests::{Process, await_member};
 
 use super::document;
 use super::hosts::Hosts;
 use super::load::{Load, contents};
-use crate::member::Member;
 
 const BACKUP: &str = "Backup and restore";
 const ETCD: &str = "From etcd, and back";
-
-/// Paths of etcd and etcdutl.
-fn installed() -> Option<(String, String)> {
-    let etcd = tests::find_etcd("etcd")?;
-    let restorer = tests::find_etcd("etcdutl")?;
-    Some((etcd.display().to_string(), restorer.display().to_string()))
-}
 
 /// A command of the document with only member `a` instead of three.
 fn alone(command: &str) -> String {
@@ -24,16 +17,18 @@ fn alone(command: &str) -> String {
     format!("{before} {after}")
 }
 
-fn start_etcd(hosts: &Hosts, etcd: &str, name: char, command: &str) -> Member {
+fn start_etcd(hosts: &Hosts, etcd: &str, name: char, command: &str) -> Process {
     // etcd takes the same flags.
     let mut member = hosts.start(name, &command.replace("coracle store", etcd));
-    member.wait_ready();
+    await_member(&mut member);
     member
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn data_move_from_etcd_to_the_store_and_back() {
-    let Some((program, restorer)) = installed() else { return };
+    let [program, restorer] =
+        ["etcd", "etcdutl"].map(|name| tests::require_etcd(name).display().to_string());
+    tests::require_tool("etcdctl");
     let hosts = Hosts::new();
     let first = alone(&document::first_start());
     let etcd = start_etcd(&hosts, &program, 'a', &first);

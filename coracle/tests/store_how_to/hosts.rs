@@ -5,9 +5,10 @@ use std::process::{Command, Output};
 use std::sync::Arc;
 
 use store::remote::{Remote, Tls};
+use tests::{Process, await_member};
 
 use super::document;
-use crate::member::{Member, connect, until};
+use crate::member::{connect, until};
 
 /// Data directory in the document; each host has its own instead.
 const STORE: &str = "/var/lib/store";
@@ -133,14 +134,14 @@ impl Hosts {
     }
 
     /// Starts a member; it may not serve yet.
-    pub fn start(&self, name: char, command: &str) -> Member {
-        Member::start(self.command_for(name, command))
+    pub fn start(&self, name: char, command: &str) -> Process {
+        Process::start(self.command_for(name, command))
     }
 
     /// Starts members and waits until all serve.
-    pub fn start_all(&self, names: &[char], command: &str) -> Vec<Member> {
+    pub fn start_all(&self, names: &[char], command: &str) -> Vec<Process> {
         let mut members: Vec<_> = names.iter().map(|name| self.start(*name, command)).collect();
-        members.iter_mut().for_each(Member::wait_ready);
+        members.iter_mut().for_each(await_member);
         members
     }
 

@@ -4,13 +4,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use store::remote::Remote;
 use store::{DeleteRangeRequest, KeyRange, PutRequest, Store};
+use tests::Process;
 
 use super::document;
 use super::hosts::Hosts;
 use super::load::contents;
-use crate::member::{Member, until};
+use crate::member::until;
 
 const FULL: &str = "The disk or the quota is full";
 /// Room for the reserve and a few segments of the log.
@@ -32,9 +34,10 @@ fn run(program: &str, arguments: &[&str], path: &Path) -> bool {
 
 impl Disk {
     fn small(place: PathBuf) -> Self {
+        tests::require_root();
         std::fs::create_dir_all(&place).expect("made");
         let mounted = run("mount", &["-t", "tmpfs", "-o", SMALL, "tmpfs"], &place);
-        assert!(mounted, "run as root: a small disk is mounted");
+        assert!(mounted, "a small disk is mounted");
         Self(place)
     }
 
@@ -91,7 +94,7 @@ async fn put_when_there_is_room(store: &Remote) {
 }
 
 /// Waits until the member has named its full disk.
-fn wait_disk_full(member: &Member, hosts: &Hosts) {
+fn wait_disk_full(member: &Process, hosts: &Hosts) {
     let line = format!("the disk of {} is full", hosts.data('a').display());
     until("the report of the full disk", || member.log().contains(&line).then_some(()));
 }
@@ -107,7 +110,7 @@ async fn a_member_on_a_full_disk_is_read_only_and_starts_again() {
     let acknowledged = fill(&*hosts.connect('a').await).await;
     wait_disk_full(&members[0], &hosts);
     assert_eq!(members[0].ended(), None, "{}", members[0].log());
-    members[0].end("-KILL");
+    members[0].end(Signal::SIGKILL);
     disk.take_the_rest();
     let _again = hosts.start_all(&['a'], &document::command(FULL, "coracle store"));
     let store = hosts.connect('a').await;

@@ -63,7 +63,7 @@ async fn a_lost_quorum_is_made_anew_around_one_member() {
     let starts =
         document::command(QUORUM, "coracle store --name a --data-dir /var/lib/store --force");
     let mut forced = hosts.start_all(&['a'], &starts);
-    assert_eq!(forced[0].end("-TERM").code(), Some(0));
+    assert_eq!(forced[0].end(nix::sys::signal::Signal::SIGTERM).code(), Some(0));
     // Started without --force-new-cluster, as from now on.
     let always = document::command(QUORUM, "coracle store --name a --data-dir /var/lib/store …");
     let mut members = hosts.start_all(&['a'], &always);

@@ -6,11 +6,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use store::{PutRequest, Store};
+use tests::{Process, start_member};
 
 use super::document;
 use super::hosts::Hosts;
 use super::load::contents;
-use crate::member::{Member, connect, free_ports, store};
+use crate::member::{connect, free_ports, store};
 
 const BACKUP: &str = "Backup and restore";
 const VALUE_BYTES: usize = 1 << 20;
@@ -19,13 +20,13 @@ const VALUES: usize = 24;
 const KILLS: u32 = 12;
 
 /// A member with more data than one chunk of a snapshot stream.
-async fn filled(hosts: &Hosts, client: u16) -> Member {
+async fn filled(hosts: &Hosts, client: u16) -> Process {
     let mut command = store();
     command.arg("--data-dir").arg(hosts.file('a', "plain"));
     command.arg(format!("--listen-client-urls=http://127.0.0.1:{client}"));
     command.arg(format!("--advertise-client-urls=http://127.0.0.1:{client}"));
     command.arg("--listen-peer-urls=http://127.0.0.1:0");
-    let member = Member::ready(command);
+    let member = start_member(command);
     let store = connect(&format!("http://127.0.0.1:{client}"), None).await.expect("it answers");
     for number in 0..VALUES {
         let value = vec![number as u8; VALUE_BYTES];
