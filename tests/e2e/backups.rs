@@ -2,7 +2,7 @@
 
 use tests::{Shell, Up};
 
-const RELEASED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/released");
+use crate::released::RELEASED;
 
 /// Defines `keys RESOURCE`, which prints a configuration with a new key.
 const KEYS: &str = r#"keys() { echo "{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: ['$1'],
