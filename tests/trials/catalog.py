@@ -1,0 +1,83 @@
+"""The long trials that run unattended, with their commands and requirements."""
+
+import os
+import shutil
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+LAB = ("ip", "nft", "setpriv", "unshare")
+SUITE = (*LAB, "go", "busybox", "curl", "dig", "nc.openbsd")
+MACHINES = ("debootstrap", "qemu-system-x86_64", "mkfs.ext4", "ip", "ssh", "ssh-keygen", "unshare", "kubectl")
+CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+NODE = ("kubelet", "kube-proxy", "coredns", "flanneld")
+SWAPPED = (*CONTROL_PLANE, *NODE, "etcdctl", "etcdutl", "kubeadm", "cfssl", "kubectl")
+
+
+@dataclass(frozen=True)
+class Trial:
+    name: str
+    command: Sequence[str | Path]
+    # Names on PATH, or paths.
+    programs: Sequence[str | Path] = ()
+    needs_root: bool = True
+
+    def obstacle(self) -> str:
+        """The reason why this trial cannot run here; empty if it can."""
+        missing = ["root"] if self.needs_root and os.geteuid() != 0 else []
+        missing += [Path(program).name for program in self.programs if not shutil.which(program)]
+        return f"needs {', '.join(missing)}" if missing else ""
+
+
+def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
+    """Scripts without flags for them read the binary from $CORACLE, and upstream's programs from $PEERS."""
+
+    def upstream(*names: str) -> list[Path]:
+        return [peers / name for name in names]
+
+    tested, checker, cluster = f"--binary={binary}", binary.with_name("robustness"), (*LAB, "kubectl")
+    suite = (HERE / "conformance/run", tested, f"--peers={peers}", "--timeout=5h")
+    availability = (HERE / "availability/run", tested, f"--checker={checker}")
+    return [
+        Trial("conformance", [*suite, f"--out={logs}/conformance"], SUITE),
+        Trial("kind", [*suite, "--selection=kind", f"--out={logs}/kind"], [*SUITE, "wget", "conntrack"]),
+        Trial("hosts", [HERE / "hosts/run", f"--logs={logs}/hosts"], MACHINES),
+        Trial("chaos", [HERE / "chaos/run", tested, "--duration=20m", f"--keep={logs}/chaos"], [*LAB, "cc", "mkfs.ext4"]),
+        *(
+            Trial(f"availability-{scenario}", [*availability, scenario], [*cluster, "dig", checker])
+            for scenario in ("three", "witness", "external")
+        ),
+        Trial("network", [HERE / "network/run"], [*cluster, "dig", "bird"]),
+        Trial("upgrade", [HERE / "operations/upgrade"], cluster),
+        Trial("services", [HERE / "operations/services"], [*cluster, "/lib/systemd/systemd"]),
+        Trial("bucket", [HERE / "operations/bucket"], [*cluster, "weed"]),
+        Trial(
+            "registries",
+            [HERE / "registries/run", binary],
+            [*cluster, "docker-registry", "busybox", "containerd", "curl", "openssl"],
+        ),
+        Trial("debian", [HERE / "applications/debian/run", tested, f"--keep={logs}/debian"], [*cluster, "mmdebstrap"]),
+        Trial(
+            "clients",
+            [HERE / "clients/run", binary],
+            ["go", "cargo", "pip3", "git", "jq", "kubectl", "helm", "java", "mvn", *upstream(*CONTROL_PLANE)],
+        ),
+        Trial(
+            "operators",
+            [HERE / "operators/run", binary, f"--stock={peers}"],
+            ["go", *upstream("etcd", "kube-apiserver")],
+            needs_root=False,
+        ),
+        Trial(
+            "store",
+            [HERE / "peers/kube-apiserver-on-coracle", "--members", "3", "--peers", peers, "--", binary, "store"],
+            ["kubectl", "curl", "openssl", *upstream("etcdctl", "kube-apiserver")],
+            needs_root=False,
+        ),
+        Trial(
+            "swap",
+            [HERE / "peers/swap", tested, f"--peers={peers}"],
+            [*LAB, "busybox", "containerd", "runc", *upstream(*SWAPPED)],
+        ),
+    ]
