@@ -15,7 +15,8 @@ from dataclasses import dataclass
 
 from lab import Failure, Host, Lab, tls_of, until
 from lab.api import ERRORS, Client
-from lab.commands import Process
+from lab.cluster import Cluster
+from lab.node import Node
 
 from . import usage
 from .clusters import DEFAULT, deploy, ready_replicas
@@ -58,23 +59,14 @@ class Gauge:
 MEMORY, DESCRIPTORS, DISK = Gauge("own memory", "MiB", 2), Gauge("descriptors", "", 5), Gauge("disk", "MB", 2)
 
 
-class Server(Host):
-    process: Process
-
-    def __init__(self, lab: Lab, setup: Setup, number: int, first: "Server | None") -> None:
-        super().__init__(lab, f"s{number}", 1 + number)
-        self.binary, self.data = private_copy(setup.coracle, lab.work / f"bin{number}"), lab.work / self.name
+class CappedNode(Node):
+    def __init__(self, cluster: Cluster, setup: Setup, number: int) -> None:
+        lab = cluster.lab
+        super().__init__(lab, f"s{number}", 1 + number, private_copy(setup.coracle, lab.work / f"bin{number}"))
         self.cap = usage.Cap(lab, CAP_MIB)
-        self._flags = ["--runtime=containers", f"--node-name={self.name}", f"--data-dir={self.data}"]
-        if first:
-            self._flags += [f"--server=https://{first.address}:6443", f"--token-file={first.data}/server-token"]
+        self.wrapper = self.cap.prefix
         self.samples: dict[Gauge, list[float]] = defaultdict(list)
-        lab.callback(self.remove_pods, self.binary, self.data)
-        self.start()
-        self.process.says("ready in")
-
-    def start(self) -> None:
-        self.process = self.launch("env", *self.cap.prefix, self.binary, "server", *self._flags)
+        cluster.join(self, "server")
 
     def sample(self) -> None:
         """The memory is that of all under the cap: the server, and the shims of its pods."""
@@ -135,11 +127,9 @@ class Timer:
 class Soak:
     def __init__(self, lab: Lab, setup: Setup) -> None:
         Host(lab, "local", 1, local=True)
-        first = Server(lab, setup, 1, None)
-        self.servers = [first, Server(lab, setup, 2, first), Server(lab, setup, 3, first)]
-        kubeconfig = lab.work / "kubeconfig"
-        kubeconfig.write_text(first.run(first.binary, "server", "kubeconfig", f"--data-dir={first.data}"))
-        self._apis = {server: Client(server.address, tls_of(kubeconfig), REQUEST_TIMEOUT) for server in self.servers}
+        cluster = Cluster(lab)
+        self.servers = [CappedNode(cluster, setup, number) for number in (1, 2, 3)]
+        self._apis = {one: Client(one.address, tls_of(cluster.kubeconfig), REQUEST_TIMEOUT) for one in self.servers}
         self._api, self._pods, self._dice = self._apis[self.servers[-1]], setup.count(PODS, 3), random.Random(0)
         spec = {"containers": [{"name": "c", "image": "coracle/hello:1"}], "terminationGracePeriodSeconds": 1}
         deploy(self._api, {"metadata": {"labels": {"app": "web"}}, "spec": spec}, self._pods)
@@ -158,7 +148,7 @@ class Soak:
             self._api.send("DELETE", f"{DEFAULT}/pods/{pod['metadata']['name']}")
             self.replaced += 1
 
-    def _churn(self, seconds: float, servers: list[Server]) -> None:
+    def _churn(self, seconds: float, servers: list[CappedNode]) -> None:
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             time.sleep(WRITE_INTERVAL)
@@ -184,7 +174,7 @@ class Soak:
             victim.process.stop(signal.SIGKILL)
             self.kills += 1
             self._churn(down, [server for server in self.servers if server is not victim])
-            victim.start()
+            victim.spawn()
             self._churn(half, self.servers)
             latest = (
                 f"{one.name} {' '.join(f'{row[-1]:.0f}' for row in one.samples.values())}" for one in self.servers

@@ -115,5 +115,5 @@ class Host(Namespace):
         """Packets vanish, and the link stays up."""
         self.lab.switch.ip(f"link set {self.name} nomaster")
 
-    def mend(self) -> None:
+    def reconnect(self) -> None:
         self.lab.switch.ip(f"link set {self.name} master lan")

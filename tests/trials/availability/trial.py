@@ -1,49 +1,41 @@
 """A cluster under load, and the checks after each fault."""
 
 import json
+import re
 import threading
 import time
 from contextlib import contextmanager
+from pathlib import Path
 
-from hosts import VIP, Member
-from lab import Failure, Lab, run, until
+from lab import Failure, Host, run, until
+from lab.cluster import VIP, Cluster
+from lab.node import Node
 from load import Load
 
 IMAGE = "coracle/hello:1"
 
 
-class Trial(Lab):
-    def __init__(self, options, out):
-        super().__init__(out)
-        self.options, self.out, self.kubeconfig = options, out, out / "kubeconfig"
-        self.hosts, self.servers, self.agents, self.created, self.faults = [], [], [], set(), 0
+def memory(node):
+    status = Path(f"/proc/{node.process.pid}/status").read_text()
+    peak, own = (int(re.search(rf"{name}:\s+(\d+)", status)[1]) // 1024 for name in ("VmHWM", "RssAnon"))
+    return f"{node.name}: peak RSS {peak} MB, now {own} MB without the program's file"
+
+
+class Trial(Cluster):
+    def __init__(self, lab, options):
+        super().__init__(lab)
+        self.command.append("--request-timeout=3s")
+        self.options, self.out, self.local = options, lab.logs, Host(lab, "local", 1, local=True)
+        self.hosts, self.created, self.faults = [], set(), 0
 
     def host(self, name):
-        self.hosts.append(Member(self, self.options.binary, name, 2 + len(self.hosts)))
-        return self.hosts[-1]
-
-    def join(self, host, role, *words):
-        if self.servers:
-            words += (f"--server={self.servers[0].url}", f"--token-file={self.servers[0].data}/{role}-token")
-        if role == "server":
-            words += (f"--vip={VIP}",)
-        host.start(role, "--runtime=containers", f"--node-name={host.name}", *words)
-        (self.servers if role == "server" else self.agents).append(host)
-
-    def kubectl(self, *words):
-        flags = [f"--kubeconfig={self.kubeconfig}", f"--cache-dir={self.out}/cache", "--request-timeout=3s"]
-        return run("kubectl", *flags, *words)
-
-    def leader(self):
-        """The server with the virtual address, which is the store's leader unless that is external."""
-        until("one holder of the virtual address", lambda: len(self.holders()) == 1)
-        return self.holders()[0]
-
-    def holders(self):
-        return [host for host in self.servers if VIP in host.ip("address")]
+        node = Node(self.lab, name, 2 + len(self.hosts), self.options.binary)
+        node.data = self.out / name
+        self.hosts.append(node)
+        return node
 
     def containers(self, label):
-        pods = json.loads(self.kubectl("get", "pods", "-l", label, "-o", "json"))["items"]
+        pods = self.get(f"pods -l {label}")["items"]
         found = [(pod["spec"], one) for pod in pods for one in pod["status"].get("containerStatuses", [])]
         return {spec["nodeName"]: (one["containerID"], one["restartCount"]) for spec, one in found if one["ready"]}
 
@@ -58,9 +50,8 @@ class Trial(Lab):
         until(f"the pods of {name}", lambda: {host.name for host in hosts} <= self.containers(name).keys())
 
     def begin(self, servers):
-        self.kubeconfig.write_text(self.servers[0].coracle("server", "kubeconfig"))
         self.run_everywhere("stay", self.servers + self.agents)
-        self.first = self.containers("stay")
+        self.original = self.containers("stay")
         self.load = Load(self.kubeconfig, [VIP] + [host.address for host in servers])
         self.load.clients.append(threading.Thread(target=self.create, daemon=True))
         self.load.clients[-1].start()
@@ -110,7 +101,7 @@ class Trial(Lab):
             lost = self.created - set(self.kubectl("-s", host.url, "get", "configmaps", "-o", "name").split())
             assert not lost, f"{host.name} lacks {lost}"
         now = self.containers("stay")
-        kept = [host.name for host in self.servers + self.agents if host.name in self.first]
-        assert all(now[name] == self.first[name] for name in kept), f"pods restarted: {self.first} became {now}"
+        kept = [host.name for host in self.servers + self.agents if host.name in self.original]
+        assert all(now[name] == self.original[name] for name in kept), f"pods restarted: {self.original} became {now}"
         print(f"{len(load.writes)} writes and {len(self.created)} of kubectl kept; no restart on {', '.join(kept)}")
-        print(*(host.memory() for host in self.hosts if host.process.poll() is None), sep="\n")
+        print(*(memory(host) for host in self.hosts if host.process.poll() is None), sep="\n")

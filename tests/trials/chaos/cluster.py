@@ -3,15 +3,16 @@
 import json
 from pathlib import Path
 
-from lab import NETWORK, Host, Lab, run, tls_of, until
+from lab import Host, Lab, run, tls_of
 from lab.api import ERRORS
+from lab.cluster import VIP, Cluster
+from lab.node import Node
 
 from .api import Api
-from .node import Node
+from .node import FaultyNode
 from .schedule import AGENTS, LEADER, SERVERS
 from .workload import AGENT_LABEL
 
-VIP = f"{NETWORK}.100"
 CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "e2e/shifted_clock.c"
 # An agent's pressure condition would outlast a full disk by five minutes.
 AGENT_FLAGS = (f"--node-labels={AGENT_LABEL}=yes", "--eviction-pressure-transition-period=30s")
@@ -27,38 +28,25 @@ SAVED = (
 )
 
 
-class Cluster:
+class FaultyCluster(Cluster):
     def __init__(self, lab: Lab, binary: Path) -> None:
-        self.lab = lab
+        super().__init__(lab)
         Host(lab, "local", 1, local=True)
         clock = lab.work / "clock.so"
         run("cc", "-shared", "-fPIC", CLOCK_SOURCE, "-ldl", "-o", clock)
-        self.nodes = {name: Node(lab, name, number, binary, clock) for number, name in enumerate(SERVERS + AGENTS, 2)}
-        self.servers = [self.nodes[name] for name in SERVERS]
-        first = self.servers[0]
-        for name, node in self.nodes.items():
-            role, *flags = ("server", f"--vip={VIP}") if name in SERVERS else ("agent", *AGENT_FLAGS)
-            if node is not first:
-                flags += [f"--server=https://{first.address}:6443", f"--token-file={lab.work}/{role}-token"]
-            node.start(role, "--runtime=containers", f"--node-name={name}", *flags)
-            node.await_start()
-            if node is first:  # The others start again while its disk is away.
-                for token in ("server-token", "agent-token"):
-                    (lab.work / token).write_bytes((first.data / token).read_bytes())
-        kubeconfig = lab.work / "kubeconfig"
-        kubeconfig.write_text(first.run(binary, "server", "kubeconfig", f"--data-dir={first.data}"))
-        self.tls = tls_of(kubeconfig)
+        hosts = enumerate(SERVERS + AGENTS, 2)
+        self.nodes = {name: FaultyNode(lab, name, number, binary, clock) for number, name in hosts}
+        for name in SERVERS:
+            self.join(self.nodes[name], "server", f"--vip={VIP}")
+        for name in AGENTS:
+            self.join(self.nodes[name], "agent", *AGENT_FLAGS)
+        self.tls = tls_of(self.kubeconfig)
 
     def api(self, server: Node | None = None) -> Api:
         return Api(server.address if server else VIP, self.tls)
 
-    def find(self, name: str) -> Node:
-        if name != LEADER:
-            return self.nodes[name]
-        return until("one holder of the virtual address", self._holders, lambda found: len(found) == 1)[0]
-
-    def _holders(self) -> list[Node]:
-        return [server for server in self.servers if f"{VIP}/" in server.ip("address")]
+    def find(self, name: str) -> FaultyNode:
+        return self.nodes[self.leader().name if name == LEADER else name]
 
     def save_objects(self) -> None:
         """Beside the logs, as far as the API answers."""

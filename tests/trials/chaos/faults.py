@@ -5,18 +5,18 @@ import time
 from collections.abc import Sequence
 from typing import assert_never
 
-from .node import Node
+from .node import FaultyNode
 from .schedule import Fault, Kind
 
 
-def inflict(fault: Fault, nodes: Sequence[Node]) -> None:
+def inflict(fault: Fault, nodes: Sequence[FaultyNode]) -> None:
     """Returns when the fault is over. The nodes may still be starting."""
     node = nodes[0]
     match fault.kind:
         case Kind.KILL:
-            node.process.stop(signal.SIGKILL)
+            node.stop()
             time.sleep(fault.lasts)
-            node.start()
+            node.spawn()
         case Kind.PAUSE:
             node.process.send_signal(signal.SIGSTOP)
             time.sleep(fault.lasts)
@@ -24,7 +24,7 @@ def inflict(fault: Fault, nodes: Sequence[Node]) -> None:
         case Kind.PARTITION:
             node.cut()
             time.sleep(fault.lasts)
-            node.mend()
+            node.reconnect()
         case Kind.CLOCK:
             node.shift_clock(fault.step)
             time.sleep(fault.lasts)
@@ -40,7 +40,7 @@ def inflict(fault: Fault, nodes: Sequence[Node]) -> None:
             assert_never(fault.kind)
 
 
-def _cut_power(nodes: Sequence[Node], seconds: int) -> None:
+def _cut_power(nodes: Sequence[FaultyNode], seconds: int) -> None:
     end = time.monotonic() + seconds
     for node in nodes:  # No node may react to the failure of its disk, or of another node.
         node.process.send_signal(signal.SIGSTOP)
@@ -49,10 +49,10 @@ def _cut_power(nodes: Sequence[Node], seconds: int) -> None:
     for node in nodes:  # A host without power resets no connection.
         node.cut()
     for node in nodes:
-        node.switch_off()
+        node.clean()
     time.sleep(max(0, end - time.monotonic()))
     for node in nodes:
         node.disk.mount()
         node.reset_network()
     for node in nodes:
-        node.start()
+        node.spawn()

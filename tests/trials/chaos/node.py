@@ -2,43 +2,31 @@
 
 import contextlib
 import json
-import signal
 from pathlib import Path
 
-from lab import Host, Lab, run, until
-from lab.commands import Process
+from lab import Lab, run, until
 from lab.disk import Disk, mounts_below
 from lab.namespace import kill_all
+from lab.node import Node
 
 CGROUPS = Path("/sys/fs/cgroup")
 
 
-class Node(Host):
-    process: Process
-
+class FaultyNode(Node):
     def __init__(self, lab: Lab, name: str, number: int, binary: Path, clock_library: Path) -> None:
-        super().__init__(lab, name, number)
-        self.binary, self.disk, self._shift = binary, Disk(lab.work / name), lab.work / f"{name}.shift"
+        super().__init__(lab, name, number, binary)
+        self.disk, self._shift = Disk(lab.work / name), lab.work / f"{name}.shift"
         self.data = self.disk.path / "data"
-        self._environment = [f"LD_PRELOAD={clock_library}", f"CLOCK_SHIFT={self._shift}"]
-        self._arguments: tuple[str, ...] = ()
+        self.wrapper = ["env", f"LD_PRELOAD={clock_library}", f"CLOCK_SHIFT={self._shift}"]
         # The node's id in the names of its cgroups, namespaces and interfaces.
         self._tag = ""
-        lab.callback(self.switch_off)
+        lab.callback(self.disk.unmount)
         self.disk.mount()
 
     def start(self, *arguments: str) -> None:
-        """Without arguments, as the last time."""
-        self._arguments = arguments or self._arguments
-        self.process = self.launch("env", *self._environment, self.binary, *self._arguments, f"--data-dir={self.data}")
-
-    def await_start(self) -> None:
-        self.process.says("ready in|is registered")
+        super().start(*arguments)
         # Now, because a disk without power cannot be read.
         self._tag = json.loads((self.data / "runtime/network.json").read_text())["cluster_id"]
-
-    def ctl(self, *arguments: str) -> str:
-        return self.run(self.binary, "ctl", f"--cluster-dir={self.data}", *arguments)
 
     def shift_clock(self, seconds: int) -> None:
         new = self._shift.with_suffix(".new")
@@ -50,10 +38,9 @@ class Node(Host):
             self._tag = self._tag or json.loads((self.data / "runtime/network.json").read_text())["cluster_id"]
         return self._tag or "none"
 
-    def switch_off(self) -> None:
+    def clean(self) -> None:
         """Takes away all that a host has in memory, without the help of the program under test."""
-        if self.name in self.lab.processes:
-            self.process.stop(signal.SIGKILL)
+        self.stop()
         # First those that are forked, but are no shim yet.
         kill_all(self._forks)
         kill_all(self._pod_processes)

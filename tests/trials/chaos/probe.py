@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from .api import Api
 from .checks import Span, has
-from .node import Node
+from .node import FaultyNode
 from .workload import PORT
 
 # Seconds for an answer. Until a lost node is noticed, a part of the Service's requests get none.
@@ -28,7 +28,7 @@ def steady_pods(api: Api) -> dict[str, Pod]:
 
 @dataclass
 class Probe:
-    node: Node
+    node: FaultyNode
     address: str
     # Times of the answers, and the spans in which a fault excuses their absence.
     answers: list[float] = field(default_factory=list)

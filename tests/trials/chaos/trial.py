@@ -12,7 +12,7 @@ from lab import Failure, until
 
 from . import checks
 from .api import NAMESPACE
-from .cluster import SAVED, Cluster
+from .cluster import SAVED, FaultyCluster
 from .faults import inflict
 from .informer import SUBJECTS, Informer
 from .loops import Loops
@@ -42,7 +42,7 @@ def brief(found: list[str]) -> str:
 
 
 class Trial:
-    def __init__(self, cluster: Cluster, seed: int, inflicted: list[Fault], violations: list[str]) -> None:
+    def __init__(self, cluster: FaultyCluster, seed: int, inflicted: list[Fault], violations: list[str]) -> None:
         """Appends to the two lists, so that the caller has them however the run ends."""
         self.cluster, self.inflicted, self.violations = cluster, inflicted, violations
         self.load, self.observers, self.workload, self.bursts = Loops(), Loops(), Workload(), itertools.count()

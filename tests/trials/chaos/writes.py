@@ -4,10 +4,10 @@ import json
 import random
 
 from lab.api import ERRORS, Refusal
+from lab.node import Node
 
 from .api import NAMESPACE, Api
 from .checks import Object, Write
-from .node import Node
 
 # Changes that a watch takes from the server's cache at once: BATCH_CHANGES in apiserver/src/cache/ring.rs.
 BATCH = 64

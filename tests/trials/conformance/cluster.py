@@ -4,7 +4,9 @@ from pathlib import Path
 
 import registry
 import runtimes
-from lab import Host, run
+from lab import run
+from lab.cluster import Cluster
+from lab.node import Node
 
 
 def isolate(work: Path) -> None:
@@ -16,24 +18,15 @@ def isolate(work: Path) -> None:
 
 def start(lab, options, runtime=runtimes.containers):
     """Starts all nodes, with the images of `images.tar` in the lab's directory, and returns the kubeconfig."""
-    kubeconfig = lab.work / "host-1/admin.kubeconfig"
+    cluster = Cluster(lab, options.peers / "kubectl")
     for number in range(1, options.nodes + 1):
-        host = Host(lab, f"host-{number}", number, local=number == 1)
-        host.launch(*registry.command(lab.work), name=f"{host.name}-registry")
-        data = lab.work / host.name
-        flags = runtime(host, options, data)
-        lab.callback(host.remove_pods, options.binary, data)
+        node = Node(lab, f"host-{number}", number, options.binary, local=number == 1)
+        node.launch(*registry.command(lab.work), name=f"{node.name}-registry")
+        flags = runtime(node, options)
         if number == 1:
-            host.launch(options.binary, "up", *flags, "--bind-address", host.address, "--data-dir", data).says("ready in")
-        else:
-            join(host, options, data, flags, f"--kubeconfig={kubeconfig}")
-    return kubeconfig
-
-
-def join(host, options, data, flags, admin):
-    bootstrap = data.with_suffix(".conf")
-    bootstrap.write_text(host.run(options.binary, "token", "create", "--print-kubeconfig", admin))
-    host.launch(options.binary, "kubelet", *flags, "--hostname-override", host.name, "--root-dir", data,
-                "--bootstrap-kubeconfig", bootstrap, "--kubeconfig", data / "kubelet.conf", "--cluster-dns", "10.96.0.10")
-    for state in ["create", "condition=Ready"]:
-        host.run(options.peers / "kubectl", admin, "wait", f"--for={state}", f"node/{host.name}", "--timeout=60s")
+            cluster.up(node, *flags, "--bind-address", node.address)
+            continue
+        cluster.join_kubelet(node, *flags, "--hostname-override", node.name, "--cluster-dns", "10.96.0.10")
+        for state in ["create", "condition=Ready"]:
+            cluster.kubectl(f"wait --for={state} node/{node.name} --timeout=60s")
+    return cluster.kubeconfig

@@ -24,14 +24,13 @@ conf_dir = "{home}/net.d"
 """
 
 
-def containers(_host, options, data):
-    data.mkdir(mode=0o700, exist_ok=True)
-    run(options.binary, "image", "import", "--data-dir", data, data.parent / "images.tar")
+def containers(node, _options):
+    node.import_images(node.lab.work / "images.tar")
     return ["--runtime", "containers"]
 
 
-def containerd(host, options, data):
-    home = data.with_name(f"{data.name}-containerd")
+def containerd(node, options):
+    home = node.lab.work / f"{node.name}-containerd"
     (home / "bin").mkdir(parents=True)
     for plugin in ["loopback", "portmap"]:
         (home / "bin" / plugin).symlink_to(f"/usr/lib/cni/{plugin}")
@@ -41,9 +40,9 @@ def containerd(host, options, data):
     pause = next(name for name in run(options.peers / "e2e.test", "--list-images").split() if "/pause:" in name)
     (home / "config.toml").write_text(CONTAINERD.format(home=home, pause=pause))
     command = ["env", f"PATH={options.peers}:{os.environ['PATH']}", "containerd", "--config", home / "config.toml"]
-    until("the socket of containerd", (home / "socket").exists, running=[host.launch(*command, name=home.name)])
+    until("the socket of containerd", (home / "socket").exists, running=[node.launch(*command, name=home.name)])
     ctr = [options.peers / "ctr", f"--address={home}/socket", "--namespace=k8s.io", "--connect-timeout=60s"]
-    run(*ctr, "images", "import", data.parent / "images.tar")
+    run(*ctr, "images", "import", node.lab.work / "images.tar")
     return [f"--container-runtime-endpoint=unix://{home}/socket", f"--cri-cni-conf-dir={home}/net.d",
             f"--cri-cni-bin-dir={home}/bin"]
 

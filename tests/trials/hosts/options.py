@@ -16,7 +16,7 @@ def add_machine_flags(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--coracle", type=Path, default=binary, help="the binary to test (default: %(default)s)")
     parser.add_argument("--mirror", help="Debian mirror (default: that of this host's apt, or debootstrap's)")
     parser.add_argument("--accel", choices=("tcg", "kvm"), default="tcg", help="default: tcg, which is emulation")
-    parser.add_argument("--cpus", type=int, default=1, help="processors of a machine (default: 1)")
+    parser.add_argument("--cpus", type=int, default=1, help="CPUs of a machine (default: 1)")
 
 
 def require_host(coracle: Path) -> None:

@@ -7,7 +7,9 @@ import os
 import signal
 from pathlib import Path
 
-from lab import Failure, Host, Lab, Namespace, until
+from lab import Failure, Lab, Namespace, until
+from lab.cluster import Cluster
+from lab.node import Node
 
 ROOT = Path(__file__).resolve().parents[3]
 CORACLE = os.path.abspath(os.environ.get("CORACLE", f"{ROOT}/target/release/coracle"))
@@ -27,22 +29,13 @@ def shows(part, look):
     until(repr(part), look, lambda text: part in text)
 
 
-class Node(Host):
+class DualStackNode(Node):
     def __init__(self, lab, number):
-        super().__init__(lab, f"n{number}", number)
-        self.process, self.directory = None, lab.work / self.name
+        super().__init__(lab, f"n{number}", number, Path(CORACLE))
+        self.directory, self.data = self.data, self.data / "data"
         self.addresses = [self.address, f"2001:db8::{number}"]
         self.directory.mkdir()
         self.ip(f"address add {self.addresses[1]}/64 dev eth0 nodad")
-
-    def start(self, line=None):
-        """Runs the host's one program."""
-        self.line = line or self.line
-        self.process = self.launch(self.line, cwd=self.directory)
-
-    def stop(self, how=signal.SIGTERM):
-        if self.process:
-            self.process.stop(how)
 
     def read(self, name):
         return (self.directory / name).read_text()
@@ -53,36 +46,19 @@ class Node(Host):
     def routes(self):
         return self.run("ip route show proto 67") + self.run("ip -6 route show proto 67")
 
-    def clean(self):
-        self.stop()
-        self.remove_pods(Path(CORACLE), self.directory / "data")
 
-
-class Cluster(Lab):
-    nodes = ()
-
+class DualStackCluster(Cluster):
     def start(self, count, flags):
-        self.nodes = [Node(self, number + 1) for number in range(count)]
-        self.kubeconfig = f"--kubeconfig={self.nodes[0].directory}/data/admin.kubeconfig"
-        first, common = self.nodes[0], "--runtime=containers --subnet-file=subnet.env --bgp-password-file=password"
+        self.nodes = [DualStackNode(self.lab, number + 1) for number in range(count)]
+        common = ["--runtime=containers", "--subnet-file=subnet.env", "--bgp-password-file=password"]
         for node in self.nodes:
             node.write("password", "secret")
-            self.callback(node.clean)
-        first.start(f"{CORACLE} up --data-dir=data {common} {flags} --cluster-cidr=10.244.0.0/16,fd00:10:244::/56"
-                    " --service-cluster-ip-range=10.112.0.0/16,fd00:10:112::/112")
-        first.process.says("ready in")
-        token = first.run(f"{CORACLE} token create --print-kubeconfig {self.kubeconfig}")
+        self.up(self.nodes[0], *common, *flags.split(), "--cluster-cidr=10.244.0.0/16,fd00:10:244::/56",
+                "--service-cluster-ip-range=10.112.0.0/16,fd00:10:112::/112")
         for node in self.nodes[1:]:
-            node.write("join", token.replace("127.0.0.1", first.addresses[0]))
-            node.start(f"{CORACLE} kubelet --root-dir=data {common} --kubeconfig=conf --bootstrap-kubeconfig=join")
+            self.join_kubelet(node, *common)
             shows("FLANNEL_IPV6_SUBNET", lambda: node.read("subnet.env"))
         until("ConfigMap", lambda: self.kubectl("-n kube-flannel get configmap kube-flannel-cfg", check=False))
-
-    def kubectl(self, line, input="", check=True):
-        return self.nodes[0].run(f"kubectl {self.kubeconfig} --cache-dir={self.work}/cache {line}", stdin=input, check=check)
-
-    def get(self, line):
-        return json.loads(self.kubectl(f"get -o json {line}"))
 
     def apply(self, kind, name, labels=None, **fields):
         """Creates or changes `namespace/name`."""
@@ -90,7 +66,7 @@ class Cluster(Lab):
         version = "networking.k8s.io/v1" if kind == "NetworkPolicy" else "v1"
         metadata = {"namespace": namespace, "name": name, "labels": labels or {}}
         whole = {"apiVersion": version, "kind": kind, "metadata": metadata, **fields}
-        self.kubectl("apply --server-side --force-conflicts --validate=false -f -", json.dumps(whole))
+        self.kubectl("apply --server-side --force-conflicts --validate=false -f -", stdin=json.dumps(whole))
 
     def pod(self, name, node, ports=()):
         """Starts `namespace/name`, and returns its network."""
@@ -136,17 +112,19 @@ def available(names):
 
 
 @contextlib.contextmanager
-def cluster(count, flags=""):
+def running(count, flags=""):
     """Ends with the check that the hosts are as they were."""
-    with Cluster() as lab:
+    with Lab() as lab:
+        cluster = DualStackCluster(lab)
         try:
-            lab.start(count, flags)
-            yield lab
+            cluster.start(count, flags)
+            yield cluster
         except (AssertionError, Failure):
-            for node in lab.nodes:
-                print(f"--- {node.name}\n{node.process.output()[-2000:] if node.process else ''}{node.routes()}")
+            for node in cluster.servers + cluster.agents:
+                print(f"--- {node.name}\n{node.process.output()[-2000:]}{node.routes()}")
             raise
-        for node in reversed(lab.nodes):
+        for node in reversed(cluster.nodes):
+            node.stop(signal.SIGTERM)
             node.clean()
             left = node.ip("address", "route show table all") + node.run("nft list tables")
             assert not any(word in left for word in ["cora", "flannel", "kube", "10.244", "fd00", "deprecated"]), left

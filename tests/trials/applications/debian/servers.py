@@ -22,7 +22,7 @@ def runs_as(cluster: Cluster, pod: str, user: str) -> None:
 
 def stops(cluster: Cluster, pod: str, last_words: str) -> None:
     """Deletes the pod, whose log tells the signal that it got."""
-    follower = cluster.host.launch(*cluster.command, "logs", "--follow", "--all-containers", pod, name=pod)
+    follower = cluster.first.launch(*cluster.command, "logs", "--follow", "--all-containers", pod, name=pod)
     follower.says(".")
     cluster.kubectl(f"delete pod {pod}")
     expect(f"{pod} ends in order", follower.output, last_words)
