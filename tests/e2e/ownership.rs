@@ -13,7 +13,7 @@ const CONTEXTS: &str = "kubectl config get-contexts -o name";
 const MARKERS: &str = ".git/HEAD app.yaml config/app.yaml backup/monday.tar.gz backup/snapshot_mine.db \
     audit/report.log registry/values.yaml upgrade/notes volumes/pvc-mine/file logs/today pods/web.yaml \
     kubelet.yaml links/one temporary/file replaced-parts/list .new-idea store.old/file kubelet/seccomp/own.json kubelet/own.yaml \
-    pki/registry.crt pki/coracle.yaml";
+    pki/registry.crt pki/coracle.yaml pki/ca.key.bak pki/etcd/client.crt";
 /// Texts that some reader of YAML takes for something else.
 const WORDS: &str =
     "12e4567,1e3,007,0o17,0x1f,0b1,1_000,1:30,2001-01-01,y,no,nO,tRue,nULL,~,inf,.iNf,nan,ü,a: b";

@@ -16,7 +16,8 @@ pub enum OnRemoval {
     File,
     /// A directory that is deleted with its content.
     Tree,
-    /// A directory whose name a project may have too. Only the entries with these patterns are deleted.
+    /// A directory whose name a project may have too. Only the entries with these patterns are deleted. One
+    /// that ends in a slash names a directory in which the same holds.
     Only(&'static [&'static str]),
     /// Deleted if the other entry is there, without which the cluster makes none of this name.
     Beside(Entry),
@@ -133,11 +134,14 @@ const FORMER_INPUTS: &[&str] = &[
     "image-credential-provider-config", "kubelet-config", "oidc-ca-file", "private-registry", "resolv-conf",
     "scheduler-config", "token-auth-file", "token-file",
 ];
-#[rustfmt::skip]
 const KEYS: &[&str] = &[
-    ".lock", "apiserver.*", "apiserver-etcd-client.*", "apiserver-kubelet-client.*", "ca.*", "crl.pem", "encryption.yaml",
-    "etcd", "front-proxy-ca.*", "front-proxy-client.*", "host.key", "kubelet.crt", "kubelet.key", "kubelet-client-*.pem",
-    "kubelet-server-*.pem", "kubelet-server.*", ".kubelet-*-current.#", "sa.*",
+    "{ca,front-proxy-ca,etcd/ca}.{crt,key,next.crt,next.key,rollover}",
+    "{apiserver,apiserver-etcd-client,apiserver-kubelet-client,front-proxy-client}.{crt,key,csr}",
+    "{etcd/server,etcd/peer,etcd/healthcheck-client,kubelet,kubelet-server}.{crt,key,csr}",
+    "kubelet-{client,server}-{current,#-#-#-#-#-#}.pem",
+    ".kubelet-{client,server}-current.#",
+    "sa.{key,pub,next.key}",
+    "{.lock,crl.pem,encryption.yaml,host.key,etcd/}",
 ];
 const BEFORE_UPGRADE: &[&str] = &["coracle", "store.db", "format", "instance.json", "report.json"];
 
@@ -166,8 +170,13 @@ impl Entry {
     }
 }
 
-/// In a pattern, `#` stands for a number and `*` for any text.
+/// In a pattern, `#` stands for a number, `*` for any text, and `{a,b}` for one of these.
 pub fn matches(pattern: &str, name: &str) -> bool {
+    if let Some((before, rest)) = pattern.split_once('{')
+        && let Some((choices, after)) = rest.split_once('}')
+    {
+        return choices.split(',').any(|choice| matches(&[before, choice, after].concat(), name));
+    }
     let Some(at) = pattern.find(['#', '*']) else { return pattern == name };
     let Some(name) = name.strip_prefix(&pattern[..at]) else { return false };
     let fits =

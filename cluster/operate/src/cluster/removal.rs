@@ -22,14 +22,8 @@ use crate::install;
 /// namespace of the cluster, which cannot be left again.
 pub const ERASER: &str = "eraser";
 /// Files that are the cluster's even if a setting names them.
-const OWN_INPUTS: [&str; 6] = [
-    "restored-inputs/*",
-    "kubelet.yaml",
-    "pki/ca.*",
-    "pki/front-proxy-ca.*",
-    "pki/etcd/ca.*",
-    "pki/sa.*",
-];
+const OWN_INPUTS: [&str; 3] =
+    ["restored-inputs/*", "kubelet.yaml", "pki/{ca,front-proxy-ca,sa}.{crt,key,pub}"];
 
 #[derive(Debug, clap::Args)]
 pub struct Removal {
@@ -174,10 +168,7 @@ impl Cluster {
         let next = self.settings().and_then(|saved| self.record(&saved));
         let named = last.into_iter().chain(next).flat_map(|record| record.inputs());
         let inside = named.filter_map(|input| {
-            let path = input.path.canonicalize().ok()?;
-            // The place of a copy from an earlier release's backup.
-            let restored = Entry::Config.at(&directory).join(input.setting);
-            path.strip_prefix(&directory).ok().filter(|_| path != restored).map(Path::to_owned)
+            Some(input.path.canonicalize().ok()?.strip_prefix(&directory).ok()?.to_owned())
         });
         let is_own = |path: &Path| {
             OWN_INPUTS.iter().any(|own| data_dir::matches(own, &path.to_string_lossy()))

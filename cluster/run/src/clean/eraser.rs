@@ -141,16 +141,7 @@ impl Eraser {
             OnRemoval::File if !path.is_dir() => files::remove(path),
             OnRemoval::Tree if !path.is_file() => self.remove(path),
             OnRemoval::Beside(other) if other.at(files::parent(path)).exists() => self.remove(path),
-            OnRemoval::Only(patterns) if is_tree(path) => {
-                for (name, child) in children(path)? {
-                    let mut own = patterns.iter().copied().chain([Entry::Unfinished.name()]);
-                    match own.any(|pattern| matches(pattern, &name)) {
-                        true => self.remove(&child)?,
-                        false => self.left.push(child),
-                    }
-                }
-                prune(path)
-            }
+            OnRemoval::Only(patterns) if is_tree(path) => self.remove_only(patterns, path, ""),
             OnRemoval::Nested if is_tree(path) => {
                 let kept = self.kept.iter().flat_map(|kept| kept.strip_prefix(files::parent(path)));
                 let moved = Vec::from_iter(kept.map(|kept| path.join(kept)));
@@ -167,6 +158,27 @@ impl Eraser {
                 Ok(())
             }
         }
+    }
+
+    /// `prefix` is the directory's place in the patterns.
+    fn remove_only(
+        &mut self,
+        patterns: &[&str],
+        directory: &Path,
+        prefix: &str,
+    ) -> anyhow::Result<()> {
+        let is_own = |place: &str| patterns.iter().any(|pattern| matches(pattern, place));
+        for (name, child) in children(directory)? {
+            let inner = format!("{prefix}{name}/");
+            if is_own(&format!("{prefix}{name}")) || matches(Entry::Unfinished.name(), &name) {
+                self.remove(&child)?;
+            } else if is_tree(&child) && is_own(&inner) {
+                self.remove_only(patterns, &child, &inner)?;
+            } else {
+                self.left.push(child);
+            }
+        }
+        prune(directory)
     }
 
     fn remove(&mut self, path: &Path) -> anyhow::Result<()> {
