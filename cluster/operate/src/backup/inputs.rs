@@ -176,7 +176,7 @@ impl Collector<'_> {
                 }
                 // Pods may read it through a mount. Its directory is private.
                 None => {
-                    files::copy(path, &target, files::PRIVATE | (path.metadata()?.mode() & 0o004))?
+                    files::copy(path, &target, files::PRIVATE | (path.metadata()?.mode() & 0o044))?
                 }
             }
         }
