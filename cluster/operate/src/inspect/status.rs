@@ -39,7 +39,7 @@ pub(super) fn text(report: &Report) -> String {
         let own = report.addresses.iter().filter(|one| one.name == name);
         lines.extend(labelled(name, own.map(|one| one.address.clone()).collect(), MAX_ROWS));
     }
-    lines.extend(labelled("Components", parts(report), MAX_ROWS));
+    lines.extend(labelled("Parts", parts(report), MAX_ROWS));
     if let Some(budget) = report.memory_budget_bytes.map(Budget::from_bytes) {
         lines.extend(labelled("Memory", vec![format!("a budget of {budget} for caches")], 1));
     }

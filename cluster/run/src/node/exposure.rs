@@ -12,15 +12,15 @@ pub fn note(address: IpAddr, workloads: Option<&str>) -> String {
         (true, None) => format!("other machines do not reach the API, which listens on {address}"),
         (true, Some(open)) => format!("other machines reach {open}, but not the API"),
         (false, None) => format!("other machines reach the cluster's ports; {HINT}"),
-        (false, Some(open)) => format!("other machines reach the API, {open}; {HINT}"),
+        (false, Some(open)) => format!("other machines reach the control plane, {open}; {HINT}"),
     }
 }
 
 /// What a node with containers exposes, once it has its network.
 pub fn workloads() -> &'static str {
     if node_netns::is_separate() || forwarding::is_restricted() {
-        "node ports and host ports"
+        "node ports, host ports and load balancers"
     } else {
-        "node ports, host ports and pods"
+        "node ports, host ports, load balancers and pods"
     }
 }
