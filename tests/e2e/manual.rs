@@ -11,7 +11,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tests::{
-    Content, give_to_nobody, install, require_tool, run, users_can_create_namespaces, write_oci,
+    Content, give_to_nobody, install, require_tool, require_user_namespaces, run, write_oci,
 };
 
 /// The part of the README's first command that installs the binary, and the command that runs the tests. This test
@@ -63,13 +63,17 @@ const FIRST_APPLICATION: [(&str, &str); 3] = [
     ("kubectl logs broken", "/etc/app.conf"),
 ];
 
-/// The blocks of commands in a part of a page, each as its lines.
-pub(super) fn blocks(text: &str) -> impl Iterator<Item = Vec<&str>> {
-    let blocks = text.split("```sh\n").skip(1);
-    blocks.map(|block| block.lines().take_while(|line| *line != "```").collect())
+/// The fenced blocks in a part of a page, each as its language and its text.
+pub(super) fn fenced(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.split("```").skip(1).step_by(2).filter_map(|block| block.trim_end().split_once('\n'))
 }
 
-fn quoted(text: &str) -> String {
+/// The blocks of commands in a part of a page, each as its lines.
+pub(super) fn blocks(text: &str) -> impl Iterator<Item = Vec<&str>> {
+    fenced(text).filter(|(language, _)| *language == "sh").map(|(_, block)| block.lines().collect())
+}
+
+pub(super) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
@@ -124,9 +128,7 @@ fn follow(page: &str, results: &[(&str, &str)]) {
     for tool in ["curl", "etcdctl", "ip", "kubectl", "setpriv", "unshare"] {
         require_tool(tool);
     }
-    if !users_can_create_namespaces() {
-        return;
-    }
+    require_user_namespaces();
     let directory = tempfile::tempdir().expect("a temporary directory can be made");
     let path = |name: &str| directory.path().join(name);
     for name in ["clone", "home", "home/bin"] {

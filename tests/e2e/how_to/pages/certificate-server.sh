@@ -1,0 +1,20 @@
+coracle certs gencert -initca examples/etcd-pki/ca-csr.json | coracle certs json -bare ca
+echo '{"CN": "ca.example", "hosts": ["ca.example"]}' >server.json
+echo '{"signing": {"default": {"expiry": "1h", "usages": ["signing", "server auth", "client auth", "ocsp signing"]}}}' >config.json
+for name in server client ocsp; do
+    coracle certs gencert -ca ca.pem -ca-key ca-key.pem -config config.json server.json | coracle certs json -bare "$name"
+done
+sample '"driver"' | sed -n 1p >db.json
+serve serve 8888
+run 'certs serve'
+mkdir client
+cp ca.pem client*.pem server.json client
+cd client
+run '-remote'
+cd ..
+stop
+cp client/server.pem .
+run 'certs revoke'
+serve ocspserve 888
+run 'ocspserve'
+prints 'server.pem: revoked' 'openssl ocsp -CAfile ca.pem -issuer ca.pem -cert server.pem -url http://127.0.0.1:8888'

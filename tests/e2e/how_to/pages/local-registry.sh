@@ -1,0 +1,6 @@
+docker_has app:1
+run '--registry'
+run 'docker push'
+available app
+run 'registry prune'
+printed app

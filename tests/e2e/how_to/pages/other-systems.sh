@@ -1,0 +1,2 @@
+run 'coracle run'
+printed node-1

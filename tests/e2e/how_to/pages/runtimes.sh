@@ -1,0 +1,20 @@
+needs runc containerd ctr
+as_admin
+serve up
+run '--oci-runtime'
+kubectl run web --image coracle/hello:1
+pod_ready web
+stop
+coracle rm --force
+cat >containerd.toml <<END
+version = 2
+disabled_plugins = ["io.containerd.internal.v1.opt"]
+END
+start 'successfully booted' 'containerd --config containerd.toml'
+mkdir plugins
+ln -s "$CNI_PATH"/{loopback,portmap} plugins
+replace 'coracle up' "coracle up --cri-cni-bin-dir $HOME/plugins"
+serve 'coracle up'
+run '--runtime cri'
+prints containerd:// 'kubectl get nodes -o wide'
+prints coracle/hello:1 'ctr --namespace k8s.io images ls'
