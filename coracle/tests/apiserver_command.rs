@@ -106,8 +106,8 @@ fn what_cannot_be_honoured_is_refused_by_name() {
     let etcd = "--etcd-servers=http://127.0.0.1:1";
     for (arguments, part) in [
         (&[][..], "--etcd-servers is needed"),
-        (&[etcd, "--tracing-config-file=a"], "--tracing-config-file cannot be honoured"),
-        (&[etcd, "--watch-cache=false"], "--watch-cache=false cannot be honoured"),
+        (&[etcd, "--tracing-config-file=a"], "--tracing-config-file is not supported"),
+        (&[etcd, "--watch-cache=false"], "--watch-cache=false is not supported"),
         (&[etcd, "--sideways"], "--sideways"),
     ] {
         let mut program = kube_apiserver(directory.path());

@@ -13,7 +13,10 @@ fn text(bytes: &[u8]) -> String {
 
 #[test]
 fn version_is_for_people_and_for_scripts() {
-    assert!(text(&coracle(&["version"]).stdout).contains("Kubernetes API v1.37."));
+    assert!(
+        text(&coracle(&["version"]).stdout)
+            .contains(&format!("Kubernetes API v1.{}.", base::version::MINOR))
+    );
     let json = coracle(&["version", "-o", "json"]);
     let version: serde_json::Value = serde_json::from_slice(&json.stdout).expect("JSON");
     assert_eq!(version["coracle"], env!("CARGO_PKG_VERSION"));

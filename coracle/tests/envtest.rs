@@ -120,7 +120,9 @@ fn each_place_of_the_binary_has_one_folder() {
     let first = &folders[0];
     assert!(folders.iter().all(|other| other == first), "{folders:?}");
     let arch = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
-    for directory in [first.clone(), first.join(format!("k8s/1.37.0-linux-{arch}"))] {
+    for directory in
+        [first.clone(), first.join(format!("k8s/1.{}.0-linux-{arch}", base::version::MINOR))]
+    {
         assert_eq!(target(directory.join("kube-apiserver")), target(PROGRAM.into()));
         assert_eq!(target(directory.join("kubectl")), target(require_tool("kubectl")));
     }

@@ -110,7 +110,7 @@ fn earlier_backups_open_and_their_repository_keeps_its_history() {
 #[test]
 fn disks_and_files_of_others_stay() {
     let shell = restored();
-    shell.refuses("echo mine >notes; coracle backup notes", "is no backup");
+    shell.refuses("echo mine >notes; coracle backup notes", "is not a backup");
     shell.ok("cd $CORACLE_DATA_DIR; mount -t tmpfs disk volumes; mkdir volumes/pvc-later; cp ~/notes volumes");
     for place in ["restoring/disk", "store"] {
         let place = format!("$CORACLE_DATA_DIR/{place}");

@@ -110,7 +110,7 @@ fn a_failed_run_writes_its_report_and_sums_it_up() {
         command.args(["run", "--level=api", "--report", file, "--", "sh", "-c", script]);
         run(command.arg(require_tool("kubectl")), "")
     };
-    for (file, refusal) in [("report.pdf", ".html"), ("missing/report.html", "no directory")] {
+    for (file, refusal) in [("report.pdf", ".html"), ("missing/report.html", "not a directory")] {
         let answer = run_with(file);
         assert!(answer.code == Some(2) && answer.stderr.contains(refusal), "{answer:?}");
     }

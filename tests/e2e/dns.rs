@@ -49,7 +49,7 @@ fn names_follow_services_and_the_config_map() {
     resolves(&format!("@{server} a.test"), "192.0.2.1");
     set_corefile(&cluster, ".:53 {\n  hots\n}");
     eventually("the event", || {
-        system(&cluster, "get events").contains("Corefile:2: hots: no such plug-in")
+        system(&cluster, "get events").contains("Corefile:2: hots: no such plugin")
     });
     resolves(&format!("@{server} a.test"), "192.0.2.1");
 

@@ -123,5 +123,5 @@ fn a_node_is_added_stopped_started_and_removed() {
 
     node(&["rm", "node-2"]).ok();
     assert_eq!(field(cluster, "nodes,pods", "{.items[*].metadata.name}"), "node-1");
-    assert!(node(&["stop", "node-2"]).err().contains("no hollow node node-2"));
+    assert!(node(&["stop", "node-2"]).err().contains("no simulated node node-2"));
 }

@@ -250,7 +250,7 @@ fn discovery_and_openapi_are_served() {
     assert!(cluster.kubectl(&["cluster-info"]).ok().contains("control plane"));
     let version = cluster.kubectl(&["version", "-o", "json"]).json();
     let server = version["serverVersion"]["gitVersion"].as_str().expect("a version");
-    assert!(server.starts_with("v1.37.") && server.ends_with("+coracle"), "{server}");
+    assert!(server.starts_with(kubernetes::VERSION) && server.ends_with("+coracle"), "{server}");
     for path in ["/", "/healthz", "/healthz/etcd", "/livez", "/readyz?verbose", "/metrics"] {
         assert!(!cluster.kubectl(&["get", "--raw", path]).ok().is_empty(), "{path}");
     }

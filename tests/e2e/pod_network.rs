@@ -238,7 +238,7 @@ fn the_kubelet_runs_stock_plug_ins_and_ours() {
     let env = files.path().join("subnet.env");
     configure(json!({"type": "coracle", "subnetFile": env, "dataDir": files.path().join("ours")}));
     kubectl(&cluster, "run b --image=coracle/hello:1").ok();
-    shows("CNI plug-in \"coracle\" is not in", || kubectl(&cluster, "get events").stdout);
+    shows("CNI plugin \"coracle\" is not in", || kubectl(&cluster, "get events").stdout);
     std::os::unix::fs::symlink(coracle().get_program(), files.path().join("coracle"))
         .expect("writable");
     fs::write(files.path().join("conf"), r#"{"Network": "10.244.0.0/16"}"#).expect("writable");

@@ -52,7 +52,7 @@ fn a_failed_start_leaves_nothing_and_foreign_files_stay() {
         ""
     );
     shell.refuses("coracle up -d --data-dir work", "marker");
-    shell.refuses("coracle up -d --cluster dev", "no cluster of Coracle");
+    shell.refuses("coracle up -d --cluster dev", "not a Coracle cluster");
     shell.refuses("coracle rm --data-dir work", "no cluster");
     shell.refuses("coracle rm dev", "no cluster");
     assert_eq!(shell.ok("ls work; ls clusters/dev"), "marker\nmarker");

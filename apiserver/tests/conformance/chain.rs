@@ -16,7 +16,10 @@ async fn strangers_may_only_ask_for_health_and_version() {
         let answer = world.get(path).await;
         assert_eq!((answer.code, answer.text.as_str()), (200, "ok"), "{path}");
     }
-    assert_eq!(world.get("/version").await.expect(200)["gitVersion"], "v1.37.0+coracle");
+    assert_eq!(
+        world.get("/version").await.expect(200)["gitVersion"],
+        format!("v1.{}.0+coracle", kubernetes::MINOR)
+    );
     let (reason, message) = world.get("/api/v1/nodes").await.refusal(403);
     assert_eq!(reason, "Forbidden");
     assert_eq!(

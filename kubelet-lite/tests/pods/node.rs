@@ -29,7 +29,7 @@ async fn a_node_is_registered_with_all_that_upstreams_kubelet_tells() {
     }
     let status = &node["status"];
     assert_eq!(status["capacity"]["pods"], "110");
-    assert_eq!(status["nodeInfo"]["kubeletVersion"], "v1.37.0+coracle");
+    assert_eq!(status["nodeInfo"]["kubeletVersion"], format!("v1.{}.0+coracle", kubernetes::MINOR));
     assert_eq!(status["daemonEndpoints"]["kubeletEndpoint"]["Port"], 10250);
     assert_eq!(status["features"], json!({"supplementalGroupsPolicy": true}));
     assert_eq!(status["addresses"][0], json!({"type": "InternalIP", "address": "127.0.0.1"}));

@@ -179,7 +179,7 @@ def _measure(setup: Setup, make: Callable[[Lab], Server], failures: list[str]) -
                 return figures
             figures[name, "s"] = time.monotonic() - began
             most = max(most, usage.own_memory(cap.processes()))
-        figures["own memory after a step, at most", "MiB"] = most
+        figures["private memory after a step, at most", "MiB"] = most
         figures["files at the end", "MB"] = sum(usage.disk_bytes(one) for one in _data(lab.work)) / 1e6
     return figures
 
@@ -211,4 +211,4 @@ def up(setup: Setup) -> Outcome:
         return Maps(Coracle(lab, lab.work, private_copy(setup.coracle, lab.work / "bin")))
 
     setup.need("busybox")
-    return _beside(setup, ours, "stock", lambda lab: Maps(Stock(lab, lab.work, setup)))
+    return _beside(setup, ours, "upstream", lambda lab: Maps(Stock(lab, lab.work, setup)))

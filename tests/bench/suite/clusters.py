@@ -138,7 +138,7 @@ def beside_stock(setup: Setup, measure: Callable[[Make], Side]) -> Outcome:
     setup.need("busybox")
     return beside(
         lambda: measure(lambda lab, disk: Coracle(lab, disk, setup.coracle)),
-        "stock",
+        "upstream",
         lambda: measure(lambda lab, disk: Stock(lab, disk, setup)),
     )
 

@@ -41,7 +41,7 @@ EXCERPTS = {
             "idle": {
                 "empty: memory": "idle memory",
                 "10,000 Secrets: memory": "idle memory with 10,000 Secrets",
-                "empty: processor": "idle CPU",
+                "empty: CPU": "idle CPU",
                 "empty: writes to the device": "idle disk writes",
             },
             "pod-overhead": {"their memory": "memory overhead per pod"},
@@ -102,7 +102,7 @@ EXCERPTS = {
     "small-servers": Excerpt(
         {
             "small-servers": {
-                "own memory under one cap, at most": "peak private memory of a server and its shims",
+                "private memory under one cap, at most": "peak private memory of a server and its shims",
                 "processes killed for memory": "OOM kills",
                 "acknowledged writes lost": "acknowledged writes lost",
             }

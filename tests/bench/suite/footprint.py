@@ -64,7 +64,7 @@ def first_answer(setup: Setup) -> Outcome:
             return [usable, time.monotonic() - began, usage.processor_seconds(usage.lab_processes())]
 
     def measure(make: Make) -> Side:
-        names = ["start to an API that takes pods", "start to a pod that answers by name", "processor time until then"]
+        names = ["start to an API that takes pods", "start to a pod that answers by name", "CPU time until then"]
         runs = [once(make) for _ in range(setup.count(STARTS))]
         return {(name, "s"): statistics.median(times) for name, *times in zip(names, *runs, strict=True)}
 
@@ -85,8 +85,8 @@ def _at_rest(setup: Setup, disk: Path, state: str) -> Side:
     processor, written, device = ((b - a) / setup.seconds(IDLE_WINDOW) for a, b in zip(before, counters(), strict=True))
     return {
         (f"{state}: memory", "MiB"): usage.memory(pids),
-        (f"{state}: own memory", "MiB"): usage.own_memory(pids),
-        (f"{state}: processor", "% of a core"): processor * 100,
+        (f"{state}: private memory", "MiB"): usage.own_memory(pids),
+        (f"{state}: CPU", "% of a core"): processor * 100,
         (f"{state}: writes of the processes", "kB/s"): written / 1000,
         (f"{state}: writes to the device", "kB/s"): device / 1000,
     }
@@ -127,7 +127,7 @@ def pod_overhead(setup: Setup) -> Outcome:
             return {
                 ("processes of a pod beside its container", ""): len(added) / pods,
                 ("their memory", "MiB"): usage.memory(added) / pods,
-                ("their own memory", "MiB"): usage.own_memory(added) / pods,
+                ("their private memory", "MiB"): usage.own_memory(added) / pods,
             }
 
     return beside_stock(setup, measure)
@@ -154,7 +154,7 @@ def large_updates(setup: Setup) -> Outcome:
             return {
                 ("memory before", "MiB"): memory,
                 (f"memory after {updates} updates of 1 MB", "MiB"): usage.memory(pids),
-                ("own memory after them", "MiB"): usage.own_memory(pids),
+                ("private memory after them", "MiB"): usage.own_memory(pids),
                 ("peak of RSS", "MiB"): usage.peak_memory(pids),
                 ("files of the store before", "MB"): files / 1e6,
                 ("files of the store after", "MB"): usage.disk_bytes(cluster.store) / 1e6,
@@ -173,7 +173,7 @@ def after_churn(setup: Setup, nodes: int) -> Outcome:
         cluster.start()
         setup.wait(SETTLE)
         pids, api = usage.lab_processes(), cluster.api
-        figures: Side = {("own memory before", "MiB"): usage.own_memory(pids)}
+        figures: Side = {("private memory before", "MiB"): usage.own_memory(pids)}
         deploy(api, web_pod(), pods)
         until("the pods", lambda: api.get(f"{DEPLOYMENTS}/web")["status"].get("replicas") == pods)
         until("the pods that fit", lambda: ready_replicas(api) == min(pods, nodes * PODS_OF_A_NODE))

@@ -92,7 +92,7 @@ def api(setup: Setup) -> Outcome:
     for label, ours, theirs, _ in table(output):
         name, unit = label.rsplit(", ", 1)
         figures.append(Figure(name, unit, float(ours), float(theirs)))
-    return Outcome(figures, "stock")
+    return Outcome(figures, "upstream")
 
 
 def flood(setup: Setup) -> Outcome:
@@ -117,7 +117,7 @@ def store(setup: Setup, flags: str) -> Outcome:
     costs = {
         "ready_seconds": ("start to the first answer", "s"),
         "idle_mib": ("idle memory (RSS)", "MiB"),
-        "idle_cpu": ("idle processor", "% of a core"),
+        "idle_cpu": ("idle CPU", "% of a core"),
         "full_mib": ("memory after 100,000 puts of 1 KiB", "MiB"),
         "full_peak_mib": ("its peak on the way", "MiB"),
         "disk_mib": ("files after those puts", "MiB"),
@@ -207,9 +207,9 @@ def _phases(setup: Setup, nodes: int, pods: int) -> Side:
         phases = json.loads(Path("figures").read_text())
     costs = {
         "seconds": ("time", "s"),
-        "cpu_seconds": ("processor time", "s"),
+        "cpu_seconds": ("CPU time", "s"),
         "rss_mib": ("RSS at the end", "MiB"),
-        "own_mib": ("own memory at the end", "MiB"),
+        "own_mib": ("private memory at the end", "MiB"),
         "peak_mib": ("peak of RSS", "MiB"),
     }
     figures: Side = {}

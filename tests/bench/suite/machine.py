@@ -48,7 +48,7 @@ def machine() -> dict[str, str]:
     kind = run("findmnt", "--first-only", "--noheadings", "--output=FSTYPE", "--target", tempfile.gettempdir()).strip()
     virtual = ", in a virtual machine" if " hypervisor" in cpuinfo else ""
     return {
-        "processor": f"{len(os.sched_getaffinity(0))} cores of {model[1] if model else platform.machine()}{virtual}",
+        "CPU": f"{len(os.sched_getaffinity(0))} cores of {model[1] if model else platform.machine()}{virtual}",
         "memory": f"{os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGESIZE') / 2**30:.0f} GiB",
         "disk": f"{kind}, where an append of 4 KiB with `fdatasync` takes {_sync_milliseconds():.2f} ms",
         "system": platform.freedesktop_os_release()["PRETTY_NAME"],

@@ -20,7 +20,7 @@ from .tables import markdown, table
 RESULTS, PAGE, PICTURES = Path("docs/benchmarks.json"), Path("docs/benchmarks.md"), Path("docs/pictures")
 METHODS = Path("tests/bench/methods.toml")
 PAGES = [PAGE, Path("README.md")]
-FACTS = {"processor", "memory", "disk", "system", "Coracle", "checkout"}
+FACTS = {"CPU", "memory", "disk", "system", "Coracle", "checkout"}
 BLOCK = re.compile(r"(<!-- results: ([^\n]+) -->\n).*?(<!-- end of results -->)", re.DOTALL)
 
 # For each chart its title, its peer, and for each pair of bars the label, the row and the figure's name.
@@ -31,7 +31,7 @@ BARS = {
         [
             ("start until a Service responds", "first-answer", "start to a pod that answers by name"),
             ("idle memory", "idle", "empty: memory"),
-            ("idle CPU", "idle", "empty: processor"),
+            ("idle CPU", "idle", "empty: CPU"),
             ("idle disk writes", "idle", "empty: writes to the device"),
         ],
     ),

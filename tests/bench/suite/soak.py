@@ -56,7 +56,7 @@ class Gauge:
         return later - earlier <= max(self.slack, earlier * GROWTH_ALLOWED)
 
 
-MEMORY, DESCRIPTORS, DISK = Gauge("own memory", "MiB", 2), Gauge("descriptors", "", 5), Gauge("disk", "MB", 2)
+MEMORY, DESCRIPTORS, DISK = Gauge("private memory", "MiB", 2), Gauge("descriptors", "", 5), Gauge("disk", "MB", 2)
 
 
 class CappedNode(Node):
@@ -199,7 +199,7 @@ class Soak:
             ("writes without an acknowledgement", ""): self.ledger.errors,
             ("acknowledged writes lost", ""): len(self.ledger.lost),
             ("processes killed for memory", ""): out_of_memory,
-            ("own memory under one cap, at most", "MiB"): most,
+            ("private memory under one cap, at most", "MiB"): most,
         }
         failures = self.ledger.lost[:10] + [f"{out_of_memory} processes were killed for memory"] * bool(out_of_memory)
         if self.ledger.errors > self.ledger.writes:

@@ -45,7 +45,7 @@ class Page(unittest.TestCase):
 
     def test_blocks_are_replaced_and_prose_stays(self) -> None:
         rows = {
-            "idle": Outcome([Figure("empty: memory", "MiB", 50.0, 400.0)], "stock"),
+            "idle": Outcome([Figure("empty: memory", "MiB", 50.0, 400.0)], "upstream"),
             "api": Outcome(missing=["there is no etcd"]),
             "small-servers": Outcome(series={"disk, MB/s1": [[0.5, 0], [60, 70]]}),
         }

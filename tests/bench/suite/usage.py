@@ -1,4 +1,4 @@
-"""Memory, processor time, descriptors and disk of processes, from /proc, and a cap on their memory."""
+"""Memory, CPU time, descriptors and disk of processes, from /proc, and a cap on their memory."""
 
 import contextlib
 import os

@@ -47,5 +47,5 @@ pub use process::Process;
 pub use reserve::{free_port, free_ports, reserve};
 pub use shell::Shell;
 pub use test_cluster::TestCluster;
-pub use user::{as_nobody, users_can_create_namespaces};
+pub use user::as_nobody;
 pub use wait::{TIMEOUT, eventually, until};

@@ -16,8 +16,3 @@ pub fn as_nobody(program: impl AsRef<OsStr>) -> Command {
     command.uid(NOBODY).gid(NOBODY).current_dir("/");
     command
 }
-
-pub fn users_can_create_namespaces() -> bool {
-    crate::require_user_namespaces();
-    true
-}

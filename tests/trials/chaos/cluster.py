@@ -13,7 +13,7 @@ from .node import FaultyNode
 from .schedule import AGENTS, LEADER, SERVERS
 from .workload import AGENT_LABEL
 
-CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "e2e/shifted_clock.c"
+CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "harness/rust/shifted_clock.c"
 # An agent's pressure condition would outlast a full disk by five minutes.
 AGENT_FLAGS = (f"--node-labels={AGENT_LABEL}=yes", "--eviction-pressure-transition-period=30s")
 SAVED = (

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import registry
 import runtimes
+
 from lab import run
 from lab.cluster import Cluster
 from lab.node import Node

@@ -3,6 +3,7 @@
 import os
 
 import registry
+
 from lab import run, until
 
 CONTAINERD = """

@@ -111,7 +111,7 @@ fn missing_and_external_certificates_are_reported() {
     keys_are_private(&dir.path("requests"));
     dir.assert_refused(
         "renew apiserver --cert-dir pki --csr-only --csr-dir requests",
-        "apiserver.key is there already",
+        "apiserver.key already exists",
     );
     dir.assert_refused(
         "kubeconfig user --client-name jane --server x --cert-dir pki",
@@ -182,7 +182,7 @@ fn misuse_names_its_flag() {
     dir.ours(INIT);
     for (words, named) in [
         ("check-expiration --cert-dir pki -o xml", "-o xml"),
-        ("check-expiration --cert-dir pki --data-dir .", "exclude each other"),
+        ("check-expiration --cert-dir pki --data-dir .", "mutually exclusive"),
         ("check-expiration pki", "\"pki\""),
         ("renew --cert-dir pki", "name what to renew"),
         ("renew ca --cert-dir pki", "\"ca\""),

@@ -102,7 +102,7 @@ fn authorities_that_cannot_sign_are_named() {
     dir.write("garbage.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
     dir.write("locked.pem", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n");
     let rows = [
-        ("-ca old.pem -ca-key other-key.pem", "old.pem: the authority's certificate expired at"),
+        ("-ca old.pem -ca-key other-key.pem", "old.pem: the CA's certificate expired at"),
         (
             "-ca ca.pem -ca-key other-key.pem",
             "ca.pem and other-key.pem: the private key does not belong",
@@ -153,7 +153,7 @@ fn profiles_refuse_by_name() {
     let made = dir.json(our_cfssl(), "gencsr -key key.pem ca.json");
     dir.write("ca.csr", made["csr"].as_str().expect("a request"));
     let words = "sign -ca ca.pem -ca-key ca-key.pem -config config.json -profile server ca.csr";
-    dir.assert_refused(words, "\"server\" forbids authorities");
+    dir.assert_refused(words, "\"server\" forbids CAs");
 }
 
 #[test]

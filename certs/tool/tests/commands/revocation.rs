@@ -278,7 +278,7 @@ fn a_response_of_ocspsign_is_accepted() {
         (format!("{sign} -status revoked -reason 99"), "99"),
         (format!("{sign} -cert other.pem"), "not issued by this issuer"),
         (format!("{sign} -responder client.pem -responder-key client-key.pem"), "ocsp signing"),
-        (format!("{sign} -responder leaf.pem"), "does not fit"),
+        (format!("{sign} -responder leaf.pem"), "does not match"),
     ] {
         dir.assert_refused(&words, named);
     }

@@ -73,7 +73,9 @@ impl Stock {
         let child = command.stderr(log).spawn();
         let program = command.get_program().display();
         self.children.push(
-            child.with_context(|| format!("cannot run {program}: tests/trials/peers/build makes it"))?,
+            child.with_context(|| {
+                format!("cannot run {program}: tests/trials/peers/build makes it")
+            })?,
         );
         Ok(())
     }
