@@ -210,3 +210,19 @@ fn all_clusters_are_stopped_and_keep_their_data() {
     shell.ok(&format!("{UP} --cluster one; {UP} --cluster two; coracle stop --all"));
     assert_eq!(shell.ok("coracle ls | grep -c stopped"), "2");
 }
+
+#[test]
+fn a_container_with_the_same_paths_leaves_the_hosts_cluster_alone() {
+    let shell = Shell::new();
+    shell.ok("coracle up -d --runtime containers");
+    let tag = tag("/var/lib/coracle".as_ref()).expect("a pod network");
+    let record = format!("/run/coracle/clusters/{tag}.json");
+    // In one shell: without a process in this network, the clusters of other tests would clean up.
+    shell.ok(&format!(
+        "kill -9 $(cat /var/lib/coracle/lock); flock {record} true
+        KUBECONFIG=$HOME/inner unshare --mount --net --pid --fork --mount-proc sh -ec '
+            mount -t tmpfs lib /var/lib; ip link set lo up
+            coracle up -d --runtime containers; coracle rm'
+        test -s {record}"
+    ));
+}

@@ -25,6 +25,9 @@ pub struct Record {
     pub pid: u32,
     /// Inode of the namespace with its bridge.
     pub network_namespace: u64,
+    /// Inode of the namespace with its processes; 0 from an earlier release.
+    #[serde(default)]
+    pub pid_namespace: u64,
     /// True if nothing of it may outlive its process.
     #[serde(default)]
     pub temporary: bool,
@@ -128,4 +131,9 @@ fn open(tag: &str) -> std::io::Result<File> {
 /// Inode of this process's network namespace; 0 if it cannot be read.
 pub fn network_namespace() -> u64 {
     fs::metadata("/proc/self/ns/net").map_or(0, |data| data.ino())
+}
+
+/// Inode of this process's PID namespace; 0 if it cannot be read.
+pub fn pid_namespace() -> u64 {
+    fs::metadata("/proc/self/ns/pid").map_or(0, |data| data.ino())
 }

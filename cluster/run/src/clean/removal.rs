@@ -128,7 +128,11 @@ pub fn tags_of(runtime_dir: &Path) -> Vec<Names> {
     found.retain(|names| !is_copied(names, runtime_dir));
     for tag in record::tags() {
         let names = Names::of(&tag);
-        let is_here = record::read(&tag).is_some_and(|record| record.runtime_dir == runtime_dir);
+        // A container that shares the records has other directories under the same paths.
+        let is_here = record::read(&tag).is_some_and(|record| {
+            record.runtime_dir == runtime_dir
+                && record.network_namespace == record::network_namespace()
+        });
         if is_here && !found.contains(&names) {
             found.push(names);
         }

@@ -75,9 +75,10 @@ fn recorded(names: Names, record: Record, lock: File, host: &LazyCell<Host>) -> 
         Data::Gone
     };
     let namespace = record.network_namespace;
+    let is_hidden = ![FIRST_PID_NAMESPACE, record.pid_namespace].contains(&record::pid_namespace());
     let is_elsewhere = data != Data::Present
         && namespace != record::network_namespace()
-        && host.network_namespaces.contains(&namespace);
+        && (is_hidden || host.network_namespaces.contains(&namespace));
     let verdict = verdict(Facts { process, data, is_elsewhere, has_pods: false });
     if verdict != Verdict::Dead {
         locks.clear();
@@ -139,8 +140,7 @@ impl Host {
             record::tags().iter().filter_map(|tag| Some(record::read(tag)?.pid)).collect();
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-        let sees_all = fs::metadata("/proc/self/ns/pid")
-            .is_ok_and(|namespace| namespace.ino() == FIRST_PID_NAMESPACE);
+        let sees_all = record::pid_namespace() == FIRST_PID_NAMESPACE;
         let mut host = Self {
             shims: Shim::all(),
             network_namespaces: named_namespaces(),

@@ -90,6 +90,7 @@ impl PodNetwork {
             runtime_dir: runtime_dir.to_owned(),
             pid: std::process::id(),
             network_namespace: clean::network_namespace(),
+            pid_namespace: clean::pid_namespace(),
             temporary: runtime_dir.parent().is_some_and(local::data_dir::is_temporary),
         };
         clean::hold_record(chosen.names().tag(), &record).await?;
