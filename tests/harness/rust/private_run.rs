@@ -13,11 +13,15 @@ use crate::needs::unshare;
 pub fn isolate_run() {
     unshare(CloneFlags::CLONE_NEWNS);
     let script = "mount --make-rprivate /
-        mkdir -p /run/coracle /var/lib/cni
+        mkdir -p /run/coracle
         cd /run/coracle
         mount -t tmpfs -o mode=755 run /run
         mkdir /run/coracle
         mount --no-canonicalize --bind . /run/coracle
+        if [ ! -d /var/lib/cni ]; then
+            mkdir -p /run/.lib/cni /run/.work
+            mount -t overlay -o lowerdir=/var/lib,upperdir=/run/.lib,workdir=/run/.work lib /var/lib
+        fi
         mount -t tmpfs cni /var/lib/cni";
     run(Command::new("sh").args(["-ec", script]), "").ok();
 }
