@@ -2,7 +2,8 @@
 
 import os
 import shutil
-from collections.abc import Sequence
+import subprocess
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,6 +13,7 @@ SUITE = (*LAB, "go", "busybox", "curl", "dig", "nc.openbsd")
 MACHINES = ("debootstrap", "qemu-system-x86_64", "mkfs.ext4", "ip", "ssh", "ssh-keygen", "unshare", "kubectl")
 CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 NODE = ("kubelet", "kube-proxy", "coredns", "flanneld")
+BACKENDS = ("vxlan", "host-gw", "udp", "direct", "calico")
 SWAPPED = (*CONTROL_PLANE, *NODE, "etcdctl", "etcdutl", "kubeadm", "cfssl", "kubectl")
 
 
@@ -22,12 +24,25 @@ class Trial:
     # Names on PATH, or paths.
     programs: Sequence[str | Path] = ()
     needs_root: bool = True
+    # Returns what else is missing. It may rely on root and the programs.
+    probe: Callable[[], list[str]] = list
 
     def obstacle(self) -> str:
         """The reason why this trial cannot run here; empty if it can."""
         missing = ["root"] if self.needs_root and os.geteuid() != 0 else []
         missing += [Path(program).name for program in self.programs if not shutil.which(program)]
+        missing = missing or self.probe()
         return f"needs {', '.join(missing)}" if missing else ""
+
+
+def missing_wireguard() -> list[str]:
+    command = ["unshare", "--net", "ip", "link", "add", "probe", "type", "wireguard"]
+    return ["a kernel with WireGuard"] if subprocess.run(command, capture_output=True, check=False).returncode else []
+
+
+def missing_cni_plugins() -> list[str]:
+    found = any(Path(directory, "bridge").exists() for directory in ("/opt/cni/bin", "/usr/lib/cni"))
+    return [] if found else ["the CNI plugins"]
 
 
 def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
@@ -48,7 +63,8 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             Trial(f"availability-{scenario}", [*availability, scenario], [*cluster, "dig", checker])
             for scenario in ("three", "witness", "external")
         ),
-        Trial("network", [HERE / "network/run"], [*cluster, "dig", "bird"]),
+        Trial("network", [HERE / "network/run", *BACKENDS], [*cluster, "dig", "bird"]),
+        Trial("wireguard", [HERE / "network/run", "wireguard"], [*cluster, "dig"], probe=missing_wireguard),
         Trial("upgrade", [HERE / "operations/upgrade"], cluster),
         Trial("services", [HERE / "operations/services"], [*cluster, "/lib/systemd/systemd"]),
         Trial("bucket", [HERE / "operations/bucket"], [*cluster, "weed"]),
@@ -79,5 +95,6 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             "swap",
             [HERE / "peers/swap", tested, f"--peers={peers}"],
             [*LAB, "busybox", "containerd", "runc", *upstream(*SWAPPED)],
+            probe=missing_cni_plugins,
         ),
     ]

@@ -31,6 +31,10 @@ class Runner(unittest.TestCase):
     def log(self) -> str:
         return (self.logs / "trial.log").read_text()
 
+    def test_a_probe_can_skip_a_trial(self) -> None:
+        trial = Trial("trial", ["true"], needs_root=False, probe=lambda: ["a module"])
+        self.assertEqual(self.outcome(trial), "skipped: needs a module")
+
     def test_a_failure_keeps_its_log_and_stops_no_other_trial(self) -> None:
         self.assertEqual(self.outcome(shell("echo out; echo error >&2; exit 7")), "failed: exit status 7")
         self.assertEqual(self.outcome(shell("kill -9 $$", "killed")), "failed: signal 9")

@@ -26,6 +26,21 @@ prints() {
     done
 }
 
+# Waits until, three times in a row, the command line $2 fails with an error that matches $1 and the control $3 succeeds.
+rejected() {
+    local output count=0 deadline=$((SECONDS + TIMEOUT))
+    while ((count < 3)); do
+        if ! output=$(eval "$2" 2>&1) && [[ $output =~ $1 ]] && eval "$3"; then
+            count=$((count + 1))
+        else
+            ((SECONDS < deadline)) || fail "$2: waited for '$1' while '$3' succeeds, got: $output"
+            count=0
+            sleep 0.5
+        fi
+    done
+    echo "rejected: $output"
+}
+
 # Starts the command line $2 in the background, and waits until it prints $1.
 start() {
     local log deadline=$((SECONDS + TIMEOUT))

@@ -19,6 +19,10 @@ def make_root_disposable(lab: Lab, *needed: Path) -> None:
     run("mount", "-t", "tmpfs", "-o", "X-mount.mkdir", "overlays", scratch)
     paths = [Path("/"), Path("/usr"), Path(sys.prefix), Path(__file__), *needed]
     for number, point in enumerate(sorted({_mount_point(path) for path in paths})):
+        if _is_tools_overlay(point):
+            # It is read-only already. The kernel stacks only two overlays, and `/` may be the first.
+            run("mount", "--bind", point, f"{root}{point}")
+            continue
         upper, work = scratch / f"upper-{number}", scratch / f"work-{number}"
         upper.mkdir()
         upper.chmod(0o755)
@@ -39,6 +43,12 @@ def make_root_disposable(lab: Lab, *needed: Path) -> None:
     os.chdir(former if former.is_dir() else "/")
     # As under systemd, so that volumes can propagate mounts. No mount here is a peer of one of the machine.
     run("mount", "--make-rshared", "/")
+
+
+def _is_tools_overlay(point: Path) -> bool:
+    """True if the topmost mount at this point is that of `.ci/as-root`."""
+    mounts = run("findmnt", "--raw", "--noheadings", "--output=FSTYPE,SOURCE,VFS-OPTIONS", "--mountpoint", point)
+    return mounts.splitlines()[-1].startswith("overlay tools ro")
 
 
 def _mount_point(path: Path) -> Path:

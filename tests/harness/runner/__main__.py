@@ -1,7 +1,8 @@
 """Usage: tests/run [--no-sudo] [ARGUMENT]...
 
 Fetches the programs that the tests need into the cache, builds the tests and runs them. A test that cannot run is
-counted and named as skipped; if CI is set, it fails the run.
+counted and named as skipped; if CI is set, it fails the run. An unfiltered run also names the tests with #[ignore],
+which never fail it.
 
   --no-sudo  Do not ask for sudo, and skip the tests that need root.
   ARGUMENT   An argument of `cargo nextest run`, as in `tests/run --test e2e doctor`."""
@@ -35,7 +36,9 @@ def main(arguments: list[str]) -> str | None:
         # Some tests run examples, which a selection of targets would not build.
         subprocess.check_call(["cargo", "build", "--locked", "--workspace", "--bins", "--examples"])
     nextest.build(for_build)
+    ignored: list[str] = []
     if not for_build and not for_run:
+        ignored = nextest.ignored()
         # nextest runs no documentation tests.
         subprocess.check_call(["cargo", "test", "--locked", "--package", "cel", "--doc"])
 
@@ -45,6 +48,7 @@ def main(arguments: list[str]) -> str | None:
     if not nextest.JUNIT.exists():
         return f"nextest exited with code {code} and left no report"
     result, strict = outcome.parse(nextest.JUNIT.read_bytes()), "CI" in os.environ
+    result.ignored = ignored
     print(result.report(), flush=True)
     if strict:
         sys.stderr.write(summary)

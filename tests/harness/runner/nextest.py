@@ -1,6 +1,7 @@
 """nextest in two steps, so that root runs the tests but never the build."""
 
 import argparse
+import json
 import re
 import subprocess
 import sys
@@ -8,6 +9,7 @@ from pathlib import Path
 
 STORE = Path("target/nextest")
 BINARIES, METADATA, JUNIT = STORE / "binaries.json", STORE / "metadata.json", STORE / "default/junit.xml"
+FINISHED_BUILD = (f"--binaries-metadata={BINARIES}", f"--cargo-metadata={METADATA}")
 # Cargo's options, which nextest refuses together with a finished build.
 SWITCHES = (
     "--lib", "--bins", "--examples", "--tests", "--benches", "--all-targets", "--all-features",
@@ -40,12 +42,23 @@ def build(arguments: list[str]) -> None:
         path.write_bytes(subprocess.check_output(["cargo", *command, "--locked"]))
 
 
+def ignored() -> list[str]:
+    """The names of the tests with #[ignore], which JUNIT omits."""
+    listing = subprocess.check_output(["cargo-nextest", "nextest", "list", *FINISHED_BUILD, "--message-format=json"])
+    return [
+        f"{binary} {name}"
+        for binary, suite in json.loads(listing)["rust-suites"].items()
+        for name, case in suite["testcases"].items()
+        if case["ignored"]
+    ]
+
+
 def run(prefix: list[str], arguments: list[str]) -> tuple[int, str]:
     """Writes JUNIT, and returns the exit code and the summary line. Lines that would call a skip FAIL are withheld."""
     JUNIT.unlink(missing_ok=True)
     settings = ["NEXTEST_STATUS_LEVEL=pass", "NEXTEST_FINAL_STATUS_LEVEL=none", "NEXTEST_FAILURE_OUTPUT=never"]
     command = [*prefix, "env", *settings, "CARGO_TERM_COLOR=never", "cargo-nextest", "nextest", "run"]
-    command += [f"--binaries-metadata={BINARIES}", f"--cargo-metadata={METADATA}", *arguments]
+    command += [*FINISHED_BUILD, *arguments]
     summary = ""
     # With a terminal as its input, sudo would switch that to raw mode.
     with subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, errors="replace") as process:

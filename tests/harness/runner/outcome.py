@@ -16,6 +16,7 @@ class Outcome:
     passed: int = 0
     skipped: dict[str, list[str]] = field(default_factory=dict)  # Names by reason.
     failed: dict[str, str] = field(default_factory=dict)  # Output by name.
+    ignored: list[str] = field(default_factory=list)
 
     @property
     def skips(self) -> int:
@@ -37,11 +38,15 @@ class Outcome:
 
     def report(self) -> str:
         lines = []
+        if self.ignored:
+            lines.append(f"ignored, run by long trials (tests/README.md) or by another test ({len(self.ignored)}):")
+            lines += [f"    {name}" for name in sorted(self.ignored)]
         for reason, names in sorted(self.skipped.items()):
             lines += [f"skipped, {reason} ({len(names)}):", *(f"    {name}" for name in sorted(names))]
         lines += [f"\n--- {name}\n{output}" for name, output in self.failed.items()]
         lines += [f"FAIL {name}" for name in self.failed]
-        lines.append(f"\n{self.passed} passed, {len(self.failed)} failed, {self.skips} skipped")
+        ignored = f", {len(self.ignored)} ignored" if self.ignored else ""
+        lines.append(f"\n{self.passed} passed, {len(self.failed)} failed, {self.skips} skipped{ignored}")
         lines += [f"{len(names):6} skipped: {reason}" for reason, names in sorted(self.skipped.items())]
         return "\n".join(lines)
 

@@ -57,6 +57,11 @@ class Command(unittest.TestCase):
         self.assertIn("every test has to run", self.expect(1, "passes", "lacks_bird", CI="1"))
         self.assertRegex(self.expect(0, "passes", CI="1"), "Summary .* 1 test run: 1 passed")
 
+    def test_an_unfiltered_run_names_ignored_tests_and_passes_in_ci(self) -> None:
+        self.write("src/lib.rs", "#[test] fn passes() {} #[test] #[ignore] fn long() { panic!() }")
+        self.assertIn("(1):\n    cel long\n\n1 passed, 0 failed, 0 skipped, 1 ignored", self.expect(0, CI="1"))
+        self.assertNotIn("cel long", self.expect(0, "passes"))
+
     def test_failures_that_resemble_skips_are_shown(self) -> None:
         output = self.expect(1)
         for text in ["1 passed, 3 failed, 1 skipped", "the output", "a bug", "FAIL cel aborts"]:

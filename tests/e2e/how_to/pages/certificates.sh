@@ -8,7 +8,7 @@ prints differ "! cmp old.key $pki/apiserver.key"
 coracle certs kubeconfig user --client-name developer >developer.conf
 kubectl --kubeconfig developer.conf auth whoami
 run 'revoke-certificate'
-prints '' '! kubectl --kubeconfig developer.conf auth whoami'
+rejected 'Unauthorized|logged in|tls: ' 'kubectl --kubeconfig developer.conf auth whoami' 'kubectl auth whoami'
 
 cp "$ADMIN" leaked.conf
 token=$(kubectl create token default)
@@ -19,7 +19,7 @@ prints Ready "$with_certificate"
 run '--step retire'
 kubectl get nodes
 prints Unauthorized "$with_token"
-prints '' "! $with_certificate"
+rejected 'Unauthorized|logged in|tls: ' "$with_certificate" 'kubectl get nodes'
 run 'rotate-ca all'
 test -f $pki/ca.next.crt
 

@@ -3,5 +3,7 @@ for name in database shop other; do kubectl run $name --image coracle/hello:1 --
 pod_ready --all
 prints 'hello from' 'kubectl exec other -- curl -m 2 http://database:8080'
 sample 'NetworkPolicy' | kubectl apply -f -
-prints 'exit code' '! kubectl exec other -- curl -m 2 http://database:8080'
+# By address, so that a DNS failure does not count.
+request="curl -m 3 http://$(kubectl get service database -o 'jsonpath={.spec.clusterIP}'):8080"
+rejected 'connection timed out' "kubectl exec other -- $request" "kubectl exec shop -- $request"
 prints 'hello from' 'kubectl exec shop -- curl -m 2 http://database:8080'

@@ -1,9 +1,12 @@
 needs runc containerd ctr
 as_admin
+program runc "echo \"\$*\" >>'$HOME/runc.log'; exec '$(command -v runc)' \"\$@\""
 serve up
 run '--oci-runtime'
 kubectl run web --image coracle/hello:1
 pod_ready web
+container=$(kubectl get pod web -o 'jsonpath={.status.containerStatuses[0].containerID}')
+grep -E " (create|run) .*${container#*://}" runc.log
 stop
 coracle rm --force
 cat >containerd.toml <<END
