@@ -73,15 +73,20 @@ fn markers_and_a_foreign_login_survive_each_destroying_command() {
                 for file in {markers} outside/file; do mkdir -p $(dirname $file); echo $file >$file; done
                 ln -s $HOME/outside {directory}/store.unjoined"
             ));
-            let show_markers = format!("cat {markers} outside/file");
+            let mut show_markers = format!("cat {markers} outside/file");
             let before = shell.ok(&show_markers);
+            if destroy.contains("restore") {
+                // A backup has all of `pki`, so the former one is set aside as a whole.
+                show_markers = show_markers.replace("/pki/", "/replaced-[0-9]*/pki/");
+            }
             for command in [destroy, "coracle rm --all"] {
                 shell.ok(command);
                 assert_eq!(shell.ok(&show_markers), before, "CORACLE_SEED={seed}: {destroy}");
                 assert_eq!(shell.ok(show_login), login, "CORACLE_SEED={seed}: {destroy}");
             }
             assert_eq!(shell.ok(CONTEXTS), "office", "CORACLE_SEED={seed}: {destroy}");
-            let left = shell.ok(&format!("find {directory} ! -type d"));
+            let left = shell
+                .ok(&format!("find {directory} ! -type d | sed s,/replaced-[0-9-]*/pki/,/pki/,"));
             assert!(
                 left.lines().all(|file| markers.split(' ').any(|marker| marker == file)),
                 "CORACLE_SEED={seed}: {left}"

@@ -74,6 +74,6 @@ fn failed_joins_and_a_needless_recovery_cost_no_quorum() {
 
     drop(second);
     let diagnosis = ask(1, "remove s2").err();
-    assert!(diagnosis.contains("Running: s1 (https://127.0.0.1:7201). Out"), "{diagnosis}");
+    assert!(diagnosis.contains("Running: s1 (https://127.0.0.1:7201). Unreachable"), "{diagnosis}");
     ask(3, "recover").ok();
 }

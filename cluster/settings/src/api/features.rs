@@ -62,7 +62,7 @@ mod tests {
             ("--runtime-config=api/alpha=false,batch/v1/jobs=true", "passes"),
             ("--runtime-config=api/all=true", "no effect here: --runtime-config api/all=true"),
             ("--runtime-config=api/all=false", "api/all=false is not supported"),
-            ("--runtime-config=batch/v1,kites/v1", "--runtime-config: kites/v1 cannot"),
+            ("--runtime-config=batch/v1,kites/v1", "--runtime-config: kites/v1 is not"),
             ("--feature-gates=WatchList=true,KMSv1=true", "--feature-gates: KMSv1=true is no"),
         ] {
             let words: Vec<&str> = line.split(' ').collect();
