@@ -1,4 +1,4 @@
-//! What a test needs of its machine: programs, root, namespaces.
+//! Prerequisites of tests: programs, root, namespaces.
 //!
 //! A test that lacks something panics with `cannot run: needs …`. `tests/run` reports it as skipped, or as failed if
 //! `CI` is set. An early return would count as a pass.
@@ -15,7 +15,7 @@ use crate::{as_nobody, run};
 
 /// The etcd release that the product is compared with.
 const ETCD_RELEASE: &str = "3.6";
-/// Where distributions install the CNI plugins.
+/// The usual directories of the CNI plugins.
 const CNI_DIRECTORIES: &str = "/usr/lib/cni:/usr/libexec/cni:/opt/cni/bin";
 
 /// Ends the test as one that this machine cannot run.

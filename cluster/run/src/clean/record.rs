@@ -130,10 +130,14 @@ fn open(tag: &str) -> std::io::Result<File> {
 
 /// Inode of this process's network namespace; 0 if it cannot be read.
 pub fn network_namespace() -> u64 {
-    fs::metadata("/proc/self/ns/net").map_or(0, |data| data.ino())
+    own_namespace("net").unwrap_or(0)
 }
 
 /// Inode of this process's PID namespace; 0 if it cannot be read.
 pub fn pid_namespace() -> u64 {
-    fs::metadata("/proc/self/ns/pid").map_or(0, |data| data.ino())
+    own_namespace("pid").unwrap_or(0)
+}
+
+pub fn own_namespace(kind: &str) -> Option<u64> {
+    Some(fs::metadata(format!("/proc/self/ns/{kind}")).ok()?.ino())
 }

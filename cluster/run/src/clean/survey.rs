@@ -146,7 +146,7 @@ impl Host {
             network_namespaces: named_namespaces(),
             has_unrecorded_cluster: !sees_all,
         };
-        let users = fs::metadata("/proc/self/ns/user").map(|namespace| namespace.ino()).ok();
+        let users = record::own_namespace("user");
         for pid in pids {
             let namespace = |kind| namespace_of(i32::try_from(pid).ok()?, kind);
             host.network_namespaces.extend(namespace("net"));

@@ -16,7 +16,7 @@ pub fn note(address: IpAddr, workloads: Option<&str>) -> String {
     }
 }
 
-/// What a node with containers exposes, once it has its network.
+/// The exposed endpoints of a node with containers, once it has its network.
 pub fn workloads() -> &'static str {
     if node_netns::is_separate() || forwarding::is_restricted() {
         "node ports, host ports and load balancers"
