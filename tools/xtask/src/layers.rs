@@ -144,9 +144,10 @@ impl Metadata {
         let used: BTreeSet<_> = others.iter().copied().flat_map(Package::foreign).collect();
         let lacking = used.difference(&listed).map(|name| format!("tools/features lacks {name}"));
         let unused = listed.difference(&used).map(|name| format!("only tools/features has {name}"));
-        // The tests of a macro would build everything a second time, for the host.
+        // The tests of what macros and build scripts use would build everything a second time, for the host.
         let is_exempt = |package: &Package| {
-            package.manifest_path.iter().any(|name| name == "stand-ins" || name == "macros")
+            package.name == "kubernetes"
+                || package.manifest_path.iter().any(|name| name == "stand-ins" || name == "macros")
         };
         let apart = others
             .into_iter()
