@@ -23,8 +23,7 @@ pub struct Cli {
 impl Cli {
     /// Help and errors always come from the whole description.
     pub fn read(arguments: &[OsString]) -> Result<Self, clap::Error> {
-        let small = test_commands::read(arguments).or_else(|| node::read_small(arguments));
-        small.map_or_else(|| Self::try_parse_from(arguments), Ok)
+        node::read_small(arguments).map_or_else(|| Self::try_parse_from(arguments), Ok)
     }
 }
 

@@ -26,9 +26,6 @@ use run::host::shell;
 #[cfg(not(feature = "node"))]
 use self::without_node as node;
 
-#[global_allocator]
-static ALLOCATOR: allocator::Mimalloc = allocator::Mimalloc;
-
 fn main() -> ExitCode {
     base::memory::set_release(allocator::release);
     let arguments: Vec<std::ffi::OsString> = std::env::args_os().collect();

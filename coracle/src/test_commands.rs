@@ -1,14 +1,12 @@
 //! The commands of test clusters.
 
-use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::Subcommand;
 use run::logging;
 use settings::logging::LogOptions;
 use test_clusters::cluster::{RunArguments, TestClusterOptions};
 
-use crate::cli::{self, Cli};
 use crate::exit;
 
 #[derive(Debug, Subcommand)]
@@ -28,23 +26,6 @@ pub enum Command {
     /// Acts on the cluster of $KUBECONFIG. Only a cluster of `coracle run`, `coracle test-cluster` or envtest
     /// has these controls.
     Test(Box<test_clusters::TestArguments>),
-}
-
-/// These commands run for each test, so they do not pay for the description of all others.
-#[derive(Parser)]
-struct TestCli {
-    #[command(flatten)]
-    log: LogOptions,
-    #[command(subcommand)]
-    command: Command,
-}
-
-pub fn read(arguments: &[OsString]) -> Option<Cli> {
-    if !Command::has_subcommand(arguments.get(1)?.to_str()?) {
-        return None;
-    }
-    let TestCli { log, command } = TestCli::try_parse_from(arguments).ok()?;
-    Some(Cli { log, command: cli::Command::Testing(command) })
 }
 
 /// Starts the logging too.

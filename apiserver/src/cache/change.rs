@@ -120,18 +120,6 @@ impl Change {
         *self.held() = Held::default();
     }
 
-    /// A copy that shares only the values, and takes over the charges.
-    pub(super) fn moved(&self) -> Self {
-        let copy = |entry: &Option<Arc<Entry>>| entry.as_ref().map(|it| Arc::new(it.copied()));
-        Self {
-            revision: self.revision,
-            key: Bytes::copy_from_slice(&self.key),
-            current: copy(&self.current),
-            previous: copy(&self.previous),
-            held: Mutex::new(std::mem::take(&mut self.held())),
-        }
-    }
-
     pub(super) fn drop_frames(&self) {
         self.held().frames = Vec::new();
     }

@@ -108,18 +108,6 @@ impl Entry {
         }
     }
 
-    /// The same value and index, without what readers have derived from them.
-    pub(super) fn copied(&self) -> Self {
-        Self {
-            content: self.content.clone(),
-            metadata: self.metadata.clone(),
-            texts: self.texts.clone(),
-            table_row: OnceLock::new(),
-            parsed: OnceLock::new(),
-            ..*self
-        }
-    }
-
     /// Holds another copy of the same value.
     pub(super) fn keep(&mut self, value: Bytes) {
         self.content = Content::Kept(value);

@@ -5,7 +5,6 @@ use std::panic::AssertUnwindSafe;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use base::memory::{Lifetime, lasting_if};
 use bytes::Bytes;
 use objects::object::{decode, encode_with};
 use resources::resource::Resource;
@@ -111,10 +110,6 @@ impl ResourceCache {
     /// Applies one revision's changes of this resource; a missing value is a deletion. A value that
     /// cannot be read changes nothing: watchers must not take it for a deletion.
     pub(super) fn apply(&self, revision: i64, changes: &[KeyChange], shares: &Shares) {
-        lasting_if(self.row.expires, || self.apply_changes(revision, changes, shares));
-    }
-
-    fn apply_changes(&self, revision: i64, changes: &[KeyChange], shares: &Shares) {
         let read = changes.iter().filter_map(|(key, stored)| match stored {
             Some(stored) => self.entry(stored, shares).map(|(key, entry)| (key, Some(entry))),
             None => {
@@ -131,8 +126,7 @@ impl ResourceCache {
             for (key, current) in read {
                 let previous = state.objects.set(&key, current.as_ref());
                 if current.is_some() || previous.is_some() {
-                    let change = Change::new(revision, key, current, previous);
-                    let change = Lifetime::Usual.scope(|| Arc::new(change));
+                    let change = Arc::new(Change::new(revision, key, current, previous));
                     change.charge(&shares.changes);
                     applied.push((state.ring.push(change.clone()), change));
                 }
@@ -162,8 +156,7 @@ impl ResourceCache {
         if self.row.custom.is_some() || self.row.selectable_fields.is_empty() {
             return None;
         }
-        let entry =
-            lasting_if(self.row.expires, || Entry::of_written(&self.row, value, object, managed));
+        let entry = Entry::of_written(&self.row, value, object, managed);
         Some(self.pending.add(key, entry?))
     }
 

@@ -143,28 +143,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_end_of_a_burst_is_moved_once_with_its_values_and_charges() {
-        let (mut world, mut aging) = (World::new(), Aging::new());
-        (0..150).for_each(|_| world.write("configmaps", 0));
-        let cache = world.caches["configmaps".as_bytes()].clone();
-        let last = || cache.changes(cache.cursor_after(149).unwrap().0).unwrap().0.remove(0);
-        let written = last();
-        (0..2).for_each(|_| aging.age(&world.caches, world.revision, &world.shares.changes));
-        let moved = last();
-        assert!(!Arc::ptr_eq(&written, &moved));
-        assert_eq!((moved.revision, &moved.key), (150, &written.key));
-        let pairs = [(&written.previous, &moved.previous), (&written.current, &moved.current)];
-        for (old, new) in pairs.map(|(old, new)| (old.as_ref().unwrap(), new.as_ref().unwrap())) {
-            assert!(old.has_index_of(new) && old.value().as_ptr() == new.value().as_ptr());
-        }
-        aging.age(&world.caches, world.revision, &world.shares.changes);
-        assert!(Arc::ptr_eq(&moved, &last()));
-        assert!(world.shares.changes.used() > 0);
-        cache.shorten_ring(|ring| ring.drop_while(|_| true));
-        assert_eq!(world.shares.changes.used(), 0);
-    }
-
-    #[tokio::test]
     async fn old_changes_go_but_for_the_newest_and_those_lose_their_events() {
         let (mut world, mut aging) = (World::new(), Aging::new());
         (0..150).for_each(|_| world.write("configmaps", 1000));

@@ -9,8 +9,6 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use base::memory::lasting;
-
 use super::Change;
 
 /// Maximum number of changes, which bounds the time that it takes to revert them for a list.
@@ -62,8 +60,6 @@ pub(super) struct Ring {
     weight: usize,
     /// Sequence number of `changes[0]`.
     first: u64,
-    /// Sequence number of the first change that [`Ring::age`] has not seen aged.
-    unmoved: u64,
     /// Every change with a greater revision is in the ring.
     oldest: i64,
     /// Revision at which the cache was loaded. No watch begins before it, as upstream.
@@ -75,7 +71,7 @@ pub(super) struct Ring {
 impl Ring {
     pub fn starting_at(revision: i64) -> Self {
         let (oldest, loaded) = (revision, revision);
-        Self { changes: VecDeque::new(), weight: 0, first: 0, unmoved: 0, oldest, loaded, epoch: 0 }
+        Self { changes: VecDeque::new(), weight: 0, first: 0, oldest, loaded, epoch: 0 }
     }
 
     /// Drops all changes, after the reflector loaded the cache at `revision`.
@@ -126,13 +122,6 @@ impl Ring {
         self.drop_while(|ring| ring.changes.front().is_some_and(|front| front.revision <= last));
         let aged = self.changes.partition_point(|change| change.revision <= revision);
         self.changes.range(..aged).for_each(|change| change.drop_frames());
-        // What is left of a burst would keep a page of the allocator for each of its blocks. A creation
-        // mostly shares its entry with the cache.
-        let moved = (self.unmoved.saturating_sub(self.first) as usize).min(aged);
-        for change in self.changes.range_mut(moved..aged).filter(|it| it.previous.is_some()) {
-            *change = lasting(|| Arc::new(change.moved()));
-        }
-        self.unmoved = self.unmoved.max(self.first + aged as u64);
         self.changes.shrink_to_fit();
     }
 

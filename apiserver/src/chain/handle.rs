@@ -38,13 +38,10 @@ pub async fn handle(state: Arc<State>, request: Request<Body>) -> Response<Body>
     let verb = verb(request.method(), &path, watches);
     // Of level `info`, because a warning shows only enabled spans. The fields are borrowed; the query is left
     // out, since it may hold secrets.
-    // The subscriber keeps a span's slot for later ones.
-    let span = base::memory::lasting(|| {
-        tracing::info_span!(
-            target: "apiserver::request",
-            "request", verb, path = request.uri().path(), user = Empty
-        )
-    });
+    let span = tracing::info_span!(
+        target: "apiserver::request",
+        "request", verb, path = request.uri().path(), user = Empty
+    );
     let Some(interception) = state.interception.get().cloned() else {
         return respond(state, request, path, query, verb, span.clone()).instrument(span).await;
     };

@@ -78,7 +78,7 @@ impl Requests {
             if let Some(row) = find(&self.0.load(), served, code) {
                 return count(row);
             }
-            base::memory::lasting(|| self.0.rcu(|table| with_row(table, served, code)));
+            self.0.rcu(|table| with_row(table, served, code));
         }
     }
 

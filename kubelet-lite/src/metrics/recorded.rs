@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use base::memory::lasting;
 use base::metrics::{Histogram, MetricType, Page, Slis};
 
 use super::volumes::Claims;
@@ -55,9 +54,8 @@ impl Metrics {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the counts. A new series stays for good.
     fn record(&self, change: impl FnOnce(&mut Counts)) {
-        lasting(|| change(&mut self.counts()));
+        change(&mut self.counts());
     }
 
     /// Awaits a call of the runtime, and counts it under upstream's name of the operation.

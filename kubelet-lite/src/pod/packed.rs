@@ -17,7 +17,7 @@ pub struct Model(OnceLock<Arc<str>>);
 impl Model {
     fn difference(&self, json: &str) -> Delta {
         let model = match json.len() <= delta::MAX_BYTES {
-            true => self.0.get_or_init(|| base::memory::lasting(|| json.into())).clone(),
+            true => self.0.get_or_init(|| json.into()).clone(),
             false => Arc::default(),
         };
         Delta::new(model, json)

@@ -6,7 +6,6 @@
 
 use std::sync::Arc;
 
-use base::memory::{Lifetime, lasting_if};
 use bytes::Bytes;
 
 use super::compare;
@@ -15,7 +14,6 @@ use super::range::evaluate;
 use super::state::{Change, Changes, Lease, Side, State, value_before};
 use crate::Error;
 use crate::types::*;
-use crate::values::lifetime_of;
 
 pub(super) struct Batch<'a> {
     state: &'a mut State,
@@ -126,9 +124,7 @@ impl<'a> Batch<'a> {
 
     fn put_checked(&mut self, request: PutRequest) -> PutResponse {
         let wants_previous = request.prev_kv;
-        // For the nodes of the maps, which other puts copy and drop too often for the heap of history.
-        let change =
-            lasting_if(lifetime_of(&request) == Lifetime::Lasting, || self.replace(request));
+        let change = self.replace(request);
         let prev_kv = change.event.prev_kv.as_deref().filter(|_| wants_previous).cloned();
         self.changes.push(change);
         PutResponse { header: self.header(), prev_kv }
@@ -145,7 +141,6 @@ impl<'a> Batch<'a> {
             Some(kv) => (kv.create_revision, kv.version + 1, kv.lease),
             None => (revision, 1, 0),
         };
-        let lifetime = lifetime_of(&request);
         let kv = KeyValue {
             value: match &previous {
                 Some(kv) if request.ignore_value => kv.value.clone(),
@@ -161,7 +156,7 @@ impl<'a> Batch<'a> {
             mod_revision: revision,
             version: version + i64::from(failpoint!(ApplyByChance) && rand::random::<u8>() < 8),
         };
-        let kv = lifetime.scope(|| Arc::new(kv));
+        let kv = Arc::new(kv);
         self.move_lease(&kv.key, old_lease, kv.lease);
         self.state.replace_live(Arc::clone(&kv));
         let event = Event { event_type: EventType::Put, kv, prev_kv: previous };
@@ -192,7 +187,7 @@ impl<'a> Batch<'a> {
         self.state.dead.insert(previous.key.clone(), revision);
         let key = previous.key.clone();
         let kv = KeyValue { key, mod_revision: revision, ..KeyValue::default() };
-        let kv = Lifetime::History.scope(|| Arc::new(kv));
+        let kv = Arc::new(kv);
         let previous_revision = previous.mod_revision;
         let prev_kv = value_before(revision, Some(previous), &self.changes);
         let event = Event { event_type: EventType::Delete, kv, prev_kv };

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use base::memory::Lifetime;
-
 use super::apply::Batch;
 use super::state::{Change, Changes, Lease, State};
 use crate::Error;
@@ -173,5 +171,5 @@ impl Batch<'_> {
 
 /// Collects changes into the shared form.
 pub(super) fn seal(changes: Vec<Change>) -> Option<Arc<Changes>> {
-    (!changes.is_empty()).then(|| Lifetime::History.scope(|| Arc::new(Changes::new(changes))))
+    (!changes.is_empty()).then(|| Arc::new(Changes::new(changes)))
 }

@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use base::file::{PRIVATE, optional};
-use base::memory::{Lifetime, lasting};
 use base::system::punch_hole;
 use bytes::Bytes;
 use rustix::fs::{FlockOperation, flock};
@@ -23,9 +22,6 @@ pub(super) const PIECE_BYTES: usize = 128 << 10;
 
 /// Places that are looked up while writes wait: some microseconds.
 const LOOKUPS_PER_LOCK: usize = 128;
-
-/// A value to be written, and the lifetime of its owner.
-pub(super) type Incoming<'v> = (Lifetime, &'v mut Bytes);
 
 /// The open file. It lives as long as any of its values.
 #[derive(Debug)]
@@ -127,8 +123,7 @@ impl ValueFile {
         choose: impl FnOnce(&mut Extents) -> io::Result<Place>,
     ) -> io::Result<Extent> {
         let mut layout = self.layout();
-        // A node of the map lives as long as the oldest of its values.
-        let place = lasting(|| choose(&mut layout.extents))?;
+        let place = choose(&mut layout.extents)?;
         let number = (place.offset / WINDOW) as usize;
         while layout.windows.len() <= number {
             let mapped = Window::map(&self.file, layout.windows.len());
@@ -151,16 +146,16 @@ impl ValueFile {
 
     /// Writes values that are no longer than a window, and replaces them by their mapped bytes: all
     /// of them, or none.
-    pub(super) fn write(self: &Arc<Self>, values: &mut [Incoming<'_>]) -> io::Result<()> {
+    pub(super) fn write(self: &Arc<Self>, values: &mut [&mut Bytes]) -> io::Result<()> {
         let mut extents = Vec::with_capacity(values.len());
-        for (_, value) in values.iter() {
+        for value in values.iter() {
             let (length, checksum) = (value.len() as u32, crc32c::crc32c(value));
             let full = || io::Error::from(io::ErrorKind::FileTooLarge);
             extents.push(self.own(|extents| extents.allocate(length, checksum).ok_or_else(full))?);
         }
-        let total: usize = values.iter().map(|(_, value)| value.len()).sum();
+        let total: usize = values.iter().map(|value| value.len()).sum();
         let (mut start, mut piece) = (0, Vec::with_capacity(total.min(PIECE_BYTES)));
-        for ((_, value), extent) in values.iter().zip(&extents) {
+        for (value, extent) in values.iter().zip(&extents) {
             if value.len() > PIECE_BYTES {
                 self.file.write_all_at(value, extent.offset)?;
                 continue;
@@ -177,8 +172,8 @@ impl ValueFile {
         if failpoint!(ValuesExchanged) {
             extents.reverse();
         }
-        for ((lifetime, value), extent) in values.iter_mut().zip(extents) {
-            **value = lifetime.scope(|| Bytes::from_owner(extent));
+        for (value, extent) in values.iter_mut().zip(extents) {
+            **value = Bytes::from_owner(extent);
         }
         Ok(())
     }
@@ -289,7 +284,7 @@ impl ValueFile {
         if let Err(error) = self.truncate().and(punched) {
             tracing::debug!(%error, "free space stays in {}", self.path.display());
         }
-        lasting(|| self.layout().extents.repack());
+        self.layout().extents.repack();
     }
 
     /// Leaves nothing in the file but the values that are held, durably.

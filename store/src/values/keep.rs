@@ -5,11 +5,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use base::memory::{Budget, Lifetime, Share};
+use base::memory::{Budget, Share};
 use bytes::Bytes;
 
 use super::extents::{Place, WINDOW};
-use super::file::{Incoming, ValueFile};
+use super::file::ValueFile;
 use super::reader::Reader;
 use crate::command::Command;
 use crate::maintenance::Reserve;
@@ -61,23 +61,19 @@ impl Values {
     /// Replaces each value by equal bytes that the store can keep. Blocks for one write to the page
     /// cache, so pass many at once. Cannot fail: a value that the disk refuses stays on the heap.
     pub fn keep<'v>(&self, values: impl IntoIterator<Item = &'v mut Bytes>) {
-        self.keep_for(values.into_iter().map(|value| (Lifetime::Lasting, value)));
-    }
-
-    fn keep_for<'v>(&self, values: impl IntoIterator<Item = Incoming<'v>>) {
         let mut large = Vec::new();
-        for (lifetime, value) in values {
+        for value in values {
             if value.len() < SMALL_BYTES {
                 *value = Bytes::copy_from_slice(value);
             } else if self.file.is_some() && value.len() as u64 <= WINDOW {
-                large.push((lifetime, value));
+                large.push(value);
             }
         }
         let Some(file) = self.file.as_ref().filter(|_| !large.is_empty()) else { return };
         if file.upkeep.is_in_line() {
             file.give_back();
         }
-        let bytes = large.iter().map(|(_, value)| value.len() as u64).sum();
+        let bytes = large.iter().map(|value| value.len() as u64).sum();
         let written = match self.reserve.as_ref().is_none_or(|reserve| reserve.spares(bytes)) {
             true => file.write(&mut large),
             false => Err(io::ErrorKind::StorageFull.into()),
@@ -88,7 +84,7 @@ impl Values {
                 let path = file.path.display();
                 tracing::warn!(%error, "cannot write to {path}; new values stay in memory");
             }
-            large.into_iter().for_each(|(_, value)| *value = Bytes::copy_from_slice(value));
+            large.into_iter().for_each(|value| *value = Bytes::copy_from_slice(value));
         }
         file.upkeep.note_use();
     }
@@ -98,12 +94,12 @@ impl Values {
         let mut values = Vec::new();
         for command in commands {
             if let Command::Put(request) = command {
-                values.push((lifetime_of(request), &mut request.value));
+                values.push(&mut request.value);
             } else if let Command::Txn(txn) = command {
                 collect_puts(txn, &mut values);
             }
         }
-        self.keep_for(values);
+        self.keep(values);
     }
 
     /// Tells that values are being read, so that their resident part is watched. Costs two loads.
@@ -192,15 +188,10 @@ impl Values {
     }
 }
 
-/// A key with a lease, such as an Event, stays when the burst that it came with has gone.
-pub(crate) fn lifetime_of(request: &PutRequest) -> Lifetime {
-    if request.lease == 0 { Lifetime::History } else { Lifetime::Lasting }
-}
-
-fn collect_puts<'t>(txn: &'t mut Txn, values: &mut Vec<Incoming<'t>>) {
+fn collect_puts<'t>(txn: &'t mut Txn, values: &mut Vec<&'t mut Bytes>) {
     for op in txn.success.iter_mut().chain(&mut txn.failure) {
         match op {
-            RequestOp::Put(request) => values.push((lifetime_of(request), &mut request.value)),
+            RequestOp::Put(request) => values.push(&mut request.value),
             RequestOp::Txn(nested) => collect_puts(nested, values),
             RequestOp::Range(_) | RequestOp::DeleteRange(_) => {}
         }

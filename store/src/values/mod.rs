@@ -24,7 +24,6 @@ mod upkeep;
 mod window;
 
 pub use extents::Place;
-pub(crate) use keep::lifetime_of;
 pub use keep::{Usage, Values};
 pub use reader::Reader;
 

@@ -22,8 +22,7 @@ impl Scope {
     /// line is, so that warnings name their pod too.
     pub(super) fn span(&self) -> tracing::Span {
         let (pod, node) = (self.handle.unpack(), &self.shared.config.node_name);
-        // The subscriber keeps a span's slot for later ones.
-        base::memory::lasting(|| tracing::error_span!(parent: None, "pod", pod = %pod.key(), %node))
+        tracing::error_span!(parent: None, "pod", pod = %pod.key(), %node)
     }
 
     /// The time so many seconds from now, in nanoseconds.

@@ -8,8 +8,6 @@ mod allocator;
 mod budget;
 mod limit;
 
-pub use self::allocator::{
-    Lifetime, lasting, lasting_if, release, release_if_requested, request_release, set_release,
-};
+pub use self::allocator::{release, release_if_requested, request_release, set_release};
 pub use self::budget::{Budget, Error, Share, parse_size};
 pub use self::limit::{limit_bytes, meminfo};

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::clock::Clock;
-use base::memory::lasting;
 use http::Request;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -119,7 +118,7 @@ impl EventRecorder {
         };
         // The channel keeps the slots that it allocates.
         let occurrence = Box::new(occurrence);
-        if lasting(|| self.queue.try_send(occurrence).is_err()) {
+        if self.queue.try_send(occurrence).is_err() {
             let dropped = self.dropped.fetch_add(1, Ordering::Relaxed) + 1;
             tracing::debug!(dropped, "event dropped");
         }
@@ -156,7 +155,7 @@ impl Writer {
         while let Some(time) = self.correlator.next_sweep() {
             match tokio::time::timeout(time, occurrences.recv()).await {
                 Ok(occurrence) => return occurrence,
-                Err(_) => lasting(|| self.correlator.rest(time)),
+                Err(_) => self.correlator.rest(time),
             }
         }
         occurrences.recv().await
@@ -165,8 +164,7 @@ impl Writer {
     async fn write(&mut self, occurrence: &Occurrence) -> kube::Result<()> {
         let Occurrence { regarding, kind, reason, message, at } = occurrence;
         let subject = Subject::new(regarding, kind.as_str(), reason);
-        let Some((key, series)) = lasting(|| self.correlator.observe(&subject, message, *at))
-        else {
+        let Some((key, series)) = self.correlator.observe(&subject, message, *at) else {
             return Ok(()); // The object is over its rate limit.
         };
         if let Some(bucket) = &mut self.bucket {
