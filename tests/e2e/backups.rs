@@ -16,7 +16,7 @@ echo "{$version, kind: AdmissionConfiguration, plugins: [{name: ValidatingAdmiss
 echo "{$version, kind: WebhookAdmissionConfiguration, kubeConfigFile: users.yaml}" >plugins/hook.yaml
 echo "{apiVersion: v1, kind: Config, users: [{name: '*', user: {tokenFile: $PWD/token}}]}" >users.yaml
 echo "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: None}]}" >audit.yaml
-echo secret >token
+echo secret >token; chmod 644 plugins/hook.yaml
 coracle up -d --runtime none --apply one --apply two/a.yaml --admission-control-config-file admission.yaml \
   --audit-policy-file audit.yaml --audit-log-path /var/lib/coracle/audit/audit.log \
   --kube-apiserver-arg encryption-provider-config=keys.yaml"#;
@@ -40,6 +40,7 @@ fn a_backup_holds_the_files_of_its_settings_and_those_that_they_name() {
     shell.ok("coracle up -d --cluster other --runtime hollow; coracle down other");
     let printed =
         shell.ok("coracle restore second --force --cluster other | sed -n 's/^start it with: //p'");
+    assert_eq!(shell.ok("find clusters/other -name hook.yaml -printf %m"), "644");
     assert!(printed.contains("other/data/audit/audit.log"), "{printed}");
     for start in ["coracle start other", &format!("{printed} -d")] {
         shell.ok(&format!("{start}; kubectl get secret kept; kubectl delete secret one two"));
@@ -137,4 +138,13 @@ fn a_backup_waits_for_a_server_that_is_not_ready_and_then_busy() {
         "mv data/run.json .; kill -STOP {0}; (sleep 5; mv run.json data; sleep 11; kill -CONT {0}) & coracle backup file",
         cluster.pid()
     ));
+}
+
+#[test]
+fn the_inputs_of_an_earlier_backup_go_with_their_cluster() {
+    let shell = restored();
+    shell.ok(r#"coracle rm; tar xf old; mkdir data/config; echo secret,developer,1 >data/config/token-auth-file
+        sed -i 's/"up"/"up", "--runtime=none", "--token-auth-file=tokens"/' backup.json
+        tar czf old backup.json store.db data"#);
+    shell.ok("coracle restore old; coracle start; coracle rm; test ! -e $CORACLE_DATA_DIR");
 }

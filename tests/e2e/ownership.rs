@@ -73,20 +73,15 @@ fn markers_and_a_foreign_login_survive_each_destroying_command() {
                 for file in {markers} outside/file; do mkdir -p $(dirname $file); echo $file >$file; done
                 ln -s $HOME/outside {directory}/store.unjoined"
             ));
-            let mut show_markers = format!("cat {markers} outside/file");
+            let show_markers = format!("cat {markers} outside/file");
             let before = shell.ok(&show_markers);
-            if destroy.contains("restore") {
-                // A backup has all of `pki`, so the former one is set aside as a whole.
-                show_markers = show_markers.replace("/pki/", "/replaced-[0-9]*/pki/");
-            }
             for command in [destroy, "coracle rm --all"] {
                 shell.ok(command);
                 assert_eq!(shell.ok(&show_markers), before, "CORACLE_SEED={seed}: {destroy}");
                 assert_eq!(shell.ok(show_login), login, "CORACLE_SEED={seed}: {destroy}");
             }
             assert_eq!(shell.ok(CONTEXTS), "office", "CORACLE_SEED={seed}: {destroy}");
-            let left = shell
-                .ok(&format!("find {directory} ! -type d | sed s,/replaced-[0-9-]*/pki/,/pki/,"));
+            let left = shell.ok(&format!("find {directory} ! -type d"));
             assert!(
                 left.lines().all(|file| markers.split(' ').any(|marker| marker == file)),
                 "CORACLE_SEED={seed}: {left}"
@@ -214,6 +209,7 @@ fn all_clusters_are_stopped_and_keep_their_data() {
     let shell = Shell::new();
     shell.ok(&format!("{UP} --cluster one; {UP} --cluster two; coracle stop --all"));
     assert_eq!(shell.ok("coracle ls | grep -c stopped"), "2");
+    assert_eq!(shell.ok("coracle start --all >&2; coracle ls | grep -c running"), "2");
 }
 
 #[test]
@@ -230,4 +226,23 @@ fn a_container_with_the_same_paths_leaves_the_hosts_cluster_alone() {
             coracle up -d --runtime containers; coracle rm'
         test -s {record}"
     ));
+}
+
+#[test]
+fn the_next_cluster_does_not_inherit_a_linked_ca() {
+    let shell = Shell::new();
+    shell.ok(&format!(
+        "{UP}; coracle down; mv /var/lib/coracle/pki keys; ln -s $HOME/keys /var/lib/coracle/pki"
+    ));
+    shell.ok(&format!("coracle rm; {UP}"));
+    assert_ne!(shell.ok("cat keys/ca.crt"), shell.ok("cat /var/lib/coracle/pki/ca.crt"));
+}
+
+#[test]
+fn recorded_settings_are_ignored_after_an_earlier_release_has_run() {
+    let shell = Shell::new().with_data_dir("data");
+    shell.ok(&format!("{UP}; coracle down; rm data/cluster.json; coracle start"));
+    shell.ok("coracle down; rm data/cluster.json; echo 4711 >data/lock");
+    shell.refuses("coracle start", "not recorded");
+    shell.refuses("coracle down; coracle start", "not recorded");
 }

@@ -222,3 +222,25 @@ fn where_the_kernel_refuses_pods_are_simulated() {
     }
     assert!(note.contains("`sudo ") || note.contains("`docker run --privileged"), "{note}");
 }
+
+#[test]
+fn a_refused_restore_leaves_the_pods_running() {
+    prepare_host();
+    let (installed, home) = (Installed::new(), tempfile::tempdir().expect("a temporary directory"));
+    give_to_nobody(home.path());
+    let mut cluster = installed.up().start();
+    create(&cluster, "web", None);
+    cluster.kill();
+    let shell = |line: &str| {
+        let mut command = as_nobody("sh");
+        command.args(["-ec", line]).arg(installed.binary()).current_dir(home.path());
+        run(command.env("HOME", home.path()).env("CORACLE_DATA_DIR", &cluster.data_dir), "")
+    };
+    shell("$0 backup whole --volumes; zcat whole | tar --delete data/pki/sa.key | gzip >keyless")
+        .ok();
+    let refusal = shell("$0 restore keyless --force").stderr;
+    assert!(refusal.contains("--allow-incomplete"), "{refusal}");
+    assert!(!shims(&cluster.data_dir).is_empty());
+    shell("$0 restore whole --force").ok();
+    eventually("the end of the pod", || shims(&cluster.data_dir).is_empty());
+}

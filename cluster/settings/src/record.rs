@@ -36,18 +36,19 @@ pub struct Record {
 #[derive(Deserialize, Serialize)]
 struct File {
     format: u32,
-    /// The writer. After a rollback, a release runs that leaves the file as it is.
+    /// The writer. Another process that holds the directory is still starting.
     pid: u32,
     #[serde(flatten)]
     record: Record,
 }
 
 impl Record {
-    /// The settings of the process of a data directory, or else of the last one that was ready. `None` if only an
-    /// earlier release has run there, and has ended.
+    /// The settings of the process of a data directory, or else of the last one that was ready. `None` if an
+    /// earlier release was the last to run there, and has ended.
     pub fn of_directory(path: &Path) -> anyhow::Result<Option<Self>> {
         let name = Entry::Settings.at(path);
-        let file = name.exists().then(|| files::read_json::<File>(&name)).transpose();
+        let is_current = name.exists() && !data_dir::has_stale_settings(path);
+        let file = is_current.then(|| files::read_json::<File>(&name)).transpose();
         let file = file
             .context("the cluster's settings are not known; its next start records them again")?;
         let is_known = file.as_ref().is_none_or(|file| file.format == FORMAT);

@@ -141,10 +141,13 @@ pub fn hold(path: &Path) -> anyhow::Result<File> {
             holder.trim()
         );
     }
+    super::remove_stale_settings(path)?;
+    // In one write, and with the empty line that `has_stale_settings` looks for.
+    let pid = format!("{}\n\n", std::process::id());
     let written = reserve::spend_on(path, || {
         file.set_len(0)
             .and_then(|()| file.rewind())
-            .and_then(|()| writeln!(file, "{}", std::process::id()))
+            .and_then(|()| file.write_all(pid.as_bytes()))
             .with_context(|| format!("cannot write {}", lock_path.display()))
     });
     match written {

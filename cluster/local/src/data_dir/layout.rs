@@ -170,6 +170,15 @@ impl Entry {
     }
 }
 
+/// True if a path such as `pki/ca.crt`, below an entry with [`OnRemoval::Only`], is the cluster's.
+pub fn is_own(path: &str) -> bool {
+    let Some((top, rest)) = path.split_once('/') else { return false };
+    let Some(OnRemoval::Only(patterns)) = Entry::named(top).map(Entry::on_removal) else {
+        return false;
+    };
+    patterns.iter().any(|pattern| matches(pattern, rest) || matches(pattern, &format!("{rest}/")))
+}
+
 /// In a pattern, `#` stands for a number, `*` for any text, and `{a,b}` for one of these.
 pub fn matches(pattern: &str, name: &str) -> bool {
     if let Some((before, rest)) = pattern.split_once('{')

@@ -12,7 +12,7 @@ use anyhow::{Context, ensure};
 use serde::Deserialize;
 
 pub use self::claim::*;
-pub use self::layout::{Entry, InBackup, OnRemoval, matches};
+pub use self::layout::{Entry, InBackup, OnRemoval, is_own, matches};
 pub use self::origin::is_copy;
 use crate::files::{self, cannot};
 
@@ -104,9 +104,26 @@ pub fn lock(path: &Path) -> anyhow::Result<File> {
         "{} is in use by another coracle; stop it first",
         path.display()
     );
+    remove_stale_settings(path)?;
     // A pid left in the file would pass for the holder.
     file.set_len(0).with_context(cannot("write", &name))?;
     Ok(file)
+}
+
+/// True if the last holder of the lock was an earlier release, which does not update `settings.json`. Such a
+/// release writes no empty line after its pid.
+pub fn has_stale_settings(path: &Path) -> bool {
+    fs::read(path.join(LOCK)).is_ok_and(|text| matches!(text[..], [.., b'0'..=b'9', b'\n']))
+}
+
+/// For the next holder, before it overwrites that evidence.
+fn remove_stale_settings(path: &Path) -> anyhow::Result<()> {
+    let file = Entry::Settings.at(path);
+    if has_stale_settings(path) && exists(path) && file.is_file() {
+        files::remove(&file)
+    } else {
+        Ok(())
+    }
 }
 
 /// The UID of the cluster's namespace `kube-system`. An agent has none, nor has a directory that only an earlier

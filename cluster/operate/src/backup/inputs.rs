@@ -174,10 +174,7 @@ impl Collector<'_> {
                 None if ["image", "apply"].contains(&&*self.setting) => {
                     std::os::unix::fs::symlink(path, target)?
                 }
-                // Pods may read it through a mount. Its directory is private.
-                None => {
-                    files::copy(path, &target, files::PRIVATE | (path.metadata()?.mode() & 0o044))?
-                }
+                None => files::copy(path, &target, mode_of_copy(path)?)?,
             }
         }
         self.depth -= 1;
@@ -212,8 +209,13 @@ impl Collector<'_> {
             Ok(self.data_dir.join(copy).display().to_string())
         })?;
         self.found.referring.push(copy.to_owned());
-        files::write(&self.target.join(copy), files::PRIVATE, text.as_bytes())
+        files::write(&self.target.join(copy), mode_of_copy(path)?, text.as_bytes())
     }
+}
+
+/// Pods may read a copy through a mount. Its directory is private.
+pub(super) fn mode_of_copy(original: &Path) -> anyhow::Result<u32> {
+    Ok(files::PRIVATE | (original.metadata()?.mode() & 0o044))
 }
 
 pub fn note_omissions(record: &Record) {

@@ -8,6 +8,7 @@ use local::data_dir::{self, Entry, IMAGES, VOLUMES};
 use local::files;
 use settings::{Record, cluster_file};
 
+use super::inputs::mode_of_copy;
 use super::manifest::{DATA, Manifest, SNAPSHOT};
 use super::trial::{Fault, Trial};
 use crate::repository::Owner;
@@ -108,7 +109,7 @@ impl Unpacked {
             );
             files::write(
                 &file,
-                files::PRIVATE,
+                mode_of_copy(&file)?,
                 base::textfile::read(&file)?.replace(&old, &new).as_bytes(),
             )?;
         }
@@ -122,8 +123,13 @@ impl Unpacked {
 fn of_earlier_release(manifest: &Manifest, data: &Path) -> anyhow::Result<Record> {
     let here = Path::new(".");
     let mut record = Record::unresolved(&manifest.arguments.0, here)?;
+    // In `config/` they would pass for the user's, and outlive the cluster.
+    let (former, copies) = (Entry::Config.at(data), Entry::Inputs.at(data));
+    if former.exists() {
+        files::rename(&former, &copies)?;
+    }
     for input in record.inputs() {
-        let copy = Entry::Config.at(data).join(&input.setting);
+        let copy = copies.join(&input.setting);
         let text = |path| base::textfile::read(path).ok();
         // Only beside the original of a cluster's file are the files that it names.
         if copy.exists() && (input.setting != "config" || text(&copy) != text(&input.path)) {

@@ -159,15 +159,28 @@ pub struct Start {
     name: Option<String>,
     #[command(flatten)]
     choice: ClusterChoice,
+    /// Start all clusters that `coracle ls` lists by name
+    #[arg(short, long, conflicts_with_all = ["name", "cluster", "data_dir"])]
+    all: bool,
 }
 
 impl Start {
     pub fn run(&self) -> anyhow::Result<()> {
+        if self.all {
+            let mut stopped = Cluster::all("start")?;
+            stopped.retain(|cluster| !cluster.local.is_running());
+            return Cluster::each(&stopped, "start", |one| {
+                Self::start(Cluster::new(one.local.clone()))
+            });
+        }
         let chosen = self.choice.with_name(self.name.as_deref())?.decide(Intent::Use)?;
         if chosen.reason.is_explicit() && !Cluster::new(chosen.cluster.clone()).exists() {
             chosen.require()?;
         }
-        let cluster = Cluster::new(chosen.announce());
+        Self::start(Cluster::new(chosen.announce()))
+    }
+
+    fn start(cluster: Cluster) -> anyhow::Result<()> {
         let path = &cluster.local.data_dir;
         if let Some(unit) = crate::install::unit_of(path) {
             anyhow::bail!(

@@ -7,6 +7,7 @@ use local::choice::{ClusterChoice, Intent, Places};
 use local::data_dir::{self, Entry};
 use local::progress::Progress;
 use local::{files, node_name, process};
+use run::host::rootless;
 use settings::Record;
 use settings::kinds::Kind;
 
@@ -110,30 +111,40 @@ fn restore_backup(
         let mut staging = Staging::begin(path)?;
         manifest.volumes.then(|| staging.expect_volumes()).transpose().map(|_| staging)
     };
+    // Returns the error of a backup that is restored nevertheless.
+    let check = |unpacked: &Unpacked| match Progress::during("checking the backup", || {
+        unpacked.check()
+    }) {
+        // Earlier releases left out files, which their users may still have.
+        Err(error) if *allow_incomplete || manifest.settings.is_none() && error.is::<Fault>() => {
+            Ok(Some(error))
+        }
+        checked => {
+            checked.map(|_| None).context("the backup is not restored without --allow-incomplete")
+        }
+    };
     // Pods use the directories that are replaced.
     let mut has_pods = (manifest.volumes || manifest.images) && data_dir::exists(path);
     if manifest.volumes && !nix::unistd::geteuid().is_root() {
         // A user's pods are ended from outside of the namespace in which their files are written. Only a process
-        // without threads can enter it, so this check has neither a store nor a spinner.
+        // without threads can enter it, so a child makes this check.
         if std::mem::take(&mut has_pods) {
             eprintln!("reading the backup ...");
             let mut staging = begin()?;
-            source.read(|stream| staging.rehearse(stream))?;
+            let unpacked = source.read(|stream| staging.rehearse(stream))?;
+            rootless::attempt(|| check(&unpacked).map(drop).map_err(|error| format!("{error:#}")))
+                .map_err(anyhow::Error::msg)?;
             staging.stop_pods()?;
         }
-        run::host::rootless::enter_for_files(&data_dir::runtime_path(path));
+        rootless::enter_for_files(&data_dir::runtime_path(path));
     }
     let mut staging = begin()?;
     let unpacked = source.read(|stream| {
         let progress = Progress::start("unpacking the backup");
         staging.unpack(&mut progress.count(stream))
     })?;
-    match Progress::during("checking the backup", || unpacked.check()) {
-        // Earlier releases left out files, which their users may still have.
-        Err(error) if *allow_incomplete || manifest.settings.is_none() && error.is::<Fault>() => {
-            eprintln!("warning: the backup is incomplete: {error:#}");
-        }
-        checked => drop(checked.context("the backup is not restored without --allow-incomplete")?),
+    if let Some(error) = check(&unpacked)? {
+        eprintln!("warning: the backup is incomplete: {error:#}");
     }
     let record = prepare(&staging, &unpacked, cluster)?;
     if has_pods {

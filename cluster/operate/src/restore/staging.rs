@@ -17,6 +17,8 @@ use crate::backup::manifest::DATA;
 
 pub const STAGING: &str = Entry::Staging.name();
 pub const REPLACED: &str = "replaced-";
+/// Directories that may have files of the user too, each after its parent.
+const SHARED: [&str; 3] = ["pki", "pki/etcd", VOLUMES];
 /// Content of `format` during the exchange. A cluster refuses to start with it.
 const UNFINISHED: &str = "coracle data directory, half restored: run `coracle restore` again\n";
 
@@ -72,11 +74,12 @@ impl Staging {
     }
 
     /// Unpacks without the content of images and volumes, which is enough for [`Self::stop_pods`].
-    pub fn rehearse(&self, stream: &mut dyn Read) -> anyhow::Result<()> {
-        if Unpacked::read(stream, &self.path, None)?.manifest.images {
+    pub fn rehearse(&self, stream: &mut dyn Read) -> anyhow::Result<Unpacked> {
+        let unpacked = Unpacked::read(stream, &self.path, None)?;
+        if unpacked.manifest.images {
             files::private_directory(&self.entry(IMAGES))?;
         }
-        files::private_directory(&self.volumes())
+        files::private_directory(&self.volumes()).map(|()| unpacked)
     }
 
     /// Ends the pods, if the exchange is possible.
@@ -129,6 +132,20 @@ impl Staging {
         names.extend([STORE, SERVER].map(str::to_owned));
         names.extend(self.entry(IMAGES).exists().then(|| IMAGES.to_owned()));
         names.push(Entry::Identity.name().to_owned());
+        // The user's files stay, unless the backup has them too.
+        for shared in SHARED {
+            let place = self.data_dir.join(shared);
+            let Some(at) = names.iter().position(|name| name == shared) else { continue };
+            if place.is_dir() && !place.is_symlink() {
+                names.swap_remove(at);
+                let below = |name: String| format!("{shared}/{name}");
+                names.extend(files::names(&self.entry(shared))?.into_iter().map(below));
+                let present = files::names(&place)?.into_iter().map(below);
+                names.extend(present.filter(|name| data_dir::is_own(name)));
+                names.sort();
+                names.dedup();
+            }
+        }
         let mut moves = vec![Move::new(self.entry(""), &self.data_dir, names)?];
         if let Some(disk) = self.disk.as_ref().filter(|_| self.volumes().exists()) {
             // Other files on that disk are not the cluster's.
@@ -176,7 +193,10 @@ impl Move {
         if replaced.exists() {
             println!("the former data is kept in {}", replaced.display());
         }
-        Ok(base::file::sync_directory(&self.to)?)
+        let changed = self.names.iter().map(|name| files::parent(&self.to.join(name)).to_owned());
+        Ok(BTreeSet::from_iter(changed)
+            .iter()
+            .try_for_each(|path| base::file::sync_directory(path))?)
     }
 }
 

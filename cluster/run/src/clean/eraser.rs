@@ -142,6 +142,8 @@ impl Eraser {
             OnRemoval::Tree if !path.is_file() => self.remove(path),
             OnRemoval::Beside(other) if other.at(files::parent(path)).exists() => self.remove(path),
             OnRemoval::Only(patterns) if is_tree(path) => self.remove_only(patterns, path, ""),
+            // Through the link, the next cluster would take this one's CA.
+            OnRemoval::Only(_) if entry == Entry::Pki && path.is_symlink() => self.remove(path),
             OnRemoval::Nested if is_tree(path) => {
                 let kept = self.kept.iter().flat_map(|kept| kept.strip_prefix(files::parent(path)));
                 let moved = Vec::from_iter(kept.map(|kept| path.join(kept)));

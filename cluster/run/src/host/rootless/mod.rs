@@ -20,6 +20,7 @@ use network::node_netns;
 use nix::unistd::geteuid;
 
 pub use self::ids::{NoIds, first_free_id, user_name};
+pub use self::namespaces::attempt;
 use self::namespaces::{Cgroup, Trial};
 pub use self::setting::way_out;
 use self::survivor::Survivor;

@@ -80,9 +80,9 @@ fn mount_new(kind: &str, target: &str) -> Result<(), String> {
         .map_err(|errno| format!("the kernel refuses to mount {kind}: {}", errno.desc()))
 }
 
-/// Runs `work` in a child process.
-fn attempt(work: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
-    let failed = |errno: Errno| format!("try namespaces in a process: {}", errno.desc());
+/// Runs `work` in a child process. Must be called before any thread exists.
+pub fn attempt(work: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
+    let failed = |errno: Errno| format!("cannot run a check in a child process: {}", errno.desc());
     let (reader, writer) = pipe2(OFlag::O_CLOEXEC).map_err(failed)?;
     // SAFETY: this process has a single thread.
     match unsafe { fork() }.map_err(failed)? {
@@ -101,7 +101,7 @@ fn attempt(work: impl FnOnce() -> Result<(), String>) -> Result<(), String> {
             match (read, status) {
                 (Ok(0), WaitStatus::Exited(_, 0)) => Ok(()),
                 (Ok(0) | Err(_), _) => {
-                    Err(format!("the process that tries namespaces: {status:?}"))
+                    Err(format!("the child process of a check has failed: {status:?}"))
                 }
                 (Ok(_), _) => Err(reason),
             }
