@@ -207,9 +207,10 @@ fn a_context_is_ours_after_rm_rf_and_a_rotation_but_not_once_it_leads_elsewhere(
 #[test]
 fn all_clusters_are_stopped_and_keep_their_data() {
     let shell = Shell::new();
-    shell.ok(&format!("{UP} --cluster one; {UP} --cluster two; coracle stop --all"));
+    shell.ok(&format!("{UP} --cluster two; {UP} --cluster one; coracle stop --all"));
     assert_eq!(shell.ok("coracle ls | grep -c stopped"), "2");
     assert_eq!(shell.ok("coracle start --all >&2; coracle ls | grep -c running"), "2");
+    assert_eq!(shell.ok("kubectl config current-context"), "coracle-one");
 }
 
 #[test]

@@ -123,19 +123,22 @@ impl Unpacked {
 fn of_earlier_release(manifest: &Manifest, data: &Path) -> anyhow::Result<Record> {
     let here = Path::new(".");
     let mut record = Record::unresolved(&manifest.arguments.0, here)?;
-    // In `config/` they would pass for the user's, and outlive the cluster.
-    let (former, copies) = (Entry::Config.at(data), Entry::Inputs.at(data));
-    if former.exists() {
-        files::rename(&former, &copies)?;
-    }
     for input in record.inputs() {
-        let copy = copies.join(&input.setting);
+        let at = |entry: Entry, root: &Path| entry.at(root).join(&input.setting);
+        let mut copy = at(Entry::Config, data);
+        // A copy of a file from elsewhere would pass for the user's there, and outlive the cluster.
+        if copy.exists() && input.path != at(Entry::Config, &manifest.data_dir) {
+            let former = std::mem::replace(&mut copy, at(Entry::Inputs, data));
+            files::rename(&former, &copy)?;
+        }
         let text = |path| base::textfile::read(path).ok();
         // Only beside the original of a cluster's file are the files that it names.
         if copy.exists() && (input.setting != "config" || text(&copy) != text(&input.path)) {
             record.move_input(&input, &copy);
         }
     }
+    // Only if it is empty now.
+    let _ = std::fs::remove_dir(Entry::Config.at(data));
     if record.values.get("config") != Some("-") {
         match cluster_file::resolve(record.role, record.values.clone(), here) {
             Ok(resolved) => record = resolved.record,

@@ -49,7 +49,7 @@ impl Launch {
             ));
         }
         let (data_dir, flags) = self.split(resolved);
-        self.start(self.choose(data_dir)?, flags)
+        self.start(self.choose(data_dir)?, flags, Current::Switch)
     }
 
     /// The data directory, and the other settings. A file's name counts unless the cluster is chosen otherwise.
@@ -60,9 +60,9 @@ impl Launch {
         (data_dir, record.values)
     }
 
-    fn start(&self, cluster: Cluster, flags: Values) -> anyhow::Result<()> {
+    fn start(&self, cluster: Cluster, flags: Values, current: Current) -> anyhow::Result<()> {
         let started = match cluster.exists() {
-            true => self.resume(&cluster, flags)?,
+            true => self.resume(&cluster, flags, current)?,
             false => {
                 let request = Request {
                     flags,
@@ -79,7 +79,12 @@ impl Launch {
         Ok(())
     }
 
-    fn resume(&self, cluster: &Cluster, given: Values) -> anyhow::Result<Started> {
+    fn resume(
+        &self,
+        cluster: &Cluster,
+        given: Values,
+        current: Current,
+    ) -> anyhow::Result<Started> {
         let _lock = cluster.lock()?;
         cluster.require_own_process()?;
         let was_running = cluster.local.is_running();
@@ -87,8 +92,8 @@ impl Launch {
         let work = format!("starting cluster {}", cluster.title());
         let _progress = (!cluster.local.is_running()).then(|| Progress::start(work));
         match has_changed && was_running {
-            true => cluster.restart(&self.merge(), Current::Switch),
-            false => cluster.start(&self.merge(), Current::Switch),
+            true => cluster.restart(&self.merge(), current),
+            false => cluster.start(&self.merge(), current),
         }
     }
 
@@ -170,17 +175,17 @@ impl Start {
             let mut stopped = Cluster::all("start")?;
             stopped.retain(|cluster| !cluster.local.is_running());
             return Cluster::each(&stopped, "start", |one| {
-                Self::start(Cluster::new(one.local.clone()))
+                Self::start(Cluster::new(one.local.clone()), Current::Keep)
             });
         }
         let chosen = self.choice.with_name(self.name.as_deref())?.decide(Intent::Use)?;
         if chosen.reason.is_explicit() && !Cluster::new(chosen.cluster.clone()).exists() {
             chosen.require()?;
         }
-        Self::start(Cluster::new(chosen.announce()))
+        Self::start(Cluster::new(chosen.announce()), Current::Switch)
     }
 
-    fn start(cluster: Cluster) -> anyhow::Result<()> {
+    fn start(cluster: Cluster, current: Current) -> anyhow::Result<()> {
         let path = &cluster.local.data_dir;
         if let Some(unit) = crate::install::unit_of(path) {
             anyhow::bail!(
@@ -206,7 +211,7 @@ impl Start {
             cluster.title()
         );
         let flags = last.filter(|_| !has_saved).map(|last| last.for_restore().values);
-        Launch::default().start(cluster, flags.unwrap_or_default())
+        Launch::default().start(cluster, flags.unwrap_or_default(), current)
     }
 }
 

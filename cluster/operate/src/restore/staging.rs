@@ -18,7 +18,7 @@ use crate::backup::manifest::DATA;
 pub const STAGING: &str = Entry::Staging.name();
 pub const REPLACED: &str = "replaced-";
 /// Directories that may have files of the user too, each after its parent.
-const SHARED: [&str; 3] = ["pki", "pki/etcd", VOLUMES];
+const SHARED: [&str; 4] = ["config", "pki", "pki/etcd", VOLUMES];
 /// Content of `format` during the exchange. A cluster refuses to start with it.
 const UNFINISHED: &str = "coracle data directory, half restored: run `coracle restore` again\n";
 
