@@ -1,6 +1,6 @@
 //! `coracle apiserver` on an external store, through stock kubectl and the insecure port.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use nix::sys::signal::Signal;
@@ -19,6 +19,7 @@ fn kube_apiserver(directory: &Path) -> Command {
 
 struct Api {
     server: String,
+    cache: PathBuf,
     _process: Process,
 }
 
@@ -38,12 +39,17 @@ impl Api {
         assert!(lines[0].starts_with("ready in "), "{lines:?}");
         assert!(lines[1].starts_with("serving https://127.0.0.1:"), "{lines:?}");
         assert!(lines[2].contains("is an administrator"), "{lines:?}");
-        Self { server: format!("http://127.0.0.1:{port}"), _process: process }
+        Self {
+            server: format!("http://127.0.0.1:{port}"),
+            cache: directory.join("cache"),
+            _process: process,
+        }
     }
 
     fn kubectl(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new("kubectl");
         command.args(["--server", &self.server]).args(arguments).env("KUBECONFIG", "/dev/null");
+        command.env("KUBECACHEDIR", &self.cache);
         command
     }
 

@@ -36,7 +36,6 @@ pub enum EntryError {
 /// Makes a value again from the store's bytes. It has done so once, and gives the same each time.
 pub type Remake = Arc<dyn Fn() -> Option<Bytes> + Send + Sync>;
 
-#[derive(Clone)]
 enum Content {
     Kept(Bytes),
     Remade { remake: Remake, size: usize },

@@ -2,7 +2,7 @@
 //!
 //! A pod has some fifteen. With an allocation for each, pointers and rounding took more than the texts.
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub(super) struct Texts {
     joined: Box<str>,
     /// The position after each text. The store's limit of a value is far below 4 GiB.

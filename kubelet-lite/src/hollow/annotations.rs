@@ -22,7 +22,7 @@ pub enum Fault {
     Code(String),
     #[error("{EXIT_CODE} has no effect without {RUN_SECONDS}")]
     CodeAlone,
-    #[error("{0} is ignored: hollow pods know only {RUN_SECONDS} and {EXIT_CODE}")]
+    #[error("{0} is ignored: simulated pods know only {RUN_SECONDS} and {EXIT_CODE}")]
     Unknown(String),
 }
 

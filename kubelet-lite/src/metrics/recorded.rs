@@ -54,10 +54,6 @@ impl Metrics {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn record(&self, change: impl FnOnce(&mut Counts)) {
-        change(&mut self.counts());
-    }
-
     /// Awaits a call of the runtime, and counts it under upstream's name of the operation.
     pub(crate) async fn call<T, E>(
         &self,
@@ -76,40 +72,35 @@ impl Metrics {
         took: Duration,
         result: &Result<T, E>,
     ) {
-        self.record(|counts| {
-            let (durations, failures) =
-                counts.runtime.entry(operation).or_insert_with(|| (runtime_histogram(), 0));
-            durations.record(took);
-            *failures += u64::from(result.is_err());
-        });
+        let mut counts = self.counts();
+        let (durations, failures) =
+            counts.runtime.entry(operation).or_insert_with(|| (runtime_histogram(), 0));
+        durations.record(took);
+        *failures += u64::from(result.is_err());
     }
 
     pub(crate) fn mounted<T, E>(&self, plugin: String, took: Duration, result: &Result<T, E>) {
         let new = || Histogram::with_bounds(&STORAGE_BUCKETS);
         let key = (plugin, result.is_ok());
-        self.record(|counts| counts.mounts.entry(key).or_insert_with(new).record(took));
+        self.counts().mounts.entry(key).or_insert_with(new).record(took);
     }
 
     /// `signal` is one of [`SIGNALS`].
     pub(crate) fn evicted(&self, signal: &'static str) {
-        self.record(|counts| *counts.evictions.entry(signal).or_default() += 1);
+        *self.counts().evictions.entry(signal).or_default() += 1;
     }
 
     pub(super) fn pod_started(&self, took: Duration) {
-        self.record(|counts| {
-            counts.pod_starts.get_or_insert_with(pod_start_histogram).record(took)
-        });
+        self.counts().pod_starts.get_or_insert_with(pod_start_histogram).record(took);
     }
 
     pub(super) fn round_ended(&self, operation: &'static str, took: Duration) {
         let new = || Histogram::with_bounds(&DEFAULT_BUCKETS);
-        self.record(|counts| counts.rounds.entry(operation).or_insert_with(new).record(took));
+        self.counts().rounds.entry(operation).or_insert_with(new).record(took);
     }
 
     pub(super) fn terminated(&self, kind: &'static str, exit_code: i32, reason: &str) {
-        self.record(|counts| {
-            *counts.terminations.entry((kind, exit_code, reason.to_owned())).or_default() += 1
-        });
+        *self.counts().terminations.entry((kind, exit_code, reason.to_owned())).or_default() += 1;
     }
 
     pub(crate) fn add_to(&self, page: &mut Page) {

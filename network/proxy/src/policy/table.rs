@@ -189,7 +189,8 @@ fn filled<T>(members: impl Iterator<Item = T>) -> Option<Vec<T>> {
 /// The rules as `nft` lists them, from a network namespace that the calling thread keeps.
 #[cfg(test)]
 pub fn listed(chain: Chain) -> Vec<String> {
-    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWNET).expect("run as root");
+    ::tests::unshare(nix::sched::CloneFlags::CLONE_NEWNET);
+    ::tests::require_tool("nft");
     let (names, name) = (Names::of("abcd"), chain.direction.name());
     write(&names, content(&[chain], &Dns::default()), None).unwrap();
     let text =
