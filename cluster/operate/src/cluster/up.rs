@@ -75,7 +75,13 @@ impl Launch {
                 })?
             }
         };
-        announce(&cluster, &started);
+        match current {
+            Current::Switch => announce(&cluster, &started),
+            Current::Keep => {
+                println!("cluster {} runs at {}", cluster.title(), started.url);
+                started.notes.iter().for_each(|note| println!("{note}"));
+            }
+        }
         Ok(())
     }
 
