@@ -178,8 +178,9 @@ pub struct Start {
 impl Start {
     pub fn run(&self) -> anyhow::Result<()> {
         if self.all {
-            let mut stopped = Cluster::all("start")?;
-            stopped.retain(|cluster| !cluster.local.is_running());
+            let (running, stopped): (Vec<_>, Vec<_>) =
+                Cluster::all("start")?.into_iter().partition(|one| one.local.is_running());
+            running.iter().for_each(|one| println!("cluster {} runs already", one.title()));
             return Cluster::each(&stopped, "start", |one| {
                 Self::start(Cluster::new(one.local.clone()), Current::Keep)
             });
@@ -204,7 +205,7 @@ impl Start {
             last.as_ref().filter(|last| last.role != Role::Up || last.is_temporary())
         {
             anyhow::bail!(
-                "{} cannot run in the background; start it with: coracle {}",
+                "{} is not a persistent `coracle up` cluster, so it cannot run in the background; start it with: coracle {}",
                 path.display(),
                 last.command_line(path)
             );

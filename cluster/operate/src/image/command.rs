@@ -152,7 +152,10 @@ fn choose_to_fill(choice: &ClusterChoice) -> anyhow::Result<PathBuf> {
     }
     // That of a kubelet alone has no mark, but sandboxes.
     if !cluster.exists() && !runtime_path(&cluster.data_dir).join("sandboxes").exists() {
-        eprintln!("note: no cluster has started there yet; the first one will have the images");
+        eprintln!(
+            "note: no cluster has started in {} yet; the first one will have the images",
+            cluster.data_dir.display()
+        );
     }
     Ok(cluster.data_dir)
 }

@@ -22,8 +22,13 @@ pub fn is_occupied(path: &Path) -> anyhow::Result<bool> {
             || data_dir::is_harmless(path, name)
             || name == VOLUMES && volume_disk(path).is_some()
     };
-    let is_usable = data_dir::exists(path) || files::names(path)?.iter().all(is_harmless);
-    ensure!(is_usable, "{shown} is not empty and has no cluster; choose another --data-dir");
+    let mut foreign = files::names(path)?;
+    foreign.retain(|name| !is_harmless(name));
+    foreign.truncate(10);
+    ensure!(
+        data_dir::exists(path) || foreign.is_empty(),
+        "{shown} is not empty and has no cluster; choose another --data-dir, or move away {foreign:?}"
+    );
     Ok(data_dir::exists(path))
 }
 

@@ -106,6 +106,9 @@ fn plan_upgrade<'a>(
     if reports.iter().any(|host| host.role != Role::Agent && host.servers.len() < 3) {
         eprintln!("note: with fewer than three votes the API pauses while a server restarts");
     }
+    if reports.iter().any(|host| host.restarts_pods) {
+        eprintln!("note: the pods of a `coracle up` cluster restart with it");
+    }
     let drain = upgrade.drain.then_some(upgrade.drain_timeout.as_secs());
     Ok((targets, plan::upgrade(&reports, &release, drain)?))
 }

@@ -86,6 +86,9 @@ pub struct Report {
     pub saved: Option<Release>,
     /// True if a server has the store in its own process.
     pub has_store: bool,
+    /// True for `coracle up`, whose pods end with it.
+    #[serde(default)]
+    pub restarts_pods: bool,
     /// All servers of the cluster, as a server sees them.
     pub servers: Vec<Server>,
 }
@@ -106,6 +109,7 @@ impl Report {
         }
         ensure!(data_dir::running(path).is_some(), "no server is ready in {}", path.display());
         Ok(Self {
+            restarts_pods: record.role == settings::role::Role::Up,
             node: data_dir::server_name(path)
                 .unwrap_or_else(|| local::node_name::node_name_of(path)),
             role: Role::Server,
