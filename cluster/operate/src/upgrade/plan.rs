@@ -97,6 +97,7 @@ mod tests {
             running: Some(release("0.9.0")),
             saved: Some(release("0.8.0")),
             has_store: true,
+            restarts_pods: false,
             time: if node == "a" { 1 } else { 2 },
             servers: ["a", "b"].map(|name| Server { name: name.into(), serving: true }).into(),
         })

@@ -109,7 +109,7 @@ impl Report {
         }
         ensure!(data_dir::running(path).is_some(), "no server is ready in {}", path.display());
         Ok(Self {
-            restarts_pods: record.role == settings::role::Role::Up,
+            restarts_pods: record.role == settings::Role::Up,
             node: data_dir::server_name(path)
                 .unwrap_or_else(|| local::node_name::node_name_of(path)),
             role: Role::Server,
