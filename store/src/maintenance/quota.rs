@@ -89,7 +89,7 @@ pub(crate) fn clear_below(quota: u64) -> u64 {
 
 /// The NOSPACE alarms to clear: this member's own, once enough of its quota is free (or there is
 /// none) after it `was_full`; and, on the leader, those of removed members. An alarm that was
-/// raised by hand while there was space stays.
+/// raised by hand while there was space stays, and so does one for member 0, which names nobody.
 pub(crate) fn to_clear(
     alarms: &Alarms,
     me: u64,
@@ -99,6 +99,7 @@ pub(crate) fn to_clear(
     gone: impl Fn(u64) -> bool,
 ) -> Vec<Alarm> {
     let free = was_full && quota.is_none_or(|quota| used <= clear_below(quota));
+    let gone = |id| id != 0 && gone(id);
     let no_space = alarms.iter().filter(|alarm| alarm.kind == AlarmKind::NoSpace);
     no_space.filter(|alarm| (alarm.member_id == me && free) || gone(alarm.member_id)).collect()
 }
@@ -206,5 +207,11 @@ mod tests {
         assert_eq!(cleared(Some(1000), 0, |id| id == 2), [1, 2]);
         let by_hand = to_clear(&raised, 1, Some(1000), 0, false, |_| false);
         assert!(by_hand.is_empty(), "{by_hand:?}");
+    }
+
+    #[test]
+    fn an_alarm_that_names_no_member_stays() {
+        let raised = alarms(&[(AlarmKind::NoSpace, 0)]);
+        assert!(to_clear(&raised, 1, None, 0, true, |id| id != 1).is_empty());
     }
 }
