@@ -15,7 +15,7 @@
 //!  restoring/     a restore in progress, or an interrupted one
 //! ```
 
-use std::fs::{File, OpenOptions};
+use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -182,6 +182,12 @@ pub fn guard_from_etcd(path: &Path) {
     }
 }
 
+/// The entries of `dir` without `lost+found`, which the root of a file system has even when it is new.
+pub fn entries(dir: &Path) -> io::Result<impl Iterator<Item = io::Result<DirEntry>> + use<>> {
+    let all = std::fs::read_dir(dir)?;
+    Ok(all.filter(|entry| !entry.as_ref().is_ok_and(|entry| entry.file_name() == "lost+found")))
+}
+
 /// The snapshot directory in the data directory `path`.
 pub fn snapshots_in(path: &Path) -> PathBuf {
     path.join("snap")
@@ -269,7 +275,7 @@ fn place_wal(path: &Path, wal: &Path) -> Result<(), OpenError> {
             false => Err(OpenError::WalElsewhere { present, asked: wal }),
         };
     }
-    let mut entries = std::fs::read_dir(&wal).map_err(io_error("read directory", &wal))?;
+    let mut entries = entries(&wal).map_err(io_error("read directory", &wal))?;
     if entries.next().is_some() {
         return Err(OpenError::WalNotEmpty { wal });
     }
@@ -279,7 +285,7 @@ fn place_wal(path: &Path, wal: &Path) -> Result<(), OpenError> {
 
 fn refuse_foreign(path: &Path) -> Result<(), OpenError> {
     let (mut stranger, mut unfinished) = (None, false);
-    for entry in std::fs::read_dir(path).map_err(io_error("read directory", path))? {
+    for entry in entries(path).map_err(io_error("read directory", path))? {
         let entry = entry.map_err(io_error("read directory", path))?;
         let name = entry.file_name();
         if name == MEMBER {
@@ -413,6 +419,15 @@ mod tests {
         std::fs::create_dir_all(etcd.path().join("member/snap")).expect("it is created");
         let outcome = DataDir::open(&OsDisk, etcd.path(), None, || IDENTITY);
         assert!(matches!(outcome, Err(OpenError::Foreign { .. })), "{outcome:?}");
+    }
+
+    #[test]
+    fn data_and_log_may_each_be_the_root_of_a_file_system() {
+        let [data, wal] = [(); 2].map(|()| crate::scratch::in_memory());
+        for root in [&data, &wal] {
+            std::fs::create_dir(root.path().join("lost+found")).expect("it is created");
+        }
+        DataDir::open(&OsDisk, data.path(), Some(wal.path()), || IDENTITY).expect("it is opened");
     }
 
     /// The content of the lock file is only informative.
