@@ -1,7 +1,6 @@
 //! Fuzz targets of the gRPC server, and the properties that hold for any input.
 
 use std::convert::Infallible;
-use std::pin::pin;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -10,9 +9,9 @@ use futures::{FutureExt, stream};
 use prost::Message;
 use store_proto::{etcdserverpb as pb, reflect, v3electionpb, v3lockpb};
 
-use super::calls::frames::Frames;
-use super::calls::{Call, CallCounts};
-use super::{convert, fast_path};
+use super::calls::Requests;
+use super::calls::frames::{Frames, HEAD_BYTES};
+use super::convert;
 use crate::command::{Command, Envelope};
 use crate::mvcc::{Identity, Machine, State};
 use crate::types::*;
@@ -136,10 +135,10 @@ pub(crate) fn frames(data: &[u8]) {
     assert_eq!(Frames::default().pass(body), (begun, largest), "it matters how a body is cut");
     let chunks: Vec<_> =
         chunks.map(|chunk| Ok::<_, Infallible>(Bytes::copy_from_slice(chunk))).collect();
-    let call = Call::start(0, Arc::new(CallCounts::default()));
     let body = Body::from_stream(stream::iter(chunks));
-    let received = fast_path::receive(pin!(body), &call, LIMIT).now_or_never();
-    if let Ok(message) = received.expect("all of the body is there") {
+    let received = Requests::new(body, 0, Arc::default(), LIMIT).only().now_or_never();
+    if let Ok(frame) = received.expect("all of the body is there") {
+        let message = &frame[HEAD_BYTES..];
         assert!(message.len() <= LIMIT, "{} bytes", message.len());
         assert!(begun == 1 && largest == message.len(), "{begun} messages of {largest} bytes");
     }

@@ -61,10 +61,20 @@ impl ClientRoutes {
             ElectionServer::new(ElectionService(access.clone()))
                 .max_decoding_message_size(unlimited),
         )
-        .add_service(AuthServer::new(AuthService::new(access.clone())))
-        .add_service(ClusterServer::new(ClusterService(access.clone())))
-        .add_service(MaintenanceServer::new(MaintenanceService(access.clone())))
-        .add_service(HealthServer::new(HealthService::new(store.clone(), shutdown.clone())));
+        .add_service(
+            AuthServer::new(AuthService::new(access.clone())).max_decoding_message_size(unlimited),
+        )
+        .add_service(
+            ClusterServer::new(ClusterService(access.clone())).max_decoding_message_size(unlimited),
+        )
+        .add_service(
+            MaintenanceServer::new(MaintenanceService(access.clone()))
+                .max_decoding_message_size(unlimited),
+        )
+        .add_service(
+            HealthServer::new(HealthService::new(store.clone(), shutdown.clone()))
+                .max_decoding_message_size(unlimited),
+        );
         let message_bytes = access.message_bytes();
         let meters = Meters {
             calls: Arc::new(CallCounts::new(

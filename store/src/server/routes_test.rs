@@ -56,15 +56,15 @@ async fn calls_refused_by_their_headers() {
         ("/nothing", &[], Code::Unimplemented, "malformed method name: \"/nothing\""),
         (
             "/etcdserverpb.KV/Range",
-            &[("grpc-encoding", "gzip")],
+            &[("grpc-encoding", "snappy")],
             Code::Unimplemented,
-            "grpc: Decompressor is not installed for grpc-encoding \"gzip\"",
+            "grpc: Decompressor is not installed for grpc-encoding \"snappy\"",
         ),
         (
             "/etcdserverpb.KV/Range",
             &[("grpc-encoding", "identity"), ("hasleader", "true")],
-            Code::Internal,
-            "Missing request message.",
+            Code::Unknown,
+            "EOF",
         ),
     ];
     for (path, headers, code, text) in cases {

@@ -50,6 +50,20 @@ impl AsRef<[u8]> for Written {
     }
 }
 
+/// `bytes` that keep the room of the response in `written` until they are read.
+pub(super) fn in_room_of(written: Bytes, bytes: Vec<u8>) -> Bytes {
+    struct Derived {
+        bytes: Vec<u8>,
+        _written: Bytes,
+    }
+    impl AsRef<[u8]> for Derived {
+        fn as_ref(&self) -> &[u8] {
+            &self.bytes
+        }
+    }
+    Bytes::from_owner(Derived { bytes, _written: written })
+}
+
 impl Default for Unsent {
     fn default() -> Self {
         let room = |size| Arc::new(Semaphore::new(size));

@@ -1,4 +1,4 @@
-//! Calls that the server ends by itself: a lost leader, or its own shutdown.
+//! Calls that the server ends by itself: a deadline, a lost leader, or its own shutdown.
 //!
 //! At shutdown every long-lived call ends with `Unavailable`. clientv3 takes that for "resume
 //! elsewhere": it reopens watches at the next revision and goes on with keep-alives. The end of a
@@ -6,15 +6,17 @@
 
 use std::future::{Future, pending};
 use std::pin::Pin;
+use std::time::Duration;
 
 use store_proto::reflect::Method;
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::sync::CancellationToken;
+use tonic::Status;
 
 use super::leader_monitor::LeaderMonitor;
 use crate::Error;
 
 /// Resolves with the error that a call has to end with.
-pub(super) type Ending = Pin<Box<dyn Future<Output = Error> + Send>>;
+pub(super) type Ending = Pin<Box<dyn Future<Output = Status> + Send>>;
 
 /// Calls that last until the client ends them, or until something happens that may never happen.
 /// All others may finish during a shutdown.
@@ -30,23 +32,26 @@ const LONG_LIVED: [&str; 5] = [
 pub(super) fn ending(
     method: &Method,
     needs_leader: bool,
+    timeout: Option<Duration>,
     leaders: &LeaderMonitor,
     shutdown: &CancellationToken,
 ) -> Option<Ending> {
     let stopped = LONG_LIVED.contains(&method.path).then(|| shutdown.clone().cancelled_owned());
     let lost = needs_leader.then(|| leaders.lost());
-    if stopped.is_none() && lost.is_none() {
+    let expired = timeout.map(tokio::time::sleep);
+    if stopped.is_none() && lost.is_none() && expired.is_none() {
         return None;
     }
     Some(Box::pin(async move {
         tokio::select! {
-            () = signalled(stopped) => Error::Stopped,
-            () = signalled(lost) => Error::NoLeader,
+            () = signalled(stopped) => Error::Stopped.into(),
+            () = signalled(lost) => Error::NoLeader.into(),
+            () = signalled(expired) => Status::deadline_exceeded("context deadline exceeded"),
         }
     }))
 }
 
-async fn signalled(signal: Option<WaitForCancellationFutureOwned>) {
+async fn signalled(signal: Option<impl Future<Output = ()>>) {
     match signal {
         Some(signal) => signal.await,
         None => pending().await,

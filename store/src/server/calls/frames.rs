@@ -2,6 +2,10 @@
 
 /// Length of a frame header: compressed flag and message length.
 pub(in crate::server) const HEAD_BYTES: usize = 5;
+/// The first byte of a compressed message's header.
+pub(super) const COMPRESSED: u8 = 1;
+/// The largest response message, as in etcd.
+pub(in crate::server) const MAX_RESPONSE_BYTES: usize = i32::MAX as usize;
 
 /// The header of an uncompressed message of `length` bytes.
 pub(in crate::server) fn head(length: u32) -> [u8; HEAD_BYTES] {
@@ -15,11 +19,6 @@ pub(in crate::server) fn length(frame: &[u8]) -> Option<usize> {
     Some(u32::from_be_bytes([a, b, c, d]) as usize)
 }
 
-/// The refusal of a request that goes on after the only message that its method takes.
-pub(in crate::server) fn second_message() -> tonic::Status {
-    tonic::Status::internal("cardinality violation: the method takes only one request message")
-}
-
 /// Tracks message boundaries across the chunks of a body. It keeps none of the content.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::server) struct Frames {
@@ -31,6 +30,11 @@ pub(in crate::server) struct Frames {
 }
 
 impl Frames {
+    /// True if the next chunk begins with a message.
+    pub(super) fn at_boundary(&self) -> bool {
+        self.known == 0 && self.rest == 0
+    }
+
     /// Processes a chunk. Returns the number of messages that began in it and the length of the
     /// largest.
     pub(in crate::server) fn pass(&mut self, mut chunk: &[u8]) -> (u64, usize) {

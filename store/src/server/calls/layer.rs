@@ -9,17 +9,21 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use http::HeaderMap;
+use futures::future::Either;
+use futures::{FutureExt, TryFutureExt};
+use http::{HeaderMap, HeaderValue, StatusCode};
 use store_proto::reflect::{self, METHODS, Method};
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
 use tower::{Layer, Service};
 
-use super::bodies::{Call, RequestBody, ResponseBody};
 use super::counts::CallCounts;
-use super::ending::ending;
+use super::ending::{Ending, ending};
 use super::frames::Frames;
 use super::leader_monitor::LeaderMonitor;
+use super::requests::Requests;
+use super::response::{Call, ResponseBody};
+use super::terms::{ENCODING, Terms};
 use crate::Embedded;
 use crate::Error;
 
@@ -33,6 +37,9 @@ const FOR_LEARNERS: [&str; 3] = [
     "/etcdserverpb.Maintenance/Status",
     "/etcdserverpb.Maintenance/Snapshot",
 ];
+
+pub(in crate::server) type Responding =
+    Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
 
 /// The layer; clones share its state.
 #[derive(Clone)]
@@ -57,38 +64,86 @@ impl CallLayer {
         Self(Arc::new(Shared { counts, leaders: LeaderMonitor::new(store), limit, shutdown }))
     }
 
-    /// Counts a call of method `at` (its index in [`METHODS`]) as started.
-    pub(in crate::server) fn start(&self, at: usize) -> Call {
-        Call::start(at, Arc::clone(&self.0.counts))
-    }
-
-    /// Runs the checks that depend on headers alone, for a unary call.
-    pub(in crate::server) fn check_headers(
+    /// Serves a call of method `at` (its index in [`METHODS`]) with `run`, unless its headers refuse it.
+    pub(in crate::server) fn serve<F>(
         &self,
         at: usize,
-        headers: &HeaderMap,
-    ) -> Result<(), Status> {
-        self.0.check_headers(&METHODS[at], headers).map(|_| ())
+        request: Request,
+        run: impl FnOnce(Request<Requests>) -> F,
+    ) -> Responding
+    where
+        F: Future<Output = Result<Response, Status>> + Send + 'static,
+    {
+        let (shared, method) = (&self.0, &METHODS[at]);
+        let call = Call::start(at, Arc::clone(&shared.counts));
+        let (parts, body) = request.into_parts();
+        let terms = match Terms::of(&parts) {
+            Ok(terms) => terms,
+            Err((code, status)) => return refuse(code, status, call, Terms::default()),
+        };
+        let needs_leader = match shared.check_headers(method, &parts.headers) {
+            Ok(needs_leader) => needs_leader,
+            Err(status) => return refuse(StatusCode::OK, status, call, terms),
+        };
+        let mut ending =
+            ending(method, needs_leader, terms.timeout, &shared.leaders, &shared.shutdown);
+        let mut requests = Requests::new(body, at, Arc::clone(&shared.counts), shared.limit);
+        requests.gzip = terms.gzip;
+        // Boxed, or the future below would have room for it twice.
+        let answer = run(Request::from_parts(parts, requests)).boxed();
+        Box::pin(async move {
+            let answer = match &mut ending {
+                None => answer.await,
+                Some(ending) => match futures::future::select(answer, ending).await {
+                    Either::Left((answer, _)) => answer,
+                    Either::Right((status, _)) => Err(status),
+                },
+            };
+            Ok(respond(answer.unwrap_or_else(Status::into_http), call, terms, ending))
+        })
     }
+}
 
-    /// Largest message, in bytes.
-    pub(in crate::server) fn limit(&self) -> usize {
-        self.0.limit
+fn refuse(code: StatusCode, status: Status, call: Call, terms: Terms) -> Responding {
+    let mut response = respond(status.into_http(), call, terms, None);
+    *response.status_mut() = code;
+    Box::pin(std::future::ready(Ok(response)))
+}
+
+fn respond(
+    response: Response,
+    mut call: Call,
+    terms: Terms,
+    mut ending: Option<Ending>,
+) -> Response {
+    let (mut head, mut inner) = response.into_parts();
+    if head.headers.contains_key("grpc-status") {
+        // "Trailers-Only": clients lose the status unless these headers end the stream.
+        call.record_end(&head.headers);
+        head.headers.remove(http::header::CONTENT_LENGTH);
+        (inner, ending) = (Body::empty(), None);
+    } else if terms.gzip {
+        head.headers.insert(ENCODING, HeaderValue::from_static("gzip"));
     }
+    if let Some(content_type) = terms.content_type {
+        head.headers.insert(http::header::CONTENT_TYPE, content_type);
+    }
+    let body = ResponseBody { inner, call, frames: Frames::default(), gzip: terms.gzip, ending };
+    Response::from_parts(head, Body::new(body))
 }
 
 impl<S> Layer<S> for CallLayer {
     type Service = Calls<S>;
 
     fn layer(&self, inner: S) -> Calls<S> {
-        Calls { inner, shared: Arc::clone(&self.0) }
+        Calls { inner, layer: self.clone() }
     }
 }
 
 #[derive(Clone)]
 pub(in crate::server) struct Calls<S> {
     inner: S,
-    shared: Arc<Shared>,
+    layer: CallLayer,
 }
 
 impl<S> Service<Request> for Calls<S>
@@ -98,7 +153,7 @@ where
 {
     type Response = Response;
     type Error = Infallible;
-    type Future = Pin<Box<dyn Future<Output = Result<Response, Infallible>> + Send>>;
+    type Future = Responding;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         self.inner.poll_ready(context)
@@ -110,40 +165,8 @@ where
             // unknown method.
             return Box::pin(async move { Ok(unknown(request).await) });
         };
-        let shared = &self.shared;
-        let mut call = Call::start(at, Arc::clone(&shared.counts));
-        let needs_leader = match shared.check_headers(&METHODS[at], request.headers()) {
-            Ok(needs_leader) => needs_leader,
-            Err(refusal) => {
-                let response = refusal.into_http::<Body>();
-                call.record_end(response.headers());
-                return Box::pin(std::future::ready(Ok(response)));
-            }
-        };
-        let ending = ending(&METHODS[at], needs_leader, &shared.leaders, &shared.shutdown);
-        let (counts, limit) = (Arc::clone(&shared.counts), shared.limit);
-        let asked = |inner| RequestBody {
-            inner,
-            method: at,
-            counts,
-            frames: Frames::default(),
-            limit,
-            messages: 0,
-        };
-        let answer = self.inner.call(request.map(|inner| Body::new(asked(inner))));
-        Box::pin(async move {
-            let (response, ending) = match ending {
-                None => (answer.await?, None),
-                Some(mut ending) => tokio::select! {
-                    biased;
-                    response = answer => (response?, Some(ending)),
-                    error = &mut ending => (Status::from(error).into_http::<Body>(), None),
-                },
-            };
-            // A response without messages has its status in the headers.
-            call.record_end(response.headers());
-            let frames = Frames::default();
-            Ok(response.map(|inner| Body::new(ResponseBody { inner, call, frames, ending })))
+        self.layer.serve(at, request, |request| {
+            self.inner.call(request.map(Requests::into_body)).map_err(|never| match never {})
         })
     }
 }
@@ -152,14 +175,6 @@ impl Shared {
     /// Runs the checks that depend on headers alone. Returns true for a stream that must end when
     /// the leader is lost.
     fn check_headers(&self, method: &'static Method, headers: &HeaderMap) -> Result<bool, Status> {
-        if let Some(encoding) = headers.get("grpc-encoding")
-            && encoding != "identity"
-        {
-            let name = encoding.to_str().unwrap_or_default();
-            let message =
-                format!("grpc: Decompressor is not installed for grpc-encoding \"{name}\"");
-            return Err(Status::unimplemented(message));
-        }
         if self.leaders.is_learner() && !FOR_LEARNERS.contains(&method.path) {
             let message = "etcdserver: rpc not supported for learner";
             return Err(Status::failed_precondition(message));

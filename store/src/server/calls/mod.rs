@@ -1,17 +1,23 @@
-//! Middleware of every gRPC call: metrics, the message size limit, and the checks that need only
-//! headers (`hasleader` without a leader, learners, unsupported compression).
+//! Middleware of every gRPC call: framing, compression, deadlines, the message size limit, metrics,
+//! and the checks that need only headers (`hasleader` without a leader, learners).
 //!
 //! One layer instead of one for each concern, for the sake of speed.
 
-mod bodies;
 mod counts;
 mod ending;
 pub(super) mod frames;
+mod gzip;
 mod layer;
 mod leader_monitor;
 #[cfg(test)]
 mod leader_monitor_test;
+mod requests;
+mod response;
+mod terms;
+#[cfg(test)]
+mod wire_test;
 
-pub(super) use bodies::{Call, trailers};
 pub(super) use counts::{CallCounts, MethodCounts};
-pub(super) use layer::{CallLayer, unknown};
+pub(super) use layer::{CallLayer, Responding, unknown};
+pub(super) use requests::Requests;
+pub(super) use response::trailers;

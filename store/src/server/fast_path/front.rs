@@ -1,23 +1,20 @@
 //! Entry point of a listener: the fast path for KV calls, the router for everything else.
 
 use std::convert::Infallible;
-use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use axum::Router;
+use axum::body::Body;
 use bytes::Bytes;
 use http::{Request, Response};
-use http_body::Body;
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::kv_server::Kv;
 use store_proto::reflect;
 use tower::{Service, ServiceExt};
 
-use super::body::FrontBody;
 use super::unary::answer;
-use crate::server::calls::CallLayer;
+use crate::server::calls::{CallLayer, Responding};
 use crate::server::kv::KvService;
 use crate::server::unsent::Unsent;
 
@@ -32,8 +29,6 @@ pub(in crate::server) struct FastPath {
     layer: CallLayer,
 }
 
-type Answer = Pin<Box<dyn Future<Output = Result<Response<FrontBody>, Infallible>> + Send>>;
-
 impl FastPath {
     pub(in crate::server) fn new(kv: KvService, layer: CallLayer) -> Self {
         Self { kv: Arc::new(kv), layer }
@@ -41,30 +36,25 @@ impl FastPath {
 
     /// Serves a request, or returns it if it is not for the fast path.
     #[expect(clippy::result_large_err, reason = "what is given back is the request itself")]
-    fn take<B>(&self, request: Request<B>) -> Result<Answer, Request<B>>
-    where
-        B: Body<Data = Bytes, Error: Into<axum::BoxError>> + Send + 'static,
-    {
+    fn take(&self, request: Request<Body>) -> Result<Responding, Request<Body>> {
         let path = request.uri().path();
         let Some(method) = path.strip_prefix("/etcdserverpb.KV/") else { return Err(request) };
         if !matches!(method, "Range" | "Put" | "Txn" | "DeleteRange") {
             return Err(request);
         }
         let Some(at) = reflect::index(path) else { return Err(request) };
-        let (kv, layer) = (Arc::clone(&self.kv), self.layer.clone());
+        let (kv, layer) = (Arc::clone(&self.kv), &self.layer);
         Ok(match method {
-            "Range" => Box::pin(answer(layer, at, request, move |request| range(kv, request))),
-            "Put" => {
-                let run = move |request| async move { kv.put(request).await };
-                Box::pin(answer(layer, at, request, run))
-            }
-            "Txn" => {
-                let run = move |request| async move { kv.txn(request).await };
-                Box::pin(answer(layer, at, request, run))
-            }
-            _ => Box::pin(answer(layer, at, request, move |request| async move {
-                kv.delete_range(request).await
-            })),
+            "Range" => layer.serve(at, request, |call| answer(call, |request| range(kv, request))),
+            "Put" => layer.serve(at, request, |call| {
+                answer(call, |request| async move { kv.put(request).await })
+            }),
+            "Txn" => layer.serve(at, request, |call| {
+                answer(call, |request| async move { kv.txn(request).await })
+            }),
+            _ => layer.serve(at, request, |call| {
+                answer(call, |request| async move { kv.delete_range(request).await })
+            }),
         })
     }
 }
@@ -114,17 +104,18 @@ impl From<Router> for Front {
 
 impl<B> Service<Request<B>> for Front
 where
-    B: Body<Data = Bytes, Error: Into<axum::BoxError>> + Send + 'static,
+    B: http_body::Body<Data = Bytes, Error: Into<axum::BoxError>> + Send + 'static,
 {
-    type Response = Response<FrontBody>;
+    type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Answer;
+    type Future = Responding;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         Poll::Ready(Ok(())) // A router is always ready.
     }
 
     fn call(&mut self, request: Request<B>) -> Self::Future {
+        let request = request.map(Body::new);
         let request = match &self.fast_path {
             None => request,
             Some(fast_path) => match fast_path.take(request) {
@@ -132,7 +123,6 @@ where
                 Err(request) => request,
             },
         };
-        let answer = self.rest.clone().oneshot(request);
-        Box::pin(async move { Ok(answer.await?.map(FrontBody::Any)) })
+        Box::pin(self.rest.clone().oneshot(request))
     }
 }

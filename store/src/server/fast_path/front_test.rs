@@ -107,12 +107,6 @@ async fn fast_and_general_path_respond_alike() {
         let general = ask(routes.general(), path, &pieces).await;
         assert_eq!(short, general, "{path} {pieces:?}");
     }
-    // Invalid requests that no client sends; the texts differ between the paths.
-    for pieces in [&[][..], &[&get[..4]], &[&get[..7]]] {
-        let short = ask(routes.all(), range, pieces).await;
-        let general = ask(routes.general(), range, pieces).await;
-        assert_eq!((short.code, general.code), (Code::Internal, Code::Internal), "{pieces:?}");
-    }
     store.shutdown().await;
 }
 
@@ -167,7 +161,7 @@ async fn a_unary_call_ends_at_its_second_message() {
         for headers in [short.headers(), general.headers()] {
             let status = Status::from_header_map(headers).expect("the call is refused");
             assert_eq!(status.code(), Code::Internal);
-            assert!(status.message().contains("only one request message"), "{status}");
+            assert!(status.message().contains("multiple request messages"), "{status}");
         }
     }
     store.shutdown().await;

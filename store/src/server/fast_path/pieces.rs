@@ -8,6 +8,7 @@ use prost::Message;
 use store_proto::{etcdserverpb as pb, mvccpb};
 
 use crate::server::encoding::write_range;
+use crate::server::unsent::in_room_of;
 
 /// Responses up to this size are encoded at once.
 pub(super) const WHOLE_BYTES: usize = 1 << 20;
@@ -49,18 +50,6 @@ pub(super) struct Pieces {
     last: Option<pb::RangeResponse>,
 }
 
-/// A piece that keeps the first, which holds the response's room among the connection's unread ones.
-struct Piece {
-    bytes: Vec<u8>,
-    _first: Bytes,
-}
-
-impl AsRef<[u8]> for Piece {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
 impl Pieces {
     pub(super) fn after(first: Bytes, mut rest: pb::RangeResponse) -> Self {
         Self { first, kvs: std::mem::take(&mut rest.kvs).into_iter(), last: Some(rest) }
@@ -85,6 +74,6 @@ impl Iterator for Pieces {
         piece.kvs = kvs;
         let mut bytes = Vec::with_capacity(piece.encoded_len());
         piece.write(&mut bytes);
-        Some(Bytes::from_owner(Piece { bytes, _first: self.first.clone() }))
+        Some(in_room_of(self.first.clone(), bytes))
     }
 }

@@ -5,7 +5,7 @@ use prost::Message;
 use store_proto::etcdserverpb as pb;
 use tonic::Status;
 
-use crate::server::calls::frames::{self, HEAD_BYTES};
+use crate::server::calls::frames::{self, HEAD_BYTES, MAX_RESPONSE_BYTES};
 use crate::server::encoding::ShownEvent;
 
 /// Bytes after which no further response is added.
@@ -23,14 +23,14 @@ impl Answers {
         events: &[ShownEvent<'_>],
     ) -> Result<(), Status> {
         let length = response.encoded_len() + events.iter().map(ShownEvent::bytes).sum::<usize>();
-        let Ok(framed) = u32::try_from(length) else {
+        if length > MAX_RESPONSE_BYTES {
             return Err(Status::resource_exhausted(format!(
-                "grpc: trying to send message larger than max ({length} vs. {}); watch with fragments",
-                u32::MAX
+                "grpc: trying to send message larger than max ({length} vs. {MAX_RESPONSE_BYTES}); \
+                 watch with fragments"
             )));
-        };
+        }
         self.0.reserve(HEAD_BYTES + length);
-        self.0.extend(frames::head(framed));
+        self.0.extend(frames::head(length as u32));
         response.encode_raw(&mut self.0);
         events.iter().for_each(|event| event.write(&mut self.0));
         Ok(())
