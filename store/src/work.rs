@@ -4,11 +4,32 @@
 //! the calling task, after a pause that stands for its duration.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 #[cfg(any(test, feature = "simulation"))]
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+
+/// Starts `work` on a thread of the pool. Fails with [`io::ErrorKind::WouldBlock`] if there is none and
+/// none can be created, which tokio reports only by a panic.
+fn spawn<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<JoinHandle<Option<T>>> {
+    // tokio keeps the task queued after that panic, and work that has failed must not run later.
+    let (hand_over, handed) = std::sync::mpsc::sync_channel(1);
+    let task = move || handed.recv().ok().map(run);
+    let handle = catch_unwind(AssertUnwindSafe(|| tokio::task::spawn_blocking(task)))
+        .map_err(|_| io::Error::new(io::ErrorKind::WouldBlock, "cannot create a thread"))?;
+    // If the runtime has dropped the task, the handle says so.
+    let _ = hand_over.send(work);
+    Ok(handle)
+}
+
+fn run<T>(work: impl FnOnce() -> T) -> T {
+    work()
+}
 
 /// Runs blocking `work`.
 pub(crate) async fn blocking<T: Send + 'static>(
@@ -19,7 +40,8 @@ pub(crate) async fn blocking<T: Send + 'static>(
         tokio::time::sleep(takes).await;
         return Ok(work());
     }
-    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)
+    let done = spawn(work)?.await.map_err(io::Error::other)?;
+    Ok(done.expect("a task that has a handle got its work"))
 }
 
 /// Like [`blocking`], for work that returns an IO error.
@@ -72,7 +94,8 @@ pub(crate) fn pieces(
         return in_line::pieces(produce);
     }
     let (sender, pieces) = mpsc::channel(queue);
-    tokio::task::spawn_blocking(move || {
+    let failed = sender.clone();
+    let started = spawn(move || {
         let gone = |_| io::Error::new(io::ErrorKind::BrokenPipe, "the reader is gone");
         let outcome = produce(&mut |piece| sender.blocking_send(Ok(piece)).map_err(gone));
         if let Err(error) = outcome {
@@ -80,6 +103,9 @@ pub(crate) fn pieces(
             let _ = sender.blocking_send(Err(error));
         }
     });
+    if let Err(error) = started {
+        failed.try_send(Err(error)).expect("the channel is open and empty");
+    }
     pieces
 }
 
@@ -155,6 +181,20 @@ pub(crate) mod in_line {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     use super::*;
+
+    #[test]
+    fn work_fails_if_no_thread_can_be_created() {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime =
+            runtime.thread_stack_size(usize::MAX / 4).build().expect("it needs no thread");
+        runtime.block_on(async {
+            let error = blocking(|| ()).await.expect_err("no such stack can be mapped");
+            assert_eq!(error.kind(), io::ErrorKind::WouldBlock);
+            let mut pieces = pieces(1, |_| Ok(()));
+            assert!(matches!(pieces.recv().await, Some(Err(_))));
+            assert!(pieces.recv().await.is_none());
+        });
+    }
 
     #[tokio::test]
     async fn only_background_work_has_a_lower_priority() {

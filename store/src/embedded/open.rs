@@ -216,6 +216,7 @@ async fn start_raft(
     let network = Cluster {
         links: Arc::clone(links),
         me: identity.member_id,
+        snapshot: machine.current(),
         timeout: PEER_TIMEOUT_ELECTIONS * config.cluster.election_timeout,
     };
     machine.replay(&log).await.map_err(raft_failed)?;

@@ -93,11 +93,17 @@ pub(crate) struct Connector {
     /// Index of the URL that answered last.
     preferred: Arc<AtomicUsize>,
     tls: Option<ClientTls>,
+    stall_timeout: Option<Duration>,
 }
 
 impl Connector {
     pub fn new(urls: &[String], tls: Option<ClientTls>) -> Self {
-        Self { urls: urls.into(), preferred: Arc::default(), tls }
+        Self { urls: urls.into(), preferred: Arc::default(), tls, stall_timeout: None }
+    }
+
+    /// Makes TCP close a connection when the other host acknowledges nothing for `timeout`.
+    pub fn with_stall_timeout(self, timeout: Duration) -> Self {
+        Self { stall_timeout: Some(timeout), ..self }
     }
 
     /// Enough time to try every URL.
@@ -133,6 +139,11 @@ impl Connector {
                 let stream = TcpStream::connect((host.as_str(), port)).await?;
                 // Heartbeats must not wait for more data (Nagle's algorithm).
                 stream.set_nodelay(true)?;
+                if let Some(timeout) = self.stall_timeout
+                    && let Err(error) = set_stall_timeout(&stream, timeout)
+                {
+                    tracing::debug!(%error, "only pings detect the loss of this connection");
+                }
                 Box::new(stream)
             }
             Socket::Unix(path) => Box::new(UnixStream::connect(path).await?),
@@ -147,6 +158,17 @@ impl Connector {
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?))
     }
+}
+
+#[cfg(target_os = "linux")]
+fn set_stall_timeout(stream: &TcpStream, timeout: Duration) -> io::Result<()> {
+    let millis = u32::try_from(timeout.as_millis()).map_err(io::Error::other)?;
+    Ok(rustix::net::sockopt::set_tcp_user_timeout(stream, millis)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn set_stall_timeout(_: &TcpStream, _: Duration) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// A byte stream to a member.

@@ -1,8 +1,8 @@
 //! Peer connections over sockets: gRPC on HTTP/2, with TLS if configured.
 //!
-//! There are two connections to each member, so that a snapshot delays no heartbeat. They are
-//! opened when first needed, and reopened after a failure. Rejected: tonic's own TLS, which never
-//! reloads certificates.
+//! There are two connections to each member, so that no heartbeat or vote waits behind entries or a
+//! snapshot. They are opened when first needed, and reopened after a failure. Rejected: tonic's own
+//! TLS, which never reloads certificates.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -29,6 +29,9 @@ pub(super) const MAX_MESSAGE_BYTES: usize = 64 << 20;
 const STREAM_WINDOW: u32 = 4 << 20;
 const CONNECTION_WINDOW: u32 = 16 << 20;
 
+/// Least timeout of a ping that may wait behind entries or a snapshot. TCP notices a lost host sooner.
+const BULK_PING_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The network of members that are reached over sockets.
 pub(crate) struct Sockets {
     /// `None` for clusters without TLS.
@@ -39,23 +42,28 @@ pub(crate) struct Sockets {
 
 impl Network for Sockets {
     fn peer(&self, urls: &[String]) -> Arc<dyn Peer> {
-        let client = || {
-            let connector = Connector::new(urls, self.tls.clone());
-            PeerClient::new(self.channel(connector))
+        let client = |connector, ping_timeout| {
+            PeerClient::new(self.channel(connector, ping_timeout))
                 .max_decoding_message_size(MAX_MESSAGE_BYTES)
                 .max_encoding_message_size(MAX_MESSAGE_BYTES)
         };
-        Arc::new(Remote { urls: urls.into(), calls: client(), snapshots: client() })
+        let connector = || Connector::new(urls, self.tls.clone());
+        let calls = client(connector(), self.keep_alive);
+        let bulk = client(
+            connector().with_stall_timeout(2 * self.keep_alive),
+            self.keep_alive.max(BULK_PING_TIMEOUT),
+        );
+        Arc::new(Remote { urls: urls.into(), calls, bulk })
     }
 }
 
 impl Sockets {
-    fn channel(&self, connector: Connector) -> Channel {
+    fn channel(&self, connector: Connector, ping_timeout: Duration) -> Channel {
         // A placeholder: the connector knows the addresses.
         Endpoint::from_static("http://peer")
             .connect_timeout(connector.timeout())
             .http2_keep_alive_interval(self.keep_alive)
-            .keep_alive_timeout(self.keep_alive)
+            .keep_alive_timeout(ping_timeout)
             .keep_alive_while_idle(true)
             .initial_stream_window_size(STREAM_WINDOW)
             .initial_connection_window_size(CONNECTION_WINDOW)
@@ -64,10 +72,11 @@ impl Sockets {
 }
 
 /// A remote member, with its two connections.
+#[derive(Clone)]
 struct Remote {
     urls: Arc<[String]>,
     calls: PeerClient<Channel>,
-    snapshots: PeerClient<Channel>,
+    bulk: PeerClient<Channel>,
 }
 
 /// A named stream type: with a plain boxed stream the compiler cannot prove that the call's future
@@ -106,7 +115,7 @@ impl Peer for Remote {
         caller: CallerIdentity,
         pieces: BoxStream<'static, pb::SnapshotPiece>,
     ) -> Result<pb::SnapshotAnswer, Status> {
-        let mut client = self.snapshots.clone();
+        let mut client = self.bulk.clone();
         Ok(client.snapshot(with_identity(caller, Outgoing(pieces))).await?.into_inner())
     }
 
@@ -117,6 +126,10 @@ impl Peer for Remote {
     ) -> Result<pb::Answer, Status> {
         let mut client = self.calls.clone();
         Ok(client.ask(with_identity(caller, question)).await?.into_inner())
+    }
+
+    fn bulk(&self) -> Option<Arc<dyn Peer>> {
+        Some(Arc::new(Self { calls: self.bulk.clone(), ..self.clone() }))
     }
 
     async fn refuses(&self) -> bool {

@@ -43,6 +43,8 @@ mod pieces;
 mod rounds_test;
 mod service;
 #[cfg(test)]
+mod slow_link_test;
+#[cfg(test)]
 pub(crate) mod testing;
 mod traffic;
 mod versions;

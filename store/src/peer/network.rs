@@ -43,6 +43,11 @@ pub trait Peer: Send + Sync + 'static {
         question: pb::Question,
     ) -> Result<pb::Answer, Status>;
 
+    /// The same member over a connection for long transfers, if the network has one.
+    fn bulk(&self) -> Option<Arc<dyn Peer>> {
+        None
+    }
+
     /// True if the member's host is reachable and refuses connections. `false` if this is unknown.
     async fn refuses(&self) -> bool {
         false

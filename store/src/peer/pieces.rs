@@ -17,7 +17,6 @@ use tonic::Status;
 use super::wire::{put_log_id, put_vote, take_log_id, take_vote};
 use crate::disk::{Disk, OsDisk};
 use crate::mvcc::Identity;
-use crate::open_error::WAY_OUT;
 use crate::raft::types::{SnapshotMeta, StoredMembership, Vote};
 use crate::snapshot::{self, Appender, Image, Loaded, SnapshotFormat};
 use crate::values::Values;
@@ -37,10 +36,7 @@ pub(crate) async fn send(
     failed: mpsc::Sender<io::Error>,
 ) -> io::Result<BoxStream<'static, pb::SnapshotPiece>> {
     let (size, data) = match image {
-        Image::File(path) => {
-            let path = checked(path).await?;
-            read_file(&path)?
-        }
+        Image::File(path) => read_file(&path)?,
         Image::Memory(state) => {
             let meta = snapshot::Meta::new(identity, meta, &state);
             let reader =
@@ -67,19 +63,6 @@ pub(crate) async fn send(
     let data = data.take_while(|piece| futures::future::ready(piece.is_some()));
     let head = futures::stream::iter([pb::SnapshotPiece { piece: Some(Piece::Head(head)) }]);
     Ok(head.chain(data.filter_map(futures::future::ready)).boxed())
-}
-
-/// Verifies a snapshot file before it is sent: it may have been damaged on disk since it was
-/// written. Damage is logged.
-async fn checked(path: PathBuf) -> io::Result<PathBuf> {
-    work::blocking_io(move || match snapshot::check(&path) {
-        Ok(_) => Ok(path),
-        Err(error) => {
-            tracing::error!(%error, "no member gets this snapshot; {WAY_OUT}");
-            Err(io::Error::other(error))
-        }
-    })
-    .await
 }
 
 type Data = BoxStream<'static, io::Result<Bytes>>;
@@ -245,7 +228,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_damaged_file_is_not_sent() {
+    async fn a_damaged_file_is_refused() {
         let dir = crate::scratch::in_memory();
         let home = snapshot::SnapshotDir::new(dir.path().to_owned());
         let state = crate::mvcc::State::default();
@@ -257,7 +240,8 @@ mod tests {
         let mut bytes = std::fs::read(&file).expect("it is readable");
         bytes[100] ^= 1;
         std::fs::write(&file, bytes).expect("it is written");
-        let error = sent(Image::File(file), &meta()).await.expect_err("it is damaged");
+        let pieces = sent(Image::File(file), &meta()).await.expect("it is readable");
+        let error = received(pieces).await.expect_err("it is damaged");
         assert!(error.to_string().contains("at offset"), "{error}");
     }
 }

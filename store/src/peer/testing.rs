@@ -310,6 +310,13 @@ impl TestMember {
             .expect("the member runs");
     }
 
+    /// Moves a stopped member to another port. Returns a listener at its URL, and its new address.
+    pub async fn move_behind_relay(&mut self) -> (TcpListener, String) {
+        let front = TcpListener::from_std(rebind(&self.url).await).expect("the runtime takes it");
+        let back = self.listener.insert(rebind("https://127.0.0.1:0").await);
+        (front, back.local_addr().expect("a bound listener has an address").to_string())
+    }
+
     fn serve(&mut self, store: &Arc<Embedded>, listener: impl Into<Listener> + Send + 'static) {
         let stop = CancellationToken::new();
         let serving = serve_peers(Arc::clone(store), listener, server_tls(), stop.clone());

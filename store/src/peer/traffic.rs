@@ -134,6 +134,10 @@ impl Peer for Counted {
         answer
     }
 
+    fn bulk(&self) -> Option<Arc<dyn Peer>> {
+        Some(Arc::new(Self { peer: self.peer.bulk()?, traffic: Arc::clone(&self.traffic) }))
+    }
+
     async fn refuses(&self) -> bool {
         self.peer.refuses().await
     }

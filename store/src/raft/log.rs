@@ -9,6 +9,7 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds, RangeInclusive};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -26,6 +27,9 @@ pub const READ_BYTES: usize = 1 << 20;
 
 /// The beginning of the error when entries that have left memory cannot be read.
 pub const UNREADABLE: &str = "cannot read entries back";
+
+/// Pause before replication looks again for an entry that the log lacks.
+const ABSENT_PAUSE: Duration = Duration::from_millis(10);
 
 /// The log of one member. Clones share it.
 #[derive(Clone, Debug, Default)]
@@ -209,14 +213,22 @@ impl RaftLogReader<TypeConfig> for LogStore {
         Ok(self.lock().vote)
     }
 
-    /// Only replication reads this way.
+    /// Only replication reads this way. A former leader's may ask for entries that were truncated or
+    /// purged. openraft forbids an empty result and stops after an error, so such a read waits until
+    /// openraft cancels it.
     async fn limited_get_log_entries(
         &mut self,
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
         self.lock().replicates = true;
-        self.read_some(start..end).await
+        loop {
+            let entries = self.read_some(start..end).await?;
+            if start >= end || entries.first().is_some_and(|first| first.log_id.index == start) {
+                return Ok(entries);
+            }
+            tokio::time::sleep(ABSENT_PAUSE).await;
+        }
     }
 
     async fn get_key_log_ids(

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use futures::TryStreamExt;
+use futures::{FutureExt, TryStreamExt};
 use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader, RaftLogStorage};
 use tokio::sync::watch;
@@ -126,4 +126,16 @@ async fn a_term_that_goes_on_after_a_truncation_is_read_without_the_truncated_en
     let (mut log, wal, _) = open(dir.path());
     assert!(log.try_get_log_entries(..).await.expect("it is read after a restart") == model);
     wal.stop().await;
+}
+
+#[tokio::test]
+async fn replication_gets_no_result_without_the_first_entry_that_it_asks_for() {
+    let mut log = LogStore::default();
+    append(&log, &[entry(1, 0), entry(1, 1), entry(1, 2)]).await;
+    log.purge(log_id(1, 0)).await.expect("it is purged");
+    log.truncate_after(Some(log_id(1, 1))).await.expect("it is truncated");
+    for (start, end, returns) in [(0, 1, false), (0, 2, false), (2, 3, false), (1, 3, true)] {
+        let read = log.limited_get_log_entries(start, end).now_or_never();
+        assert_eq!(read.is_some(), returns, "{start}..{end}");
+    }
 }

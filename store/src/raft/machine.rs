@@ -6,21 +6,19 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
-use openraft::type_config::alias::SnapshotOf;
 use openraft::{EntryPayload, OptionalSend};
 
 use super::entries::command_bytes;
 use super::log::LogStore;
 use super::snapshot_policy::Backlog;
+use super::snapshots::{Builder, Current, Snapshot};
 use super::types::*;
 use crate::auth;
 use crate::command::{Command, Envelope};
-use crate::disk::is_out_of_space;
-use crate::maintenance::Reserve;
 use crate::meters;
 use crate::mvcc::{Applied, Changes, Identity, Machine, State};
 use crate::published::Published;
@@ -44,8 +42,7 @@ pub struct StateMachine {
     membership: StoredMembership,
     /// The snapshot directory; `None` keeps the last snapshot in memory.
     snapshots: Option<SnapshotDir>,
-    /// The last snapshot, durable if there is a directory.
-    snapshot: Arc<Mutex<Option<Kept>>>,
+    current: Current,
     backlog: Backlog,
 }
 
@@ -57,9 +54,6 @@ pub struct Start {
     /// The durable snapshot, which may be older than the state.
     pub snapshot: Option<(SnapshotMeta, PathBuf)>,
 }
-
-/// A snapshot that Raft may ask for again.
-type Kept = (SnapshotMeta, Image);
 
 /// A committed entry that is ready to be applied.
 struct Decoded {
@@ -107,10 +101,6 @@ impl Decoded {
     }
 }
 
-fn keep(kept: &Mutex<Option<Kept>>, meta: SnapshotMeta, image: Image) {
-    *kept.lock().expect("no code panics while it holds the snapshot") = Some((meta, image));
-}
-
 /// Effects of applied entries that are not published yet.
 #[derive(Default)]
 struct Pending {
@@ -140,7 +130,7 @@ impl StateMachine {
         machine.last_applied = applied.last_log_id;
         machine.membership = applied.last_membership;
         if let Some((meta, path)) = snapshot {
-            keep(&machine.snapshot, meta, Image::File(path));
+            machine.current.advance(meta, Image::File(path));
         }
         machine.publish_all();
         machine
@@ -155,11 +145,11 @@ impl StateMachine {
         let backlog = Backlog::after(state.size());
         Self {
             machine: Machine::new(identity, state),
+            current: Current::new(Arc::clone(&published)),
             published,
             last_applied: None,
             membership: StoredMembership::default(),
             snapshots,
-            snapshot: Arc::default(),
             backlog,
         }
     }
@@ -168,6 +158,11 @@ impl StateMachine {
     pub fn capture(&self) -> (snapshot::Meta, State) {
         let state = self.machine.state().clone();
         (snapshot::Meta::new(self.published.identity, &self.meta(), &state), state)
+    }
+
+    /// A handle on the current snapshot, for sending it to other members.
+    pub fn current(&self) -> Current {
+        self.current.clone()
     }
 
     fn meta(&self) -> SnapshotMeta {
@@ -213,8 +208,7 @@ impl StateMachine {
 
     /// The index of the first entry that the snapshot does not cover.
     fn after_snapshot(&self) -> u64 {
-        let kept = self.snapshot.lock().expect("no code panics while it holds the snapshot");
-        kept.as_ref().and_then(|(meta, _)| meta.last_log_id).map_or(0, |last| last.index + 1)
+        self.current.last().map_or(0, |last| last.index + 1)
     }
 
     /// Requests a snapshot if one is due.
@@ -391,18 +385,29 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn get_snapshot_builder(&mut self) -> Builder {
         self.backlog = Backlog::after(self.machine.state().size());
         Builder {
-            published: Arc::clone(&self.published),
             meta: self.meta(),
             state: self.machine.state().clone(),
             snapshots: self.snapshots.clone(),
-            kept: Arc::clone(&self.snapshot),
-            may_wait_for: None,
+            current: self.current(),
+            fallback: None,
         }
     }
 
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Builder> {
-        let may_wait_for = self.published.space.reserve().filter(|_| !force).cloned();
-        Some(Builder { may_wait_for, ..self.get_snapshot_builder().await })
+        // Resets the backlog, so a snapshot that is put off is not due again at once.
+        let builder = self.get_snapshot_builder().await;
+        if force {
+            return Some(builder);
+        }
+        let bytes = builder.state.size();
+        if self.published.space.reserve().is_some_and(|reserve| !reserve.fits_snapshot(bytes)) {
+            tracing::warn!(bytes, "the disk has no room for a snapshot; the log is kept instead");
+            return None;
+        }
+        // Until its first snapshot, a member's log starts from the initial state.
+        let initial =
+            || Snapshot { meta: SnapshotMeta::default(), snapshot: Image::Memory(Box::default()) };
+        Some(Builder { fallback: Some(self.current.get().unwrap_or_else(initial)), ..builder })
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, image: Image) -> io::Result<()> {
@@ -417,71 +422,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.machine.replace(state);
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
+        // Encoded again, because a start refuses a file that names another member.
         let mut builder = self.get_snapshot_builder().await;
         builder.build_snapshot().await?;
         self.publish_all();
         Ok(())
     }
 
-    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<TypeConfig, Image>>> {
-        let kept = self.snapshot.lock().expect("no code panics while it holds the snapshot");
-        let snapshot =
-            kept.clone().map(|(meta, snapshot)| SnapshotOf::<TypeConfig, Image> { meta, snapshot });
-        Ok(snapshot)
-    }
-}
-
-/// Builds a snapshot of the state at the time of the request.
-#[derive(Debug)]
-pub struct Builder {
-    published: Arc<Published>,
-    meta: SnapshotMeta,
-    state: State,
-    snapshots: Option<SnapshotDir>,
-    kept: Arc<Mutex<Option<Kept>>>,
-    /// The disk's reserve, if the snapshot may be put off for lack of space.
-    may_wait_for: Option<Arc<Reserve>>,
-}
-
-impl RaftSnapshotBuilder<TypeConfig> for Builder {
-    type SnapshotData = Image;
-
-    async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<TypeConfig, Image>> {
-        let Some(reserve) = self.may_wait_for.clone() else { return self.write().await };
-        let bytes = self.state.size();
-        if reserve.fits_snapshot(bytes) {
-            match self.write().await {
-                Err(error) if is_out_of_space(&error) => {}
-                written => return written,
-            }
-        }
-        tracing::warn!(bytes, "the disk has no room for a snapshot; the log is kept instead");
-        // An error would stop Raft. It ignores a snapshot that covers no entry, and purges nothing.
-        let (meta, snapshot) = (SnapshotMeta::default(), Image::Memory(Box::default()));
-        Ok(SnapshotOf::<TypeConfig, Image> { meta, snapshot })
-    }
-}
-
-impl Builder {
-    /// Returns when the snapshot is durable, because Raft purges its log then.
-    async fn write(&mut self) -> io::Result<SnapshotOf<TypeConfig, Image>> {
-        let image = match self.snapshots.clone() {
-            None => Image::Memory(Box::new(self.state.clone())),
-            Some(snapshots) => {
-                let meta = snapshot::Meta::new(self.published.identity, &self.meta, &self.state);
-                let (state, published) = (self.state.clone(), Arc::clone(&self.published));
-                let write = move || {
-                    let mut rest = snapshot::resting(|| published.state.load().added_bytes());
-                    snapshots.write(&meta, &state, &published.values, &mut |written| {
-                        if !published.space.is_snapshot_urgent() {
-                            rest(written);
-                        }
-                    })
-                };
-                Image::File(work::in_background(write).await?)
-            }
-        };
-        keep(&self.kept, self.meta.clone(), image.clone());
-        Ok(SnapshotOf::<TypeConfig, Image> { meta: self.meta.clone(), snapshot: image })
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
+        Ok(self.current.get())
     }
 }

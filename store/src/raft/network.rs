@@ -6,6 +6,9 @@
 //!
 //! openraft follows each commit with an append without entries. That is sent as a notice, which gets
 //! no answer: the next answer covers it, and a heartbeat repeats one that is lost.
+//!
+//! An append's time runs from the answer to the one before it, and grows with its size. So a member
+//! behind a slow link has as long as it makes progress.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -32,6 +35,8 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
+use super::overlap;
+use super::snapshots::Current;
 use super::types::{MemberNode, TypeConfig, Vote};
 use crate::peer::{Links, Responses, send_snapshot, wire};
 use crate::snapshot::Image;
@@ -44,6 +49,9 @@ const WINDOW_BYTES: usize = 8 << 20;
 /// Commit notices that may wait to be sent, beside the appends.
 const NOTICES: usize = 64;
 
+/// Time that each byte adds to the timeout of an append: that of a link of 1 Mbit/s.
+const TIME_PER_BYTE: Duration = Duration::from_micros(8);
+
 /// Shortest and longest pause before retrying an unreachable member.
 const BACKOFF_FIRST: Duration = Duration::from_millis(50);
 const BACKOFF_LAST: Duration = Duration::from_millis(500);
@@ -54,7 +62,8 @@ type Failure = RPCError<TypeConfig>;
 pub struct Cluster {
     pub links: Arc<Links>,
     pub me: u64,
-    /// Timeout of an append or a question.
+    pub snapshot: Current,
+    /// Timeout of a question, or of an append without entries.
     pub timeout: Duration,
 }
 
@@ -68,8 +77,14 @@ impl RaftNetworkFactory<TypeConfig> for Cluster {
             target,
             urls: node.peer_urls.clone(),
             timeout: self.timeout,
+            snapshot: self.snapshot.clone(),
+            sends_entries: true,
             session: None,
         }
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &MemberNode) -> Client {
+        Client { sends_entries: false, ..self.new_client(target, node).await }
     }
 }
 
@@ -81,6 +96,8 @@ pub struct Client {
     /// The member's URLs when this client was created.
     urls: Vec<String>,
     timeout: Duration,
+    snapshot: Current,
+    sends_entries: bool,
     session: Option<Session>,
 }
 
@@ -126,7 +143,8 @@ impl Client {
     async fn open(&self) -> Result<Session, Failure> {
         let link = self.links.to(self.target, &self.urls);
         let (requests, receiver) = mpsc::channel(WINDOW + NOTICES);
-        let opening = link.peer.append(link.caller, ReceiverStream::new(receiver).boxed());
+        let peer = self.sends_entries.then(|| link.peer.bulk()).flatten().unwrap_or(link.peer);
+        let opening = peer.append(link.caller, ReceiverStream::new(receiver).boxed());
         match tokio::time::timeout(self.timeout, opening).await {
             Ok(Ok(responses)) => Ok(Session { requests, responses: Mutex::new(responses) }),
             Ok(Err(status)) => {
@@ -138,6 +156,29 @@ impl Client {
             Err(_) => Err(self.timeout(RPCTypes::AppendEntries)),
         }
     }
+
+    /// True if the member accepts `probe`. It gets a stream of its own, which a refusal ends.
+    async fn matches(&self, probe: pb::AppendRequest) -> Result<bool, Failure> {
+        let Session { requests, responses } = self.open().await?;
+        let mut responses = responses.into_inner().expect("nobody locks it");
+        // If the stream broke, the answer tells why.
+        let _ = requests.try_send(probe);
+        match tokio::time::timeout(self.timeout, responses.next()).await {
+            Ok(response) => Ok(self.outcome(response)?.is_ok()),
+            Err(_) => Err(self.timeout(RPCTypes::AppendEntries)),
+        }
+    }
+
+    fn outcome(
+        &self,
+        response: Option<Result<pb::AppendResponse, Status>>,
+    ) -> Result<StreamAppendResult<TypeConfig>, Failure> {
+        let ended = || Status::unavailable("the member ended the stream of appends");
+        let response = response.unwrap_or_else(|| Err(ended())).and_then(wire::take_appended);
+        let outcome = response.map_err(|status| self.failure(&status))?;
+        self.links.note_answer(self.target);
+        Ok(outcome)
+    }
 }
 
 /// One call of openraft over a session.
@@ -148,6 +189,8 @@ struct Exchange<'s, S> {
     ended: bool,
     /// Send times and sizes of the requests in flight.
     sent: VecDeque<(Instant, usize)>,
+    /// Time of the last answer in this call.
+    answered: Option<Instant>,
     /// True once an answer in this call has said so. So a heartbeat or a probe, which is the only
     /// request of its call, is never a notice.
     takes_notices: bool,
@@ -160,7 +203,7 @@ where
     /// The next answer, `None` when all requests are answered.
     async fn next(&mut self) -> Option<Result<StreamAppendResult<TypeConfig>, Failure>> {
         while !(self.ended && self.sent.is_empty()) {
-            let deadline = self.sent.front().map(|(sent, _)| *sent + self.client.timeout);
+            let deadline = self.deadline();
             let bytes: usize = self.sent.iter().map(|(_, bytes)| bytes).sum();
             let has_room = self.sent.len() < WINDOW && bytes < WINDOW_BYTES;
             let waiting = async {
@@ -175,11 +218,16 @@ where
                 biased;
                 response = responses.next(), if !self.sent.is_empty() || self.takes_notices => {
                     self.sent.pop_front();
-                    return Some(self.answer(response));
+                    self.answered = Some(Instant::now());
+                    self.takes_notices = matches!(&response, Some(Ok(last)) if last.takes_notices);
+                    return Some(self.client.outcome(response));
                 }
                 request = self.input.next(), if !self.ended && has_room => {
                     match request {
-                        Some(request) => self.send(wire::put_append(request)),
+                        Some(request) => match self.trimmed(wire::put_append(request)).await {
+                            Ok(request) => self.send(request),
+                            Err(failure) => return Some(Err(failure)),
+                        },
                         None => self.ended = true,
                     }
                 }
@@ -200,17 +248,23 @@ where
         let _ = self.session.requests.try_send(request);
     }
 
-    fn answer(
-        &mut self,
-        response: Option<Result<pb::AppendResponse, Status>>,
-    ) -> Result<StreamAppendResult<TypeConfig>, Failure> {
-        let ended = || Status::unavailable("the member ended the stream of appends");
-        let response = response.unwrap_or_else(|| Err(ended()));
-        self.takes_notices = response.as_ref().is_ok_and(|response| response.takes_notices);
-        let response = response.and_then(wire::take_appended);
-        let outcome = response.map_err(|status| self.client.failure(&status))?;
-        self.client.links.note_answer(self.client.target);
-        Ok(outcome)
+    /// When the oldest request in flight must be answered.
+    fn deadline(&self) -> Option<Instant> {
+        let (sent, bytes) = *self.sent.front()?;
+        if failpoint!(SlowLinkTimesOut) {
+            return Some(sent + self.client.timeout);
+        }
+        let transfer = TIME_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
+        Some(sent.max(self.answered.unwrap_or(sent)) + self.client.timeout + transfer)
+    }
+
+    /// Trims the first request of a call, which may be a probe. The others continue it.
+    async fn trimmed(&mut self, request: pb::AppendRequest) -> Result<pb::AppendRequest, Failure> {
+        if self.answered.is_some() || !self.sent.is_empty() || failpoint!(SlowLinkTimesOut) {
+            return Ok(request);
+        }
+        let client = &*self.client;
+        Box::pin(overlap::trim(request, |probe| client.matches(probe))).await
     }
 }
 
@@ -254,6 +308,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
                 input,
                 ended: false,
                 sent: VecDeque::new(),
+                answered: None,
                 takes_notices: false,
             };
             let answers = futures::stream::unfold(Some(exchange), |exchange| async move {
@@ -304,9 +359,10 @@ impl RaftNetworkV2<TypeConfig> for Client {
         let link = self.links.to(self.target, &self.urls);
         let (failed, mut failure) = mpsc::channel(1);
         let identity = self.links.identity();
-        let pieces = send_snapshot(identity, &vote, &snapshot.meta, snapshot.snapshot, failed);
         let unread = |error| StreamingError::Network(NetworkError::new(&error));
         let sending = async {
+            self.snapshot.verify(&snapshot).await.map_err(unread)?;
+            let pieces = send_snapshot(identity, &vote, &snapshot.meta, snapshot.snapshot, failed);
             let pieces = pieces.await.map_err(unread)?;
             let answer = link.peer.snapshot(link.caller, pieces).await;
             if let Ok(error) = failure.try_recv() {

@@ -20,7 +20,7 @@ use crate::wal;
 
 type Storage<G> = Result<(G, LogStore, StateMachine), StorageError<TypeConfig>>;
 
-fn published() -> Arc<Published> {
+pub(super) fn published() -> Arc<Published> {
     let lessor = Arc::new(Lessor::new(TokioClock::shared()));
     let tokens = Tokens::new(TokioClock::shared(), DEFAULT_TOKEN_TTL);
     Arc::new(Published::new(Identity::default(), lessor, tokens, Default::default()))

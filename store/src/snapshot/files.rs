@@ -88,7 +88,8 @@ impl SnapshotDir {
         Ok(path)
     }
 
-    fn remove_older(&self, index: u64) -> io::Result<()> {
+    /// Removes the snapshots before the durable one at `index`.
+    pub(crate) fn remove_older(&self, index: u64) -> io::Result<()> {
         for entry in std::fs::read_dir(&self.dir)? {
             let path = entry?.path();
             if index_of(&path).is_some_and(|older| older < index) {

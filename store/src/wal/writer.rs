@@ -230,7 +230,7 @@ impl Wal {
         self.jobs.closed().await;
         let thread = self.thread.lock().expect("no code panics while it holds the handle").take();
         if let Some(thread) = thread {
-            let joined = tokio::task::spawn_blocking(move || thread.join()).await;
+            let joined = crate::work::blocking(move || thread.join()).await;
             if !matches!(joined, Ok(Ok(()))) {
                 tracing::error!("the writer of the write-ahead log ended abnormally");
             }
