@@ -98,7 +98,7 @@ fn convert_progress(progress: snapshot::Progress) -> Progress {
 }
 
 fn refuse_non_empty(data_dir: &Path) -> anyhow::Result<()> {
-    let entries = match std::fs::read_dir(data_dir) {
+    let entries = match store::directory_entries(data_dir) {
         Ok(mut entries) => entries.next(),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => None,
         Err(error) => {

@@ -45,7 +45,7 @@ use store_contract::types;
 pub use alarm::{Alarm, AlarmKind, Alarms};
 pub use clock::{Clock, Instant, TokioClock};
 pub use config::*;
-pub use data_dir::lock_exclusively;
+pub use data_dir::{entries as directory_entries, lock_exclusively};
 pub use disk::{Disk, DiskFile, OsDisk};
 pub use embedded::{Embedded, Leadership};
 pub use embedded_store::ETCD_VERSION;

@@ -12,7 +12,7 @@ use super::encode;
 use super::error::SnapshotError;
 use super::files::SnapshotDir;
 use super::progress::{OnProgress, writing};
-use super::restoring::{self, Restoring, TargetState};
+use super::restoring::{self, Restoring};
 use crate::alarm::Alarms;
 use crate::config::InitialMember;
 use crate::disk::sync_above;
@@ -116,14 +116,13 @@ pub fn restore(
 ) -> Result<Restored, RestoreError> {
     let data_dir = data_dir.as_ref();
     let (identity, membership) = initial_members(&options)?;
-    let site = restoring::inspect(data_dir)?;
-    if let Some(dir) = options.wal_dir.as_ref().filter(|dir| dir.exists()) {
-        // An interrupted restore may have created it and left it empty.
-        let made = site == TargetState::Unfinished
-            && std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_none());
-        if !made {
-            return Err(RestoreError::WalExists { dir: dir.clone() });
-        }
+    restoring::inspect(data_dir)?;
+    // It may be the root of a disk, or left by an interrupted restore.
+    let present_wal = options.wal_dir.as_ref().filter(|dir| dir.exists());
+    if let Some(dir) = present_wal
+        && !crate::data_dir::entries(dir).is_ok_and(|mut entries| entries.next().is_none())
+    {
+        return Err(RestoreError::WalExists { dir: dir.clone() });
     }
     // The file has no name, so the directory stays empty.
     let existing = data_dir.ancestors().find(|dir| dir.is_dir());
@@ -154,7 +153,7 @@ pub fn restore(
         written.map_err(io_error("write a snapshot into", &snapshots))?;
         restoring.finish(identity)
     });
-    if outcome.is_err() {
+    if outcome.is_err() && present_wal.is_none() {
         // It was created here and is empty.
         let _ = wal_dir.map(std::fs::remove_dir);
     }

@@ -156,6 +156,24 @@ async fn nothing_is_left_when_writing_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn data_and_log_are_restored_into_the_roots_of_file_systems() {
+    let files = crate::scratch::in_memory();
+    let file = saved(files.path(), SnapshotFormat::Etcd).await;
+    let (dir, wal_dir) = (files.path().join("m"), files.path().join("log"));
+    for root in [&dir, &wal_dir] {
+        std::fs::create_dir_all(root.join("lost+found")).expect("it is created");
+    }
+    let options = RestoreOptions { wal_dir: Some(wal_dir.clone()), ..RestoreOptions::default() };
+    restore(&file, &dir, options, &|_| {}).expect("it is restored");
+    let config = Config { data_dir: Some(dir), wal_dir: Some(wal_dir), ..Config::default() };
+    for _start in 0..2 {
+        let store = Embedded::open(config.clone()).await.expect("the store opens");
+        put(&store, "k", "v").await;
+        store.shutdown().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_log_may_get_a_directory_of_its_own() {
     let files = crate::scratch::in_memory();
     let file = saved(files.path(), SnapshotFormat::Etcd).await;

@@ -35,7 +35,7 @@ pub(super) enum TargetState {
 pub(super) fn inspect(dir: &Path) -> Result<TargetState, RestoreError> {
     let unreadable =
         |source| RestoreError::Io { action: "read directory", path: dir.to_owned(), source };
-    let entries = match std::fs::read_dir(dir) {
+    let entries = match data_dir::entries(dir) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(TargetState::Empty),
         Err(error) => return Err(unreadable(error)),

@@ -186,7 +186,7 @@ pub(super) fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Err
 /// The sequences present, in order.
 fn list(dir: &Path) -> Result<Vec<u64>, WalError> {
     let mut sequences = Vec::new();
-    for entry in std::fs::read_dir(dir).map_err(io_error("list", dir))? {
+    for entry in crate::data_dir::entries(dir).map_err(io_error("list", dir))? {
         let path = entry.map_err(io_error("list", dir))?.path();
         match segment::sequence_of(&path) {
             Some(sequence) => sequences.push(sequence),

@@ -56,7 +56,7 @@ pub struct Restore {
     /// Directory to create; it must be empty or absent [default: NAME.etcd, with --name]
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// Directory of the write-ahead log, if it has its own; it must be absent
+    /// Directory of the write-ahead log, if it has its own; it must be absent or empty
     #[arg(long, value_name = "DIR")]
     pub wal_dir: Option<PathBuf>,
     /// Name of the member [default: default]
