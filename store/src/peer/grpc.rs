@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt};
@@ -33,6 +34,7 @@ const CONNECTION_WINDOW: u32 = 16 << 20;
 const BULK_PING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The network of members that are reached over sockets.
+#[derive(Clone)]
 pub(crate) struct Sockets {
     /// `None` for clusters without TLS.
     pub tls: Option<ClientTls>,
@@ -42,22 +44,26 @@ pub(crate) struct Sockets {
 
 impl Network for Sockets {
     fn peer(&self, urls: &[String]) -> Arc<dyn Peer> {
-        let client = |connector, ping_timeout| {
-            PeerClient::new(self.channel(connector, ping_timeout))
-                .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .max_encoding_message_size(MAX_MESSAGE_BYTES)
-        };
-        let connector = || Connector::new(urls, self.tls.clone());
-        let calls = client(connector(), self.keep_alive);
-        let bulk = client(
-            connector().with_stall_timeout(2 * self.keep_alive),
-            self.keep_alive.max(BULK_PING_TIMEOUT),
-        );
-        Arc::new(Remote { urls: urls.into(), calls, bulk })
+        let calls = self.client(Connector::new(urls, self.tls.clone()), self.keep_alive);
+        let bulk = Arc::new(ArcSwap::from_pointee(self.bulk_client(urls)));
+        Arc::new(Remote { sockets: self.clone(), urls: urls.into(), calls, bulk })
     }
 }
 
 impl Sockets {
+    fn bulk_client(&self, urls: &[String]) -> PeerClient<Channel> {
+        self.client(
+            Connector::new(urls, self.tls.clone()).with_stall_timeout(2 * self.keep_alive),
+            self.keep_alive.max(BULK_PING_TIMEOUT),
+        )
+    }
+
+    fn client(&self, connector: Connector, ping_timeout: Duration) -> PeerClient<Channel> {
+        PeerClient::new(self.channel(connector, ping_timeout))
+            .max_decoding_message_size(MAX_MESSAGE_BYTES)
+            .max_encoding_message_size(MAX_MESSAGE_BYTES)
+    }
+
     fn channel(&self, connector: Connector, ping_timeout: Duration) -> Channel {
         // A placeholder: the connector knows the addresses.
         Endpoint::from_static("http://peer")
@@ -74,9 +80,10 @@ impl Sockets {
 /// A remote member, with its two connections.
 #[derive(Clone)]
 struct Remote {
+    sockets: Sockets,
     urls: Arc<[String]>,
     calls: PeerClient<Channel>,
-    bulk: PeerClient<Channel>,
+    bulk: Arc<ArcSwap<PeerClient<Channel>>>,
 }
 
 /// A named stream type: with a plain boxed stream the compiler cannot prove that the call's future
@@ -115,7 +122,7 @@ impl Peer for Remote {
         caller: CallerIdentity,
         pieces: BoxStream<'static, pb::SnapshotPiece>,
     ) -> Result<pb::SnapshotAnswer, Status> {
-        let mut client = self.bulk.clone();
+        let mut client = Arc::unwrap_or_clone(self.bulk.load_full());
         Ok(client.snapshot(with_identity(caller, Outgoing(pieces))).await?.into_inner())
     }
 
@@ -129,7 +136,11 @@ impl Peer for Remote {
     }
 
     fn bulk(&self) -> Option<Arc<dyn Peer>> {
-        Some(Arc::new(Self { calls: self.bulk.clone(), ..self.clone() }))
+        Some(Arc::new(Self { calls: Arc::unwrap_or_clone(self.bulk.load_full()), ..self.clone() }))
+    }
+
+    fn replace_bulk(&self) {
+        self.bulk.store(Arc::new(self.sockets.bulk_client(&self.urls)));
     }
 
     async fn refuses(&self) -> bool {

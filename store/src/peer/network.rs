@@ -48,6 +48,9 @@ pub trait Peer: Send + Sync + 'static {
         None
     }
 
+    /// Makes later transfers use a new connection, because the present one may be dead.
+    fn replace_bulk(&self) {}
+
     /// True if the member's host is reachable and refuses connections. `false` if this is unknown.
     async fn refuses(&self) -> bool {
         false

@@ -24,9 +24,12 @@ async fn relay(listener: TcpListener, target: String, sent: Arc<AtomicUsize>) {
         let (mut from_far, mut to_far) = far.into_split();
         let sent = Arc::clone(&sent);
         connections.spawn(async move { tokio::io::copy(&mut from_far, &mut to_near).await });
+        // Bytes wait here, not in the socket: TCP takes a window that stays closed for a stall.
+        let (mut to_queue, mut queue) = tokio::io::duplex(8 << 20);
+        connections.spawn(async move { tokio::io::copy(&mut from_near, &mut to_queue).await });
         connections.spawn(async move {
             let mut buffer = vec![0; 16 << 10];
-            while let count @ 1.. = from_near.read(&mut buffer).await? {
+            while let count @ 1.. = queue.read(&mut buffer).await? {
                 sent.fetch_add(count, Ordering::Relaxed);
                 tokio::time::sleep(TIME_PER_BYTE * count as u32).await;
                 to_far.write_all(&buffer[..count]).await?;
@@ -38,7 +41,12 @@ async fn relay(listener: TcpListener, target: String, sent: Arc<AtomicUsize>) {
 
 async fn assert_catches_up(by_snapshot: bool) {
     const VALUE_BYTES: usize = 1 << 20;
-    let mut cluster = TestCluster::start(3, Transport::Sockets, true).await;
+    let mut cluster = TestCluster::prepare(3, Transport::Sockets, true).await;
+    for member in &mut cluster.members {
+        // Room for a busy machine. The transfer still takes more than two of these.
+        member.config.cluster.election_timeout = Duration::from_secs(2);
+    }
+    cluster.open_all().await;
     let slow = cluster.follower().await;
     cluster.stop(slow).await;
     let leader = cluster.store(cluster.leader().await).clone();

@@ -138,6 +138,10 @@ impl Peer for Counted {
         Some(Arc::new(Self { peer: self.peer.bulk()?, traffic: Arc::clone(&self.traffic) }))
     }
 
+    fn replace_bulk(&self) {
+        self.peer.replace_bulk();
+    }
+
     async fn refuses(&self) -> bool {
         self.peer.refuses().await
     }

@@ -117,6 +117,9 @@ impl Client {
     }
 
     fn timeout(&self, action: RPCTypes) -> Failure {
+        if self.sends_entries && matches!(action, RPCTypes::AppendEntries) {
+            self.links.to(self.target, &self.urls).peer.replace_bulk();
+        }
         let silent = format!("no answer within {:?}", self.timeout);
         self.links.note_failure(self.target, &Status::deadline_exceeded(silent));
         RPCError::Timeout(Timeout {
@@ -140,9 +143,13 @@ impl Client {
         }
     }
 
-    async fn open(&self) -> Result<Session, Failure> {
+    /// Opens a stream. `first` is sent without waiting for that, which saves a round trip.
+    async fn open(&self, first: Option<pb::AppendRequest>) -> Result<Session, Failure> {
         let link = self.links.to(self.target, &self.urls);
         let (requests, receiver) = mpsc::channel(WINDOW + NOTICES);
+        if let Some(first) = first {
+            requests.try_send(first).expect("the channel is open and empty");
+        }
         let peer = self.sends_entries.then(|| link.peer.bulk()).flatten().unwrap_or(link.peer);
         let opening = peer.append(link.caller, ReceiverStream::new(receiver).boxed());
         match tokio::time::timeout(self.timeout, opening).await {
@@ -159,10 +166,8 @@ impl Client {
 
     /// True if the member accepts `probe`. It gets a stream of its own, which a refusal ends.
     async fn matches(&self, probe: pb::AppendRequest) -> Result<bool, Failure> {
-        let Session { requests, responses } = self.open().await?;
-        let mut responses = responses.into_inner().expect("nobody locks it");
-        // If the stream broke, the answer tells why.
-        let _ = requests.try_send(probe);
+        let mut session = self.open(Some(probe)).await?;
+        let responses = session.responses.get_mut().expect("nobody locks it");
         match tokio::time::timeout(self.timeout, responses.next()).await {
             Ok(response) => Ok(self.outcome(response)?.is_ok()),
             Err(_) => Err(self.timeout(RPCTypes::AppendEntries)),
@@ -251,16 +256,13 @@ where
     /// When the oldest request in flight must be answered.
     fn deadline(&self) -> Option<Instant> {
         let (sent, bytes) = *self.sent.front()?;
-        if failpoint!(SlowLinkTimesOut) {
-            return Some(sent + self.client.timeout);
-        }
         let transfer = TIME_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
         Some(sent.max(self.answered.unwrap_or(sent)) + self.client.timeout + transfer)
     }
 
     /// Trims the first request of a call, which may be a probe. The others continue it.
     async fn trimmed(&mut self, request: pb::AppendRequest) -> Result<pb::AppendRequest, Failure> {
-        if self.answered.is_some() || !self.sent.is_empty() || failpoint!(SlowLinkTimesOut) {
+        if self.answered.is_some() || !self.sent.is_empty() {
             return Ok(request);
         }
         let client = &*self.client;
@@ -300,7 +302,7 @@ impl RaftNetworkV2<TypeConfig> for Client {
             let kept = self.session.take().filter(|session| !session.requests.is_closed());
             let session = match kept {
                 Some(session) => session,
-                None => self.open().await?,
+                None => self.open(None).await?,
             };
             let exchange = Exchange {
                 client: self,

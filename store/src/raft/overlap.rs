@@ -7,15 +7,15 @@ use prost::Message as _;
 use store_proto::peer as pb;
 
 /// Up to this many bytes of entries are sent without asking whether the member has them.
-const UNASKED_BYTES: usize = 16 << 10;
+const UNASKED_BYTES: usize = 64 << 10;
 
-/// Removes the entries that the member has, or all if it will refuse the append. `matches` sends an
+/// Removes entries that the member has, or all if it will refuse the append. `matches` sends an
 /// append, and tells whether the member has accepted it.
 pub(super) async fn trim<E, F: Future<Output = Result<bool, E>>>(
     mut request: pb::AppendRequest,
     matches: impl Fn(pb::AppendRequest) -> F,
 ) -> Result<pb::AppendRequest, E> {
-    if !is_large(&request.entries) {
+    if bytes(&request.entries) <= UNASKED_BYTES {
         return Ok(request);
     }
     let mut entries = std::mem::take(&mut request.entries);
@@ -31,7 +31,8 @@ pub(super) async fn trim<E, F: Future<Output = Result<bool, E>>>(
     }
     // Bounds on the number of entries that the member has.
     let (mut least, mut most) = (0, entries.len() - 1);
-    while is_large(&entries[least..most]) {
+    // Each step costs a round trip, so the member may be sent as much again as it surely lacks.
+    while bytes(&entries[least..most]) > bytes(&entries[most..]).max(UNASKED_BYTES) {
         let middle = (least + most).div_ceil(2);
         match matches(after(middle)).await? {
             true => least = middle,
@@ -42,8 +43,8 @@ pub(super) async fn trim<E, F: Future<Output = Result<bool, E>>>(
     Ok(pb::AppendRequest { entries: entries.split_off(least), ..trimmed })
 }
 
-fn is_large(entries: &[pb::Entry]) -> bool {
-    entries.iter().map(pb::Entry::encoded_len).sum::<usize>() > UNASKED_BYTES
+fn bytes(entries: &[pb::Entry]) -> usize {
+    entries.iter().map(pb::Entry::encoded_len).sum()
 }
 
 #[cfg(test)]
@@ -51,7 +52,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_member_is_sent_only_what_continues_its_log() {
+    async fn a_member_is_sent_at_most_twice_what_it_lacks() {
         let payload = Some(pb::entry::Payload::Command(vec![0; UNASKED_BYTES].into()));
         let append = |previous: u64, last: u64| pb::AppendRequest {
             previous: Some(pb::LogId { term: 1, index: previous }),
@@ -65,8 +66,11 @@ mod tests {
                 assert!(probe.entries.is_empty());
                 Ok::<_, ()>(probe.previous.is_some_and(|at| at.index <= held))
             };
-            let expected = if held < 10 { append(10, 10) } else { append(held.min(20), 20) };
-            assert!(trim(append(10, 20), matches).await == Ok(expected), "{held}");
+            let sent = trim(append(10, 20), matches).await.expect("no probe fails");
+            let count = sent.entries.len() as u64;
+            let (last, lacked) = if held < 10 { (10, 0) } else { (20, 20 - held.min(20)) };
+            assert!((lacked..=2 * lacked).contains(&count), "{held}: {count}");
+            assert!(sent == append(last - count, last), "{held}");
         }
     }
 }

@@ -15,7 +15,7 @@ use super::types::{LogId, SnapshotMeta, TypeConfig};
 use crate::disk::is_out_of_space;
 use crate::mvcc::State;
 use crate::published::Published;
-use crate::snapshot::{self, Image, SnapshotDir};
+use crate::snapshot::{self, Image, SnapshotDir, SnapshotError};
 use crate::work;
 
 /// Time after which a damaged snapshot is reported again, because its replacement may have been put off.
@@ -49,7 +49,7 @@ impl Current {
         self.newest.send_if_modified(|newest| {
             let is_older =
                 newest.as_ref().is_some_and(|(kept, _)| meta.last_log_id < kept.last_log_id);
-            if is_older && !failpoint!(OlderSnapshotWins) {
+            if is_older {
                 return false;
             }
             *newest = Some((meta, image));
@@ -67,7 +67,9 @@ impl Current {
         };
         let is_replaced =
             self.last() != snapshot.meta.last_log_id || newest.has_changed().unwrap_or(true);
-        if !is_replaced {
+        let is_transient =
+            matches!(&error, SnapshotError::Io { source, .. } if lacks_resources(source));
+        if !is_replaced && !is_transient {
             tracing::error!(%error, "cannot send the snapshot to a member; writing a new one");
             // openraft builds one also if nothing was applied since the last.
             self.published.snapshot_due.notify_one();
@@ -75,6 +77,13 @@ impl Current {
         }
         Err(io::Error::other(error))
     }
+}
+
+/// True for a lack of threads, memory or file descriptors.
+fn lacks_resources(error: &io::Error) -> bool {
+    use rustix::io::Errno;
+    error.kind() == io::ErrorKind::WouldBlock
+        || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM))
 }
 
 /// Builds a snapshot of the state at the time of the request.
@@ -105,11 +114,9 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
 }
 
 impl Builder {
-    /// True for a lack of threads or file descriptors, or of space if the log has a reserve.
+    /// True for a lack of resources, or of space if the log has a reserve.
     fn is_shortage(&self, error: &io::Error) -> bool {
-        use rustix::io::Errno;
-        error.kind() == io::ErrorKind::WouldBlock
-            || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
+        lacks_resources(error)
             || (is_out_of_space(error) && self.current.published.space.reserve().is_some())
     }
 

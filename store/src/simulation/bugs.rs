@@ -49,14 +49,9 @@ pub enum Bug {
     EvictedBeforeWritten,
     /// Values that are stored with one write get each other's places in the file.
     ValuesExchanged,
-    /// A snapshot that is finished after a newer one was installed becomes the current one.
-    OlderSnapshotWins,
-    /// An append has a fixed time from when it is queued, and probes carry all their entries.
-    SlowLinkTimesOut,
 }
 
 impl Bug {
-    /// The bugs that the faults of the simulation can show.
     pub const ALL: [Self; 22] = [
         Self::AcknowledgeBeforeSync,
         Self::LeaderRestored,
