@@ -76,7 +76,7 @@ impl CallLayer {
     {
         let (shared, method) = (&self.0, &METHODS[at]);
         let call = Call::start(at, Arc::clone(&shared.counts));
-        let (parts, body) = request.into_parts();
+        let (mut parts, body) = request.into_parts();
         let terms = match Terms::of(&parts) {
             Ok(terms) => terms,
             Err((code, status)) => return refuse(code, status, call, Terms::default()),
@@ -89,6 +89,8 @@ impl CallLayer {
             ending(method, needs_leader, terms.timeout, &shared.leaders, &shared.shutdown);
         let mut requests = Requests::new(body, at, Arc::clone(&shared.counts), shared.limit);
         requests.gzip = terms.gzip;
+        // The messages go on decompressed, and tonic would refuse the encoding.
+        parts.headers.remove(ENCODING);
         // Boxed, or the future below would have room for it twice.
         let answer = run(Request::from_parts(parts, requests)).boxed();
         Box::pin(async move {
