@@ -12,8 +12,7 @@ use crate::error::Error;
 use crate::files::{pair_paths, read_optional, write_private, write_public};
 use crate::leaf::Leaf;
 use crate::x509::{
-    AlternativeNames, Certificate, ExtendedKeyUsage, Extension, KeyAlgorithm, PrivateKey, Request,
-    Subject,
+    AlternativeNames, Certificate, ExtendedKeyUsage, KeyAlgorithm, PrivateKey, Request, Subject,
 };
 
 /// One certificate that has to be signed elsewhere.
@@ -101,13 +100,7 @@ fn request_for(
     usages: &[ExtendedKeyUsage],
     key: &PrivateKey,
 ) -> Result<String, Error> {
-    let usages = [
-        Extension::key_usage(template::key_usages(key.algorithm())),
-        Extension::extended_key_usage(usages),
-    ];
-    let extensions: Vec<Extension> = usages.into_iter().flatten().collect();
-    let request = Request::new(key, subject, names, &extensions);
-    request
+    Request::with_usages(key, subject, names, template::key_usages(key.algorithm()), usages)
         .map(|request| request.to_pem())
         .map_err(|error| Error::sign(&subject.to_string(), error))
 }

@@ -27,9 +27,11 @@ pub(super) fn redate(
     let fresh = self_sign(&template::of_authority(kind.common_name(), validity), issuer.key())
         .map_err(|error| Error::sign(kind.common_name(), error))?;
     let old = issuer.certificate();
+    // Releases differ in the order of extensions.
     let was_made_here = old.is_self_signed()
         && old.subject() == fresh.subject()
-        && old.extensions() == fresh.extensions();
+        && old.extensions().len() == fresh.extensions().len()
+        && fresh.extensions().iter().all(|extension| old.extensions().contains(extension));
     if !was_made_here {
         return Ok(());
     }
@@ -82,6 +84,23 @@ mod tests {
             let leaf = Certificate::from_pem(&right.pki.apiserver.certificate).expect("a leaf");
             assert!(wrong.pki.ca.issued(&leaf), "the former certificate still verifies");
         }
+    }
+
+    #[test]
+    fn an_authority_with_its_extensions_in_another_order_is_repaired() {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        let (path, now) = (directory.path().join("ca.crt"), OffsetDateTime::now_utc());
+        let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).expect("a key");
+        let validity = Validity::starting(now + Duration::WEEK, Duration::days(365));
+        let mut template =
+            template::of_authority(AuthorityKind::Kubernetes.common_name(), validity);
+        template.extra_extensions =
+            self_sign(&template, &key).expect("signed").extensions().to_vec();
+        template.extra_extensions.swap(1, 2);
+        std::fs::write(&path, self_sign(&template, &key).expect("signed").to_pem())
+            .expect("written");
+        std::fs::write(path.with_extension("key"), key.to_pem().expect("PEM")).expect("written");
+        round(directory.path(), &host(), &Settings::default(), now).expect("repaired");
     }
 
     #[test]

@@ -289,11 +289,3 @@ fn extended_key_usages(value: &[u8]) -> Result<Vec<ExtendedKeyUsage>, Error> {
         identifiers.map_err(|error| Error::malformed("extended key usage extension", error))?;
     Ok(identifiers.iter().map(ExtendedKeyUsage::of).collect())
 }
-
-/// Key identifier by RFC 5280: the SHA-1 of the public key's bits.
-pub(super) fn key_identifier(public_key: &[u8]) -> Result<Vec<u8>, Error> {
-    let (_, parsed) = SubjectPublicKeyInfo::from_der(public_key)
-        .map_err(|error| Error::malformed("public key", error))?;
-    let bits = &parsed.subject_public_key.data;
-    Ok(digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, bits).as_ref().to_vec())
-}

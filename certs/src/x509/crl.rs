@@ -1,13 +1,13 @@
 //! Certificate revocation lists (RFC 5280, section 5), version 2.
 
-use time::OffsetDateTime;
-use yasna::{DERWriter, construct_der};
+use rcgen::{CertificateRevocationListParams, KeyIdMethod, RevokedCertParams, SerialNumber};
+use time::{Duration, OffsetDateTime};
 
-use super::asn1_time;
+use super::asn1_time::whole_seconds;
+use super::draft::{Draft, field};
 use super::error::Error;
-use super::identifier::{ObjectIdentifier, oid};
 use super::issuer::Issuer;
-use super::names::context;
+use super::rcgen_keys::Signer;
 use super::reason::Reason;
 use super::serial::Serial;
 
@@ -32,83 +32,34 @@ pub struct RevocationList {
 impl RevocationList {
     /// The DER of the list, signed.
     pub fn sign(&self, issuer: &Issuer) -> Result<Vec<u8>, Error> {
-        let algorithm = issuer.key().signature_algorithm();
-        let list = construct_der(|writer| self.write(writer, issuer));
-        let signature = issuer.key().sign(&list)?;
-        Ok(construct_der(|writer| {
-            writer.write_sequence(|writer| {
-                writer.next().write_der(&list);
-                algorithm.write(writer.next());
-                writer.next().write_bitvec_bytes(&signature, signature.len() * 8);
-            });
-        }))
-    }
-
-    fn write(&self, writer: DERWriter<'_>, issuer: &Issuer) {
-        writer.write_sequence(|writer| {
-            writer.next().write_u8(1); // Version 2.
-            issuer.key().signature_algorithm().write(writer.next());
-            issuer.certificate().subject().write(writer.next());
-            asn1_time::write(writer.next(), self.this_update);
-            asn1_time::write(writer.next(), self.next_update);
-            // An empty SEQUENCE is forbidden here.
-            if !self.revoked.is_empty() {
-                writer.next().write_sequence(|writer| {
-                    self.revoked.iter().for_each(|revoked| revoked.write(writer.next()));
-                });
-            }
-            writer.next().write_tagged(context(0), |writer| {
-                writer.write_sequence(|writer| {
-                    if let Some(identifier) = issuer.certificate().subject_key_id() {
-                        let value = key_identifier(identifier);
-                        write_extension(writer.next(), &oid::authority_key_identifier(), &value);
-                    }
-                    let number = construct_der(|writer| writer.write_u64(self.number));
-                    write_extension(writer.next(), &oid::crl_number(), &number);
-                });
-            });
-        });
+        let (authority, signer) = (issuer.certificate(), Signer::new(issuer.key())?);
+        let key_id =
+            authority.subject_key_id().map_or_else(|| signer.public.identifier(), Vec::from);
+        let signer = signer.into_issuer(authority.subject(), &key_id);
+        let params = CertificateRevocationListParams {
+            this_update: whole_seconds(self.this_update),
+            // rcgen refuses equal times, which `crl -expiry 0s` asks for. It writes no fractions.
+            next_update: whole_seconds(self.next_update) + Duration::NANOSECOND,
+            crl_number: self.number.into(),
+            issuing_distribution_point: None,
+            revoked_certs: self.revoked.iter().map(RevokedCertificate::to_rcgen).collect(),
+            key_identifier_method: KeyIdMethod::PreSpecified(key_id),
+        };
+        let mut draft = Draft::new(params.signed_by(&signer)?.der())?;
+        draft.set(field::LIST_ISSUER, authority.subject().to_der());
+        draft.finish(issuer.key())
     }
 }
 
 impl RevokedCertificate {
-    fn write(&self, writer: DERWriter<'_>) {
-        writer.write_sequence(|writer| {
-            self.serial.write(writer.next());
-            asn1_time::write(writer.next(), self.at);
-            // RFC 5280 prefers to omit the reason "unspecified".
-            if self.reason != Reason::Unspecified {
-                let reason = construct_der(|writer| self.reason.write(writer));
-                writer.next().write_sequence(|writer| {
-                    write_extension(writer.next(), &oid::crl_reason(), &reason);
-                });
-            }
-        });
+    fn to_rcgen(&self) -> RevokedCertParams {
+        RevokedCertParams {
+            serial_number: SerialNumber::from_slice(self.serial.as_bytes()),
+            revocation_time: whole_seconds(self.at),
+            reason_code: Some(self.reason.to_rcgen()),
+            invalidity_date: None,
+        }
     }
-}
-
-impl Reason {
-    pub(super) fn write(self, writer: DERWriter<'_>) {
-        writer.write_enum(self.code().into());
-    }
-}
-
-fn key_identifier(identifier: &[u8]) -> Vec<u8> {
-    construct_der(|writer| {
-        writer.write_sequence(|writer| {
-            writer
-                .next()
-                .write_tagged_implicit(context(0), |writer| writer.write_bytes(identifier));
-        });
-    })
-}
-
-/// Writes a non-critical extension.
-pub(super) fn write_extension(writer: DERWriter<'_>, id: &ObjectIdentifier, value: &[u8]) {
-    writer.write_sequence(|writer| {
-        id.write(writer.next());
-        writer.next().write_bytes(value);
-    });
 }
 
 #[cfg(test)]

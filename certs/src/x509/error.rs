@@ -30,9 +30,24 @@ pub enum Error {
     Unusable { field: &'static str, value: String, reason: &'static str },
     #[error("cannot sign: the library refused the key")]
     Sign,
+    #[error("cannot encode it: {reason}")]
+    Encode { reason: String },
+}
+
+impl From<rcgen::Error> for Error {
+    fn from(error: rcgen::Error) -> Self {
+        match error {
+            rcgen::Error::RemoteKeyError => Self::Sign,
+            other => Self::encode(other),
+        }
+    }
 }
 
 impl Error {
+    pub(super) fn encode(reason: impl ToString) -> Self {
+        Self::Encode { reason: reason.to_string() }
+    }
+
     pub(crate) fn malformed(what: &'static str, reason: impl ToString) -> Self {
         Self::Malformed { what, reason: reason.to_string() }
     }

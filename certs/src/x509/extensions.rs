@@ -1,4 +1,4 @@
-//! Encoding and decoding of certificate extensions.
+//! Extensions as bytes, and the encoding of those that rcgen lacks.
 
 use x509_parser::extensions::X509Extension;
 use x509_parser::prelude::FromDer;
@@ -7,7 +7,7 @@ use yasna::DERWriter;
 use super::error::Error;
 use super::identifier::{ObjectIdentifier, oid};
 use super::names::context;
-use super::usage::{ExtendedKeyUsage, KeyUsages};
+use super::usage::ExtendedKeyUsage;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Extension {
@@ -30,6 +30,14 @@ impl Extension {
             critical: extension.critical,
             value: extension.value.to_vec(),
         }
+    }
+
+    /// None if rcgen cannot write the identifier.
+    pub(super) fn to_rcgen(&self) -> Option<rcgen::CustomExtension> {
+        let arcs = self.identifier.to_rcgen()?;
+        let mut custom = rcgen::CustomExtension::from_oid_content(&arcs, self.value.clone());
+        custom.set_criticality(self.critical);
+        Some(custom)
     }
 
     pub(super) fn write(&self, writer: DERWriter<'_>) {
@@ -82,46 +90,14 @@ impl Extension {
         Self { identifier: oid::delegation_usage(), critical: false, value: vec![5, 0] }
     }
 
-    pub fn key_usage(usages: KeyUsages) -> Option<Self> {
-        const BITS: usize = 9;
-        if usages.is_empty() {
-            return None;
-        }
-        let last = (0..BITS).rev().find(|bit| usages.0 & (1 << bit) != 0).unwrap_or(0);
-        let mut bytes = vec![0u8; last / 8 + 1];
-        for bit in (0..BITS).filter(|bit| usages.0 & (1 << bit) != 0) {
-            bytes[bit / 8] |= 0x80 >> (bit % 8);
-        }
-        let value = yasna::construct_der(|writer| writer.write_bitvec_bytes(&bytes, last + 1));
-        Some(Self { identifier: oid::key_usage(), critical: true, value })
-    }
-
-    pub fn extended_key_usage(usages: &[ExtendedKeyUsage]) -> Option<Self> {
-        if usages.is_empty() {
-            return None;
-        }
+    /// For usages whose identifiers rcgen cannot write.
+    pub(super) fn extended_key_usage(usages: &[ExtendedKeyUsage]) -> Self {
         let value = yasna::construct_der(|writer| {
             writer.write_sequence(|writer| {
                 usages.iter().for_each(|usage| usage.identifier().write(writer.next()));
             });
         });
-        Some(Self { identifier: oid::extended_key_usage(), critical: false, value })
-    }
-
-    pub(super) fn subject_key_identifier(identifier: &[u8]) -> Self {
-        let value = yasna::construct_der(|writer| writer.write_bytes(identifier));
-        Self { identifier: oid::subject_key_identifier(), critical: false, value }
-    }
-
-    pub fn authority_key_identifier(identifier: &[u8]) -> Self {
-        let value = yasna::construct_der(|writer| {
-            writer.write_sequence(|writer| {
-                writer
-                    .next()
-                    .write_tagged_implicit(context(0), |writer| writer.write_bytes(identifier));
-            });
-        });
-        Self { identifier: oid::authority_key_identifier(), critical: false, value }
+        Self { identifier: oid::extended_key_usage(), critical: false, value }
     }
 
     pub(super) fn authority_information(ocsp: &[String], issuers: &[String]) -> Option<Self> {
@@ -142,26 +118,11 @@ impl Extension {
         });
         Some(Self { identifier: oid::authority_information_access(), critical: false, value })
     }
+}
 
-    pub(super) fn crl_distribution_points(urls: &[String]) -> Option<Self> {
-        if urls.is_empty() {
-            return None;
-        }
-        let value = yasna::construct_der(|writer| {
-            writer.write_sequence(|writer| {
-                for url in urls {
-                    writer.next().write_sequence(|writer| {
-                        writer.next().write_tagged(context(0), |writer| {
-                            writer.write_tagged_implicit(context(0), |writer| {
-                                writer.write_sequence(|writer| write_uri(writer.next(), url));
-                            });
-                        });
-                    });
-                }
-            });
-        });
-        Some(Self { identifier: oid::crl_distribution_points(), critical: false, value })
-    }
+/// Writes a non-critical extension.
+pub(super) fn write_extension(writer: DERWriter<'_>, id: &ObjectIdentifier, value: &[u8]) {
+    Extension { identifier: id.clone(), critical: false, value: value.to_vec() }.write(writer);
 }
 
 fn write_uri(writer: DERWriter<'_>, uri: &str) {
@@ -191,21 +152,6 @@ pub(super) fn parse_requested(der: &[u8]) -> Result<Vec<Extension>, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::x509::KeyUsage;
-
-    #[test]
-    fn key_usage_is_encoded_without_trailing_zeros() {
-        let rows: [(&[KeyUsage], &[u8]); 3] = [
-            (&[KeyUsage::DigitalSignature], &[3, 2, 7, 0x80]),
-            (&[KeyUsage::CertSign, KeyUsage::CrlSign], &[3, 2, 1, 0x06]),
-            (&[KeyUsage::KeyAgreement, KeyUsage::DecipherOnly], &[3, 3, 7, 0x08, 0x80]),
-        ];
-        for (usages, encoded) in rows {
-            let extension = Extension::key_usage(usages.iter().copied().collect());
-            assert_eq!(extension.expect("some").value, encoded, "{usages:?}");
-        }
-        assert_eq!(Extension::key_usage(KeyUsages::default()), None);
-    }
 
     #[test]
     fn basic_constraints_round_trip() {

@@ -38,6 +38,13 @@ impl ObjectIdentifier {
         writer.write_tagged_implicit(OBJECT_IDENTIFIER, |writer| writer.write_bytes(&self.0));
     }
 
+    /// The arcs; none if rcgen would not write the same bytes.
+    pub(super) fn to_rcgen(&self) -> Option<Vec<u64>> {
+        // yasna panics if the second arc is near the end of its type.
+        let arcs: Vec<u64> = self.arcs().into_iter().map_while(|arc| arc.try_into().ok()).collect();
+        (Self::of(&arcs)? == *self && arcs[1] < u64::MAX - 80).then_some(arcs)
+    }
+
     fn arcs(&self) -> Vec<u128> {
         let mut arcs = Vec::new();
         let mut arc: u128 = 0;
@@ -123,9 +130,6 @@ pub mod oid {
         key_usage = [2, 5, 29, 15];
         subject_alternative_name = [2, 5, 29, 17];
         basic_constraints = [2, 5, 29, 19];
-        crl_number = [2, 5, 29, 20];
-        crl_reason = [2, 5, 29, 21];
-        crl_distribution_points = [2, 5, 29, 31];
         certificate_policies = [2, 5, 29, 32];
         authority_key_identifier = [2, 5, 29, 35];
         extended_key_usage = [2, 5, 29, 37];

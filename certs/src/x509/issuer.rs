@@ -1,11 +1,11 @@
 //! Signing certificates, by an authority or by a certificate's own key.
 
-use super::asn1_time;
-use super::certificate::{Certificate, key_identifier};
+use super::certificate::Certificate;
+use super::draft::{Draft, field};
 use super::error::Error;
+use super::extensions::Extension;
 use super::key::PrivateKey;
-use super::names::context;
-use super::serial::Serial;
+use super::rcgen_keys::{PublicKey, Signer};
 use super::subject::Subject;
 use super::template::Template;
 
@@ -39,55 +39,37 @@ impl Issuer {
 
     /// Signs a certificate by `template` for `public_key`, a SubjectPublicKeyInfo.
     pub fn sign(&self, template: &Template, public_key: &[u8]) -> Result<Certificate, Error> {
-        let authority_key = self.certificate.subject_key_id();
-        build(template, public_key, self.certificate.subject(), authority_key, &self.key)
+        let (name, key_id) = (self.certificate.subject(), self.certificate.subject_key_id());
+        let draft = draft(template, public_key, name, key_id, &self.key)?;
+        Certificate::from_der(&draft.finish(&self.key)?)
     }
 }
 
 /// Makes a self-signed certificate.
 pub fn self_sign(template: &Template, key: &PrivateKey) -> Result<Certificate, Error> {
-    build(template, key.public_key_der(), &template.subject, None, key)
+    let draft = draft(template, key.public_key_der(), &template.subject, None, key)?;
+    Certificate::from_der(&draft.finish(key)?)
 }
 
-/// Encodes the certificate and signs it with `key`.
-fn build(
+/// Has rcgen make the certificate, and amends what differs from the template.
+pub(super) fn draft(
     template: &Template,
     public_key: &[u8],
     issuer: &Subject,
     authority_key: Option<&[u8]>,
     key: &PrivateKey,
-) -> Result<Certificate, Error> {
-    let serial = match &template.serial {
-        Some(serial) => serial.clone(),
-        None => Serial::random()?,
-    };
-    let extensions = template.extensions(&key_identifier(public_key)?, authority_key);
-    let contents = yasna::construct_der(|writer| {
-        writer.write_sequence(|writer| {
-            const VERSION_3: u8 = 2;
-            writer.next().write_tagged(context(0), |writer| writer.write_u8(VERSION_3));
-            serial.write(writer.next());
-            key.signature_algorithm().write(writer.next());
-            issuer.write(writer.next());
-            writer.next().write_sequence(|writer| {
-                asn1_time::write(writer.next(), template.not_before);
-                asn1_time::write(writer.next(), template.not_after);
-            });
-            template.subject.write(writer.next());
-            writer.next().write_der(public_key);
-            writer.next().write_tagged(context(3), |writer| {
-                writer.write_sequence(|writer| {
-                    extensions.iter().for_each(|extension| extension.write(writer.next()));
-                });
-            });
-        });
-    });
-    let signature = key.sign(&contents)?;
-    Certificate::from_der(&yasna::construct_der(|writer| {
-        writer.write_sequence(|writer| {
-            writer.next().write_der(&contents);
-            key.signature_algorithm().write(writer.next());
-            writer.next().write_bitvec_bytes(&signature, signature.len() * 8);
-        });
-    }))
+) -> Result<Draft, Error> {
+    let subject_key = PublicKey::from_der(public_key)?;
+    let (mut params, extensions) = template.to_rcgen()?;
+    params.custom_extensions = extensions.iter().filter_map(Extension::to_rcgen).collect();
+    params.key_identifier_method = rcgen::KeyIdMethod::PreSpecified(subject_key.identifier());
+    params.use_authority_key_identifier_extension = authority_key.is_some();
+    let signer = Signer::new(key)?.into_issuer(issuer, authority_key.unwrap_or_default());
+
+    let mut draft = Draft::new(params.signed_by(&subject_key, &signer)?.der())?;
+    draft.set(field::CERTIFICATE_ISSUER, issuer.to_der());
+    draft.set(field::CERTIFICATE_SUBJECT, template.subject.to_der());
+    draft.set(field::CERTIFICATE_KEY, public_key.to_vec());
+    draft.set_extensions(&extensions)?;
+    Ok(draft)
 }

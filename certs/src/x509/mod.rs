@@ -9,23 +9,25 @@
 //! ```
 //!
 //! Names keep the order, grouping and encoding of their values, and unknown extensions are kept as
-//! bytes, so nothing in a request is lost. x509-parser decodes, yasna encodes, and aws-lc signs. Rejected:
-//! rcgen, whose names hold one value per attribute and which refuses requests with unknown extensions.
+//! bytes, so nothing in a request is lost. x509-parser decodes, rcgen encodes, and aws-lc signs. What rcgen
+//! cannot express is written with yasna and put into its draft; `docs/dependencies.md` has the list.
+//! Rejected: rcgen's readers, which keep one value per attribute and refuse unknown extensions.
 
 mod algorithm;
 mod asn1_time;
 mod certificate;
 mod crl;
+mod draft;
 mod error;
 mod extensions;
 mod identifier;
 mod issuer;
 mod key;
-
 mod names;
 mod ocsp;
 mod pem;
 mod policy;
+mod rcgen_keys;
 mod reason;
 mod request;
 mod serial;
@@ -36,6 +38,8 @@ mod usage;
 
 #[cfg(test)]
 mod damaged_test;
+#[cfg(test)]
+mod draft_test;
 #[cfg(test)]
 mod issuer_test;
 #[cfg(test)]

@@ -2,14 +2,14 @@
 
 use std::net::IpAddr;
 
+use rcgen::SanType;
+use rcgen::string::Ia5String;
 use rustls::pki_types::CertificateDer;
 use x509_parser::extensions::{GeneralName, SubjectAlternativeName};
 use x509_parser::prelude::{FromDer, X509Certificate};
 use yasna::{Tag, TagClass};
 
 use super::error::Error;
-use super::extensions::Extension;
-use super::identifier::oid;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AlternativeNames {
@@ -30,11 +30,7 @@ impl AlternativeNames {
                 continue;
             }
             if !host.is_ascii() || host.bytes().any(|byte| byte.is_ascii_control()) {
-                return Err(Error::Unusable {
-                    field: "a host",
-                    value: host.to_owned(),
-                    reason: "names in a certificate are ASCII: write it as punycode (xn--…)",
-                });
+                return Err(not_ascii(host));
             }
             if let Ok(address) = host.parse() {
                 names.addresses.push(address);
@@ -91,33 +87,22 @@ impl AlternativeNames {
             && self.uris.is_empty()
     }
 
-    /// The extension; none if there are no names. It must be critical if the subject is empty.
-    pub(super) fn extension(&self, critical: bool) -> Option<Extension> {
-        const EMAIL: u64 = 1;
-        const DNS: u64 = 2;
-        const URI: u64 = 6;
-        const ADDRESS: u64 = 7;
-        if self.is_empty() {
-            return None;
-        }
-        let texts = (self.hosts.iter().map(|name| (DNS, name)))
-            .chain(self.emails.iter().map(|name| (EMAIL, name)))
-            .map(|(tag, name)| (tag, name.as_bytes().to_vec()));
-        let addresses = self.addresses.iter().map(|address| match address {
-            IpAddr::V4(address) => (ADDRESS, address.octets().to_vec()),
-            IpAddr::V6(address) => (ADDRESS, address.octets().to_vec()),
-        });
-        let uris = self.uris.iter().map(|uri| (URI, uri.as_bytes().to_vec()));
-        let value = yasna::construct_der(|writer| {
-            writer.write_sequence(|writer| {
-                for (tag, bytes) in texts.chain(addresses).chain(uris) {
-                    writer
-                        .next()
-                        .write_tagged_implicit(context(tag), |writer| writer.write_bytes(&bytes));
-                }
-            });
-        });
-        Some(Extension { identifier: oid::subject_alternative_name(), critical, value })
+    /// The names in the order in which Go writes them.
+    pub(super) fn to_rcgen(&self) -> Result<Vec<SanType>, Error> {
+        let ascii = |name: &str| Ia5String::try_from(name).map_err(|_| not_ascii(name));
+        (self.hosts.iter().map(|host| ascii(host).map(SanType::DnsName)))
+            .chain(self.emails.iter().map(|email| ascii(email).map(SanType::Rfc822Name)))
+            .chain(self.addresses.iter().map(|address| Ok(SanType::IpAddress(*address))))
+            .chain(self.uris.iter().map(|uri| ascii(uri).map(SanType::URI)))
+            .collect()
+    }
+}
+
+fn not_ascii(host: &str) -> Error {
+    Error::Unusable {
+        field: "a host",
+        value: host.to_owned(),
+        reason: "names in a certificate are ASCII: write it as punycode (xn--…)",
     }
 }
 

@@ -218,6 +218,33 @@ fn openssl_verifies_chains_of_every_algorithm() {
 }
 
 #[test]
+fn authorities_of_openssl_sign_certificates_and_lists_that_it_accepts() {
+    let directory = tempfile::tempdir().expect("temporary directory");
+    let directory = directory.path();
+    for (name, key_id) in
+        [("/CN=a", "hash"), ("/DC=org/DC=example/O=b+O=a", "0102"), ("/CN=a", "none")]
+    {
+        let arguments = format!(
+            "req -x509 -nodes -newkey ed25519 -keyout ca.key -out ca.pem -subj {name} \
+             -addext subjectKeyIdentifier={key_id} -addext authorityKeyIdentifier=none"
+        );
+        openssl(directory, &arguments);
+        let issuer =
+            Issuer::from_pem(&read(directory, "ca.pem"), &read(directory, "ca.key")).expect(name);
+        let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).expect("generated");
+        let this_update = OffsetDateTime::now_utc() - Duration::HOUR;
+        let next_update = this_update + Duration::DAY;
+        let template = Template::new(Subject::new("b", &[]), this_update, next_update);
+        let certificate = issuer.sign(&template, key.public_key_der()).expect(name);
+        assert_eq!(certificate.authority_key_id(), issuer.certificate().subject_key_id());
+        let list = RevocationList { revoked: vec![], this_update, next_update, number: 1 };
+        write(directory, "x.pem", &certificate.to_pem());
+        write(directory, "crl.pem", &encode_pem("X509 CRL", &list.sign(&issuer).expect(name)));
+        openssl(directory, "verify -crl_check -CRLfile crl.pem -CAfile ca.pem x.pem");
+    }
+}
+
+#[test]
 fn an_issuer_needs_the_key_of_its_certificate() {
     let issuer = authority(KeyAlgorithm::EcdsaP256);
     let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256).expect("generated");

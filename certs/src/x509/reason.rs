@@ -60,6 +60,21 @@ impl Reason {
         self as u8
     }
 
+    pub(super) fn to_rcgen(self) -> rcgen::RevocationReason {
+        match self {
+            Self::Unspecified => rcgen::RevocationReason::Unspecified,
+            Self::KeyCompromise => rcgen::RevocationReason::KeyCompromise,
+            Self::CaCompromise => rcgen::RevocationReason::CaCompromise,
+            Self::AffiliationChanged => rcgen::RevocationReason::AffiliationChanged,
+            Self::Superseded => rcgen::RevocationReason::Superseded,
+            Self::CessationOfOperation => rcgen::RevocationReason::CessationOfOperation,
+            Self::CertificateHold => rcgen::RevocationReason::CertificateHold,
+            Self::RemoveFromCrl => rcgen::RevocationReason::RemoveFromCrl,
+            Self::PrivilegeWithdrawn => rcgen::RevocationReason::PrivilegeWithdrawn,
+            Self::AaCompromise => rcgen::RevocationReason::AaCompromise,
+        }
+    }
+
     pub fn name(self) -> &'static str {
         let row = NAMED.iter().find(|(reason, _)| *reason == self);
         row.expect("the table has every reason").1
@@ -89,6 +104,7 @@ mod tests {
             assert_eq!(Reason::from_code(reason.code().into()), Some(reason));
             assert_eq!(Reason::parse(name), Ok(reason));
             assert_eq!(reason.name(), name);
+            assert_eq!(reason.to_rcgen() as u8, reason.code());
         }
     }
 }

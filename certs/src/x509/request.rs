@@ -1,17 +1,21 @@
 //! PKCS#10 certificate requests.
 
+use rcgen::CertificateParams;
 use x509_parser::certification_request::X509CertificationRequest;
 use x509_parser::prelude::FromDer;
 
 use super::algorithm::SignatureAlgorithm;
+use super::draft::{Draft, field};
 use super::error::Error;
 use super::extensions::{self, BasicConstraints, Extension};
 use super::identifier::{ObjectIdentifier, oid};
 use super::key::PrivateKey;
-use super::names::{AlternativeNames, context};
+use super::names::AlternativeNames;
 use super::pem;
+use super::rcgen_keys::Signer;
 use super::signature::verify_parsed;
 use super::subject::Subject;
+use super::usage::{ExtendedKeyUsage, KeyUsages};
 
 const LABELS: [&str; 2] = ["CERTIFICATE REQUEST", "NEW CERTIFICATE REQUEST"];
 
@@ -69,30 +73,41 @@ impl Request {
         alternative_names: &AlternativeNames,
         extensions: &[Extension],
     ) -> Result<Self, Error> {
-        let names = alternative_names.extension(false);
-        let asked: Vec<&Extension> = names.iter().chain(extensions).collect();
-        let info = yasna::construct_der(|writer| {
-            writer.write_sequence(|writer| {
-                writer.next().write_u8(0);
-                subject.write(writer.next());
-                writer.next().write_der(key.public_key_der());
-                writer.next().write_tagged_implicit(context(0), |writer| {
-                    writer.write_set(|writer| {
-                        if !asked.is_empty() {
-                            write_extension_request(writer.next(), &asked);
-                        }
-                    });
-                });
-            });
-        });
-        let signature = key.sign(&info)?;
-        Self::from_der(&yasna::construct_der(|writer| {
-            writer.write_sequence(|writer| {
-                writer.next().write_der(&info);
-                key.signature_algorithm().write(writer.next());
-                writer.next().write_bitvec_bytes(&signature, signature.len() * 8);
-            });
-        }))
+        let mut params = CertificateParams::default();
+        params.custom_extensions = extensions.iter().map(custom).collect::<Result<_, _>>()?;
+        Self::sign(key, subject, alternative_names, params)
+    }
+
+    /// Makes and signs a request for the alternative names and usages.
+    pub(crate) fn with_usages(
+        key: &PrivateKey,
+        subject: &Subject,
+        alternative_names: &AlternativeNames,
+        usages: KeyUsages,
+        extended: &[ExtendedKeyUsage],
+    ) -> Result<Self, Error> {
+        let mut params = CertificateParams::default();
+        params.key_usages = usages.to_rcgen();
+        match ExtendedKeyUsage::all_to_rcgen(extended) {
+            Some(extended) => params.extended_key_usages = extended,
+            None => {
+                params.custom_extensions = vec![custom(&Extension::extended_key_usage(extended))?]
+            }
+        }
+        Self::sign(key, subject, alternative_names, params)
+    }
+
+    fn sign(
+        key: &PrivateKey,
+        subject: &Subject,
+        alternative_names: &AlternativeNames,
+        mut params: CertificateParams,
+    ) -> Result<Self, Error> {
+        params.distinguished_name = subject.to_rcgen();
+        params.subject_alt_names = alternative_names.to_rcgen()?;
+        let mut draft = Draft::new(params.serialize_request(&Signer::new(key)?)?.der())?;
+        draft.set(field::REQUEST_SUBJECT, subject.to_der());
+        Self::from_der(&draft.finish(key)?)
     }
 
     pub fn to_pem(&self) -> String {
@@ -145,15 +160,12 @@ impl Request {
     }
 }
 
-fn write_extension_request(writer: yasna::DERWriter<'_>, asked: &[&Extension]) {
-    writer.write_sequence(|writer| {
-        oid::extension_request().write(writer.next());
-        writer.next().write_set(|writer| {
-            writer.next().write_sequence(|writer| {
-                asked.iter().for_each(|extension| extension.write(writer.next()));
-            });
-        });
-    });
+fn custom(extension: &Extension) -> Result<rcgen::CustomExtension, Error> {
+    extension.to_rcgen().ok_or_else(|| Error::Unusable {
+        field: "the identifier of a requested extension",
+        value: extension.identifier.to_string(),
+        reason: "one of its numbers is too large",
+    })
 }
 
 fn requested_extensions(request: &X509CertificationRequest<'_>) -> Result<Vec<Extension>, Error> {

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use rcgen::{DistinguishedName, DnType, DnValue};
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};
 use yasna::DERWriter;
@@ -20,13 +21,8 @@ pub struct Attribute {
 impl Attribute {
     pub fn new(kind: ObjectIdentifier, text: impl Into<String>) -> Self {
         let text = text.into();
-        let encoded = yasna::construct_der(|writer| {
-            if text.bytes().all(is_printable) {
-                writer.write_printable_string(&text);
-            } else {
-                writer.write_utf8_string(&text);
-            }
-        });
+        let tag = if text.bytes().all(is_printable) { PRINTABLE_STRING } else { UTF8_STRING };
+        let encoded = tag_length_value(tag, text.as_bytes());
         Self { kind, text, encoded }
     }
 
@@ -50,6 +46,22 @@ impl Attribute {
         }
     }
 
+    fn to_rcgen(&self) -> Option<(DnType, DnValue)> {
+        let text = self.text.as_str();
+        let value = match u32::from(*self.encoded.first()?) {
+            UTF8_STRING => DnValue::Utf8String(text.to_owned()),
+            // rcgen accepts the question mark, on which yasna then panics.
+            PRINTABLE_STRING if !text.contains('?') => {
+                DnValue::PrintableString(text.try_into().ok()?)
+            }
+            T61_STRING => DnValue::TeletexString(text.try_into().ok()?),
+            IA5_STRING => DnValue::Ia5String(text.try_into().ok()?),
+            BMP_STRING => DnValue::BmpString(text.try_into().ok()?),
+            _ => return None,
+        };
+        Some((DnType::from_oid(&self.kind.to_rcgen()?), value))
+    }
+
     fn write(&self, writer: DERWriter<'_>) {
         writer.write_sequence(|writer| {
             self.kind.write(writer.next());
@@ -58,6 +70,10 @@ impl Attribute {
     }
 }
 
+const UTF8_STRING: u32 = 12;
+const PRINTABLE_STRING: u32 = 19;
+const T61_STRING: u32 = 20;
+const IA5_STRING: u32 = 22;
 const BMP_STRING: u32 = 30;
 
 /// The characters of a PrintableString.
@@ -109,6 +125,18 @@ impl Subject {
     pub(super) fn parsed(name: &X509Name<'_>) -> Self {
         let sets = name.iter_rdn().map(|set| set.iter().map(Attribute::parsed).collect());
         Self { sets: sets.collect() }
+    }
+
+    /// As much of the name as rcgen holds: one value of each type. The caller sets the exact name in
+    /// the draft.
+    pub(super) fn to_rcgen(&self) -> DistinguishedName {
+        let mut name = DistinguishedName::new();
+        for attribute in self.attributes() {
+            // A placeholder, because an empty name would make the alternative names critical.
+            let (kind, value) = attribute.to_rcgen().unwrap_or((DnType::CommonName, "".into()));
+            name.push(kind, value);
+        }
+        name
     }
 
     pub fn to_der(&self) -> Vec<u8> {

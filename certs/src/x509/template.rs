@@ -1,7 +1,12 @@
 //! Contents of a certificate before it is signed.
 
+use percent_encoding::{CONTROLS, utf8_percent_encode};
+use rcgen::BasicConstraints::{Constrained, Unconstrained};
+use rcgen::{CertificateParams, CrlDistributionPoint, IsCa, SerialNumber};
 use time::OffsetDateTime;
 
+use super::asn1_time::whole_seconds;
+use super::error::Error;
 use super::extensions::{BasicConstraints, Extension};
 use super::names::AlternativeNames;
 use super::policy::Policy;
@@ -56,31 +61,45 @@ impl Template {
         }
     }
 
-    /// All extensions, in the order in which Go writes them.
-    pub(super) fn extensions(
-        &self,
-        subject_key: &[u8],
-        authority_key: Option<&[u8]>,
-    ) -> Vec<Extension> {
-        let constraints = BasicConstraints {
-            is_authority: self.authority.is_some(),
-            path_len: self.authority.and_then(|authority| authority.path_len),
+    /// rcgen's parameters, and the extensions that it has no parameter for.
+    pub(super) fn to_rcgen(&self) -> Result<(CertificateParams, Vec<Extension>), Error> {
+        let serial = self.serial.clone().map_or_else(Serial::random, Ok)?;
+        let mut params = CertificateParams::default();
+        params.serial_number = Some(SerialNumber::from_slice(serial.as_bytes()));
+        params.not_before = whole_seconds(self.not_before);
+        params.not_after = whole_seconds(self.not_after);
+        params.distinguished_name = self.subject.to_rcgen();
+        params.subject_alt_names = self.alternative_names.to_rcgen()?;
+        params.key_usages = self.key_usages.to_rcgen();
+        params.crl_distribution_points =
+            self.crl_urls.iter().map(|url| distribution_point(url)).collect();
+
+        let mut others = Vec::new();
+        match ExtendedKeyUsage::all_to_rcgen(&self.extended_key_usages) {
+            Some(usages) => params.extended_key_usages = usages,
+            None => others.push(Extension::extended_key_usage(&self.extended_key_usages)),
+        }
+        let path_len = self.authority.and_then(|authority| authority.path_len);
+        params.is_ca = match path_len.map(u8::try_from) {
+            None if self.authority.is_none() => IsCa::ExplicitNoCa,
+            None => IsCa::Ca(Unconstrained),
+            Some(Ok(length)) => IsCa::Ca(Constrained(length)),
+            Some(Err(_)) => {
+                let constraints = BasicConstraints { is_authority: true, path_len };
+                others.push(Extension::basic_constraints(constraints));
+                IsCa::Ca(Constrained(u8::MAX))
+            }
         };
-        let made = [
-            Extension::key_usage(self.key_usages),
-            Extension::extended_key_usage(&self.extended_key_usages),
-            Some(Extension::basic_constraints(constraints)),
-            Some(Extension::subject_key_identifier(subject_key)),
-            authority_key.map(Extension::authority_key_identifier),
-            Extension::authority_information(&self.ocsp_urls, &self.issuer_urls),
-            self.alternative_names.extension(self.subject.is_empty()),
-            Policy::extension(&self.policies),
-            Extension::crl_distribution_points(&self.crl_urls),
-        ];
-        let replaced = |made: &Extension| {
-            self.extra_extensions.iter().any(|extra| extra.identifier == made.identifier)
-        };
-        let made = made.into_iter().flatten().filter(|extension| !replaced(extension));
-        made.chain(self.extra_extensions.iter().cloned()).collect()
+        others.extend(Extension::authority_information(&self.ocsp_urls, &self.issuer_urls));
+        others.extend(Policy::extension(&self.policies));
+        let extra = &self.extra_extensions;
+        others.retain(|made| extra.iter().all(|extra| extra.identifier != made.identifier));
+        others.extend_from_slice(extra);
+        Ok((params, others))
     }
+}
+
+/// Escapes what is not ASCII (RFC 5280, section 7.4), on which rcgen panics.
+fn distribution_point(url: &str) -> CrlDistributionPoint {
+    CrlDistributionPoint { uris: vec![utf8_percent_encode(url, CONTROLS).to_string()] }
 }

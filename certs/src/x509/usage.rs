@@ -30,6 +30,22 @@ impl KeyUsages {
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
+
+    pub(super) fn to_rcgen(self) -> Vec<rcgen::KeyUsagePurpose> {
+        use rcgen::KeyUsagePurpose::*;
+        let by_bit = [
+            DigitalSignature,
+            ContentCommitment,
+            KeyEncipherment,
+            DataEncipherment,
+            KeyAgreement,
+            KeyCertSign,
+            CrlSign,
+            EncipherOnly,
+            DecipherOnly,
+        ];
+        (0..by_bit.len()).filter(|bit| self.0 & (1 << bit) != 0).map(|bit| by_bit[bit]).collect()
+    }
 }
 
 impl From<KeyUsage> for KeyUsages {
@@ -98,6 +114,12 @@ impl ExtendedKeyUsage {
             .into_iter()
             .find(|(_, arcs)| ObjectIdentifier::of(arcs).as_ref() == Some(identifier));
         known.map_or_else(|| Self::Other(identifier.clone()), |(usage, _)| usage)
+    }
+
+    /// None if rcgen cannot write one of the identifiers.
+    pub(super) fn all_to_rcgen(usages: &[Self]) -> Option<Vec<rcgen::ExtendedKeyUsagePurpose>> {
+        let all = usages.iter().map(|usage| usage.identifier().to_rcgen());
+        all.map(|arcs| arcs.map(rcgen::ExtendedKeyUsagePurpose::Other)).collect()
     }
 
     pub fn identifier(&self) -> ObjectIdentifier {

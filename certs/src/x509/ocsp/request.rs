@@ -3,7 +3,7 @@
 use yasna::{ASN1Result, BERReader, BERReaderSeq, construct_der, parse_der};
 
 use super::{CertificateId, OcspError};
-use crate::x509::crl::write_extension;
+use crate::x509::extensions::write_extension;
 use crate::x509::identifier::{ObjectIdentifier, oid};
 use crate::x509::names::context;
 

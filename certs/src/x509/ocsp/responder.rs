@@ -6,7 +6,7 @@ use yasna::{DERWriter, construct_der};
 use super::{CertificateId, OcspError};
 use crate::x509::asn1_time;
 use crate::x509::certificate::Certificate;
-use crate::x509::crl::write_extension;
+use crate::x509::extensions::write_extension;
 use crate::x509::identifier::oid;
 use crate::x509::key::PrivateKey;
 use crate::x509::names::context;
@@ -153,7 +153,9 @@ impl CertificateStatus {
                 writer.write_tagged_implicit(context(1), |writer| {
                     writer.write_sequence(|writer| {
                         asn1_time::write_generalized(writer.next(), at);
-                        writer.next().write_tagged(context(0), |writer| reason.write(writer));
+                        writer.next().write_tagged(context(0), |writer| {
+                            writer.write_enum(reason.code().into())
+                        });
                     });
                 });
             }
