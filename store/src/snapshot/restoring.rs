@@ -84,6 +84,8 @@ impl Restoring {
             }
             Err(error) => return Err(failed(error.into())),
         }
+        // Another restore may have finished since the first look, or a member may have started.
+        inspect(data_dir).inspect_err(|_| drop(std::fs::remove_dir(&work_dir)))?;
         let restoring =
             Self { data_dir: data_dir.to_owned(), existed, finished: false, _lock: lock };
         for leftover in [restoring.snapshots(), data_dir::snapshots_in(data_dir)] {

@@ -111,3 +111,13 @@ async fn two_restores_do_not_meet_in_one_directory() {
     assert!(!dir.exists(), "nothing is left of a restore that failed");
     restore_into(&file, &dir).expect("it is restored");
 }
+
+#[test]
+fn a_directory_that_a_member_has_taken_meanwhile_keeps_its_snapshots() {
+    let dir = crate::scratch::in_memory();
+    let snapshots = crate::data_dir::snapshots_in(dir.path());
+    std::fs::create_dir(&snapshots).expect("writable");
+    std::fs::write(crate::data_dir::member_in(dir.path()), "{}").expect("writable");
+    assert!(restoring::Restoring::begin(dir.path()).is_err());
+    assert!(snapshots.exists() && !dir.path().join(crate::data_dir::RESTORING).exists());
+}
