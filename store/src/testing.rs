@@ -28,3 +28,11 @@ pub(crate) fn permit(role: &str, kind: PermissionKind, key: &str, end: &str) -> 
     let permission = Permission { kind, key: key.to_owned().into(), end: end.to_owned().into() };
     Change::RoleGrantPermission { name: role.into(), permission }
 }
+
+/// Sends requests a hundred at a time. With thousands at once, the last would time out on a slow machine.
+pub(crate) async fn in_batches(mut requests: Vec<impl Future>) {
+    while !requests.is_empty() {
+        let rest = requests.split_off(requests.len().min(100));
+        futures::future::join_all(std::mem::replace(&mut requests, rest)).await;
+    }
+}

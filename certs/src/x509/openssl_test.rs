@@ -93,8 +93,9 @@ const PSS: &str = "-sha256 -sigopt rsa_padding_mode:pss";
 #[test]
 fn a_request_with_an_unusual_salt_is_refused_for_that() {
     let directory = tempfile::tempdir().expect("temporary directory");
-    let arguments =
-        format!("req -new -nodes -newkey rsa:2048 -keyout key.pem -out x.csr -subj /CN=a {PSS}");
+    let arguments = format!(
+        "req -new -nodes -newkey rsa:2048 -keyout key.pem -out x.csr -subj /CN=a {PSS} -sigopt rsa_pss_saltlen:max"
+    );
     openssl(directory.path(), &arguments);
     let refused = Request::from_pem(&read(directory.path(), "x.csr")).expect_err("refused");
     assert!(refused.to_string().contains("salt"), "{refused}");
@@ -200,7 +201,7 @@ fn openssl_verifies_chains_of_every_algorithm() {
         let verified =
             openssl(directory, "verify -x509_strict -purpose sslserver -CAfile ca.pem x.pem");
         assert!(verified.contains("x.pem: OK"));
-        let text = openssl(directory, "x509 -in x.pem -noout -text");
+        let text = openssl(directory, "x509 -in x.pem -noout -text -nameopt oneline");
         for expected in [
             "O = extra + O = system:nodes, CN = b.example",
             "DNS:b.example, IP Address:0:0:0:0:0:0:0:1, URI:spiffe://x/y",

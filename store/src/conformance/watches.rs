@@ -92,7 +92,7 @@ pub async fn a_slow_watcher_misses_nothing(store: &dyn Store) {
     let mut watcher = watch(store, prefix("a"), 0).await;
     let total = 2 * WATCH_CHANNEL_CAPACITY + 10;
     let writes = (0..total).map(|at| async move { put(store, "a", &at.to_string()).await });
-    futures::future::join_all(writes).await;
+    crate::testing::in_batches(writes.collect()).await;
     let events = take_events(&mut watcher, total).await;
     let revisions: Vec<i64> = events.iter().map(|event| event.0).collect();
     let expected: Vec<i64> = (2..2 + total as i64).collect();

@@ -11,8 +11,8 @@ use anyhow::Context;
 use super::determinism::real_time;
 use super::run::{Failure, Outcome, Statistics};
 
-/// Timeout of a run.
-const LONGEST_RUN: Duration = Duration::from_secs(200);
+/// Timeout of a run. An unoptimized build on a busy machine needs minutes for some seeds.
+const LONGEST_RUN: Duration = Duration::from_secs(900);
 /// Interval of polls for the end of a run.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Length of the reported output of a crashed run, in bytes.

@@ -104,6 +104,8 @@ fn assert_found(bug: &str, first_seed: u64) {
         output = search(first_seed + 1, SEEDS_FOR_A_BUG - 1);
     }
     let text = text(&output);
+    // Tells the seed for the table above.
+    println!("{text}");
     assert_eq!(output.status.code(), Some(1), "{bug} is not found: {text}");
     let replay = format!("--bug {bug}");
     assert!(text.contains("replay: ") && text.contains(&replay), "{text}");

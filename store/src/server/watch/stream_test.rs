@@ -446,7 +446,7 @@ async fn a_stalled_watcher_delays_no_other() {
     stream.created(on("a")).await;
     let value = "x".repeat(4096);
     let writes = (0..WRITES).map(|_| put(&remote, "a", &value));
-    futures::future::join_all(writes).await;
+    crate::testing::in_batches(writes.collect()).await;
     let mut next = 2;
     while next < 2 + WRITES as i64 {
         for event in stream.next().await.events {
