@@ -212,7 +212,9 @@ fn probe(cluster: &Cluster, cases: &[Case]) -> Vec<[String; 2]> {
             if log.stdout.contains(LAST_LINE) { Ok(log.stdout) } else { Err(log) }
         });
         let exec = cluster.kubectl(&["exec", case.name, "--", "/busybox", "sh", "/probe"]);
-        [main, exec.stdout + &exec.stderr]
+        // kubectl logs this if the first message comes before it has set up its streams.
+        let errors = exec.stderr.lines().filter(|line| !line.contains("Unknown stream id"));
+        [main, exec.stdout + &Vec::from_iter(errors).join("\n")]
     });
     outputs.collect()
 }
