@@ -69,7 +69,7 @@ macro_rules! deliberate_bugs {
 // Each search starts at a seed that has shown the bug, which only saves time. If a change to the
 // store makes a test slow, `robustness simulate --bug NAME --seeds 400 --until-failure` finds another.
 deliberate_bugs! {
-    acknowledge_before_sync: 2,
+    acknowledge_before_sync: 44,
     leader_restored: 8,
     cache_believed: 33,
     segments_removed_together: 297,
@@ -84,7 +84,7 @@ deliberate_bugs! {
     stale_leader_read: 28,
     stale_follower_read: 3,
     read_index_not_awaited: 2,
-    follower_expires_leases: 5,
+    follower_expires_leases: 16,
     proposed_twice: 2,
     snapshot_without_leases: 1,
     compaction_too_eager: 2,
