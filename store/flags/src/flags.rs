@@ -26,7 +26,7 @@ pub enum Kind {
 pub struct Flag {
     pub name: &'static str,
     pub kind: Kind,
-    /// Default value, as in etcd's help.
+    /// Default value, in the notation of etcd's help.
     pub default: &'static str,
     pub help: &'static str,
     pub support: Support,
@@ -139,7 +139,7 @@ pub static SECTIONS: &[Section] = &[
                 "Lock the memory of the process, so that it is never swapped",
             ),
             switch("enable-grpc-gateway", "true", "Serve /v3/* as JSON over HTTP"),
-            value("feature-gates", "", "Features by name, e.g. CompactHashCheck=true"),
+            value("feature-gates", "", "Features by name, e.g. InitialCorruptCheck=true"),
             switch("initial-election-tick-advance", "true", "Elect sooner after a start")
                 .idle("the first election never waits for a full timeout"),
             value("max-wals", "5", "Log files to keep")
@@ -335,15 +335,20 @@ pub static SECTIONS: &[Section] = &[
             ),
             value(
                 "corrupt-check-time",
-                "0s",
+                "10m",
                 "Interval of comparing the members' data; 0 for never",
             ),
             switch(
                 "compact-hash-check-enabled",
-                "false",
+                "true",
                 "Compare the members' data after compactions",
             ),
             value("compact-hash-check-time", "1m", "Interval of that check"),
+            value(
+                "scrub-interval",
+                "24h",
+                "Interval of checking this member's files for damage; 0 for never",
+            ),
             value(
                 "watch-progress-notify-interval",
                 "10m",

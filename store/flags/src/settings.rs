@@ -347,6 +347,7 @@ fn maintenance(
         initial_corrupt_check: gates.initial_corrupt_check,
         corrupt_check_time: reader.duration("corrupt-check-time")?,
         compact_hash_check: gates.compact_hash_check.then_some(hash_check_time),
+        scrub_interval: reader.duration("scrub-interval")?,
         lease_checkpoints: LeaseCheckpoints {
             enabled: gates.lease_checkpoint,
             ..LeaseCheckpoints::default()

@@ -41,6 +41,21 @@ fn without_flags_a_member_is_what_etcd_is() {
 }
 
 #[test]
+fn checks_for_damage_run_unless_they_are_turned_off() {
+    let checks = |of: store::maintenance::Settings| {
+        (of.corrupt_check_time, of.compact_hash_check, of.scrub_interval)
+    };
+    assert_eq!(
+        checks(taken(&[]).store.maintenance),
+        checks(store::maintenance::Settings::default())
+    );
+    for off in ["--feature-gates=CompactHashCheck=false", "--compact-hash-check-enabled=false"] {
+        let settings = taken(&[off, "--corrupt-check-time=0", "--scrub-interval=0"]);
+        assert_eq!(checks(settings.store.maintenance), (Duration::ZERO, None, Duration::ZERO));
+    }
+}
+
+#[test]
 fn settings_are_what_was_given() {
     let settings = taken(&[
         "--name=a",

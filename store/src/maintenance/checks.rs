@@ -5,12 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use openraft::async_runtime::watch::WatchReceiver;
 use store_proto::peer as pb;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::consistency::{self, Answer, Fingerprint, Verdict};
 use super::hashes::KvHash;
+use super::timer::sleep;
 use crate::Error;
 use crate::alarm::{Alarm, AlarmKind};
 use crate::embedded::Embedded;
@@ -28,7 +30,6 @@ impl From<pb::HashKvAnswer> for Fingerprint {
             hash: theirs.hash,
             revision: theirs.revision,
             compact_revision: theirs.compact_revision,
-            current_revision: theirs.current_revision,
         }
     }
 }
@@ -39,7 +40,6 @@ impl From<KvHash> for Fingerprint {
             hash: hashed.hash,
             revision: hashed.revision,
             compact_revision: hashed.compact_revision,
-            current_revision: hashed.header.revision,
         }
     }
 }
@@ -48,59 +48,63 @@ impl From<KvHash> for Fingerprint {
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
     let settings = &store.config.maintenance;
     if !settings.corrupt_check_time.is_zero() {
-        let interval = settings.corrupt_check_time;
-        repeat(store, tasks, stop, interval, |store| {
-            Box::pin(async move { store.check_latest(store.as_ref()).await })
-        });
+        repeat(store, tasks, stop, settings.corrupt_check_time, Check::Latest { unsettled: None });
     }
     if let Some(interval) = settings.compact_hash_check {
-        let checked = Arc::new(std::sync::atomic::AtomicI64::new(-1));
-        repeat(store, tasks, stop, interval, move |store| {
-            let checked = Arc::clone(&checked);
-            Box::pin(async move {
-                let before = checked.load(std::sync::atomic::Ordering::Relaxed);
-                let upto = store.check_compaction(store.as_ref(), before).await?;
-                checked.store(upto, std::sync::atomic::Ordering::Relaxed);
-                Ok(())
-            })
-        });
+        repeat(store, tasks, stop, interval, Check::Compaction { checked: -1 });
     }
 }
 
-type Check = futures::future::BoxFuture<'static, Result<(), Error>>;
+/// A periodic check, with the revision that one round leaves to the next.
+enum Check {
+    Latest { unsettled: Option<i64> },
+    Compaction { checked: i64 },
+}
 
-/// Runs `check` periodically while this member leads.
+impl Check {
+    async fn run(&mut self, store: &Embedded) -> Result<(), Error> {
+        match self {
+            Self::Latest { unsettled } => {
+                *unsettled = store.check_latest(store, *unsettled).await?
+            }
+            Self::Compaction { checked } => {
+                *checked = store.check_compaction(store, *checked).await?
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Runs `check` periodically while this member leads others. A single member sets no timer.
 fn repeat(
     store: &Arc<Embedded>,
     tasks: &TaskTracker,
     stop: &CancellationToken,
     interval: Duration,
-    check: impl Fn(Arc<Embedded>) -> Check + Send + 'static,
+    mut check: Check,
 ) {
     let clock = Arc::clone(&store.config.clock);
+    let mut server = store.raft.server_metrics();
     let store = Arc::downgrade(store);
-    let stop = stop.clone();
-    tasks.spawn(async move {
+    tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
         loop {
-            let next = clock.now().saturating_add(interval);
-            tokio::select! {
-                () = stop.cancelled() => return,
-                () = clock.sleep_until(next) => {}
+            while server.borrow_watched().membership_config.nodes().count() < 2 {
+                if server.changed().await.is_err() {
+                    return;
+                }
             }
+            sleep(&*clock, interval).await;
             let Some(store) = store.upgrade() else { return };
             if !store.is_leader() {
                 continue;
             }
-            tokio::select! {
-                () = stop.cancelled() => return,
-                outcome = check(store) => match outcome {
-                    Ok(()) => {}
-                    Err(Error::Stopped | Error::Fatal { .. }) => return,
-                    Err(error) => tracing::warn!(%error, "members are not compared yet"),
-                },
+            match check.run(&store).await {
+                Ok(()) => {}
+                Err(_) if store.check_running().is_err() => return,
+                Err(error) => tracing::warn!(%error, "members are not compared yet"),
             }
         }
-    });
+    }));
 }
 
 impl Embedded {
@@ -122,17 +126,24 @@ impl Embedded {
         Err(differing)
     }
 
-    /// Compares the latest revision, as the leader does periodically.
-    pub(super) async fn check_latest(&self, others: &dyn Others) -> Result<(), Error> {
-        let before = self.hash_kv(0).await?;
-        let answers = others.fingerprints(before.revision).await;
-        self.linearize().await?;
-        let after = self.hash_kv(0).await?;
-        let me = self.published.identity.member_id;
-        match consistency::corrupt(me, before.into(), after.into(), &answers) {
-            Some(id) => self.raise_corrupt(id).await,
-            None => Ok(()),
+    /// Compares the latest revision, and returns it if a member could not be compared. The next round
+    /// passes it as `unsettled`: a member that lags, or has lost a write, never has the latest one.
+    pub(super) async fn check_latest(
+        &self,
+        others: &dyn Others,
+        unsettled: Option<i64>,
+    ) -> Result<Option<i64>, Error> {
+        let (latest, compacted) = {
+            let state = self.published.state.load();
+            (state.revision, state.compacted)
+        };
+        if self.compare_hashes(others, latest).await? {
+            return Ok(None);
         }
+        if let Some(earlier) = unsettled.filter(|earlier| *earlier < latest) {
+            self.compare_hashes(others, earlier.max(compacted)).await?;
+        }
+        Ok(Some(latest))
     }
 
     /// Compares the hashes of the last compaction, if it is later than `checked`. Returns the last
@@ -146,24 +157,27 @@ impl Embedded {
         if compacted <= checked {
             return Ok(checked);
         }
-        let mine = match self.hash_kv(compacted).await {
+        Ok(if self.compare_hashes(others, compacted).await? { compacted } else { checked })
+    }
+
+    /// Raises the alarm for the members that differ at `revision`. Returns true if all are equal.
+    async fn compare_hashes(&self, others: &dyn Others, revision: i64) -> Result<bool, Error> {
+        let mine = match self.hash_kv(revision).await {
             Ok(mine) => mine,
-            // Compacted again meanwhile.
-            Err(Error::Compacted { .. }) => return Ok(checked),
+            Err(Error::Compacted { .. }) => return Ok(false),
             Err(error) => return Err(error),
         };
-        let answers = others.fingerprints(compacted).await;
+        // A client may compact at 0, which each member would take for its own latest revision.
+        let answers = others.fingerprints(mine.revision).await;
         let me = self.published.identity.member_id;
-        match consistency::at_compaction(me, mine.into(), &answers) {
-            Verdict::Same => Ok(compacted),
-            Verdict::Unsettled => Ok(checked),
-            Verdict::Corrupt(members) => {
-                for id in members {
-                    self.raise_corrupt(id).await?;
-                }
-                Ok(checked)
+        let verdict = consistency::by_majority(me, mine.into(), &answers);
+        if let Verdict::Corrupt(members) = &verdict {
+            tracing::error!(?mine, ?answers, "the hashes of the members differ");
+            for id in members {
+                self.raise_corrupt(*id).await?;
             }
         }
+        Ok(verdict == Verdict::Same)
     }
 
     async fn raise_corrupt(&self, member_id: u64) -> Result<(), Error> {

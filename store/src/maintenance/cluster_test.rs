@@ -52,6 +52,53 @@ async fn a_damaged_member_is_found_by_the_leader() {
     cluster.stop_all().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_damaged_leader_is_outvoted_by_default() {
+    let mut cluster = three(false, |_| {}).await;
+    let leader = cluster.leader().await;
+    let store = cluster.store(leader);
+    store.put(put("a", 10)).await.expect("a put is accepted");
+    // The members publish their URLs first, which would undo the damage.
+    let half = store.config.maintenance.corrupt_check_time / 2;
+    tokio::time::sleep(half).await;
+    damage(store);
+    tokio::time::sleep(half).await;
+    let alarm = Alarm { kind: AlarmKind::Corrupt, member_id: cluster.id(leader) };
+    until("the alarm", || raised(store) == [alarm]).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_leaders_and_installed_snapshots_raise_no_alarm() {
+    let often = Duration::from_millis(20);
+    let mut cluster = three(true, |config| {
+        config.maintenance.corrupt_check_time = often;
+        config.maintenance.compact_hash_check = Some(often);
+    })
+    .await;
+    for _ in 0..3 {
+        let away = cluster.leader().await;
+        cluster.stop(away).await;
+        let leader = cluster.leader().await;
+        let store = Arc::clone(cluster.store(leader));
+        for key in ["a", "b", "a", "c"] {
+            store.put(put(key, 2000)).await.expect("a put is accepted");
+            let delete = DeleteRangeRequest { range: KeyRange::single("b"), prev_kv: false };
+            store.delete_range(delete).await.expect("a deletion is accepted");
+            tokio::time::sleep(often).await;
+        }
+        let revision = store.current_revision();
+        store.compact(revision - 3).await.expect("the store compacts");
+        store.defragment().await.expect("the log is purged");
+        cluster.open(away).await.expect("the member opens");
+        cluster.members[away].ready().await;
+        until("the snapshot", || cluster.store(away).current_revision() == revision).await;
+        assert_eq!(store.check_latest(store.as_ref(), None).await, Ok(None));
+        assert_eq!(raised(&store), []);
+    }
+    cluster.stop_all().await;
+}
+
 /// The initial check passes on members that start one after the other, and on one that restarts.
 #[tokio::test(start_paused = true)]
 async fn members_that_are_alike_serve() {

@@ -26,7 +26,8 @@ async fn replace_and_compact(store: &Embedded) {
 
 async fn assert_replaced(store: &Embedded) {
     let range = RangeRequest { range: KeyRange::single("a"), ..RangeRequest::default() };
-    assert_eq!(store.range(range).await.expect("the key is read").kvs[0].value, "new");
+    let found = store.range(range).await.expect("the key is read");
+    assert_eq!(found.kvs[0].value.read().expect("the value is whole"), "new");
 }
 
 #[tokio::test]

@@ -259,9 +259,9 @@ async fn a_difference_raises_the_alarm_and_stops_writes() {
     let other = Fingerprint { hash: !mine.hash, ..mine };
     let alike = Same(vec![(7, Some(mine)), (8, None)]);
     let different = Same(vec![(7, Some(mine)), (8, Some(other))]);
-    store.check_latest(&alike).await.expect("the store compares");
+    store.check_latest(&alike, None).await.expect("the store compares");
     assert_eq!(raised(&store), []);
-    store.check_latest(&different).await.expect("the store compares");
+    store.check_latest(&different, None).await.expect("the store compares");
     let corrupt = Alarm { kind: AlarmKind::Corrupt, member_id: 8 };
     assert_eq!(raised(&store), [corrupt]);
     assert_eq!(store.put(put("a", 1)).await, Err(Error::Corrupt));
@@ -271,6 +271,31 @@ async fn a_difference_raises_the_alarm_and_stops_writes() {
     assert_eq!(store.range(range).await.map(|answer| answer.count), Ok(1));
     store.disarm(corrupt).await.expect("the alarm is taken back");
     store.put(put("a", 1)).await.expect("a put is accepted");
+    store.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_member_that_is_always_behind_is_compared_in_the_next_round() {
+    let store = open(Settings::default(), None).await;
+    store.put(put("a", 1)).await.expect("a put is accepted");
+    let mine: Fingerprint = store.hash_kv(0).await.expect("the store hashes").into();
+    let behind = Same(vec![(7, Some(mine)), (8, None)]);
+    assert_eq!(store.check_latest(&behind, None).await, Ok(Some(2)));
+    store.put(put("a", 1)).await.expect("a put is accepted");
+    let others = Same(vec![(7, Some(mine)), (8, Some(Fingerprint { hash: !mine.hash, ..mine }))]);
+    assert_eq!(store.check_latest(&others, Some(2)).await, Ok(Some(3)));
+    assert_eq!(raised(&store), [Alarm { kind: AlarmKind::Corrupt, member_id: 8 }]);
+    store.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_compaction_at_zero_raises_no_alarm_for_a_member_that_lags() {
+    let store = open(Settings::default(), None).await;
+    store.compact(0).await.expect("the store compacts");
+    let lagging: Fingerprint = store.hash_kv(0).await.expect("the store hashes").into();
+    store.put(put("a", 1)).await.expect("a put is accepted");
+    assert_eq!(store.check_compaction(&Same(vec![(7, Some(lagging))]), -1).await, Ok(-1));
+    assert_eq!(raised(&store), []);
     store.shutdown().await;
 }
 

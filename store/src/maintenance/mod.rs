@@ -1,9 +1,8 @@
 //! Maintenance: background work such as compaction, quota, corruption checks and space reclamation,
 //! and measurements.
 //!
-//! Each concern is a pure decision with a table test, and a small task that performs it. Nothing
-//! here wakes an idle single member: periodic tasks run only where they are configured, all others
-//! wait for events.
+//! Each concern is a pure decision with a table test, and a small task that performs it. Only the
+//! scrub and a configured auto-compaction wake an idle single member; all other tasks wait for events.
 
 mod alarms;
 mod auto_compaction;
@@ -19,10 +18,12 @@ pub(crate) mod quota;
 mod quota_check;
 mod reclaim;
 mod reserve;
+mod scrub;
 mod settings;
 mod space;
 mod stalled_disk;
 mod start;
+mod timer;
 
 pub use hashes::KvHash;
 pub use settings::*;
@@ -42,3 +43,5 @@ mod defragment_test;
 mod full_disk_test;
 #[cfg(test)]
 mod maintenance_test;
+#[cfg(test)]
+mod scrub_test;

@@ -86,6 +86,8 @@ pub struct Settings {
     pub corrupt_check_time: Duration,
     /// Interval at which the leader compares hashes of the last compaction; `None`: never.
     pub compact_hash_check: Option<Duration>,
+    /// Interval at which a member checks its files; zero: only after a repair has met damage.
+    pub scrub_interval: Duration,
     pub lease_checkpoints: LeaseCheckpoints,
     /// etcd's `--snapshot-count`: at most so many entries are applied between two snapshots. With 0
     /// the store decides by the number and size of entries relative to the state.
@@ -117,8 +119,9 @@ impl Default for Settings {
             quota_bytes: 0,
             auto_compaction: AutoCompaction::Off,
             initial_corrupt_check: false,
-            corrupt_check_time: Duration::ZERO,
-            compact_hash_check: None,
+            corrupt_check_time: Duration::from_secs(10 * 60),
+            compact_hash_check: Some(Duration::from_secs(60)),
+            scrub_interval: Duration::from_secs(24 * 3600),
             lease_checkpoints: LeaseCheckpoints::default(),
             snapshot_count: 0,
             snapshot_catchup_entries: DEFAULT_SNAPSHOT_CATCHUP_ENTRIES,

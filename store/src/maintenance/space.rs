@@ -4,7 +4,7 @@
 //! keys, and values superseded since the last compaction) and its snapshot on disk. The first grows
 //! with each write, so the quota is exact; the second stays large after deletions and compactions
 //! until [`super::reclaim`] writes a new snapshot. The value file and the write-behind database do
-//! not count: they are disposable, and follow the size of the state.
+//! not count: they can be rebuilt, and follow the size of the state.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -32,6 +32,8 @@ pub struct Space {
     compacted: AtomicI64,
     /// Notified when there may be space to reclaim.
     pub(super) changed: Notify,
+    /// Notified to start a pass of the scrub, which replaces a damaged log or snapshot.
+    pub(crate) scrub_due: Notify,
     /// True once the quota or the disk was full, as far as this process knows.
     was_full: AtomicBool,
     /// Number of stalls of the log's disk.

@@ -1,0 +1,95 @@
+//! Tests of the scrub, with files that are damaged under a running member.
+
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::Settings;
+use super::maintenance_test::put;
+use super::scrub::FIRST_PASS_AFTER;
+use crate::embedded::OnDisk;
+use crate::peer::testing::until;
+use crate::work::in_line::InLine;
+use crate::{Config, Embedded, KeyRange, RangeRequest, Store, snapshot};
+
+/// Large enough for the value file.
+const VALUE: &[u8] = &[b'v'; 8192];
+const WORK_TAKES: Duration = Duration::from_millis(1);
+
+async fn with_a_value(dir: &Path, maintenance: Settings) -> Arc<Embedded> {
+    let config = Config { data_dir: Some(dir.to_owned()), maintenance, ..Config::default() };
+    let store = Embedded::open(config).await.expect("the store opens");
+    store.put(put("a", VALUE.len())).await.expect("a put is accepted");
+    store
+}
+
+fn disk(store: &Embedded) -> &OnDisk {
+    store.disk.as_ref().expect("the store is on disk")
+}
+
+fn overwrite(path: &Path, offset: usize) {
+    let file = std::fs::File::options().write(true).open(path).expect("the file opens");
+    file.write_all_at(b"damage", offset as u64).expect("the file is written");
+}
+
+fn damage_value(path: &Path) {
+    let bytes = std::fs::read(path).expect("the file is read");
+    let found = bytes.windows(VALUE.len()).position(|window| window == VALUE);
+    overwrite(path, found.expect("the file holds the value"));
+}
+
+async fn take_snapshot(store: &Embedded) -> PathBuf {
+    store.defragment().await.expect("the store is defragmented");
+    disk(store).snapshots.paths().remove(0)
+}
+
+fn has_good_snapshot(store: &Embedded) -> bool {
+    disk(store).snapshots.paths().first().is_some_and(|path| snapshot::check(path).is_ok())
+}
+
+async fn assert_starts_again(store: &Embedded) {
+    assert!(!store.scrub().await.expect("the pass ends"), "damage is left");
+    store.shutdown().await;
+    let store = Embedded::open(store.config.clone()).await.expect("the store opens again");
+    let range = RangeRequest { range: KeyRange::single("a"), ..RangeRequest::default() };
+    let found = store.range(range).await.expect("the key is read");
+    assert_eq!(found.kvs[0].value.read().expect("the value is whole"), VALUE);
+    store.shutdown().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_value_that_nobody_reads_is_repaired_by_default() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let store = with_a_value(dir.path(), Settings::default()).await;
+    let repaired = || store.published.values.usage().repaired.iter().map(|by| by.1).sum::<u64>();
+    for (count, wait) in [(1, FIRST_PASS_AFTER), (2, Settings::default().scrub_interval)] {
+        damage_value(&disk(&store).dir.values());
+        tokio::time::sleep(wait).await;
+        until("the repair", || repaired() == count).await;
+    }
+    assert_starts_again(&store).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_an_interval_a_snapshot_is_replaced_only_on_request() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let settings = Settings { scrub_interval: Duration::ZERO, ..Settings::default() };
+    let store = with_a_value(dir.path(), settings).await;
+    damage_value(&take_snapshot(&store).await);
+    tokio::time::sleep(2 * FIRST_PASS_AFTER).await;
+    assert!(!has_good_snapshot(&store));
+    store.published.space.scrub_due.notify_one();
+    until("a new snapshot", || has_good_snapshot(&store)).await;
+    assert_starts_again(&store).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_snapshot_is_replaced() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let store = with_a_value(dir.path(), Settings::default()).await;
+    std::fs::remove_file(take_snapshot(&store).await).expect("the file is removed");
+    tokio::time::sleep(FIRST_PASS_AFTER).await;
+    until("a new snapshot", || has_good_snapshot(&store)).await;
+    assert_starts_again(&store).await;
+}
