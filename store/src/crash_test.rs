@@ -62,7 +62,8 @@ async fn acknowledged_writes_survive_sigkill() {
             };
             let kvs = store.range(request).await.expect("the revision is there").kvs;
             assert_eq!(kvs.len(), 1, "{key} at {revision}");
-            assert_eq!((kvs[0].mod_revision, &kvs[0].value[..]), (*revision, value.as_bytes()));
+            let read = kvs[0].value.read().expect("it is intact");
+            assert_eq!((kvs[0].mod_revision, &read[..]), (*revision, value.as_bytes()));
         }
         store.shutdown().await;
     }

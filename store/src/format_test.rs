@@ -68,10 +68,12 @@ async fn check(store: &Embedded) {
     };
     let now = store.range(everything(0)).await.expect("the present is readable");
     assert_eq!((now.header.revision, now.count), (102, 32));
-    assert!(now.kvs.iter().all(|kv| kv.key.starts_with(b"t") || kv.value.starts_with(b"second")));
+    for kv in now.kvs.iter().filter(|kv| !kv.key.starts_with(b"t")) {
+        assert!(kv.value.read().expect("it is intact").starts_with(b"second"));
+    }
     let before = store.range(everything(41)).await.expect("history is readable");
     assert_eq!(before.count, 20);
-    assert_eq!(before.kvs[3].value, "first 23");
+    assert_eq!(before.kvs[3].value.read().expect("it is intact"), "first 23");
     assert!(store.range(everything(20)).await.is_err(), "it is compacted");
     let lease = store.lease_time_to_live(7, false).await.expect("the lease is known");
     assert_eq!(lease.granted_ttl, 1_000_000);

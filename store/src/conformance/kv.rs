@@ -183,8 +183,8 @@ pub async fn ignored_parts_of_a_put_are_kept(store: &dyn Store) {
     let second = PutRequest { value: "2".into(), ..keeps_lease };
     store.put(second).await.expect("a put that keeps the lease is accepted");
     let kv = get(store, single("a")).await.kvs.remove(0);
-    assert_eq!((kv.value.as_ref(), kv.lease), (&b"2"[..], lease));
+    assert_eq!((kv.value, kv.lease), ("2".into(), lease));
     store.put(keeps_value).await.expect("a put that keeps the value is accepted");
     let kv = get(store, single("a")).await.kvs.remove(0);
-    assert_eq!((kv.value.as_ref(), kv.lease), (&b"2"[..], 0));
+    assert_eq!((kv.value, kv.lease), ("2".into(), 0));
 }

@@ -32,7 +32,7 @@ pub async fn keys_and_values_are_any_bytes(store: &dyn Store) {
     let found = get(store, prefix("")).await;
     let stored: Vec<&[u8]> = found.kvs.iter().map(|kv| kv.key.as_ref()).collect();
     assert_eq!(stored, keys);
-    assert!(found.kvs.iter().all(|kv| kv.key == kv.value));
+    assert!(found.kvs.iter().all(|kv| kv.value == Value::from(kv.key.clone())));
 }
 
 pub async fn an_empty_value_is_a_value(store: &dyn Store) {
@@ -85,7 +85,7 @@ pub async fn a_megabyte_is_stored(store: &dyn Store) {
     let value = Bytes::from(vec![7; 1 << 20]);
     let request = PutRequest { key: "a".into(), value: value.clone(), ..PutRequest::default() };
     store.put(request).await.expect("a large put is accepted");
-    assert_eq!(get(store, single("a")).await.kvs[0].value, value);
+    assert_eq!(get(store, single("a")).await.kvs[0].value, Value::from(value));
 }
 
 pub async fn more_than_the_limit_is_refused(store: &dyn Store) {

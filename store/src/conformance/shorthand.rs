@@ -71,7 +71,11 @@ pub(super) async fn get_at(store: &dyn Store, range: KeyRange, revision: i64) ->
 
 pub(super) fn values(response: &RangeResponse) -> Vec<(String, String)> {
     let text = |bytes: &Bytes| String::from_utf8_lossy(bytes).into_owned();
-    response.kvs.iter().map(|kv| (text(&kv.key), text(&kv.value))).collect()
+    response
+        .kvs
+        .iter()
+        .map(|kv| (text(&kv.key), text(&kv.value.read().expect("it is intact"))))
+        .collect()
 }
 
 pub(super) fn pairs(expected: &[(&str, &str)]) -> Vec<(String, String)> {
@@ -97,7 +101,7 @@ pub(super) async fn take_events(
                         revision,
                         event.event_type,
                         text(&event.kv.key),
-                        text(&event.kv.value),
+                        text(&event.kv.value.read().expect("it is intact")),
                     ));
                 }
             }

@@ -98,7 +98,7 @@ pub async fn ranges_see_earlier_writes_of_the_transaction(store: &dyn Store) {
     let response = store.txn(txn).await.expect("the transaction is accepted");
     let ResponseOp::Txn(nested) = &response.responses[1] else { panic!("{response:?}") };
     let ResponseOp::Range(old) = &nested.responses[0] else { panic!("{response:?}") };
-    assert_eq!(old.kvs[0].value, "2");
+    assert_eq!(old.kvs[0].value, Value::from("2"));
 }
 
 pub async fn a_refused_transaction_changes_nothing(store: &dyn Store) {

@@ -119,7 +119,7 @@ pub(super) fn header(header: Option<pb::ResponseHeader>) -> Result<Header, Error
 fn key_value(kv: mvccpb::KeyValue) -> KeyValue {
     KeyValue {
         key: Bytes::copy_from_slice(&kv.key),
-        value: Bytes::copy_from_slice(&kv.value),
+        value: Bytes::copy_from_slice(&kv.value).into(),
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,

@@ -7,9 +7,10 @@ use tonic::{Code, Status};
 use crate::Error;
 use crate::auth::Refusal;
 use crate::membership;
+use crate::types::Damaged;
 
 /// Every error with a text of its own.
-const REFUSALS: [Error; 19] = [
+const REFUSALS: [Error; 21] = [
     Error::Compacted { compact_revision: 0 },
     Error::FutureRevision { current_revision: 0 },
     Error::EmptyKey,
@@ -25,6 +26,8 @@ const REFUSALS: [Error; 19] = [
     Error::NoSpace,
     Error::TooManyRequests,
     Error::Corrupt,
+    Error::Damaged(Damaged::Repairing),
+    Error::Damaged(Damaged::Lost),
     Error::NoLeader,
     Error::LeaderChanged,
     Error::TimedOut,

@@ -148,78 +148,83 @@ pub(super) fn header(header: Header) -> Option<pb::ResponseHeader> {
     })
 }
 
-pub(super) fn key_value(kv: KeyValue) -> mvccpb::KeyValue {
-    mvccpb::KeyValue {
+/// Reads the value, as do the conversions of responses below. Their callers bound the size first.
+pub(super) fn key_value(kv: KeyValue) -> Result<mvccpb::KeyValue, Damaged> {
+    Ok(mvccpb::KeyValue {
         key: kv.key,
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,
-        value: kv.value,
+        value: kv.value.into_bytes()?,
         lease: kv.lease,
-    }
+    })
 }
 
-pub(super) fn range_response(response: RangeResponse) -> pb::RangeResponse {
-    pb::RangeResponse {
+pub(super) fn key_values(kvs: Vec<KeyValue>) -> Result<Vec<mvccpb::KeyValue>, Damaged> {
+    kvs.into_iter().map(key_value).collect()
+}
+
+pub(super) fn range_response(response: RangeResponse) -> Result<pb::RangeResponse, Damaged> {
+    Ok(pb::RangeResponse {
         header: header(response.header),
-        kvs: response.kvs.into_iter().map(key_value).collect(),
+        kvs: key_values(response.kvs)?,
         more: response.more,
         count: response.count,
-    }
+    })
 }
 
-pub(super) fn put_response(response: PutResponse) -> pb::PutResponse {
-    pb::PutResponse { header: header(response.header), prev_kv: response.prev_kv.map(key_value) }
+pub(super) fn put_response(response: PutResponse) -> Result<pb::PutResponse, Damaged> {
+    let prev_kv = response.prev_kv.map(key_value).transpose()?;
+    Ok(pb::PutResponse { header: header(response.header), prev_kv })
 }
 
-pub(super) fn delete_response(response: DeleteRangeResponse) -> pb::DeleteRangeResponse {
-    pb::DeleteRangeResponse {
+pub(super) fn delete_response(
+    response: DeleteRangeResponse,
+) -> Result<pb::DeleteRangeResponse, Damaged> {
+    Ok(pb::DeleteRangeResponse {
         header: header(response.header),
         deleted: response.deleted,
-        prev_kvs: response.prev_kvs.into_iter().map(key_value).collect(),
-    }
+        prev_kvs: key_values(response.prev_kvs)?,
+    })
 }
 
-pub(super) fn txn_response(response: TxnResponse) -> pb::TxnResponse {
-    pb::TxnResponse {
+pub(super) fn txn_response(response: TxnResponse) -> Result<pb::TxnResponse, Damaged> {
+    Ok(pb::TxnResponse {
         header: header(response.header),
         succeeded: response.succeeded,
-        responses: response.responses.into_iter().map(response_op).collect(),
-    }
+        responses: response.responses.into_iter().map(response_op).collect::<Result<_, _>>()?,
+    })
 }
 
-/// Responses inside a transaction have a header with the revision alone, as in etcd.
-fn inner_header(header: Option<pb::ResponseHeader>) -> Option<pb::ResponseHeader> {
-    let revision = header.map(|header| header.revision).unwrap_or_default();
-    Some(pb::ResponseHeader { revision, ..Default::default() })
+/// As in etcd, a header inside a transaction has the revision alone, and that of a nested one is empty.
+pub(super) fn inner_header(op: &ResponseOp) -> Header {
+    let revision = match op {
+        ResponseOp::Range(response) => response.header.revision,
+        ResponseOp::Put(response) => response.header.revision,
+        ResponseOp::DeleteRange(response) => response.header.revision,
+        ResponseOp::Txn(_) => 0,
+    };
+    Header { revision, ..Header::default() }
 }
 
-fn response_op(response: ResponseOp) -> pb::ResponseOp {
+fn response_op(op: ResponseOp) -> Result<pb::ResponseOp, Damaged> {
     use pb::response_op::Response;
-    let response = match response {
-        ResponseOp::Range(response) => {
-            let mut response = range_response(response);
-            response.header = inner_header(response.header);
-            Response::ResponseRange(response)
+    let header = inner_header(&op);
+    let response = match op {
+        ResponseOp::Range(inner) => {
+            Response::ResponseRange(range_response(RangeResponse { header, ..inner })?)
         }
-        ResponseOp::Put(response) => {
-            let mut response = put_response(response);
-            response.header = inner_header(response.header);
-            Response::ResponsePut(response)
+        ResponseOp::Put(inner) => {
+            Response::ResponsePut(put_response(PutResponse { header, ..inner })?)
         }
-        ResponseOp::DeleteRange(response) => {
-            let mut response = delete_response(response);
-            response.header = inner_header(response.header);
-            Response::ResponseDeleteRange(response)
+        ResponseOp::DeleteRange(inner) => {
+            Response::ResponseDeleteRange(delete_response(DeleteRangeResponse { header, ..inner })?)
         }
-        ResponseOp::Txn(response) => {
-            let mut response = txn_response(response);
-            // As in etcd, the header of a nested transaction is empty.
-            response.header = Some(pb::ResponseHeader::default());
-            Response::ResponseTxn(response)
+        ResponseOp::Txn(inner) => {
+            Response::ResponseTxn(txn_response(TxnResponse { header, ..inner })?)
         }
     };
-    pb::ResponseOp { response: Some(response) }
+    Ok(pb::ResponseOp { response: Some(response) })
 }
 
 pub(super) fn member(member: Member) -> pb::Member {

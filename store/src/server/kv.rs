@@ -2,19 +2,28 @@
 
 use store_proto::etcdserverpb as pb;
 use store_proto::etcdserverpb::kv_server::Kv;
-use tonic::{Request, Response};
+use tonic::{Request, Response, Status};
 
 use super::access::{Access, Answer, Caller, Messages};
+use super::encoding::Encode;
 use super::{convert, range_stream};
+use crate::types::Damaged;
 
 pub(super) struct KvService(pub Access);
+
+/// The general form of a response. Listeners and the gateway use [`super::fast_path`] instead, which
+/// also limits unread responses.
+fn read_whole<R: Encode, M>(response: R, read: fn(R) -> Result<M, Damaged>) -> Answer<M> {
+    response.checked_length()?;
+    Ok(Response::new(read(response)?))
+}
 
 #[tonic::async_trait]
 impl Kv for KvService {
     async fn range(&self, request: Request<pb::RangeRequest>) -> Answer<pb::RangeResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::range_request(request)?;
-        Ok(Response::new(convert::range_response(self.0.range(&caller, request).await?)))
+        read_whole(self.0.range(&caller, request).await?, convert::range_response)
     }
 
     type RangeStreamStream = Messages<pb::RangeStreamResponse>;
@@ -28,13 +37,15 @@ impl Kv for KvService {
         let request = convert::range_request(request)?;
         range_stream::check(&request)?;
         let chunks = self.0.chunks(&caller, request).await?;
-        Ok(Response::new(Box::pin(futures::stream::iter(chunks.map(Ok)))))
+        Ok(Response::new(Box::pin(futures::stream::iter(
+            chunks.map(|chunk| chunk.map_err(Status::from)),
+        ))))
     }
 
     async fn put(&self, request: Request<pb::PutRequest>) -> Answer<pb::PutResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::put_request(request)?;
-        Ok(Response::new(convert::put_response(self.0.put(&caller, request).await?)))
+        read_whole(self.0.put(&caller, request).await?, convert::put_response)
     }
 
     async fn delete_range(
@@ -43,13 +54,13 @@ impl Kv for KvService {
     ) -> Answer<pb::DeleteRangeResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::delete_request(request)?;
-        Ok(Response::new(convert::delete_response(self.0.delete_range(&caller, request).await?)))
+        read_whole(self.0.delete_range(&caller, request).await?, convert::delete_response)
     }
 
     async fn txn(&self, request: Request<pb::TxnRequest>) -> Answer<pb::TxnResponse> {
         let (caller, request) = Caller::of(request);
         let request = convert::txn_request(request)?;
-        Ok(Response::new(convert::txn_response(self.0.txn(&caller, request).await?)))
+        read_whole(self.0.txn(&caller, request).await?, convert::txn_response)
     }
 
     /// `physical` asks to wait until the space is freed. Here compaction always has done so when it

@@ -12,6 +12,8 @@ mod calls;
 mod cluster;
 mod concurrency;
 mod convert;
+#[cfg(test)]
+mod damage_test;
 mod downgrade;
 mod encoding;
 #[cfg(test)]

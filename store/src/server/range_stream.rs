@@ -46,6 +46,8 @@ pub(super) fn check(request: &RangeRequest) -> Result<(), Status> {
 pub(super) enum Chunks {
     ByKey(KeyChunks),
     Sorted(SortedChunks),
+    /// A value could not be read, so no message follows.
+    Failed,
 }
 
 impl Chunks {
@@ -70,17 +72,25 @@ impl Chunks {
 }
 
 impl Iterator for Chunks {
-    type Item = pb::RangeStreamResponse;
+    type Item = Result<pb::RangeStreamResponse, Damaged>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        match self {
-            Self::ByKey(chunks) => chunks.next(),
-            Self::Sorted(chunks) => chunks.next(),
-        }
+        let (response, kvs) = match self {
+            Self::ByKey(chunks) => chunks.next()?,
+            Self::Sorted(chunks) => chunks.next()?,
+            Self::Failed => return None,
+        };
+        let kvs = convert::key_values(kvs).inspect_err(|_| *self = Self::Failed);
+        Some(kvs.map(|kvs| pb::RangeStreamResponse {
+            range_response: Some(pb::RangeResponse { kvs, ..response }),
+        }))
     }
 }
 
-/// A sorted range, read at once and sent in several messages.
+/// A message without its keys, and the keys, whose values are not read yet.
+type Chunk = (pb::RangeResponse, Vec<KeyValue>);
+
+/// A sorted range, listed at once and sent in several messages.
 pub(super) struct SortedChunks {
     kvs: std::vec::IntoIter<KeyValue>,
     /// The last message without its keys; `None` once it is sent.
@@ -88,7 +98,7 @@ pub(super) struct SortedChunks {
 }
 
 impl Iterator for SortedChunks {
-    type Item = pb::RangeStreamResponse;
+    type Item = Chunk;
 
     fn next(&mut self) -> Option<Self::Item> {
         let (mut chunk, mut bytes) = (Vec::new(), 0);
@@ -96,14 +106,13 @@ impl Iterator for SortedChunks {
             && let Some(kv) = self.kvs.next()
         {
             bytes += kv.key.len() + kv.value.len();
-            chunk.push(convert::key_value(kv));
+            chunk.push(kv);
         }
-        let mut response = match self.kvs.len() {
+        let response = match self.kvs.len() {
             0 => self.last.take()?,
             _ => pb::RangeResponse::default(),
         };
-        response.kvs = chunk;
-        Some(pb::RangeStreamResponse { range_response: Some(response) })
+        Some((response, chunk))
     }
 }
 
@@ -153,7 +162,7 @@ impl KeyChunks {
             && let Some(mut kv) = keys.next()
         {
             if self.keys_only {
-                kv.value = Bytes::new();
+                kv.value = Value::default();
             }
             bytes += kv.key.len() + kv.value.len();
             self.room -= 1;
@@ -171,7 +180,7 @@ impl KeyChunks {
 }
 
 impl Iterator for KeyChunks {
-    type Item = pb::RangeStreamResponse;
+    type Item = Chunk;
 
     fn next(&mut self) -> Option<Self::Item> {
         let range = self.rest.take()?;
@@ -192,8 +201,7 @@ impl Iterator for KeyChunks {
             let sent = sent + chunk.len() as i64;
             response.more = sent > 0 && self.count > sent;
         }
-        response.kvs = chunk.into_iter().map(convert::key_value).collect();
-        Some(pb::RangeStreamResponse { range_response: Some(response) })
+        Some((response, chunk))
     }
 }
 
@@ -207,11 +215,12 @@ fn after(key: &[u8]) -> Bytes {
 
 /// Merges a stream into one response.
 #[cfg(test)]
-pub(super) fn merged(chunks: impl Iterator<Item = pb::RangeStreamResponse>) -> pb::RangeResponse {
+fn merged(chunks: Chunks) -> pb::RangeResponse {
     use prost::Message;
     let mut whole = pb::RangeResponse::default();
     for chunk in chunks {
-        let chunk = chunk.range_response.expect("a chunk holds an answer").encode_to_vec();
+        let chunk =
+            chunk.expect("it is read").range_response.expect("it has a range").encode_to_vec();
         whole.merge(chunk.as_slice()).expect("chunks merge");
     }
     whole
@@ -252,7 +261,7 @@ mod tests {
             let header = Header { revision: 7, ..Header::default() };
             let chunks: Vec<_> = Chunks::of(state(sizes), header, everything())
                 .expect("it is read")
-                .map(|chunk| chunk.range_response.expect("a chunk holds an answer"))
+                .map(|chunk| chunk.expect("it is read").range_response.expect("it has a range"))
                 .collect();
             let lengths: Vec<_> = chunks.iter().map(|chunk| chunk.kvs.len()).collect();
             assert_eq!(lengths, expected);
@@ -290,7 +299,7 @@ mod tests {
             let at_once = read_range(&state, header, &request).expect("it is read");
             let chunks = Chunks::of(Arc::clone(&state), header, request.clone());
             let streamed = merged(chunks.expect("it is read"));
-            assert_eq!(streamed, convert::range_response(at_once), "{request:?}");
+            assert_eq!(Ok(streamed), convert::range_response(at_once), "{request:?}");
         }
     }
 

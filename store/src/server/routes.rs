@@ -84,11 +84,11 @@ impl ClientRoutes {
             access: access.clone(),
         };
         let layer = CallLayer::new(store.clone(), meters.calls.clone(), message_bytes, shutdown);
-        let fast_path = FastPath::new(KvService(access.clone()), layer.clone());
+        let fast_path = FastPath::new(access.clone(), layer.clone());
         let services = routes.into_axum_router().merge(watch::router(access.clone()));
         let grpc = services.layer(layer).fallback(unknown);
         Self {
-            gateway: gateway::router(grpc.clone(), access),
+            gateway: gateway::router(Front::new(fast_path.clone(), grpc.clone()), access),
             health: http::health_router(store, meters),
             grpc,
             fast_path,

@@ -3,7 +3,7 @@
 //! HTTP/2 buffers a response until the client's flow-control window has room. A client that lists
 //! everything a thousand times and reads nothing would hold a thousand copies. So a response is
 //! encoded only while few bytes of the same connection are unread; until then it is a list of
-//! references to the store's own memory, and long lists are not even built.
+//! handles to the store's values, and long lists are not even built.
 //!
 //! Large responses and others have separate limits, so that a client with an unread list still gets
 //! single keys. Small responses are not counted; each costs less than its call.
@@ -12,6 +12,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use crate::types::Damaged;
 
 /// Responses up to this size are not counted.
 const SMALL_BYTES: usize = 1 << 10;
@@ -72,20 +74,20 @@ impl Default for Unsent {
 }
 
 impl Unsent {
-    /// Waits until `length` more bytes are allowed, then encodes the response.
+    /// Waits until `length` more bytes are allowed, then reads and encodes the response.
     pub async fn write(
         &self,
         length: usize,
         long: Option<LongRange>,
-        write: impl FnOnce() -> Bytes,
-    ) -> Bytes {
+        write: impl FnOnce() -> Result<Bytes, Damaged>,
+    ) -> Result<Bytes, Damaged> {
         if length <= SMALL_BYTES {
             return write();
         }
         let room = if length > LARGE_BYTES { &self.large } else { &self.others };
         let room = Arc::clone(room).acquire_many_owned(length.min(WRITTEN_BYTES) as u32).await;
         let room = room.expect("nobody closes the semaphore");
-        Bytes::from_owner(Written { bytes: write(), _room: room, _long: long })
+        Ok(Bytes::from_owner(Written { bytes: write()?, _room: room, _long: long }))
     }
 
     /// Waits until another long range is allowed.
@@ -102,7 +104,7 @@ mod tests {
     use super::*;
 
     fn written(unsent: &Unsent, length: usize) -> Option<Bytes> {
-        unsent.write(length, None, || vec![0; length].into()).now_or_never()
+        unsent.write(length, None, || Ok(vec![0; length].into())).now_or_never()?.ok()
     }
 
     #[test]
@@ -130,7 +132,7 @@ mod tests {
         let long = || unsent.long_range().now_or_never();
         let mut held: Vec<_> = (0..LONG_RANGES).map(|_| long().expect("there is room")).collect();
         assert!(long().is_none());
-        let write = || vec![0; LARGE_BYTES].into();
+        let write = || Ok(vec![0; LARGE_BYTES].into());
         let answer = unsent.write(LARGE_BYTES, held.pop(), write).now_or_never();
         assert!(long().is_none());
         drop(answer.expect("there is room"));

@@ -42,7 +42,7 @@ impl Draft {
             key: request.key.clone(),
             value: match &previous {
                 Some(kv) if request.ignore_value => kv.value.clone(),
-                _ => request.value.clone(),
+                _ => request.value.clone().into(),
             },
             create_revision: previous.as_ref().map_or(self.revision, |kv| kv.create_revision),
             mod_revision: self.revision,
@@ -213,7 +213,7 @@ impl Model {
             kvs.truncate(limit);
         }
         if request.keys_only {
-            kvs.iter_mut().for_each(|kv| kv.value.clear());
+            kvs.iter_mut().for_each(|kv| kv.value = Value::default());
         }
         Ok((kvs, count, more))
     }
@@ -250,7 +250,7 @@ fn matches(kv: &KeyValue, compare: &Compare) -> bool {
         CompareTarget::CreateRevision(value) => kv.create_revision.cmp(value),
         CompareTarget::ModRevision(value) => kv.mod_revision.cmp(value),
         CompareTarget::Lease(value) => kv.lease.cmp(value),
-        CompareTarget::Value(value) => kv.value.cmp(value),
+        CompareTarget::Value(value) => kv.value.read().expect("it is intact").cmp(value),
     };
     match compare.result {
         CompareResult::Equal => order.is_eq(),

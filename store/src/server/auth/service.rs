@@ -70,18 +70,22 @@ impl AuthService {
     /// Hashes a password on a blocking thread.
     async fn hash(&self, password: String) -> Result<Bytes, Status> {
         let cost = self.access.store.config.bcrypt_cost;
-        let hash = self.blocking(move || auth::hash_password(&password, cost)).await;
+        let hash = self.blocking(move || auth::hash_password(&password, cost)).await?;
         Ok(hash.map_err(Error::from)?)
     }
 
-    async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Error> {
         let turn = Arc::clone(&self.hashing).acquire_owned().await;
         let work = move || {
             // Held by the work itself, which goes on when its request is cancelled.
             let _turn = turn;
             work()
         };
-        tokio::task::spawn_blocking(work).await.expect("hashing does not panic")
+        let done = crate::work::blocking(work).await;
+        done.map_err(|error| Error::Fatal { reason: error.to_string() })
     }
 
     /// Checks a password. Returns the auth revision it was checked at.
@@ -96,7 +100,7 @@ impl AuthService {
             Err(refusal) => return Err(refusal.into()),
         };
         let password = password.to_owned();
-        let right = self.blocking(move || auth::password_matches(&password, &hash)).await;
+        let right = self.blocking(move || auth::password_matches(&password, &hash)).await?;
         if right { Ok(auth.revision) } else { Err(Refusal::AuthFailed.into()) }
     }
 

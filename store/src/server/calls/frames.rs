@@ -1,11 +1,24 @@
 //! The frames of gRPC: the header of a message, and the boundaries of messages in a body.
 
+use tonic::Status;
+
 /// Length of a frame header: compressed flag and message length.
 pub(in crate::server) const HEAD_BYTES: usize = 5;
 /// The first byte of a compressed message's header.
 pub(super) const COMPRESSED: u8 = 1;
 /// The largest response message, as in etcd.
-pub(in crate::server) const MAX_RESPONSE_BYTES: usize = i32::MAX as usize;
+const MAX_RESPONSE_BYTES: usize = i32::MAX as usize;
+
+/// Refuses a response that is too large, with grpc-go's text and `advice`.
+pub(in crate::server) fn check_response(length: usize, advice: &str) -> Result<(), Status> {
+    if length > MAX_RESPONSE_BYTES {
+        return Err(Status::resource_exhausted(format!(
+            "grpc: trying to send message larger than max ({length} vs. {MAX_RESPONSE_BYTES}); \
+             {advice}"
+        )));
+    }
+    Ok(())
+}
 
 /// The header of an uncompressed message of `length` bytes.
 pub(in crate::server) fn head(length: u32) -> [u8; HEAD_BYTES] {

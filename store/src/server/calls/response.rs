@@ -101,7 +101,9 @@ impl http_body::Body for ResponseBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if let Some(ending) = &mut self.ending
+        // grpc-go ignores a status that comes inside a message, and reports an unexpected EOF.
+        if self.frames.at_boundary()
+            && let Some(ending) = &mut self.ending
             && let Poll::Ready(error) = ending.as_mut().poll(context)
         {
             return Poll::Ready(Some(Ok(self.cut(&error))));
@@ -167,6 +169,24 @@ mod tests {
         body: &mut B,
     ) -> Option<Result<Frame<B::Data>, B::Error>> {
         std::future::poll_fn(|context| Pin::new(&mut *body).poll_frame(context)).await
+    }
+
+    #[tokio::test]
+    async fn a_deadline_does_not_cut_a_message() {
+        let (end, ending) = oneshot::channel();
+        let pieces: [&[u8]; 3] = [&[0, 0, 0, 0, 2, 8], &[1], &[0; 5]];
+        let mut body = ResponseBody {
+            inner: Body::from_stream(futures::stream::iter(pieces.map(Ok::<_, Status>))),
+            call: Call::start(put(), Arc::default()),
+            frames: Frames::default(),
+            gzip: false,
+            ending: Some(Box::pin(async move { ending.await.expect("the test sends it") })),
+        };
+        let mut next = async || frame(&mut body).await.expect("it goes on").expect("it is a frame");
+        assert!(next().await.is_data());
+        end.send(Status::deadline_exceeded("late")).expect("the body waits for it");
+        assert!(next().await.is_data());
+        assert_eq!(next().await.into_trailers().expect("it ends")["grpc-status"], "4");
     }
 
     #[tokio::test]

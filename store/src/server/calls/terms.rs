@@ -10,7 +10,7 @@ use tonic::Status;
 pub(super) const ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");
 const TIMEOUT_DIGITS: usize = 8;
 
-/// What a client asks of the transport.
+/// The transport options of a call.
 #[derive(Debug, Default)]
 pub(super) struct Terms {
     /// The response repeats it.

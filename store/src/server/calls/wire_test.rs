@@ -62,7 +62,7 @@ fn status(headers: &HeaderMap) -> Option<String> {
 
 struct Reply {
     head: Parts,
-    /// Whether each message was compressed, and its content.
+    /// The compressed flag and the content of each message.
     messages: Vec<(bool, Vec<u8>)>,
     /// As in `wire_test.txt`.
     summary: String,

@@ -1,6 +1,7 @@
 //! The `v3electionpb.Election` service: leader election among clients.
 
 use bytes::Bytes;
+use futures::StreamExt;
 use store_proto::v3electionpb as pb;
 use store_proto::v3electionpb::election_server::Election;
 use tokio::sync::mpsc;
@@ -53,7 +54,7 @@ impl Election for ElectionService {
         let range = oldest(&prefix_of(&request.name));
         let answer = self.0.range(&caller, range).await.map_err(as_unknown)?;
         match answer.kvs.into_iter().next() {
-            Some(kv) => Ok(Response::new(leader_response(answer.header, kv))),
+            Some(kv) => Ok(Response::new(leader_response(answer.header, kv)?)),
             None => Err(Status::unknown(NO_LEADER)),
         }
     }
@@ -62,7 +63,7 @@ impl Election for ElectionService {
 
     /// Streams the leader's values across elections. As in etcd, a value that is replaced while
     /// leadership changes may be skipped, and the stream ends without an error when the store
-    /// cannot go on.
+    /// cannot go on. A damaged value ends it with an error.
     async fn observe(&self, request: Request<pb::LeaderRequest>) -> Answer<Self::ObserveStream> {
         let (caller, request) = Caller::of(request);
         let access = self.0.clone();
@@ -79,7 +80,8 @@ impl Election for ElectionService {
                 () = gone.closed() => {}
             }
         });
-        Ok(Response::new(Box::pin(ReceiverStream::new(stream))))
+        let leaders = ReceiverStream::new(stream).map(|(header, kv)| leader_response(header, kv));
+        Ok(Response::new(Box::pin(leaders)))
     }
 
     /// Gives up leadership. Not leading is no error.
@@ -139,13 +141,14 @@ async fn campaign(
     let txn = enqueue_txn(&key, request.value.clone(), lease);
     let answer = session.enqueue(&key, txn).await?;
     let mut claim = Claim { key: key.clone(), revision: answer.header.revision, lease };
-    let standing = read_at(&answer, 0);
-    if let Some(standing) = standing {
+    let mut has_other_value = false;
+    if let Some(standing) = read_at(&answer, 0) {
         claim.revision = standing.create_revision;
+        has_other_value = standing.value.read()? != request.value;
     }
     candidate.claim = Some(claim.clone());
     let session = Session { access, caller: &candidate.caller };
-    if standing.is_some_and(|standing| standing.value != request.value) {
+    if has_other_value {
         claim.proclaim(session, request.value).await?;
     }
     let waited = session.wait_for_older(&prefix, claim.revision - 1).await;
@@ -179,8 +182,8 @@ impl Drop for Candidate<'_> {
     }
 }
 
-fn leader_response(header: Header, kv: KeyValue) -> pb::LeaderResponse {
-    pb::LeaderResponse { header: convert::header(header), kv: Some(convert::key_value(kv)) }
+fn leader_response(header: Header, kv: KeyValue) -> Result<pb::LeaderResponse, Status> {
+    Ok(pb::LeaderResponse { header: convert::header(header), kv: Some(convert::key_value(kv)?) })
 }
 
 /// Streams one election to one client.
@@ -188,7 +191,7 @@ struct Observer {
     access: Access,
     caller: Caller,
     prefix: Bytes,
-    answers: mpsc::Sender<Result<pb::LeaderResponse, Status>>,
+    answers: mpsc::Sender<(Header, KeyValue)>,
 }
 
 impl Observer {
@@ -240,8 +243,7 @@ impl Observer {
     }
 
     async fn tell(&self, header: Header, leader: KeyValue) -> Result<(), Status> {
-        let answer = leader_response(header, leader);
-        let sent = self.answers.send(Ok(answer)).await;
+        let sent = self.answers.send((header, leader)).await;
         sent.map_err(|_| Status::cancelled("the observer is gone"))
     }
 }

@@ -16,9 +16,10 @@ const SESSION_TTL: i64 = 60;
 /// An error of the store as these services return it: code `Unknown`, same text.
 ///
 /// A member that stops keeps the code `Unavailable`, so that clients retry elsewhere: in etcd they
-/// lose the connection.
+/// lose the connection. A damaged value keeps its code too.
 pub(super) fn as_unknown(refusal: Status) -> Status {
-    if refusal.message() == Error::Stopped.to_string() {
+    let kept = [Error::Stopped, Damaged::Repairing.into(), Damaged::Lost.into()];
+    if kept.iter().any(|error| refusal.message() == error.to_string()) {
         return refusal;
     }
     Status::unknown(refusal.message())

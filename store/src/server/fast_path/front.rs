@@ -9,14 +9,16 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::{Request, Response};
 use store_proto::etcdserverpb as pb;
-use store_proto::etcdserverpb::kv_server::Kv;
 use store_proto::reflect;
+use tonic::Status;
 use tower::{Service, ServiceExt};
 
 use super::unary::answer;
+use crate::server::access::{Access, Caller};
 use crate::server::calls::{CallLayer, Responding};
-use crate::server::kv::KvService;
-use crate::server::unsent::Unsent;
+use crate::server::convert;
+use crate::server::unsent::{LongRange, Unsent};
+use crate::types::RangeResponse;
 
 /// Ranges with a limit from here on run in a task of their own, so that they do not block the other
 /// requests of their connection.
@@ -25,13 +27,13 @@ const LONG_RANGE: i64 = 100;
 /// Dispatch of the fast path's calls.
 #[derive(Clone)]
 pub(in crate::server) struct FastPath {
-    kv: Arc<KvService>,
+    access: Arc<Access>,
     layer: CallLayer,
 }
 
 impl FastPath {
-    pub(in crate::server) fn new(kv: KvService, layer: CallLayer) -> Self {
-        Self { kv: Arc::new(kv), layer }
+    pub(in crate::server) fn new(access: Access, layer: CallLayer) -> Self {
+        Self { access: Arc::new(access), layer }
     }
 
     /// Serves a request, or returns it if it is not for the fast path.
@@ -43,44 +45,49 @@ impl FastPath {
             return Err(request);
         }
         let Some(at) = reflect::index(path) else { return Err(request) };
-        let (kv, layer) = (Arc::clone(&self.kv), &self.layer);
+        let (access, layer) = (Arc::clone(&self.access), &self.layer);
         Ok(match method {
-            "Range" => layer.serve(at, request, |call| answer(call, |request| range(kv, request))),
+            "Range" => layer.serve(at, request, |call| {
+                answer(call, |caller, request| range(access, caller, request))
+            }),
             "Put" => layer.serve(at, request, |call| {
-                answer(call, |request| async move { kv.put(request).await })
+                answer(call, |caller, request| async move {
+                    Ok((access.put(&caller, convert::put_request(request)?).await?, None))
+                })
             }),
             "Txn" => layer.serve(at, request, |call| {
-                answer(call, |request| async move { kv.txn(request).await })
+                answer(call, |caller, request| async move {
+                    Ok((access.txn(&caller, convert::txn_request(request)?).await?, None))
+                })
             }),
             _ => layer.serve(at, request, |call| {
-                answer(call, |request| async move { kv.delete_range(request).await })
+                answer(call, |caller, request| async move {
+                    Ok((
+                        access.delete_range(&caller, convert::delete_request(request)?).await?,
+                        None,
+                    ))
+                })
             }),
         })
     }
 }
 
 async fn range(
-    kv: Arc<KvService>,
-    request: tonic::Request<pb::RangeRequest>,
-) -> Result<tonic::Response<pb::RangeResponse>, tonic::Status> {
-    let range = request.get_ref();
-    let short = range.range_end.is_empty() || (1..LONG_RANGE).contains(&range.limit);
-    if short {
-        return kv.range(request).await;
+    access: Arc<Access>,
+    caller: Caller,
+    request: pb::RangeRequest,
+) -> Result<(RangeResponse, Option<LongRange>), Status> {
+    let request = convert::range_request(request)?;
+    if request.range.is_single() || (1..LONG_RANGE).contains(&request.limit) {
+        return Ok((access.range(&caller, request).await?, None));
     }
-    let room = match request.extensions().get::<Unsent>().cloned() {
+    let room = match caller.extensions.get::<Unsent>() {
         Some(unsent) => Some(unsent.long_range().await),
         None => None,
     };
-    let beside = tokio::spawn(async move { kv.range(request).await });
-    let answer = beside.await;
-    let answer = answer.unwrap_or_else(|error| Err(tonic::Status::internal(error.to_string())));
-    answer.map(|mut answer| {
-        if let Some(room) = room {
-            answer.extensions_mut().insert(room);
-        }
-        answer
-    })
+    let beside = tokio::spawn(async move { access.range(&caller, request).await });
+    let answer = beside.await.map_err(|error| Status::internal(error.to_string()))?;
+    Ok((answer?, room))
 }
 
 /// A listener's service.

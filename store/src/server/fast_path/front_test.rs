@@ -128,6 +128,14 @@ async fn a_long_range_is_sent_in_pieces_that_make_the_same_message() {
         assert_eq!(short.code, Code::Ok);
         assert!(short == ask(routes.general(), path, &[&request]).await, "limit {limit}");
     }
+    let op = |request| pb::RequestOp { request: Some(request) };
+    let read = op(pb::request_op::Request::RequestRange(all.clone()));
+    let nested = pb::TxnRequest { success: vec![read.clone()], ..Default::default() };
+    let success = vec![op(pb::request_op::Request::RequestTxn(nested)), read];
+    let txn = framed(&pb::TxnRequest { success, ..Default::default() });
+    let short = ask(routes.all(), "/etcdserverpb.KV/Txn", &[&txn]).await;
+    assert_eq!(short.code, Code::Ok);
+    assert!(short == ask(routes.general(), "/etcdserverpb.KV/Txn", &[&txn]).await);
     let request = Request::post(path).header("content-type", "application/grpc");
     let request = request.body(Body::from(framed(&all))).expect("the request is well-formed");
     let response = routes.all().oneshot(request).await.expect("a way does not fail");
@@ -135,8 +143,8 @@ async fn a_long_range_is_sent_in_pieces_that_make_the_same_message() {
     while let Some(frame) = next(&mut body).await {
         lengths.extend(frame.data_ref().map(Bytes::len));
     }
-    assert_eq!(lengths.len(), 11, "{lengths:?}");
-    assert!(lengths.iter().all(|length| *length < 4 * VALUE_BYTES), "{lengths:?}");
+    assert_eq!(lengths.len(), 15, "{lengths:?}");
+    assert!(lengths.iter().all(|length| *length < 3 * VALUE_BYTES), "{lengths:?}");
     store.shutdown().await;
 }
 

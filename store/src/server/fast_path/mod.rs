@@ -2,7 +2,7 @@
 //!
 //! The general path (router, layers, tonic) boxes a call's bodies and futures some ten times and
 //! runs a state machine for each; for a small read that costs more than the read itself. Here the
-//! path is compared, the message decoded, the same service called and its response encoded.
+//! path is compared, the message decoded, the store called and its response encoded.
 //! The rules of the protocol are the same code on both paths, in [`super::calls`].
 
 mod front;

@@ -1,79 +1,66 @@
-//! Encoding of a long range in pieces, each when the client is ready for it.
+//! Encoding of a long response in pieces, each when the client is ready for it.
 //!
-//! Protobuf messages that follow each other merge into one, so the pieces are ranges of their own
-//! behind one frame header. The keys that wait are references to the store's values.
+//! The keys that wait hold handles, so a response needs memory for the values of one piece.
 
-use bytes::Bytes;
-use prost::Message;
-use store_proto::{etcdserverpb as pb, mvccpb};
+use std::collections::VecDeque;
 
-use crate::server::encoding::write_range;
-use crate::server::unsent::in_room_of;
+use crate::server::encoding::{Fields, Sink};
+use crate::types::{Damaged, KeyValue};
 
 /// Responses up to this size are encoded at once.
 pub(super) const WHOLE_BYTES: usize = 1 << 20;
-/// Bytes of keys and values after which a piece is closed.
+/// Bytes that a piece is filled to. A larger key-value pair gets a piece of its own.
 const PIECE_BYTES: usize = 256 << 10;
 
-/// A response of the fast path.
-pub(super) trait Divisible: Message + Sized {
-    fn write(&self, out: &mut Vec<u8>) {
-        self.encode_raw(out);
-    }
-
-    /// Takes out all that can be encoded later.
-    fn take_rest(&mut self) -> Option<pb::RangeResponse> {
-        None
-    }
-}
-
-impl Divisible for pb::RangeResponse {
-    fn write(&self, out: &mut Vec<u8>) {
-        write_range(self, out);
-    }
-
-    fn take_rest(&mut self) -> Option<pb::RangeResponse> {
-        let head = Self { header: self.header.take(), ..Self::default() };
-        Some(std::mem::replace(self, head))
-    }
-}
-
-impl Divisible for pb::PutResponse {}
-impl Divisible for pb::TxnResponse {}
-impl Divisible for pb::DeleteRangeResponse {}
-
-/// The pieces after the first.
+/// The unsent part of a message.
+#[derive(Default)]
 pub(super) struct Pieces {
-    first: Bytes,
-    kvs: std::vec::IntoIter<mvccpb::KeyValue>,
-    /// The last piece without its keys; `None` once it is sent.
-    last: Option<pb::RangeResponse>,
+    lists: VecDeque<List>,
+    /// Encoded fields after the last list.
+    tail: Vec<u8>,
+}
+
+/// A repeated field of key-value pairs.
+struct List {
+    /// Encoded fields since the previous list.
+    before: Vec<u8>,
+    tag: u32,
+    kvs: VecDeque<KeyValue>,
+}
+
+impl Sink for Pieces {
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        &mut self.tail
+    }
+
+    fn add(&mut self, tag: u32, kvs: Vec<KeyValue>) -> Result<(), Damaged> {
+        self.lists.push_back(List { before: std::mem::take(&mut self.tail), tag, kvs: kvs.into() });
+        Ok(())
+    }
 }
 
 impl Pieces {
-    pub(super) fn after(first: Bytes, mut rest: pb::RangeResponse) -> Self {
-        Self { first, kvs: std::mem::take(&mut rest.kvs).into_iter(), last: Some(rest) }
+    pub(super) fn is_empty(&self) -> bool {
+        self.lists.is_empty() && self.tail.is_empty()
     }
-}
 
-impl Iterator for Pieces {
-    type Item = Bytes;
-
-    fn next(&mut self) -> Option<Bytes> {
-        let (mut kvs, mut bytes) = (Vec::new(), 0);
-        while bytes < PIECE_BYTES
-            && let Some(kv) = self.kvs.next()
-        {
-            bytes += kv.key.len() + kv.value.len();
-            kvs.push(kv);
+    /// Reads the next piece. The message cannot go on after a failure.
+    pub(super) fn read(&mut self) -> Result<Vec<u8>, Damaged> {
+        let (mut piece, mut has_key) = (Vec::with_capacity(PIECE_BYTES), false);
+        while let Some(list) = self.lists.front_mut() {
+            piece.append(&mut list.before);
+            while let Some(fields) = list.kvs.front().map(Fields::of) {
+                if has_key && piece.len() + fields.bytes() > PIECE_BYTES {
+                    return Ok(piece);
+                }
+                piece.reserve_exact(fields.bytes());
+                fields.write(list.tag, &mut piece)?;
+                has_key = true;
+                list.kvs.pop_front();
+            }
+            self.lists.pop_front();
         }
-        let mut piece = match self.kvs.len() {
-            0 => self.last.take()?,
-            _ => pb::RangeResponse::default(),
-        };
-        piece.kvs = kvs;
-        let mut bytes = Vec::with_capacity(piece.encoded_len());
-        piece.write(&mut bytes);
-        Some(in_room_of(self.first.clone(), bytes))
+        piece.append(&mut self.tail);
+        Ok(piece)
     }
 }

@@ -1,8 +1,8 @@
-//! A unary gRPC call without tonic: decodes the message, calls the service, encodes the response.
+//! A unary gRPC call without tonic: decodes the message, calls the store, encodes the response.
 
 use std::convert::Infallible;
 use std::future::Future;
-use std::iter::once;
+use std::iter::{from_fn, once};
 
 use axum::body::Body;
 use bytes::Bytes;
@@ -12,62 +12,82 @@ use http_body_util::StreamBody;
 use tonic::Status;
 use tonic::metadata::MetadataMap;
 
-use super::pieces::{Divisible, Pieces, WHOLE_BYTES};
-use crate::server::calls::Requests;
-use crate::server::calls::frames::{self, HEAD_BYTES, MAX_RESPONSE_BYTES};
-use crate::server::unsent::{LongRange, Unsent};
+use super::pieces::{Pieces, WHOLE_BYTES};
+use crate::server::access::Caller;
+use crate::server::calls::frames::{self, HEAD_BYTES};
+use crate::server::calls::{Requests, trailers};
+use crate::server::encoding::{Encode, Sink};
+use crate::server::unsent::{LongRange, Unsent, in_room_of};
+use crate::types::Damaged;
 
-/// Serves `request` with `run`.
+/// Serves `request` with `run`. No value is read before the response has passed the limits.
 pub(super) async fn answer<Q, A, R>(
     request: Request<Requests>,
-    run: impl FnOnce(tonic::Request<Q>) -> R,
+    run: impl FnOnce(Caller, Q) -> R,
 ) -> Result<Response<Body>, Status>
 where
     Q: prost::Message + Default,
-    A: Divisible,
-    R: Future<Output = Result<tonic::Response<A>, Status>>,
+    A: Encode,
+    R: Future<Output = Result<(A, Option<LongRange>), Status>>,
 {
     let (parts, requests) = request.into_parts();
     let unsent = parts.extensions.get::<Unsent>().cloned();
     let message = requests.only().await?.split_off(HEAD_BYTES);
     let message = Q::decode(message).map_err(|error| Status::internal(error.to_string()))?;
     let metadata = MetadataMap::from_headers(parts.headers);
-    let answer = run(tonic::Request::from_parts(metadata, parts.extensions, message)).await?;
-    let (metadata, mut answer, mut extensions) = answer.into_parts();
-    let length = answer.encoded_len();
-    if length > MAX_RESPONSE_BYTES {
-        return Err(Status::resource_exhausted(format!(
-            "grpc: trying to send message larger than max ({length} vs. {MAX_RESPONSE_BYTES}); \
-             read the range in pages, with a limit"
-        )));
-    }
-    let rest = if length > WHOLE_BYTES { answer.take_rest() } else { None };
-    let now = if rest.is_some() { answer.encoded_len() } else { length };
-    let write = || frame(&answer, now, length);
+    let (answer, long) = run(Caller { metadata, extensions: parts.extensions }, message).await?;
+    let length = answer.checked_length()?;
+    let mut rest = Pieces::default();
+    let write = || begin(answer, length, &mut rest);
     let first = match unsent {
-        Some(unsent) => unsent.write(length, extensions.remove::<LongRange>(), write).await,
-        None => write(),
+        Some(unsent) => unsent.write(length, long, write).await?,
+        None => write()?,
     };
-    let mut response = Response::new(match rest {
-        Some(rest) => success(once(first.clone()).chain(Pieces::after(first, rest))),
-        None => success(once(first)),
-    });
-    *response.headers_mut() = metadata.into_headers();
-    Ok(response)
+    Ok(Response::new(match rest.is_empty() {
+        true => body([Frame::data(first), success()].into_iter()),
+        false => body(once(Frame::data(first.clone())).chain(frames_after(first, rest))),
+    }))
 }
 
-/// A body of `chunks` and the trailers of a success.
-fn success(chunks: impl Iterator<Item = Bytes> + Send + 'static) -> Body {
+/// Frames a message of `length` bytes. Of a long one, all but the first piece is left in `rest`.
+fn begin(message: impl Encode, length: usize, rest: &mut Pieces) -> Result<Bytes, Damaged> {
+    let head = frames::head(length as u32);
+    if length > WHOLE_BYTES {
+        rest.buffer().extend(head);
+        message.write(rest)?;
+        return Ok(rest.read()?.into());
+    }
+    let mut frame = Vec::<u8>::with_capacity(HEAD_BYTES + length);
+    frame.extend(head);
+    message.write(&mut frame)?;
+    Ok(frame.into())
+}
+
+/// The remaining pieces and the trailers. A failed read leaves the message short of its length: padded,
+/// it would pass for whole with a client that acts on a message before it has the status.
+fn frames_after(first: Bytes, rest: Pieces) -> impl Iterator<Item = Frame<Bytes>> {
+    let mut unsent = Some(rest);
+    from_fn(move || {
+        let mut rest = unsent.take()?;
+        if rest.is_empty() {
+            return Some(success());
+        }
+        Some(match rest.read() {
+            Ok(piece) => {
+                unsent = Some(rest);
+                Frame::data(in_room_of(first.clone(), piece))
+            }
+            Err(damaged) => Frame::trailers(trailers(&damaged.into())),
+        })
+    })
+}
+
+fn success() -> Frame<Bytes> {
     let mut trailers = HeaderMap::new();
     trailers.insert("grpc-status", HeaderValue::from_static("0"));
-    let frames = chunks.map(Frame::data).chain(once(Frame::trailers(trailers)));
-    Body::new(StreamBody::new(futures::stream::iter(frames.map(Ok::<_, Infallible>))))
+    Frame::trailers(trailers)
 }
 
-/// The header of a frame of `length` bytes, and `message`, which makes the first `now` of them.
-fn frame(message: &impl Divisible, now: usize, length: usize) -> Bytes {
-    let mut frame = Vec::with_capacity(HEAD_BYTES + now);
-    frame.extend(frames::head(length as u32));
-    message.write(&mut frame);
-    frame.into()
+fn body(frames: impl Iterator<Item = Frame<Bytes>> + Send + 'static) -> Body {
+    Body::new(StreamBody::new(futures::stream::iter(frames.map(Ok::<_, Infallible>))))
 }

@@ -1,6 +1,5 @@
 //! In-process gRPC calls of the JSON gateway.
 
-use axum::Router;
 use axum::body::Body;
 use bytes::{Buf, Bytes, BytesMut};
 use http::{Extensions, HeaderMap, HeaderName, HeaderValue, Request, header};
@@ -9,14 +8,15 @@ use store_proto::reflect::Method;
 use tonic::{Code, Status};
 use tower::ServiceExt;
 
-use crate::server::ConnectionId;
 use crate::server::calls::frames::{self, HEAD_BYTES};
+use crate::server::unsent::Unsent;
+use crate::server::{ConnectionId, Front};
 
 /// HTTP headers with this prefix become metadata of the call.
 const METADATA_PREFIX: &str = "grpc-metadata-";
 
-/// Builds the gRPC request from HTTP headers and the connection's id. As in etcd, the connection's
-/// certificate is not passed on, so it does not identify a user here.
+/// Builds the gRPC request from HTTP headers and the connection's id and limits. As in etcd, the
+/// connection's certificate is not passed on, so it does not identify a user here.
 pub(super) fn request(
     method: &'static Method,
     headers: &HeaderMap,
@@ -30,6 +30,9 @@ pub(super) fn request(
     *request.headers_mut() = metadata(headers);
     if let Some(connection) = extensions.get::<ConnectionId>() {
         request.extensions_mut().insert(*connection);
+    }
+    if let Some(unsent) = extensions.get::<Unsent>() {
+        request.extensions_mut().insert(unsent.clone());
     }
     request
 }
@@ -55,7 +58,7 @@ fn metadata(headers: &HeaderMap) -> HeaderMap {
 }
 
 /// Makes the call. An error without any response message before it is returned here.
-pub(super) async fn call(grpc: Router, request: Request<Body>) -> Result<Answers, Status> {
+pub(super) async fn call(grpc: Front, request: Request<Body>) -> Result<Answers, Status> {
     let response = match grpc.oneshot(request).await {
         Ok(response) => response,
         Err(never) => match never {},
@@ -86,6 +89,25 @@ impl Answers {
             if let Some(message) = self.take() {
                 return Ok(Some(message));
             }
+            if self.receive().await?.is_none() {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// The message of a unary call, and its last chunk, which holds its room in [`Unsent`].
+    pub(super) async fn only(mut self) -> Result<(Bytes, Bytes), Status> {
+        while let Some(chunk) = self.receive().await? {
+            if let Some(message) = self.take() {
+                return Ok((message, chunk));
+            }
+        }
+        Err(Status::internal("the call ended without an answer"))
+    }
+
+    /// Adds the next chunk to the buffer, and returns it.
+    async fn receive(&mut self) -> Result<Option<Bytes>, Status> {
+        loop {
             let body = &mut self.body;
             let frame =
                 std::future::poll_fn(|context| std::pin::Pin::new(&mut *body).poll_frame(context));
@@ -95,7 +117,10 @@ impl Answers {
                 None => return Ok(None),
             };
             match frame.into_data() {
-                Ok(data) => self.buffer.extend_from_slice(&data),
+                Ok(data) => {
+                    self.buffer.extend_from_slice(&data);
+                    return Ok(Some(data));
+                }
                 Err(frame) => {
                     if let Some(trailers) = frame.trailers_ref() {
                         refusal(trailers)?;

@@ -16,8 +16,10 @@ use super::call::{Answers, call, request};
 use super::emit::emit;
 use super::requests::{Requests, only};
 use super::{paths, refusal};
+use crate::server::Front;
 use crate::server::access::{Access, Caller};
 use crate::server::auth::common_name;
+use crate::server::unsent::in_room_of;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 
@@ -35,7 +37,7 @@ const NAMED_BY_CERTIFICATE: &str = "CommonName of client sending a request again
 /// State of the gateway's handlers.
 #[derive(Clone)]
 struct Gateway {
-    grpc: Router,
+    grpc: Front,
     access: Access,
 }
 
@@ -52,7 +54,7 @@ impl Gateway {
 }
 
 /// Serves `/v3/*` by calls to `grpc`.
-pub(in crate::server) fn router(grpc: Router, access: Access) -> Router {
+pub(in crate::server) fn router(grpc: Front, access: Access) -> Router {
     Router::new()
         .route("/v3/", any(serve))
         .route("/v3/{*path}", any(serve))
@@ -88,11 +90,10 @@ async fn unary(
     let (head, body) = http.into_parts();
     let message = only(method.input, body, gateway.access.message_bytes()).await?;
     let grpc = request(method, &head.headers, &head.extensions, Body::from(message));
-    let mut answers = call(gateway.grpc, grpc).await?;
-    let none = || Status::internal("the call ended without an answer");
-    let answer = answers.next().await?.ok_or_else(none)?;
+    let (answer, room) = call(gateway.grpc, grpc).await?.only().await?;
     let mut text = String::new();
     write(method.output, &answer, &mut text)?;
+    let text = in_room_of(room, text.into_bytes());
     Ok(([(header::CONTENT_TYPE, JSON), METADATA], text).into_response())
 }
 

@@ -7,6 +7,7 @@ use base::metrics::{MetricType, Page};
 use super::Meters;
 use crate::peer::Traffic;
 use crate::server::http::{CHECKS, cluster_version};
+use crate::values::Usage;
 use crate::{ETCD_VERSION, Embedded};
 
 pub(super) fn write(page: &mut Page, store: &Embedded, meters: &Meters) {
@@ -90,16 +91,7 @@ fn storage(page: &mut Page, measures: &crate::maintenance::Measures) {
         "Bytes of live keys and of history.",
         measures.size_in_use,
     );
-    page.gauge(
-        "coracle_store_values_disk_bytes",
-        "Bytes that the value file takes on disk.",
-        measures.values.disk_bytes,
-    );
-    page.gauge(
-        "coracle_store_values_resident_bytes",
-        "Bytes of the value file in this process's memory, at most.",
-        measures.values.resident_bytes,
-    );
+    values(page, &measures.values);
     let quota = measures.quota.map_or(-1, |quota| i64::try_from(quota).unwrap_or(i64::MAX));
     page.gauge("etcd_server_quota_backend_bytes", "The quota in force, -1 for none.", quota);
     let stalls = measures.disk_stalls;
@@ -111,6 +103,33 @@ fn storage(page: &mut Page, measures: &crate::maintenance::Measures) {
         "etcd_debugging_mvcc_compact_revision",
         "The last compacted revision.",
         measures.compact_revision,
+    );
+}
+
+fn values(page: &mut Page, usage: &Usage) {
+    page.gauge(
+        "coracle_store_values_disk_bytes",
+        "Bytes that the value file takes on disk.",
+        usage.disk_bytes,
+    );
+    page.gauge(
+        "coracle_store_values_resident_bytes",
+        "Bytes in the cache of values.",
+        usage.resident_bytes,
+    );
+    page.counter("coracle_store_values_damaged_total", "Values found damaged.", usage.damaged);
+    let family = page.family(
+        "coracle_store_values_repaired_total",
+        MetricType::Counter,
+        "Damaged values that were repaired, by the source of the copy.",
+    );
+    for (from, count) in usage.repaired {
+        family.number(&[("from", from)], count);
+    }
+    page.counter(
+        "coracle_store_values_lost_total",
+        "Damaged values without a good copy.",
+        usage.lost,
     );
 }
 

@@ -5,7 +5,7 @@ use prost::Message;
 use store_proto::etcdserverpb as pb;
 use tonic::Status;
 
-use crate::server::calls::frames::{self, HEAD_BYTES, MAX_RESPONSE_BYTES};
+use crate::server::calls::frames::{self, HEAD_BYTES};
 use crate::server::encoding::ShownEvent;
 
 /// Bytes after which no further response is added.
@@ -16,23 +16,22 @@ const FULL_BYTES: usize = 32 << 10;
 pub(super) struct Answers(Vec<u8>);
 
 impl Answers {
-    /// Adds `response` with `events` as its own.
+    /// Adds `response` with `events` as its own. A failure adds nothing.
     pub(super) fn add(
         &mut self,
         response: &pb::WatchResponse,
         events: &[ShownEvent<'_>],
     ) -> Result<(), Status> {
         let length = response.encoded_len() + events.iter().map(ShownEvent::bytes).sum::<usize>();
-        if length > MAX_RESPONSE_BYTES {
-            return Err(Status::resource_exhausted(format!(
-                "grpc: trying to send message larger than max ({length} vs. {MAX_RESPONSE_BYTES}); \
-                 watch with fragments"
-            )));
-        }
+        frames::check_response(length, "watch with fragments")?;
+        let start = self.0.len();
         self.0.reserve(HEAD_BYTES + length);
         self.0.extend(frames::head(length as u32));
         response.encode_raw(&mut self.0);
-        events.iter().for_each(|event| event.write(&mut self.0));
+        if let Err(damaged) = events.iter().try_for_each(|event| event.write(&mut self.0)) {
+            self.0.truncate(start);
+            return Err(damaged.into());
+        }
         Ok(())
     }
 
