@@ -111,7 +111,8 @@ pub fn readiness(path: &Path) -> impl Fn() -> bool {
         data_dir::is_agent(path).then(read)?.ok()
     };
     let last = heartbeat();
-    move || data_dir::running(path).is_some() || heartbeat().is_some_and(|now| Some(now) != last)
+    let has_renewed = move || heartbeat().is_some_and(|now| Some(now) != last);
+    move || data_dir::running(path).is_some() || (data_dir::holder(path).is_some() && has_renewed())
 }
 
 fn background(pid: u32, data_dir: &Path) -> anyhow::Result<Launcher> {

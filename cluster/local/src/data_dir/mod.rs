@@ -116,6 +116,24 @@ pub fn has_stale_settings(path: &Path) -> bool {
     fs::read(path.join(LOCK)).is_ok_and(|text| matches!(text[..], [.., b'0'..=b'9', b'\n']))
 }
 
+/// Runs a `start` that may be an earlier release's, and leaves `settings.json` only if it still holds.
+pub fn start_any_release(
+    path: &Path,
+    start: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    remove_stale_settings(path)?;
+    // At once, because that release's backup erases the evidence.
+    let Err(error) = start() else { return remove_stale_settings(path) };
+    // A process that never served has changed no setting.
+    if let Ok(lock) = File::options().append(true).open(path.join(LOCK))
+        && lock.try_lock().is_ok()
+    {
+        // The start's error matters more.
+        let _ = lock.set_len(0);
+    }
+    Err(error)
+}
+
 /// For the next holder, before it overwrites that evidence.
 fn remove_stale_settings(path: &Path) -> anyhow::Result<()> {
     let file = Entry::Settings.at(path);
@@ -137,4 +155,30 @@ pub fn identity(path: &Path) -> Option<String> {
 fn is_lock(file: &Path) -> bool {
     let is_pid = |text: Vec<u8>| text.trim_ascii().iter().all(u8::is_ascii_digit);
     !file.is_symlink() && (!file.exists() || file.is_file() && fs::read(file).is_ok_and(is_pid))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_go_only_when_an_earlier_release_serves() {
+        // what the process writes into the lock, if it serves, if the settings stay
+        for (pid, serves, stay) in
+            [("7\n", true, false), ("7\n", false, true), ("7\n\n", true, true)]
+        {
+            let dir = tempfile::tempdir().unwrap();
+            let (path, settings) = (dir.path(), Entry::Settings.at(dir.path()));
+            fs::write(path.join(FORMAT), "coracle data directory").unwrap();
+            fs::write(&settings, "{}").unwrap();
+            let started = start_any_release(path, || {
+                fs::write(path.join(LOCK), pid)?;
+                serves.then_some(()).context("a port is taken")
+            });
+            assert_eq!(started.is_ok(), serves);
+            assert_eq!(settings.exists(), stay, "{pid:?} {serves}");
+            drop(lock(path).unwrap());
+            assert_eq!(settings.exists(), stay, "after the next command: {pid:?} {serves}");
+        }
+    }
 }

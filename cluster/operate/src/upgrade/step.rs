@@ -126,7 +126,5 @@ fn switch(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
 fn revert(instance: &Instance) -> anyhow::Result<()> {
     files::copy(&Saved::of(&instance.data_dir).binary, &instance.binary, EXECUTABLE)?;
     instance.stop()?;
-    // An earlier release would not update the file.
-    files::remove(&data_dir::Entry::Settings.at(&instance.data_dir))?;
-    instance.start()
+    data_dir::start_any_release(&instance.data_dir, || instance.start())
 }
