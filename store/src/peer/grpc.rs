@@ -7,7 +7,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
@@ -44,18 +44,21 @@ pub(crate) struct Sockets {
 
 impl Network for Sockets {
     fn peer(&self, urls: &[String]) -> Arc<dyn Peer> {
-        let calls = self.client(Connector::new(urls, self.tls.clone()), self.keep_alive);
-        let bulk = Arc::new(ArcSwap::from_pointee(self.bulk_client(urls)));
-        Arc::new(Remote { sockets: self.clone(), urls: urls.into(), calls, bulk })
+        // Its clones share the URL that answered last.
+        let connector = Connector::new(urls, self.tls.clone());
+        let calls = self.client(connector.clone(), self.keep_alive);
+        let bulk = Arc::new(ArcSwap::from_pointee(self.bulk(&connector)));
+        Arc::new(Remote { sockets: self.clone(), urls: urls.into(), connector, calls, bulk })
     }
 }
 
 impl Sockets {
-    fn bulk_client(&self, urls: &[String]) -> PeerClient<Channel> {
-        self.client(
-            Connector::new(urls, self.tls.clone()).with_stall_timeout(2 * self.keep_alive),
+    fn bulk(&self, connector: &Connector) -> Bulk {
+        let client = self.client(
+            connector.clone().with_stall_timeout(2 * self.keep_alive),
             self.keep_alive.max(BULK_PING_TIMEOUT),
-        )
+        );
+        Bulk { client, kept_until: Instant::now() + connector.timeout() }
     }
 
     fn client(&self, connector: Connector, ping_timeout: Duration) -> PeerClient<Channel> {
@@ -83,7 +86,15 @@ struct Remote {
     sockets: Sockets,
     urls: Arc<[String]>,
     calls: PeerClient<Channel>,
-    bulk: Arc<ArcSwap<PeerClient<Channel>>>,
+    connector: Connector,
+    bulk: Arc<ArcSwap<Bulk>>,
+}
+
+/// The connection for entries and snapshots.
+struct Bulk {
+    client: PeerClient<Channel>,
+    /// A replacement before this time could end every dial before it succeeds.
+    kept_until: Instant,
 }
 
 /// A named stream type: with a plain boxed stream the compiler cannot prove that the call's future
@@ -122,7 +133,7 @@ impl Peer for Remote {
         caller: CallerIdentity,
         pieces: BoxStream<'static, pb::SnapshotPiece>,
     ) -> Result<pb::SnapshotAnswer, Status> {
-        let mut client = Arc::unwrap_or_clone(self.bulk.load_full());
+        let mut client = self.bulk.load().client.clone();
         Ok(client.snapshot(with_identity(caller, Outgoing(pieces))).await?.into_inner())
     }
 
@@ -140,7 +151,9 @@ impl Peer for Remote {
     }
 
     fn replace_bulk(&self) {
-        self.bulk.store(Arc::new(self.sockets.bulk_client(&self.urls)));
+        if Instant::now() >= self.bulk.load().kept_until {
+            self.bulk.store(Arc::new(self.sockets.bulk(&self.connector)));
+        }
     }
 
     async fn refuses(&self) -> bool {

@@ -77,3 +77,23 @@ async fn entries_cross_a_slow_link() {
 async fn a_snapshot_crosses_a_slow_link() {
     assert_catches_up(true).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn entries_reach_a_member_whose_first_url_is_silent() {
+    let mut cluster = TestCluster::prepare(3, Transport::Sockets, false).await;
+    // It never answers a handshake. Its host sorts before the members' own.
+    let silent = TcpListener::bind("127.0.0.10:0").await.expect("a port is free");
+    let silent = format!("https://{}", silent.local_addr().expect("it is bound"));
+    for member in &mut cluster.members {
+        member.config.cluster.initial[2].peer_urls.insert(0, silent.clone());
+    }
+    cluster.members[2].config.peer_urls.insert(0, silent);
+    // So another member leads.
+    for number in [0, 1] {
+        cluster.open(number).await.expect("the member opens");
+    }
+    cluster.store(cluster.leader().await).put(put("a", "b")).await.expect("a put is accepted");
+    cluster.open(2).await.expect("the member opens");
+    until("the member catches up", || cluster.store(2).current_revision() == 2).await;
+    cluster.stop_all().await;
+}
