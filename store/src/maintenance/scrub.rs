@@ -11,13 +11,13 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use base::system::drop_cached_range;
 use rustix::io::Errno;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::timer::sleep;
 use crate::command::Command;
-use crate::disk::drop_cached;
 use crate::embedded::{Embedded, OnDisk};
 use crate::snapshot::{self, SnapshotError};
 use crate::work;
@@ -129,7 +129,7 @@ impl Embedded {
         let uncache = move || {
             let entries = crate::data_dir::entries(&dir)?.flatten();
             for file in entries.filter_map(|entry| File::open(entry.path()).ok()) {
-                drop_cached(&file, 0..0);
+                drop_cached_range(&file, 0..0);
             }
             Ok(())
         };
@@ -149,7 +149,7 @@ impl Embedded {
 fn fetch(path: &Path, from: u64) -> io::Result<Option<u64>> {
     let file = File::open(path)?;
     if from == 0 {
-        drop_cached(&file, 0..0);
+        drop_cached_range(&file, 0..0);
     }
     let read = file.read_at(&mut vec![0; STEP_BYTES], from)?;
     Ok((read > 0).then_some(from + read as u64))
@@ -160,7 +160,7 @@ fn check_snapshot(path: &Path) -> io::Result<()> {
         SnapshotError::Io { source, .. } => source,
         error => io::Error::new(io::ErrorKind::InvalidData, error),
     })?;
-    drop_cached(&File::open(path)?, 0..0);
+    drop_cached_range(&File::open(path)?, 0..0);
     Ok(())
 }
 
