@@ -104,7 +104,12 @@ impl Filter {
         self.labels.is_everything() && self.fields.is_everything() && self.name.is_none()
     }
 
+    /// A lost object matches unless its key rules that out.
     pub fn matches(&self, entry: &Entry) -> bool {
+        if entry.is_lost() {
+            return (self.namespace.is_empty() || self.namespace == entry.namespace())
+                && self.exact_name().is_none_or(|name| name == entry.name());
+        }
         entry.label_bits.may_contain(self.label_bits)
             && (self.namespace.is_empty() || self.namespace == entry.namespace())
             && self.name.as_deref().is_none_or(|name| name == entry.name())

@@ -88,8 +88,10 @@ fn select(state: &State, path: &ResourcePath, query: &Query) -> Result<Vec<Value
         "" => kind.cache.snapshot(0).objects.values().cloned().collect(),
         namespace => kind.cached_in(namespace),
     };
-    let selected = entries.iter().filter(|entry| selector.matches(|label| entry.label(label)));
-    Ok(selected.filter_map(|entry| entry.object()).collect())
+    let selected = entries
+        .iter()
+        .filter(|entry| entry.is_lost() || selector.matches(|label| entry.label(label)));
+    Ok(selected.filter_map(|entry| entry.object().transpose()).collect::<Result<_, _>>()?)
 }
 
 async fn summary(state: &State, node: &str) -> Option<Value> {

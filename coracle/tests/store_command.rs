@@ -25,7 +25,7 @@ pub fn put(key: &str, value: &str) -> PutRequest {
 async fn value(remote: &Remote, key: &str) -> Option<String> {
     let range = RangeRequest { range: KeyRange::single(key.to_owned()), ..RangeRequest::default() };
     let answer = remote.range(range).await.expect("a read is answered");
-    answer.kvs.first().map(|kv| String::from_utf8_lossy(&kv.value).into_owned())
+    answer.kvs.first().map(|kv| String::from_utf8_lossy(&kv.value.read().unwrap()).into_owned())
 }
 
 /// `coracle store` on two free ports.

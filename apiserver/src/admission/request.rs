@@ -132,7 +132,7 @@ pub trait Lister {
     fn list(&self, group: &str, plural: &str) -> Vec<Arc<Value>>;
 
     /// The objects of a core resource in one namespace, by name.
-    fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>>;
+    fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value> + '_>;
 
     /// One label, without the cost of reading the whole node.
     fn node_label(&self, node: &str, key: &str) -> Option<String>;

@@ -37,7 +37,7 @@ impl World {
 }
 
 impl Lister for World {
-    fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>> {
+    fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value> + '_> {
         let mut objects = self.list("", plural);
         objects.retain(|object| object["metadata"]["namespace"] == namespace);
         Box::new(objects.into_iter().map(Arc::unwrap_or_clone))

@@ -72,13 +72,14 @@ impl Aggregator {
 
     fn names(&self) -> Vec<String> {
         let objects = self.kind.cache.snapshot(0).objects;
-        let remote =
-            objects.values().filter(|entry| entry.object().is_some_and(|api| is_remote(&api)));
+        let remote = objects
+            .values()
+            .filter(|entry| entry.resident_object().is_some_and(|api| is_remote(&api)));
         remote.map(|entry| entry.name().to_owned()).collect()
     }
 
     fn stored(&self, name: &str) -> Option<Value> {
-        self.kind.cache.get(name.as_bytes())?.object().filter(is_remote)
+        self.kind.cache.get(name.as_bytes())?.resident_object().filter(is_remote)
     }
 
     /// Follows an APIService until it is gone or local; returns its name.

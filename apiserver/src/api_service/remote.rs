@@ -110,7 +110,9 @@ impl Remote {
             outbound::Error::NoPort { .. } => {
                 ("ServicePortError", format!("{service} is not listening on port {port}"))
             }
-            outbound::Error::Simulated(_) => ("FailedDiscoveryCheck", error.to_string()),
+            outbound::Error::Simulated(_) | outbound::Error::Damaged(_) => {
+                ("FailedDiscoveryCheck", error.to_string())
+            }
             _ => (
                 "MissingEndpoints",
                 format!("endpointslices for {service} have no addresses for port {port}"),

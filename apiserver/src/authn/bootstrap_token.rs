@@ -40,13 +40,13 @@ impl<'a> Token<'a> {
     }
 }
 
-/// The identity of a token; `None` if it is unknown, expired or not for authentication.
+/// The identity of a token; `None` if it is unknown, unreadable, expired or not for authentication.
 pub async fn authenticate(registry: &Registry, token: &str) -> Option<Identity> {
     let token = Token::parse(token)?;
     // A token is valid as soon as its creation was acknowledged.
     registry.catch_up().await.ok()?;
     let name = format!("bootstrap-token-{}", token.id);
-    let secret = registry.cached("", "secrets", NAMESPACE, &name)?;
+    let secret = registry.cached("", "secrets", NAMESPACE, &name).ok()??;
     let identity = identity_of(&secret, token, Timestamp::now());
     if identity.is_none() {
         tracing::debug!(secret = name, "a bootstrap token was refused");

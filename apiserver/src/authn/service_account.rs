@@ -18,10 +18,12 @@ pub async fn authenticate(
     let registry = with.registry;
     // An account whose creation was acknowledged is in the caches, one whose deletion was is not.
     registry.catch_up().await.map_err(|status| status.message)?;
+    let damaged = std::sync::OnceLock::new();
     let find = |kind: Bound, namespace: &str, name: &str| {
-        registry.cached("", kind.plural(), namespace, name)
+        registry.cached("", kind.plural(), namespace, name).map_err(|it| damaged.set(it)).ok()?
     };
-    tokens::check(&claims, jiff::Timestamp::now(), find)?;
+    tokens::check(&claims, jiff::Timestamp::now(), find)
+        .map_err(|refusal| damaged.get().map_or(refusal, ToString::to_string))?;
     token_secret::check_current(registry, &claims, token).await?;
     Ok(Some(Holder { identity: claims.identity(), audiences }))
 }

@@ -66,6 +66,7 @@ pub async fn check_current(
 fn live(registry: &Registry, plural: &str, namespace: &str, name: &str) -> Result<Value, String> {
     registry
         .cached("", plural, namespace, name)
+        .map_err(|damaged| damaged.to_string())?
         .filter(|object| !has(object, "metadata.deletionTimestamp"))
         .ok_or_else(|| INVALIDATED.to_owned())
 }

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::BootstrapError;
 use super::write::{Existing, ensure, set_conditions};
+use crate::cache::DamagedObject;
 use crate::clock::time_text;
 use crate::kinds::service::{NETWORKING, ServiceRanges, held_addresses, ip_address};
 use crate::registry::own_write::modify_at;
@@ -14,7 +15,7 @@ use crate::registry::{Endpoint, Registry};
 const RANGES: &str = "servicecidrs";
 const NAME: &str = "kubernetes";
 
-fn stored(registry: &Registry) -> Option<Value> {
+fn stored(registry: &Registry) -> Result<Option<Value>, DamagedObject> {
     registry.cached(NETWORKING, RANGES, "", NAME)
 }
 
@@ -26,7 +27,7 @@ fn ranges_of(object: &Value) -> Option<ServiceRanges> {
 /// The ranges of the ServiceCIDR `kubernetes`, if the configured ones contradict them.
 pub fn other_ranges(registry: &Registry) -> Option<ServiceRanges> {
     let own = registry.network.ranges;
-    ranges_of(&stored(registry)?).filter(|stored| *stored != own && !own.extends(*stored))
+    ranges_of(&stored(registry).ok()??).filter(|stored| *stored != own && !own.extends(*stored))
 }
 
 /// Creates the ServiceCIDR `kubernetes`, or adds a second family to it, and says that it is in use.
@@ -39,7 +40,7 @@ pub async fn ensure_range(registry: &Registry) -> Result<(), BootstrapError> {
     let Some(kind) = registry.resource(NETWORKING, RANGES) else { return Ok(()) };
     let failed =
         |status| BootstrapError::Create { kind: RANGES.to_owned(), name: NAME.to_owned(), status };
-    let stored = stored(registry).unwrap_or_default();
+    let stored = stored(registry).map_err(|damaged| failed(damaged.into()))?.unwrap_or_default();
     if ranges_of(&stored).is_some_and(|stored| own.extends(stored)) {
         let extend = |range: &mut Value| range["spec"]["cidrs"] = cidrs.clone();
         modify_at(registry, &kind, ("", NAME), Endpoint::Main, &extend).await.map_err(failed)?;
@@ -67,11 +68,12 @@ pub async fn ensure_addresses(registry: &Registry) -> Result<(), BootstrapError>
     for entry in objects.values() {
         // Only those are parsed that may lack one. The index has no second address.
         let first = entry.field(&services.row, "spec.clusterIP").unwrap_or_default();
-        let may_have_two = || is_dual && entry.value().windows(9).any(|word| word == b"DualStack");
+        let is_marked = |json: &[u8]| json.windows(9).any(|word| word == b"DualStack");
+        let may_have_two = || is_dual && entry.value().is_ok_and(|json| is_marked(&json));
         if matches!(first, "" | "None") || !is_missing(first) && !may_have_two() {
             continue;
         }
-        let service = entry.object().unwrap_or_default();
+        let service = entry.resident_object().unwrap_or_default();
         for address in held_addresses(&service) {
             if is_missing(&address.to_string()) {
                 let object = ip_address(address, &service, &*registry.sources);

@@ -67,7 +67,7 @@ async fn update(registry: &Registry, kind: &Kind) -> Result<(), String> {
     let mut missing = served(registry);
     let entries: Vec<_> = kind.cache.snapshot(0).objects.values().cloned().collect();
     for entry in entries {
-        let Some(api) = entry.object() else { continue };
+        let Some(api) = entry.resident_object() else { continue };
         let version = (text(&api, "spec.group").to_owned(), text(&api, "spec.version").to_owned());
         let written = if !missing.remove(&version) && api_service::is_managed(&api) {
             delete(registry, kind, entry.name()).await
@@ -89,7 +89,7 @@ pub async fn report_availability(
     verdict: Verdict<'_>,
 ) -> Result<(), Status> {
     let now = time_text(registry.sources.now());
-    match kind.cached("", name).and_then(|api| conditions(&api, verdict, &now)) {
+    match kind.cached("", name)?.and_then(|api| conditions(&api, verdict, &now)) {
         Some(conditions) => set_conditions(registry, kind, name, &conditions).await,
         None => Ok(()),
     }

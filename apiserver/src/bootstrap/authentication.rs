@@ -19,7 +19,9 @@ const CHECK_EVERY: Duration = Duration::from_secs(60);
 pub async fn publish(state: Arc<State>) {
     let Some(kind) = state.registry.resource("", "configmaps") else { return };
     while let data @ Value::Object(_) = data(&state.gate.authentication) {
-        if kind.cached(NAMESPACE, NAME).is_none_or(|stored| stored["data"] != data) {
+        if let Ok(stored) = kind.cached(NAMESPACE, NAME)
+            && stored.is_none_or(|stored| stored["data"] != data)
+        {
             let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data,
                 "metadata": {"namespace": NAMESPACE, "name": NAME}});
             let written = ensure(&state.registry, "", "configmaps", object, Existing::Replace);

@@ -40,7 +40,7 @@ async fn update(registry: &Registry, schemas: &Kind, levels: &Kind) -> Result<()
     let report = |schema: &mut Value| report_level(schema, &exists, registry.sources.now());
     let entries: Vec<_> = schemas.cache.snapshot(0).objects.values().cloned().collect();
     for entry in entries {
-        let Some(mut schema) = entry.object() else { continue };
+        let Some(mut schema) = entry.resident_object() else { continue };
         let before = schema["status"].clone();
         report(&mut schema);
         if schema["status"] != before {

@@ -46,7 +46,7 @@ impl Peers {
         while let Some(outcome) = stop.run_until_cancelled(self.follow(&mut lease)).await {
             let outcome = match outcome {
                 Ok(()) => continue,
-                Err(store_contract::Error::NoSpace) => {
+                Err(store_contract::Error::NoSpace | store_contract::Error::Corrupt) => {
                     stop.run_until_cancelled(self.serve_unlisted()).await.unwrap_or(Ok(()))
                 }
                 Err(error) => Err(error),
@@ -61,7 +61,7 @@ impl Peers {
         }
     }
 
-    /// Counts this apiserver as serving although a full store has refused its key, so that its start ends.
+    /// Counts this apiserver as serving although the store has refused its key, so that its start ends.
     async fn serve_unlisted(&self) -> Result<(), store_contract::Error> {
         let own = *self.own.borrow();
         let range = KeyRange::prefix(PREFIX);
@@ -95,8 +95,9 @@ impl Peers {
                     let keys = self.store.range(list.clone()).await?.kvs;
                     let all = keys.iter().filter_map(|kv| address_of(&kv.key, own.port()));
                     self.serving.send_replace(all.collect());
+                    let has_view = |json: &[u8]| String::from_utf8_lossy(json).contains(HAS_VIEW);
                     all_have_view =
-                        keys.iter().all(|kv| String::from_utf8_lossy(&kv.value).contains(HAS_VIEW));
+                        keys.iter().all(|kv| kv.value.read().is_ok_and(|json| has_view(&json)));
                 }
                 Err(_) => {}
             }
@@ -120,7 +121,9 @@ impl Peers {
             ("", "endpoints", objects::endpoints(&addresses)),
             ("discovery.k8s.io", "endpointslices", objects::endpoint_slice(&addresses)),
         ] {
-            let present = self.registry.cached(group, plural, "default", "kubernetes");
+            let Ok(present) = self.registry.cached(group, plural, "default", "kubernetes") else {
+                continue;
+            };
             let fields = ["subsets", "endpoints", "ports"];
             if present
                 .is_none_or(|present| fields.iter().any(|field| present[field] != wanted[field]))

@@ -68,9 +68,9 @@ fn plan(registry: &Registry, object: &Object, now: &str) -> Option<Write> {
     let (revision, value) = match kind.cache.get(&suffix) {
         _ if kind.cache.is_unreadable(&suffix) => return None,
         None => (0, object.encode(now, &registry.sources.uid()).into()),
-        Some(entry) if object.is_intact(&entry.value()) => return None,
+        Some(entry) if object.is_intact(&entry.value().ok()?) => return None,
         Some(entry) => {
-            let (stored, managed) = kind.decode_owned(&entry.value()).ok()?;
+            let (stored, managed) = kind.decode_owned(&entry.value().ok()?).ok()?;
             let wanted = serde_json::from_str(&object.encode(now, "")).ok()?;
             (entry.mod_revision, kind.encode(&repaired(&stored, &wanted)?, &managed))
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::write::Existing;
 use super::{BootstrapError, Peers, retired, roles, run};
 use crate::authz::default_roles::DefaultRoles;
+use crate::cache::is_damage;
 use crate::kinds::service::ServiceNetwork;
 
 /// Pause between attempts while the store is full.
@@ -19,7 +20,7 @@ pub struct StartWrites {
 }
 
 impl StartWrites {
-    /// Writes the default roles and the bootstrap objects. Returns false if the store has no space.
+    /// Writes the default roles and the bootstrap objects. Returns false if the store is full or damaged.
     pub async fn attempt(&self) -> Result<bool, BootstrapError> {
         let Peers { registry, store, own, .. } = &self.peers;
         let advertise = *own.borrow();
@@ -39,15 +40,15 @@ impl StartWrites {
                 registry.storage.full.notify_one();
                 Ok(false)
             }
+            // The store has to stay up for the operator to delete a lost key.
+            Err(BootstrapError::Create { status, .. }) if is_damage(&status) => Ok(false),
             Err(error) => Err(error),
         }
     }
 
     /// Makes attempts until one succeeds.
     pub async fn catch_up(self) {
-        tracing::warn!(
-            "the store is full; the cluster's own objects are updated when there is room"
-        );
+        tracing::warn!("the store is full or damaged; the cluster's own objects are updated later");
         loop {
             tokio::time::sleep(RETRY_PAUSE).await;
             match self.attempt().await {

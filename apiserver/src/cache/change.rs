@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use objects::object::Spliced;
 
-use super::Entry;
 use super::allowance::{Allowance, Charge};
 use super::encoding::object_into;
+use super::{DamagedObject, Entry};
 use crate::negotiation::{MediaType, event};
 
 /// Type of a watch event. The same change may be an addition for one watcher (the object enters its
@@ -44,6 +44,12 @@ struct Held {
     /// For the change itself; `None` outside of a ring.
     charge: Option<Charge>,
     frames: Vec<(FrameKind, Bytes, Charge)>,
+}
+
+impl Held {
+    fn frame(&self, kind: FrameKind) -> Option<Bytes> {
+        self.frames.iter().find(|(known, ..)| *known == kind).map(|(_, frame, _)| frame.clone())
+    }
 }
 
 #[derive(Debug)]
@@ -90,23 +96,30 @@ impl Change {
         }
     }
 
-    // An encoder that panics has changed nothing.
     fn held(&self) -> MutexGuard<'_, Held> {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// An event, encoded once and shared by all watchers while the change is in a ring that has room.
-    pub fn frame(&self, kind: FrameKind, encode: impl FnOnce() -> Bytes) -> Bytes {
-        let mut held = self.held();
-        if let Some((_, frame, _)) = held.frames.iter().find(|(known, ..)| *known == kind) {
-            return frame.clone();
+    /// `encode` may wait for a repair, so it runs without the lock, and watchers on two threads may both call it.
+    pub fn frame(
+        &self,
+        kind: FrameKind,
+        encode: impl FnOnce() -> Result<Bytes, DamagedObject>,
+    ) -> Result<Bytes, DamagedObject> {
+        if let Some(frame) = self.held().frame(kind) {
+            return Ok(frame);
         }
-        let frame = encode();
+        let frame = encode()?;
+        let mut held = self.held();
+        if let Some(first) = held.frame(kind) {
+            return Ok(first);
+        }
         if let Some(charge) = held.charge.as_ref().and_then(|own| own.another(frame.len())) {
             held.frames.reserve_exact(1);
             held.frames.push((kind, frame.clone(), charge));
         }
-        frame
+        Ok(frame)
     }
 
     /// Counts what this change keeps in memory beyond the cache itself, as it enters a ring.

@@ -20,6 +20,8 @@ pub(super) fn node_field(row: &Resource) -> Option<usize> {
 
 pub(super) struct Contents {
     pub all: Objects,
+    /// Those of them that are lost, and so may be on any node.
+    pub lost: Objects,
     node_field: Option<usize>,
     /// Every kubelet lists its pods, so without this their lists cost nodes times pods.
     by_node: HashMap<Box<str>, Objects>,
@@ -27,7 +29,12 @@ pub(super) struct Contents {
 
 impl Contents {
     pub fn new(row: &Resource) -> Self {
-        Self { all: Objects::new(), node_field: node_field(row), by_node: HashMap::new() }
+        Self {
+            all: Objects::new(),
+            lost: Objects::new(),
+            node_field: node_field(row),
+            by_node: HashMap::new(),
+        }
     }
 
     fn node_of<'e>(&self, entry: Option<&'e Arc<Entry>>) -> Option<&'e str> {
@@ -40,6 +47,11 @@ impl Contents {
             Some(entry) => self.all.insert(key.clone(), entry.clone()),
             None => self.all.remove(key),
         };
+        if let Some(lost) = entry.filter(|entry| entry.is_lost()) {
+            self.lost.insert(key.clone(), lost.clone());
+        } else if !self.lost.is_empty() {
+            self.lost.remove(key);
+        }
         let node = self.node_of(entry);
         if let Some(former) = self.node_of(previous.as_ref()).filter(|former| node != Some(*former))
             && let Some(objects) = self.by_node.get_mut(former)
@@ -62,7 +74,7 @@ impl Contents {
     /// At least the objects that can concern `interest`.
     pub fn of_interest(&self, interest: &Interest) -> Objects {
         match interest.node(self.node_field) {
-            Some(node) => self.on_node(node),
+            Some(node) => self.on_node(node).union(self.lost.clone()),
             None => self.all.clone(),
         }
     }

@@ -4,13 +4,14 @@ use std::io::Write;
 
 use objects::object::Spliced;
 
-use crate::cache::Entry;
+use crate::cache::{DamagedObject, Entry};
 
 /// An object as an item of a typed list: upstream omits apiVersion and kind.
-pub fn item_into(out: &mut Vec<u8>, entry: &Entry) {
+pub fn item_into(out: &mut Vec<u8>, entry: &Entry) -> Result<(), DamagedObject> {
     write!(out, "{{\"metadata\":{{\"resourceVersion\":\"{}\",", entry.mod_revision)
         .expect("writing to memory cannot fail");
-    out.extend_from_slice(&entry.value()[entry.metadata.start as usize + 1..]);
+    out.extend_from_slice(&entry.value()?[entry.metadata.start as usize + 1..]);
+    Ok(())
 }
 
 /// An object with its version.
@@ -23,14 +24,16 @@ pub fn object_into(out: &mut Vec<u8>, spliced: &Spliced) {
 
 /// `metav1.PartialObjectMetadata`: the stored metadata under another kind. The revision of an object
 /// that a dry run created is 0, and not shown.
-pub fn metadata_into(out: &mut Vec<u8>, entry: &Entry, meta_version: &str, revision: i64) {
+pub fn metadata_into(
+    out: &mut Vec<u8>,
+    entry: &Entry,
+    meta_version: &str,
+    revision: i64,
+) -> Result<(), DamagedObject> {
+    let value = entry.value()?;
     let range = entry.metadata.start as usize + 1..entry.metadata.end as usize - 1;
-    partial_metadata_into(
-        out,
-        meta_version,
-        revision,
-        entry.value().get(range).unwrap_or_default(),
-    );
+    partial_metadata_into(out, meta_version, revision, value.get(range).unwrap_or_default());
+    Ok(())
 }
 
 /// A PartialObjectMetadata around the encoded members of a metadata.
@@ -71,15 +74,15 @@ mod tests {
     fn items_have_no_kind_and_metadata_has_its_own() {
         let entry = entry();
         assert_eq!(
-            read(|out| item_into(out, &entry)),
+            read(|out| item_into(out, &entry).unwrap()),
             json!({"metadata": {"name": "a", "resourceVersion": "5"}, "spec": {"x": 1}})
         );
         assert_eq!(
-            read(|out| object_into(out, &entry.spliced())),
+            read(|out| object_into(out, &entry.spliced().unwrap())),
             json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a", "resourceVersion": "5"}, "spec": {"x": 1}})
         );
         assert_eq!(
-            read(|out| metadata_into(out, &entry, "v1", 9)),
+            read(|out| metadata_into(out, &entry, "v1", 9).unwrap()),
             json!({"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": {"name": "a", "resourceVersion": "9"}})
         );
     }

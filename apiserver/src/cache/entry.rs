@@ -11,11 +11,12 @@ use bytes::Bytes;
 use objects::object::{IndexedMetadata, IndexedMetadataError, Spliced, decode};
 use resources::resource::{Resource, UnreadableValue};
 use serde_json::Value;
+use store_contract::Damaged;
 
-use super::LabelBits;
 use super::fields::selectable_values;
 use super::table_row::RowTemplate;
 use super::texts::Texts;
+use super::{DamagedObject, LabelBits};
 
 /// Positions among an entry's texts. The labels' keys and values alternate, and the fields follow them.
 const NAMESPACE_AT: usize = 0;
@@ -34,11 +35,19 @@ pub enum EntryError {
 }
 
 /// Makes a value again from the store's bytes. It has done so once, and gives the same each time.
-pub type Remake = Arc<dyn Fn() -> Option<Bytes> + Send + Sync>;
+pub type Remake = Arc<dyn Fn(&Bytes) -> Option<Bytes> + Send + Sync>;
 
 enum Content {
-    Kept(Bytes),
-    Remade { remake: Remake, size: usize },
+    Kept(store_contract::Value),
+    Remade(Box<Remade>),
+    /// Lost before it was indexed.
+    Lost,
+}
+
+struct Remade {
+    stored: store_contract::Value,
+    remake: Remake,
+    size: usize,
 }
 
 /// An object's bytes, and its index: all that selectors read, so that they leave the bytes on disk.
@@ -78,7 +87,8 @@ impl Entry {
         // Events are written far more often than they are listed.
         if !row.expires {
             // A bug in a column must not make the object unreadable.
-            let template = AssertUnwindSafe(|| RowTemplate::new(row, &entry, object, managed));
+            let template =
+                AssertUnwindSafe(|| RowTemplate::new(row, &entry, value, object, managed));
             entry.table_row = catch_unwind(template).unwrap_or_default().into();
         }
         Some(entry)
@@ -96,7 +106,7 @@ impl Entry {
         texts.extend(indexed.labels.iter().flat_map(|(key, value)| [&**key, &**value]));
         texts.extend(fields.iter().map(String::as_str));
         Self {
-            content: Content::Kept(value),
+            content: Content::Kept(value.into()),
             mod_revision,
             label_bits: LabelBits::of_object(indexed),
             metadata: indexed.metadata.clone(),
@@ -107,32 +117,72 @@ impl Entry {
         }
     }
 
+    /// The entry of an object of which only the key is known, after the resource's prefix.
+    pub(super) fn lost(key: &[u8], mod_revision: i64) -> Self {
+        let key = String::from_utf8_lossy(key);
+        let (namespace, name) = key.split_once('/').unwrap_or(("", &key));
+        Self {
+            content: Content::Lost,
+            mod_revision,
+            label_bits: LabelBits::default(),
+            metadata: 0..0,
+            texts: Texts::new(&[namespace, name]),
+            label_count: 0,
+            table_row: OnceLock::new(),
+            parsed: OnceLock::new(),
+        }
+    }
+
+    /// True if labels and fields are unknown, so that any selector may match. Every read fails.
+    pub fn is_lost(&self) -> bool {
+        matches!(self.content, Content::Lost)
+    }
+
+    /// For decisions by labels or fields. Reads nothing.
+    pub fn check_not_lost(&self) -> Result<(), DamagedObject> {
+        if self.is_lost() { Err(self.damaged(Damaged::Lost)) } else { Ok(()) }
+    }
+
+    fn damaged(&self, cause: Damaged) -> DamagedObject {
+        let path = format!("{}/{}", self.namespace(), self.name());
+        DamagedObject { object: format!("object {}", path.trim_start_matches('/')), cause }
+    }
+
     /// Holds another copy of the same value.
-    pub(super) fn keep(&mut self, value: Bytes) {
+    pub(super) fn keep(&mut self, value: store_contract::Value) {
         self.content = Content::Kept(value);
     }
 
-    /// Drops the value, and makes it again for each reader.
-    pub(super) fn remake_by(&mut self, remake: Remake) {
-        self.content = Content::Remade { remake, size: self.size() };
+    /// Drops the value, and makes it again from `stored` for each reader.
+    pub(super) fn remake_by(&mut self, stored: store_contract::Value, remake: Remake) {
+        self.content = Content::Remade(Box::new(Remade { stored, remake, size: self.size() }));
     }
 
-    /// The object in the stored form, without its resourceVersion. This may decrypt or convert it, so call
-    /// it once for one use.
-    pub fn value(&self) -> Cow<'_, Bytes> {
-        match &self.content {
-            Content::Kept(value) => Cow::Borrowed(value),
-            Content::Remade { remake, .. } => {
-                Cow::Owned(remake().expect("the same bytes were readable before"))
-            }
-        }
+    /// The value, if it is on the heap as it is served.
+    pub(super) fn in_memory(&self) -> Option<&Bytes> {
+        let Content::Kept(value) = &self.content else { return None };
+        value.in_memory()
+    }
+
+    /// The object in the stored form, without its resourceVersion. This may read, decrypt or convert it, so
+    /// call it once for one use, and outside of locks.
+    pub fn value(&self) -> Result<Bytes, DamagedObject> {
+        let read = match &self.content {
+            Content::Kept(value) => value.read(),
+            Content::Remade(remade) => remade.stored.read().map(|stored| {
+                (remade.remake)(&stored).expect("the same bytes were readable before")
+            }),
+            Content::Lost => Err(Damaged::Lost),
+        };
+        read.map_err(|cause| self.damaged(cause))
     }
 
     /// Length of the value.
     pub fn size(&self) -> usize {
         match &self.content {
             Content::Kept(value) => value.len(),
-            Content::Remade { size, .. } => *size,
+            Content::Remade(remade) => remade.size,
+            Content::Lost => 0,
         }
     }
 
@@ -184,17 +234,28 @@ impl Entry {
     }
 
     /// The object as a tree, without its `managedFields`; `None` if it cannot be parsed.
-    pub fn object(&self) -> Option<Value> {
-        decode(&self.value()).ok().map(|(object, _)| object)
+    pub fn object(&self) -> Result<Option<Value>, DamagedObject> {
+        Ok(decode(&self.value()?).ok().map(|(object, _)| object))
     }
 
     /// The same, parsed once and kept: for small objects that many requests read, such as namespaces.
-    pub fn shared_object(&self) -> Option<Arc<Value>> {
-        self.parsed.get_or_init(|| self.object().map(Arc::new)).clone()
+    pub fn shared_object(&self) -> Result<Option<Arc<Value>>, DamagedObject> {
+        if let Some(parsed) = self.parsed.get() {
+            return Ok(parsed.clone());
+        }
+        let object = self.object()?;
+        Ok(self.parsed.get_or_init(|| object.map(Arc::new)).clone())
     }
 
-    pub fn spliced(&self) -> Spliced {
-        Spliced::new(&self.value(), self.mod_revision)
+    /// The object of a resource that `resident` lists; `None` also if the entry is lost. This never blocks, and
+    /// gives the same each time.
+    pub fn resident_object(&self) -> Option<Value> {
+        debug_assert!(!matches!(&self.content, Content::Kept(it) if it.in_memory().is_none()));
+        self.object().ok()?
+    }
+
+    pub fn spliced(&self) -> Result<Spliced, DamagedObject> {
+        Ok(Spliced::new(&self.value()?, self.mod_revision))
     }
 }
 
@@ -223,8 +284,11 @@ mod tests {
             "spec": {"nodeName": "node-17"}, "status": {"phase": "Running"},
         })));
         let mut entry = Entry::read(&row, &value, 7).unwrap();
-        assert_eq!(entry.value().as_ptr(), value.as_ptr());
-        entry.remake_by(Arc::new(|| -> Option<Bytes> { panic!("the value is read") }));
+        assert_eq!(entry.value().unwrap().as_ptr(), value.as_ptr());
+        entry.remake_by(
+            value.clone().into(),
+            Arc::new(|_: &Bytes| -> Option<Bytes> { panic!("the value is read") }),
+        );
         assert_eq!((entry.namespace(), entry.name()), ("shop", "web-5d9f7c6b8-x7k2p"));
         for (key, value) in labels.as_object().unwrap() {
             assert_eq!(entry.label(key), value.as_str());

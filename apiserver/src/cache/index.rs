@@ -7,9 +7,10 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
 use bytes::Bytes;
 
-use super::{Cursor, Entry, Interest, ResourceCache};
+use super::{Cursor, DamagedObject, Entry, Interest, ResourceCache};
 
 /// Content of an index. A changed object is removed and inserted again.
+/// The calls are made under a lock, so they may read only resident objects.
 pub trait Indexed: Default {
     fn insert(&mut self, cache: &ResourceCache, key: &Bytes, entry: &Arc<Entry>);
     fn remove(&mut self, cache: &ResourceCache, key: &Bytes, entry: &Entry);
@@ -43,6 +44,10 @@ impl<T: Indexed> Index<T> {
     /// Calls `read` with the current content. It must not use this index again.
     pub fn with<R>(&self, read: impl FnOnce(&T) -> R) -> R {
         read(&self.current().content)
+    }
+
+    pub fn check_none_lost(&self) -> Result<(), DamagedObject> {
+        self.caches.iter().try_for_each(|cache| cache.check_none_lost())
     }
 
     fn current(&self) -> RwLockReadGuard<'_, Followed<T>> {

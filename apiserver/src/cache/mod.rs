@@ -10,9 +10,12 @@
 //! Within one cache the objects and the ring change together under its lock, so a snapshot with its
 //! cursor neither misses nor repeats an event.
 //!
-//! Memory: an entry holds the store's own bytes and a small index. The rings together, and the objects
+//! Memory: an entry holds the store's handle and a small index. The rings together, and the objects
 //! that are served in another form than the stored one, stay within their shares of the budget
 //! ([adr/0090](../../../docs/adr/0090-the-cache-holds-the-stores-bytes.md)).
+//!
+//! Damage: each use of an entry reads its value, and can fail. A value that is lost before the reflector
+//! has read it gets an entry without labels and fields, so that the object is never taken for missing.
 //!
 //! Rejected: a decoded object per entry, as in upstream's watch cache. It takes five to seven times
 //! the memory, and an encoding per read.
@@ -20,6 +23,7 @@
 mod allowance;
 mod change;
 mod contents;
+mod damage;
 pub mod encoding;
 mod entry;
 mod fields;
@@ -31,6 +35,7 @@ mod label_bits;
 mod pending;
 mod reflector;
 mod replay;
+mod resident;
 mod resource_cache;
 mod retention;
 mod ring;
@@ -43,6 +48,7 @@ mod watchers;
 
 pub use change::{Change, ChangeType, FrameKind, frame};
 pub use contents::Objects;
+pub use damage::{DamagedObject, is_damage, read_value};
 pub use entry::{Entry, Remake};
 pub use index::{Index, Indexed};
 pub use label_bits::LabelBits;

@@ -27,10 +27,10 @@ impl Pending {
     }
 
     /// The entry for a stored value, if it was made of the same bytes.
-    pub fn take(&self, kv: &KeyValue) -> Option<Entry> {
-        let mut entry = self.remove(&kv.key).filter(|entry| *entry.value() == kv.value)?;
-        // The store's copy, so that the bytes are in memory once.
-        entry.keep(kv.value.clone());
+    pub fn take(&self, kv: &KeyValue, value: &Bytes) -> Option<Entry> {
+        let mut entry = self.remove(&kv.key).filter(|entry| entry.in_memory() == Some(value))?;
+        // The cache tells by the address that the value needs no conversion.
+        entry.keep(value.clone().into());
         entry.mod_revision = kv.mod_revision;
         Some(entry)
     }
@@ -81,19 +81,21 @@ mod tests {
     }
 
     fn add<'a>(pending: &'a Pending, kv: &KeyValue) -> PendingWrite<'a> {
-        let indexed = IndexedMetadata::read(&kv.value).unwrap();
-        pending.add(&kv.key, Entry::new(Bytes::copy_from_slice(&kv.value), 0, &indexed, &[]))
+        let value = kv.value.read().unwrap();
+        let indexed = IndexedMetadata::read(&value).unwrap();
+        pending.add(&kv.key, Entry::new(Bytes::copy_from_slice(&value), 0, &indexed, &[]))
     }
 
     #[test]
     fn an_entry_is_taken_once_and_for_its_own_bytes_only() {
         let (pending, own) = (Pending::default(), stored("own"));
         add(&pending, &own).committed();
-        let entry = pending.take(&own).unwrap();
-        assert_eq!((entry.mod_revision, entry.value().as_ptr()), (7, own.value.as_ptr()));
-        assert!(pending.take(&own).is_none());
+        let value = own.value.read().unwrap();
+        let entry = pending.take(&own, &value).unwrap();
+        assert_eq!((entry.mod_revision, entry.value().unwrap().as_ptr()), (7, value.as_ptr()));
+        assert!(pending.take(&own, &value).is_none());
         add(&pending, &own).committed();
-        assert!(pending.take(&stored("another server's")).is_none());
+        assert!(pending.take(&own, &"another server's".into()).is_none());
     }
 
     #[test]

@@ -193,7 +193,10 @@ impl Reflector {
     }
 
     fn note_compaction(&self, kv: &KeyValue) {
-        self.compacted.fetch_max(compaction::revision_of(&kv.value), Ordering::Relaxed);
+        // Without the value, lists of old revisions only expire a round later.
+        if let Ok(value) = kv.value.read() {
+            self.compacted.fetch_max(compaction::revision_of(&value), Ordering::Relaxed);
+        }
     }
 
     /// Reads a range at a revision (0: the newest), which is returned.
@@ -308,7 +311,7 @@ impl Reflector {
             WatchItem::Events { revision, events } => {
                 // The change is asked for again, instead of losing the object.
                 if let Err(error) = self.apply(revision, &events).await {
-                    tracing::warn!(%error, "a change cannot be decrypted yet");
+                    tracing::warn!(%error, "a change cannot be read or decrypted yet");
                     return Err(Interrupted::Closed);
                 }
                 self.revision.send_replace(revision);

@@ -152,7 +152,7 @@ impl Replay {
             }
             let current = self.clear(is_put.then_some(&*event.kv)).await?;
             let previous = self.clear(event.prev_kv.as_deref()).await?;
-            if current.iter().chain(&previous).any(|kv| self.may_be_on_the_node(kv)) {
+            if current.iter().chain(&previous).any(|(_, value)| self.may_be_on_the_node(value)) {
                 let key = self.cache.suffix(&event.kv.key);
                 let change =
                     Change::new(self.revision, key, self.entry(current)?, self.entry(previous)?);
@@ -163,24 +163,25 @@ impl Replay {
         Some(changes)
     }
 
-    async fn clear(&self, state: Option<&KeyValue>) -> Option<Option<KeyValue>> {
+    async fn clear(&self, state: Option<&KeyValue>) -> Option<Option<(KeyValue, Bytes)>> {
         let Some(kv) = state else { return Some(None) };
-        Some(Some(self.reflector.source.clear(kv.clone()).await.ok()?.kv))
+        let read = self.reflector.source.clear(kv.clone()).await.ok()?;
+        Some(Some((read.kv, read.text?.clear)))
     }
 
     /// Spares thousands of kubelets that return at once the parsing of each other's pods. Every encoding
     /// of a built-in kind has a node's name as it is.
-    fn may_be_on_the_node(&self, kv: &KeyValue) -> bool {
+    fn may_be_on_the_node(&self, value: &[u8]) -> bool {
         let row = &self.cache.row;
         let Some(node) = self.interest.node(node_field(row)).filter(|_| row.custom.is_none())
         else {
             return true;
         };
-        str::from_utf8(&kv.value).ok().is_none_or(|text| text.contains(node))
+        str::from_utf8(value).ok().is_none_or(|text| text.contains(node))
     }
 
     /// The ring had an older state in the place of one that cannot be read, so that ends the replay.
-    fn entry(&self, state: Option<KeyValue>) -> Option<Option<Arc<Entry>>> {
-        state.map(|kv| self.cache.past_entry(&kv)).transpose().ok()
+    fn entry(&self, state: Option<(KeyValue, Bytes)>) -> Option<Option<Arc<Entry>>> {
+        state.map(|(kv, value)| self.cache.past_entry(&kv, &value)).transpose().ok()
     }
 }

@@ -16,9 +16,13 @@ use super::contents::Contents;
 use super::entry::EntryError;
 use super::pending::{Pending, PendingWrite};
 use super::reflector::KeyChange;
+use super::resident::is_resident;
 use super::ring::Ring;
+use super::source::Text;
 use super::watchers::Watchers;
-use super::{Change, Clear, Cursor, Entry, Interest, Lagged, Objects, Subscription};
+use super::{
+    Change, Clear, Cursor, DamagedObject, Entry, Interest, Lagged, Objects, Remake, Subscription,
+};
 
 /// A resource's state at one revision.
 #[derive(Clone, Debug)]
@@ -108,7 +112,7 @@ impl ResourceCache {
     }
 
     /// Applies one revision's changes of this resource; a missing value is a deletion. A value that
-    /// cannot be read changes nothing: watchers must not take it for a deletion.
+    /// cannot be parsed changes nothing: watchers must not take it for a deletion.
     pub(super) fn apply(&self, revision: i64, changes: &[KeyChange], shares: &Shares) {
         let read = changes.iter().filter_map(|(key, stored)| match stored {
             Some(stored) => self.entry(stored, shares).map(|(key, entry)| (key, Some(entry))),
@@ -164,54 +168,78 @@ impl ResourceCache {
         key.slice(self.prefix.len()..)
     }
 
-    /// Reads a stored value. One that cannot be read is skipped and logged: neither a foreign value
+    /// Reads a stored value. One that cannot be parsed is skipped and logged: neither a foreign value
     /// nor a bug in one kind's code may stop the reflector, and with it the reads of all resources.
     fn entry(&self, stored: &Clear, shares: &Shares) -> Option<(Bytes, Arc<Entry>)> {
-        let kv = &stored.kv;
-        let read = std::panic::catch_unwind(AssertUnwindSafe(|| match self.pending.take(kv) {
-            Some(entry) => {
-                debug_assert!(read_entry(&self.row, kv).is_ok_and(|it| it.has_index_of(&entry)));
-                Ok(entry)
+        let (kv, suffix) = (&stored.kv, self.suffix(&stored.kv.key));
+        let Some(text) = &stored.text else {
+            self.note_unreadable(kv, "the store has lost it");
+            let entry = Entry::lost(&suffix, kv.mod_revision);
+            return Some((suffix, Arc::new(entry)));
+        };
+        let parse = || read_entry(&self.row, &text.clear, kv.mod_revision);
+        let read = std::panic::catch_unwind(AssertUnwindSafe(|| {
+            match self.pending.take(kv, &text.clear) {
+                Some(entry) => {
+                    debug_assert!(parse().is_ok_and(|it| it.has_index_of(&entry)));
+                    Ok(entry)
+                }
+                None => parse(),
             }
-            None => read_entry(&self.row, kv),
         }));
-        let suffix = self.suffix(&kv.key);
         let fault = match read {
             Ok(Ok(mut entry)) => {
-                self.avoid_copy(&mut entry, stored, shares);
+                self.avoid_copy(&mut entry, kv, text, shares);
                 self.unreadable_keys().remove(&suffix);
                 return Some((suffix, Arc::new(entry)));
             }
             Ok(Err(error)) => error.to_string(),
             Err(_) => "reading it panicked".to_owned(),
         };
-        if self.unreadable_keys().insert(suffix) {
-            let key = String::from_utf8_lossy(&kv.key);
-            tracing::error!(%key, fault, "a stored value cannot be read, so it is not served");
-        }
+        self.note_unreadable(kv, &fault);
         None
     }
 
-    /// Lets an entry hold the store's bytes and no others. Clear text is never kept, and a converted
-    /// value only while its share of the budget has room.
-    fn avoid_copy(&self, entry: &mut Entry, Clear { kv, decrypt }: &Clear, shares: &Shares) {
-        let is_converted = entry.value().as_ptr() != kv.value.as_ptr();
-        match (decrypt.clone(), is_converted) {
-            (None, false) => {}
-            (Some(decrypt), false) => entry.remake_by(decrypt),
-            (Some(decrypt), true) => {
-                let row = self.row.clone();
-                entry.remake_by(Arc::new(move || served_value(&row, &decrypt()?).ok()));
-            }
-            (None, true) => {
-                let (kept, row) = (shares.encodings.keep(&entry.value()), self.row.clone());
-                let stored = kv.value.clone();
-                match kept {
-                    Some(value) => entry.keep(value),
-                    None => entry.remake_by(Arc::new(move || served_value(&row, &stored).ok())),
-                }
-            }
+    fn note_unreadable(&self, kv: &KeyValue, fault: &str) {
+        if self.unreadable_keys().insert(self.suffix(&kv.key)) {
+            let key = String::from_utf8_lossy(&kv.key);
+            tracing::error!(%key, fault, "a stored value cannot be read, so it is not served");
         }
+    }
+
+    /// Lets an entry hold the store's value and no other. Clear text is never kept, and a converted
+    /// value only while its share of the budget has room.
+    fn avoid_copy(&self, entry: &mut Entry, kv: &KeyValue, text: &Text, shares: &Shares) {
+        let stored = if text.decrypt.is_none() && text.clear.as_ptr() != text.stored.as_ptr() {
+            // Only a KMS plug-in could decrypt it again.
+            text.clear.clone().into()
+        } else if is_resident(&self.row) {
+            text.stored.clone().into()
+        } else {
+            kv.value.clone()
+        };
+        let converted = entry.in_memory().filter(|value| value.as_ptr() != text.clear.as_ptr());
+        let remake: Remake = match (text.decrypt.clone(), converted) {
+            (None, None) => return entry.keep(stored),
+            (Some(decrypt), None) => decrypt,
+            (Some(decrypt), Some(_)) => {
+                let row = self.row.clone();
+                Arc::new(move |stored| served_value(&row, &decrypt(stored)?).ok())
+            }
+            (None, Some(converted)) => {
+                if let Some(kept) = shares.encodings.keep(converted) {
+                    return entry.keep(kept.into());
+                }
+                let row = self.row.clone();
+                Arc::new(move |stored| served_value(&row, stored).ok())
+            }
+        };
+        entry.remake_by(stored, remake);
+    }
+
+    /// For decisions that need every object of the resource.
+    pub fn check_none_lost(&self) -> Result<(), DamagedObject> {
+        self.read().objects.lost.get_min().map_or(Ok(()), |(_, entry)| entry.check_not_lost())
     }
 
     fn unreadable_keys(&self) -> std::sync::MutexGuard<'_, BTreeSet<Bytes>> {
@@ -228,12 +256,16 @@ impl ResourceCache {
         self.unreadable_keys().contains(key)
     }
 
-    /// The entry of a value in the store's history: the cached one, if the object is still the same.
-    pub fn past_entry(&self, kv: &KeyValue) -> Result<Arc<Entry>, EntryError> {
-        let cached = self.get(&self.suffix(&kv.key));
-        match cached.filter(|entry| entry.mod_revision == kv.mod_revision) {
+    /// The cached entry of a value in the store's history, if the object is still the same.
+    pub fn unchanged_entry(&self, kv: &KeyValue) -> Option<Arc<Entry>> {
+        self.get(&self.suffix(&kv.key)).filter(|entry| entry.mod_revision == kv.mod_revision)
+    }
+
+    /// That entry, or else a new one from the value's clear text.
+    pub fn past_entry(&self, kv: &KeyValue, value: &Bytes) -> Result<Arc<Entry>, EntryError> {
+        match self.unchanged_entry(kv) {
             Some(entry) => Ok(entry),
-            None => read_entry(&self.row, kv).map(Arc::new),
+            None => read_entry(&self.row, value, kv.mod_revision).map(Arc::new),
         }
     }
 
@@ -320,8 +352,8 @@ impl ResourceCache {
     }
 }
 
-fn read_entry(row: &Resource, kv: &KeyValue) -> Result<Entry, EntryError> {
-    Entry::read(row, &with_current_schema(row, &kv.value)?, kv.mod_revision)
+fn read_entry(row: &Resource, stored: &Bytes, mod_revision: i64) -> Result<Entry, EntryError> {
+    Entry::read(row, &with_current_schema(row, stored)?, mod_revision)
 }
 
 /// The value of the entry that `read_entry` makes.
@@ -353,7 +385,11 @@ mod tests {
 
     fn change_of(key: &str, value: Option<Bytes>) -> KeyChange {
         let key = Bytes::from(format!("/registry/{key}"));
-        let kv = value.map(|value| KeyValue { key: key.clone(), value, ..KeyValue::default() });
+        let kv = value.map(|value| KeyValue {
+            key: key.clone(),
+            value: value.into(),
+            ..KeyValue::default()
+        });
         (key, kv.map(Clear::from))
     }
 
@@ -388,9 +424,10 @@ mod tests {
             let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name.to_string()}});
             Bytes::from(format!("{object}\n"))
         };
-        let is_kept = |entry: &Entry| matches!(entry.value(), std::borrow::Cow::Borrowed(_));
+        let is_kept = |entry: &Entry| entry.in_memory().is_some();
         let (key, mut encrypted) = change_of("namespaces/0", Some(foreign(0)));
-        encrypted.as_mut().unwrap().decrypt = Some(Arc::new(move || Some(foreign(0))));
+        let text = encrypted.as_mut().unwrap().text.as_mut().unwrap();
+        text.decrypt = Some(Arc::new(move |_: &Bytes| Some(foreign(0))));
         cache.apply(1, &[(key, encrypted)], &shares);
         assert!(!is_kept(&cache.get(b"0").unwrap()));
         for name in 1..100 {
@@ -400,7 +437,7 @@ mod tests {
         let mut kept = 0;
         for entry in cache.snapshot(0).objects.values() {
             let expected = served_value(&cache.row, &foreign(entry.name().parse().unwrap()));
-            assert_eq!(*entry.value(), expected.unwrap());
+            assert_eq!(entry.value().unwrap(), expected.unwrap());
             kept += if is_kept(entry) { entry.size() } else { 0 };
         }
         assert!(kept > 0 && kept <= budget.share(Share::Encodings), "{kept}");

@@ -102,14 +102,15 @@ mod tests {
                 "metadata": {"namespace": "x", "name": "a"}, "data": {"k": "x".repeat(bytes)}});
             let value = Bytes::from(objects::object::encode(&object));
             let key = Bytes::from(format!("/registry/{plural}/x/a"));
-            let kv = KeyValue { key: key.clone(), value: value.clone(), ..KeyValue::default() };
+            let kv =
+                KeyValue { key: key.clone(), value: value.clone().into(), ..KeyValue::default() };
             let (_, cursor) = cache.snapshot_and_cursor(0, &Interest::Everything);
             self.revision += 1;
             make_room(&self.caches, &self.shares.changes);
             cache.apply(self.revision, &[(key, Some(kv.into()))], &self.shares);
             let change = cache.changes(cursor).unwrap().0.remove(0);
-            change.frame(FRAME, || value);
-            change.frame(FRAME, || panic!("the event is encoded twice"));
+            change.frame(FRAME, || Ok(value)).unwrap();
+            change.frame(FRAME, || panic!("the event is encoded twice")).unwrap();
         }
 
         /// The revision after which the ring has all changes.
@@ -137,7 +138,10 @@ mod tests {
         let cache = &world.caches["configmaps".as_bytes()];
         let is_kept = |revision: i64| {
             let (cursor, _) = cache.cursor_after(revision - 1).unwrap();
-            !cache.changes(cursor).unwrap().0[0].frame(FRAME, Bytes::new).is_empty()
+            !cache.changes(cursor).unwrap().0[0]
+                .frame(FRAME, || Ok(Bytes::new()))
+                .unwrap()
+                .is_empty()
         };
         assert_eq!([1, 44, 45, 300].map(is_kept), [false, false, true, true]);
     }

@@ -29,11 +29,12 @@ pub struct RowTemplate {
 }
 
 impl RowTemplate {
-    /// From an entry, and what `decode` returns for its value. `None` unless the age is the one cell that
+    /// From an entry, its value, and what `decode` returns. `None` unless the age is the one cell that
     /// changes with time.
     pub fn new(
         resource: &Resource,
         entry: &Entry,
+        value: &[u8],
         object: &Value,
         managed: &str,
     ) -> Option<Box<Self>> {
@@ -41,7 +42,7 @@ impl RowTemplate {
         if resource.custom.is_some() || object["metadata"].get("resourceVersion").is_some() {
             return None;
         }
-        let metadata = shown_metadata(entry, managed)?;
+        let metadata = shown_metadata(entry, value, managed)?;
         let created = unix_seconds(object["metadata"]["creationTimestamp"].as_str()?)?;
         // Ages below two minutes are exact, which tells the object's age from that of any other time.
         let cells = resource.cells(object, created + 1);
@@ -72,12 +73,12 @@ impl RowTemplate {
     }
 
     /// Writes the row of the entry that the template was made for.
-    pub(crate) fn write(&self, out: &mut Vec<u8>, entry: &Entry, now: i64) {
+    pub(crate) fn write(&self, out: &mut Vec<u8>, entry: &Entry, value: &[u8], now: i64) {
         out.extend_from_slice(&self.cells[..self.gap]);
         out.extend_from_slice(human_duration(now - self.created).as_bytes());
         out.extend_from_slice(&self.cells[self.gap..]);
         out.extend_from_slice(br#","object":"#);
-        partial_metadata_into(out, "v1", entry.mod_revision, &entry.value()[self.metadata.clone()]);
+        partial_metadata_into(out, "v1", entry.mod_revision, &value[self.metadata.clone()]);
         out.push(b'}');
     }
 }
@@ -93,8 +94,8 @@ pub(crate) fn conditions_into(out: &mut Vec<u8>, resource: &Resource, object: &V
 
 /// The place of the metadata's members before `managed`. `None` if another writer put those elsewhere than
 /// at the end.
-fn shown_metadata(entry: &Entry, managed: &str) -> Option<Range<usize>> {
-    let (value, start) = (entry.value(), entry.metadata.start as usize + 1);
+fn shown_metadata(entry: &Entry, value: &[u8], managed: &str) -> Option<Range<usize>> {
+    let start = entry.metadata.start as usize + 1;
     let mut members = value.get(start..entry.metadata.end as usize - 1)?;
     if !managed.is_empty() {
         members = members.strip_suffix(managed.as_bytes())?.strip_suffix(MANAGED_FIELDS)?;

@@ -131,7 +131,7 @@ impl World {
                     "labels": {"marked": marked.to_string()}});
                 let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata,
                     "data": {"padding": padding}});
-                let value = Bytes::from(objects::object::encode(&object));
+                let value = objects::object::encode(&object).into();
                 KeyValue { value, ..empty.clone() }
             });
             self.objects.extend(after.zip(kv.clone()).map(|state| (number, state)));

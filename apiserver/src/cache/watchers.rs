@@ -136,7 +136,12 @@ impl Watchers {
             return;
         }
         for (sequence, change) in changes {
-            for interest in interests(change, groups.fields.keys().copied()) {
+            let concerned = if change.current.as_ref().is_some_and(|entry| entry.is_lost()) {
+                groups.marks.keys().cloned().collect()
+            } else {
+                interests(change, groups.fields.keys().copied())
+            };
+            for interest in concerned {
                 let Some(marks) = groups.marks.get(&interest) else { continue };
                 for mark in marks.values() {
                     mark.fan_out.store(marks.len(), Ordering::Relaxed);

@@ -152,7 +152,7 @@ async fn of_service(
     let port_name = port_name(&service, target)?;
     let reference =
         ServicePort { namespace: namespace.to_owned(), name: target.name.to_owned(), port: 0 };
-    let slices = reference.slices(&state.registry);
+    let slices = reference.slices(&state.registry)?;
     let mut endpoints = Vec::new();
     for slice in &slices {
         let port = items(slice, "ports").iter().find(|port| text(port, "name") == port_name);

@@ -99,12 +99,14 @@ impl Known {
         if old.is_some_and(|old| old.revision == entry.mod_revision) {
             return None;
         }
-        let same = old.filter(|old| old.definition.adopt(&entry.value()));
+        // Definitions are resident, so only a lost one fails, which the cache has logged.
+        let value = entry.value().ok()?;
+        let same = old.filter(|old| old.definition.adopt(&value));
         let definition = match same.map(|old| Ok(old.definition.clone())) {
             Some(same) => same,
-            None => Definition::read(&entry.value()).map(Arc::new),
+            None => Definition::read(&value).map(Arc::new),
         };
-        let read = definition.and_then(|definition| Ok((definition, outline(entry)?)));
+        let read = definition.and_then(|definition| Ok((definition, outline(&value)?)));
         let (definition, outline) = match read {
             Ok(read) => read,
             Err(error) => {
@@ -179,8 +181,8 @@ impl Seen {
 }
 
 /// The inputs of the status. Schemas and annotations can be large and are left out.
-fn outline(cached: &Entry) -> Result<Value, serde_json::Error> {
-    let object: Value = serde_json::from_slice(&cached.value())?;
+fn outline(value: &[u8]) -> Result<Value, serde_json::Error> {
+    let object: Value = serde_json::from_slice(value)?;
     let approval = entry(&object, "metadata.annotations", API_APPROVED);
     Ok(json!({
         "metadata": {

@@ -5,12 +5,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use store_contract::KeyValue;
 
 use super::cipher::Cipher;
 use super::configuration::parse;
 use super::kms::{Error, Kms};
-use crate::cache::{Clear, Decrypt, Remake};
+use crate::cache::{Decrypt, Remake};
 use crate::config_file::FileError;
 use crate::config_file::followed::Followed;
 
@@ -54,13 +53,15 @@ impl Provider {
 
     /// Opens a value again that this provider has just opened, also after its key has left the
     /// configuration, and without a plug-in.
-    fn reopener(&self, place: Vec<u8>, stored: Bytes) -> Option<Remake> {
+    fn reopener(&self, place: Vec<u8>, stored: &Bytes) -> Option<Remake> {
         match self {
             Self::Identity => None,
-            Self::Kms(kms) => kms.reopener(place, &stored),
+            Self::Kms(kms) => kms.reopener(place, stored),
             Self::Key { prefix, cipher, key } => {
-                let (cipher, key, sealed) = (*cipher, key.clone(), stored.slice(prefix.len()..));
-                Some(Arc::new(move || cipher.open(&key, &place, &sealed).map(Bytes::from)))
+                let (cipher, key, start) = (*cipher, key.clone(), prefix.len());
+                Some(Arc::new(move |stored| {
+                    cipher.open(&key, &place, &stored[start..]).map(Bytes::from)
+                }))
             }
         }
     }
@@ -172,14 +173,17 @@ impl Encryption {
         };
         let stored = std::mem::replace(value, plain);
         let provider = keys.providers(key).nth(position);
-        Ok(provider.and_then(|provider| provider.reopener(place, stored)))
+        Ok(provider.and_then(|provider| provider.reopener(place, &stored)))
     }
 }
 
 #[async_trait]
 impl Decrypt for Encryption {
-    async fn decrypt(&self, mut kv: KeyValue) -> Result<Clear, store_contract::Error> {
-        let decrypt = self.open(&kv.key, &mut kv.value).await?;
-        Ok(Clear { kv, decrypt })
+    async fn decrypt(
+        &self,
+        key: &[u8],
+        value: &mut Bytes,
+    ) -> Result<Option<Remake>, store_contract::Error> {
+        Ok(self.open(key, value).await?)
     }
 }

@@ -25,8 +25,14 @@ impl Encrypted {
     }
 
     async fn open(&self, kvs: &mut [KeyValue]) -> Result<(), Error> {
+        let keys = self.encryption.keys();
         for kv in kvs {
-            self.encryption.open(&kv.key, &mut kv.value).await?;
+            if keys.providers(&kv.key).next().is_none() {
+                continue;
+            }
+            let mut value = kv.value.read()?;
+            self.encryption.open(&kv.key, &mut value).await?;
+            kv.value = value.into();
         }
         Ok(())
     }

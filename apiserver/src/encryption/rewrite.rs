@@ -16,6 +16,7 @@ use store_contract::{
 use super::Encrypted;
 use super::keys::{Keys, MARK, Provider};
 use super::kms::{self, Kms};
+use crate::cache::{DamagedObject, read_value};
 use crate::registry::Registry;
 
 /// The key in the store, beside the objects, with the progress of the last rewrite.
@@ -40,7 +41,8 @@ pub async fn find_undecryptable(registry: &Registry) -> Option<(String, String)>
         .collect::<Vec<_>>()
     {
         if let Ok(Some(kv)) = registry.storage.get(&key).await
-            && let Some(rest) = String::from_utf8_lossy(&kv.value).strip_prefix(MARK)
+            && let Ok(value) = kv.value.read()
+            && let Some(rest) = String::from_utf8_lossy(&value).strip_prefix(MARK)
         {
             let provider: Vec<&str> = rest.split(':').take(3).collect();
             return Some((String::from_utf8_lossy(&key).into_owned(), provider.join(":")));
@@ -92,7 +94,8 @@ impl Encrypted {
         }
         // The key is missing at the first start with encryption, when deleted objects are still in clear.
         let read = RangeRequest { range: KeyRange::single(REWRITE_KEY), ..RangeRequest::default() };
-        let is_done = self.store.range(read).await?.kvs.iter().any(|kv| kv.value == REWRITE_DONE);
+        let progress = self.store.range(read).await?.kvs.first().map(read_value).transpose()?;
+        let is_done = progress.is_some_and(|progress| progress == REWRITE_DONE);
         if rewritten > 0 || !is_done {
             self.note_progress(REWRITE_DONE).await?;
         }
@@ -129,9 +132,9 @@ impl Encrypted {
 
     /// The write of a value with a former key. If it has changed meanwhile, it has the new key.
     async fn plan(&self, keys: &Keys, kv: &KeyValue) -> Result<Option<Txn>, RewriteError> {
-        let place = self.encryption.place(&kv.key);
+        let (place, stored) = (self.encryption.place(&kv.key), read_value(kv)?);
         let (position, value) = keys
-            .open(&kv.key, &place, &kv.value)
+            .open(&kv.key, &place, &stored)
             .await?
             .ok_or_else(|| RewriteError::NoKey(String::from_utf8_lossy(&kv.key).into_owned()))?;
         let unchanged = Compare {
@@ -147,7 +150,7 @@ impl Encrypted {
             failure: Vec::new(),
         };
         let kms = keys.providers(&kv.key).next().and_then(Provider::kms);
-        Ok((position > 0 || kms.is_some_and(|kms| kms.is_stale(&kv.value))).then_some(txn))
+        Ok((position > 0 || kms.is_some_and(|kms| kms.is_stale(&stored))).then_some(txn))
     }
 }
 
@@ -157,6 +160,8 @@ enum RewriteError {
     Store(#[from] store_contract::Error),
     #[error(transparent)]
     Kms(#[from] kms::Error),
+    #[error(transparent)]
+    Damaged(#[from] DamagedObject),
     #[error("no provider reads {0}; put its key back into the configuration")]
     NoKey(String),
 }

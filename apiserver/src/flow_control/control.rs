@@ -39,7 +39,8 @@ struct Levels {
 
 impl Indexed for Levels {
     fn insert(&mut self, _: &ResourceCache, _: &Bytes, entry: &Arc<Entry>) {
-        let limits = Limits::of(&entry.object().unwrap_or_default()["spec"]);
+        let Some(level) = entry.resident_object() else { return };
+        let limits = Limits::of(&level["spec"]);
         self.by_name.insert(entry.name().into(), (uid_of(entry), limits));
         self.applied.take();
     }

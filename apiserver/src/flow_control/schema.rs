@@ -29,13 +29,14 @@ pub struct Schema {
 pub struct Schemas(pub Vec<Arc<Schema>>);
 
 pub fn uid_of(entry: &Entry) -> HeaderValue {
-    let object = entry.object().unwrap_or_default();
+    let object = entry.resident_object().unwrap_or_default();
     text(&object, "metadata.uid").parse().unwrap_or(HeaderValue::from_static(""))
 }
 
 impl Indexed for Schemas {
     fn insert(&mut self, _: &ResourceCache, _: &Bytes, entry: &Arc<Entry>) {
-        let spec = entry.object().unwrap_or_default()["spec"].take();
+        let Some(mut schema) = entry.resident_object() else { return };
+        let spec = schema["spec"].take();
         let new = Schema {
             name: entry.name().into(),
             uid: uid_of(entry),

@@ -14,6 +14,7 @@ use resources::Status;
 use resources::status::Reason;
 
 use super::container::choose;
+use crate::cache::read_value;
 use crate::call::Call;
 use crate::outbound::{self, Destination, relay};
 use crate::registry::{Kind, parse};
@@ -42,7 +43,7 @@ const PASSED_ON: [&str; 8] = [
 pub async fn serve(call: &Call, pods: &Kind) -> Reply {
     let registry = &call.state.registry;
     let (namespace, name) = (call.path.namespace.as_str(), call.path.name.as_str());
-    let pod = parse(&pods.row, &registry.stored(pods, namespace, name).await?.value)?;
+    let pod = parse(&pods.row, &read_value(&registry.stored(pods, namespace, name).await?)?)?;
     check_options(&call.query)?;
     let container = choose(&pod, call.query.get("container"))?;
     let node = text(&pod, "spec.nodeName");

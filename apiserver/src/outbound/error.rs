@@ -14,6 +14,8 @@ pub enum Error {
     NoPort { name: String, port: u16 },
     #[error("no endpoints available for service {0:?}")]
     NoEndpoints(String),
+    #[error(transparent)]
+    Damaged(#[from] crate::cache::DamagedObject),
     #[error(
         "the pods of service {0:?} are simulated, and answer nothing: delete the webhook configuration or \
          APIService that names it, or give the webhook the URL of a server that runs"

@@ -6,6 +6,7 @@ use rand::seq::IndexedRandom;
 use serde_json::Value;
 
 use super::Error;
+use crate::cache::DamagedObject;
 use crate::registry::Registry;
 
 const DEFAULT_PORT: u16 = 443;
@@ -36,7 +37,7 @@ impl ServicePort {
     /// Host and port of a random ready endpoint.
     pub fn resolve(&self, registry: &Registry) -> Result<(String, u16), Error> {
         let service = registry
-            .cached("", "services", &self.namespace, &self.name)
+            .cached("", "services", &self.namespace, &self.name)?
             .ok_or_else(|| Error::NoService(self.name.clone()))?;
         if text(&service, "spec.type") == "ExternalName" {
             return Ok((text(&service, "spec.externalName").to_owned(), self.port));
@@ -47,36 +48,38 @@ impl ServicePort {
                 number(port, "port") == i64::from(self.port) && text(port, "protocol") == "TCP"
             })
             .ok_or_else(|| Error::NoPort { name: self.name.clone(), port: self.port })?;
-        let slices = self.slices(registry);
+        let slices = self.slices(registry)?;
         let ready: Vec<_> =
             slices.iter().flat_map(|slice| ready(slice, text(port, "name"))).collect();
         let chosen = ready.choose(&mut rand::rng());
         let (host, port, node) = chosen.ok_or_else(|| Error::NoEndpoints(self.name.clone()))?;
         // Whoever has that address on the host's network is not the pod.
-        if is_hollow(registry, node) {
+        if is_hollow(registry, node)? {
             return Err(Error::Simulated(self.name.clone()));
         }
         Ok(((*host).to_owned(), *port))
     }
 
-    pub fn slices(&self, registry: &Registry) -> Vec<Value> {
+    pub fn slices(&self, registry: &Registry) -> Result<Vec<Value>, DamagedObject> {
         let Some(kind) = registry.resource("discovery.k8s.io", "endpointslices") else {
-            return Vec::new();
+            return Ok(Vec::new());
         };
         kind.cached_in(&self.namespace)
             .iter()
-            .filter(|entry| entry.label("kubernetes.io/service-name") == Some(&self.name))
-            .filter_map(|entry| entry.object())
+            .filter(|entry| {
+                entry.is_lost() || entry.label("kubernetes.io/service-name") == Some(&self.name)
+            })
+            .filter_map(|entry| entry.object().transpose())
             .collect()
     }
 }
 
-fn is_hollow(registry: &Registry, node: &str) -> bool {
-    let Some(kind) = registry.resource("", "nodes") else { return false };
-    let node = kind.cache.get(&kind.suffix("", node)).and_then(|entry| entry.shared_object());
-    node.is_some_and(|node| {
+fn is_hollow(registry: &Registry, node: &str) -> Result<bool, DamagedObject> {
+    let entry = registry.resource("", "nodes").and_then(|kind| kind.cache.get(node.as_bytes()));
+    let Some(entry) = entry else { return Ok(false) };
+    Ok(entry.shared_object()?.is_some_and(|node| {
         text(&node, "status.nodeInfo.containerRuntimeVersion").starts_with("hollow:")
-    })
+    }))
 }
 
 /// Address, port and node of the ready endpoints of an EndpointSlice for a named port.

@@ -48,6 +48,6 @@ impl Registry {
         if let Some(converter) = &kind.converter {
             converter.entries(self, vec![&mut entry]).await?;
         }
-        Ok(kind.entry(&entry))
+        Ok(kind.entry(&entry)?)
     }
 }

@@ -17,7 +17,7 @@ use super::storage::Storage;
 use super::{Kind, Served};
 use crate::admission::Plugins;
 use crate::api_service::Remote;
-use crate::cache::{Caches, Reflector, ReflectorError, ResourceCache};
+use crate::cache::{Caches, DamagedObject, Reflector, ReflectorError, ResourceCache, read_value};
 use crate::clock::SharedSources;
 use crate::kinds::service::{Holdings, ServiceNetwork};
 use crate::permission::Authorizer;
@@ -167,7 +167,7 @@ impl Registry {
         name: &str,
     ) -> Result<Value, Status> {
         let kind = self.kind("", "v1", plural).ok_or_else(Status::no_such_resource)?;
-        super::parse(&kind.row, &self.stored(&kind, namespace, name).await?.value)
+        super::parse(&kind.row, &read_value(&self.stored(&kind, namespace, name).await?)?)
     }
 
     /// An object as the store has it now; 404 if there is none.
@@ -182,8 +182,14 @@ impl Registry {
     }
 
     /// An object from the cache of its resource.
-    pub fn cached(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
-        self.resource(group, plural)?.cached(namespace, name)
+    pub fn cached(
+        &self,
+        group: &str,
+        plural: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<Value>, DamagedObject> {
+        self.resource(group, plural).map_or(Ok(None), |kind| kind.cached(namespace, name))
     }
 
     /// Waits until the caches have everything that this process has acknowledged, so that admission

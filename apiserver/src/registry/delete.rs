@@ -12,7 +12,7 @@ use super::plugins::{Operation, Write};
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed};
 use super::write::MAX_ATTEMPTS;
-use crate::cache::Entry;
+use crate::cache::{Entry, read_value};
 
 /// Concurrent deletes of a collection: enough to fill a group commit, few enough to leave capacity
 /// to other clients.
@@ -41,7 +41,8 @@ impl Registry {
         let mut current = self.storage.get(&key).await?;
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
-            let (old, managed) = self.decode(scope.kind, &kv.value).await?;
+            let stored = read_value(&kv)?;
+            let (old, managed) = self.decode(scope.kind, &stored).await?;
             // As upstream, this error names the kind.
             let row = &scope.kind.row;
             let resource = ResourceName { group: &row.group, plural: &row.kind };
@@ -64,7 +65,7 @@ impl Registry {
             let (action, value) = match planned {
                 DeletePlan::Wait => {
                     return Ok(Deleted::Waiting(Written {
-                        value: kv.value,
+                        value: stored,
                         revision: kv.mod_revision,
                         created: false,
                     }));
@@ -86,7 +87,7 @@ impl Registry {
                         false => (Action::Put { value: value.clone(), lease: kv.lease }, value),
                     }
                 }
-                DeletePlan::Remove => (Action::Delete, kv.value.clone()),
+                DeletePlan::Remove => (Action::Delete, stored),
             };
             let removes = action == Action::Delete;
             let answer = |revision: i64| {

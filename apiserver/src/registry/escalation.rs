@@ -68,7 +68,7 @@ impl Grantor<'_> {
             return Ok(());
         }
         let role = registry
-            .cached(GROUP, plural, self.scope.namespace, name)
+            .cached(GROUP, plural, self.scope.namespace, name)?
             .ok_or_else(|| Status::not_found(self.scope.kind.target(name)))?;
         self.holds(&Rule::of_role(&role))
     }

@@ -13,6 +13,7 @@ use super::scope::Scope;
 use super::storage::{Committed, Companion, refused};
 use super::subresources::{disrupt, is_guarded, mark_evicted};
 use super::write::MAX_ATTEMPTS;
+use crate::cache::read_value;
 use crate::kinds::Allocation;
 
 impl Registry {
@@ -25,7 +26,7 @@ impl Registry {
         let key = scope.key();
         for _ in 0..MAX_ATTEMPTS {
             let kv = self.storage.get(&key).await?.ok_or_else(|| scope.not_found())?;
-            let (mut pod, managed) = scope.kind.decode_owned(&kv.value)?;
+            let (mut pod, managed) = scope.kind.decode_owned(&read_value(&kv)?)?;
             let target = Target::new(ResourceName { group: "", plural: "Pod" }, scope.name);
             options.preconditions.check(target, &pod, &kv.mod_revision.to_string())?;
             self.catch_up().await?;
@@ -55,7 +56,7 @@ impl Registry {
         let Some(budgets) = budgets.filter(|_| is_guarded(pod)) else { return Ok(None) };
         let mut matching = Vec::new();
         for cached in budgets.cached_in(namespace) {
-            let (budget, managed) = budgets.decode_owned(&cached.value())?;
+            let (budget, managed) = budgets.decode_owned(&cached.value()?)?;
             let selector = LabelSelector::from_object(at(&budget, "spec.selector"));
             if selector
                 .is_ok_and(|selector| selector.matches(|key| entry(pod, "metadata.labels", key)))

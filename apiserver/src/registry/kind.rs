@@ -16,7 +16,7 @@ use super::conversion::Converter;
 use super::metadata::metadata_mut;
 use super::ownership::take_sent;
 use super::rules::Rules;
-use crate::cache::{Entry, ResourceCache};
+use crate::cache::{DamagedObject, Entry, ResourceCache};
 use crate::kinds::{Hooks, hooks};
 
 pub struct Kind {
@@ -157,12 +157,12 @@ impl Kind {
     }
 
     /// The same for a cached object.
-    pub fn entry(&self, entry: &Arc<Entry>) -> Arc<Entry> {
+    pub fn entry(&self, entry: &Arc<Entry>) -> Result<Arc<Entry>, DamagedObject> {
         if self.is_stored() || self.converter.is_some() {
-            return entry.clone();
+            return Ok(entry.clone());
         }
-        Entry::read(&self.row, &self.view_bytes(&entry.value()), entry.mod_revision)
-            .map_or_else(|_| entry.clone(), Arc::new)
+        let viewed = Entry::read(&self.row, &self.view_bytes(&entry.value()?), entry.mod_revision);
+        Ok(viewed.map_or_else(|_| entry.clone(), Arc::new))
     }
 
     /// The object's key in the store.
@@ -184,8 +184,8 @@ impl Kind {
     }
 
     /// An object from the cache, without its `managedFields`.
-    pub fn cached(&self, namespace: &str, name: &str) -> Option<Value> {
-        self.cache.get(&self.suffix(namespace, name))?.object()
+    pub fn cached(&self, namespace: &str, name: &str) -> Result<Option<Value>, DamagedObject> {
+        self.cache.get(&self.suffix(namespace, name)).map_or(Ok(None), |entry| entry.object())
     }
 
     pub fn target<'a>(&'a self, name: &'a str) -> Target<'a> {

@@ -29,6 +29,7 @@ mod event_lease;
 mod evict;
 mod generate_name;
 mod kind;
+mod lister;
 mod metadata;
 mod options;
 pub mod own_write;

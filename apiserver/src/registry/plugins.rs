@@ -6,17 +6,17 @@ use bytes::Bytes;
 use futures::FutureExt;
 use objects::fields::text;
 use resources::Status;
-use resources::resource::Resource;
 use serde_json::Value;
 
 use super::core::Registry;
+use super::lister::Cached;
 use super::quota::QuotaLocks;
 use super::scope::Scope;
 use super::{Kind, Served};
 pub use crate::admission::Operation;
 pub use crate::admission::dynamic::Write;
 use crate::admission::dynamic::{Attempt, Configuration, GROUP, Reinvocation, check_access};
-use crate::admission::{Lister, Phase, Plugins, Request, Settings};
+use crate::admission::{Phase, Plugins, Request, Settings};
 use crate::cache::Entry;
 use crate::permission::MASTERS;
 
@@ -49,8 +49,12 @@ impl Scope<'_> {
     }
 
     /// Webhooks and policies do not see their own kinds, so that a broken one can be removed.
-    fn is_seen_by(&self, configuration: &Configuration) -> bool {
-        !configuration.is_empty() && self.kind.row.group != GROUP && !self.is_own()
+    fn is_seen_by(&self, configuration: &Configuration) -> Result<bool, Status> {
+        if self.kind.row.group == GROUP || self.is_own() {
+            return Ok(false);
+        }
+        configuration.check_none_lost()?;
+        Ok(!configuration.is_empty())
     }
 }
 
@@ -78,7 +82,7 @@ impl Registry {
         warnings: &mut Vec<String>,
     ) -> Result<bool, Status> {
         self.run_plugins(Phase::Mutating, write, object.as_deref_mut(), warnings)?;
-        if !write.scope.is_seen_by(&self.admission.mutating) {
+        if !write.scope.is_seen_by(&self.admission.mutating)? {
             return Ok(false);
         }
         // Boxed, so that writes without webhooks do not carry the state of their calls.
@@ -101,7 +105,7 @@ impl Registry {
                 self.run_plugins(Phase::Mutating, write, object.as_deref_mut(), warnings)?;
                 reinvocation.changes += usize::from(object.as_deref() != before.as_ref());
             }
-            let mut attempt = Attempt::new(self, &served, write, object.as_deref_mut(), warnings);
+            let mut attempt = Attempt::new(self, &served, write, object.as_deref_mut(), warnings)?;
             attempt.apply_policies(configuration, &mut reinvocation).await?;
             attempt.call_mutating(configuration, &mut reinvocation).await?;
             if reinvocation.changes == 0 {
@@ -123,12 +127,12 @@ impl Registry {
             check_access(self, &write, object)?;
         }
         let configuration = &self.admission.validating;
-        if !write.scope.is_seen_by(configuration) {
+        if !write.scope.is_seen_by(configuration)? {
             return Ok(());
         }
         let validate = async move {
             let served = self.served();
-            let mut attempt = Attempt::new(self, &served, write, object, warnings);
+            let mut attempt = Attempt::new(self, &served, write, object, warnings)?;
             attempt.check_policies(configuration).await?;
             attempt.call_validating(configuration).await
         };
@@ -160,7 +164,7 @@ impl Registry {
             old,
             warnings: Vec::new(),
         };
-        self.admission.plugins.run(phase, &mut request, &Cached(self))?;
+        Cached::with(self, |lister| self.admission.plugins.run(phase, &mut request, lister))??;
         warnings.append(&mut request.warnings);
         Ok(())
     }
@@ -174,40 +178,5 @@ impl Kind {
         let inside =
             objects.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
         inside.map(|(_, entry)| entry.clone()).collect()
-    }
-}
-
-/// Lister over the caches. Writes wait for the caches first (see [`Registry::catch_up`]), so
-/// everything that was acknowledged to a client is in them.
-struct Cached<'a>(&'a Registry);
-
-impl Lister for Cached<'_> {
-    fn get(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
-        self.0.cached(group, plural, namespace, name)
-    }
-
-    fn get_shared(&self, plural: &str, namespace: &str, name: &str) -> Option<Arc<Value>> {
-        let kind = self.0.resource("", plural)?;
-        kind.cache.get(&kind.suffix(namespace, name))?.shared_object()
-    }
-
-    fn list(&self, group: &str, plural: &str) -> Vec<Arc<Value>> {
-        let Some(kind) = self.0.resource(group, plural) else { return Vec::new() };
-        let objects = kind.cache.snapshot(0).objects;
-        objects.values().filter_map(|entry| entry.shared_object()).collect()
-    }
-
-    fn list_in(&self, plural: &str, namespace: &str) -> Box<dyn Iterator<Item = Value>> {
-        let entries = self.0.resource("", plural).map(|kind| kind.cached_in(namespace));
-        Box::new(entries.into_iter().flatten().filter_map(|entry| entry.object()))
-    }
-
-    fn node_label(&self, node: &str, key: &str) -> Option<String> {
-        let entry = self.0.resource("", "nodes")?.cache.get(node.as_bytes())?;
-        entry.label(key).map(str::to_owned)
-    }
-
-    fn resource_of(&self, api_version: &str, kind: &str) -> Option<Arc<Resource>> {
-        Some(self.0.served().kind_named(api_version, kind)?.row.clone())
     }
 }

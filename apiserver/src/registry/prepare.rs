@@ -144,7 +144,7 @@ impl Registry {
     ) -> Result<Value, Status> {
         let (row, hooks) = (&scope.kind.row, scope.kind.hooks);
         warnings.extend(drop_repeated_owners(&mut object));
-        let owner = self.owning_deployment(scope, &object);
+        let owner = self.owning_deployment(scope, &object)?;
         warnings.extend(drop_disabled(scope, &mut object, owner.as_ref()));
         check_grant(self, &*self.authorizer, scope, &object, None)?;
         let context = self.context(scope);
@@ -230,14 +230,20 @@ impl Registry {
 
     /// The stored Deployment of a new ReplicaSet. One from an earlier release may use a disabled feature
     /// gate, and would never find a ReplicaSet with its template unless that gate stays open for it.
-    fn owning_deployment(&self, scope: &Scope<'_>, object: &Value) -> Option<Value> {
+    fn owning_deployment(
+        &self,
+        scope: &Scope<'_>,
+        object: &Value,
+    ) -> Result<Option<Value>, Status> {
         if scope.kind.row.group != "apps" || scope.kind.row.plural != "replicasets" {
-            return None;
+            return Ok(None);
         }
         let owners = items(object, "metadata.ownerReferences");
-        let owner = owners.iter().find(|owner| owner["kind"] == "Deployment")?;
-        self.cached("apps", "deployments", scope.namespace, text(owner, "name"))
-            .filter(|deployment| text(deployment, "metadata.uid") == text(owner, "uid"))
+        let Some(owner) = owners.iter().find(|owner| owner["kind"] == "Deployment") else {
+            return Ok(None);
+        };
+        let named = self.cached("apps", "deployments", scope.namespace, text(owner, "name"))?;
+        Ok(named.filter(|deployment| text(deployment, "metadata.uid") == text(owner, "uid")))
     }
 
     fn context<'a>(&'a self, scope: &Scope<'a>) -> Context<'a> {

@@ -52,7 +52,7 @@ impl Registry {
             if key == scope.kind.key(scope.namespace, target.name) {
                 continue;
             }
-            let (mut quota, managed) = quotas.decode_owned(&entry.value())?;
+            let (mut quota, managed) = quotas.decode_owned(&entry.value()?)?;
             let raised = charge(&quota, &resource, object, old, self.sources.now())
                 .map_err(|refusal| Status::forbidden(target, &refusal.to_string()))?;
             if raised.is_empty() {

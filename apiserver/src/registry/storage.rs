@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resources::Status;
 use store_contract::{
-    Compare, CompareResult, CompareTarget, DeleteRangeRequest, KeyRange, KeyValue, PutRequest,
-    RangeRequest, RequestOp, ResponseOp, Store, Txn,
+    Compare, CompareResult, CompareTarget, Damaged, DeleteRangeRequest, KeyRange, KeyValue,
+    PutRequest, RangeRequest, RequestOp, ResponseOp, Store, Txn,
 };
 use tokio::sync::Notify;
 
@@ -132,7 +132,8 @@ impl Storage {
         if answer.succeeded {
             let revision = answer.header.revision;
             if let Some(write) = observed {
-                let write = Write { revision, previous: previous(&answer.responses), ..*write };
+                let previous = previous(&answer.responses).map(|kv| kv.value.read()).transpose()?;
+                let write = Write { revision, previous, ..*write };
                 intercept::note(|exchange| exchange.writes.push(write));
             }
             return Ok(Committed::At(revision));
@@ -150,13 +151,12 @@ impl Storage {
 }
 
 /// The value that the first operation of a transaction has replaced, if it asked for that.
-fn previous(responses: &[ResponseOp]) -> Option<Bytes> {
-    let replaced = match responses.first()? {
+fn previous(responses: &[ResponseOp]) -> Option<&KeyValue> {
+    match responses.first()? {
         ResponseOp::Put(put) => put.prev_kv.as_ref(),
         ResponseOp::DeleteRange(deleted) => deleted.prev_kvs.first(),
         ResponseOp::Range(_) | ResponseOp::Txn(_) => None,
-    };
-    replaced.map(|kv| kv.value.clone())
+    }
 }
 
 fn transaction(commit: Commit, companions: Vec<Companion>) -> Txn {
@@ -225,7 +225,9 @@ pub fn refused(error: store_contract::Error) -> Status {
                  a larger --quota-backend-bytes"
             ),
         ),
-        E::Stopped | E::TooManyRequests => Status::unavailable(error.to_string()).retry_after(1),
+        E::Stopped | E::TooManyRequests | E::Damaged(Damaged::Repairing) => {
+            Status::unavailable(error.to_string()).retry_after(1)
+        }
         E::EmptyKey
         | E::KeyNotFound
         | E::ValueProvided
@@ -236,6 +238,7 @@ pub fn refused(error: store_contract::Error) -> Status {
         | E::LeaseExists
         | E::LeaseTtlTooLarge
         | E::Corrupt
+        | E::Damaged(Damaged::Lost)
         | E::Auth(_)
         | E::Membership(_)
         | E::Fatal { .. }

@@ -22,6 +22,7 @@ use super::prepare::{
 };
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed, refused};
+use crate::cache::read_value;
 use crate::kinds::{Allocation, Pool};
 
 /// Conflicts after which a write gives up. Each conflict means that another writer succeeded, so
@@ -199,7 +200,8 @@ impl Registry {
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
             let mut notes = Vec::new();
-            let (mut old, managed) = self.decode(scope.kind, &kv.value).await?;
+            let value = read_value(&kv)?;
+            let (mut old, managed) = self.decode(scope.kind, &value).await?;
             let managed = managed.as_str();
             metadata_mut(&mut old)
                 .insert("resourceVersion".into(), kv.mod_revision.to_string().into());
@@ -211,7 +213,8 @@ impl Registry {
                 .complete_changed(scope, endpoint, stored, kv.mod_revision, wanted, &mut notes)
                 .await;
             let prepared = prepared.inspect_err(|_| warnings.append(&mut notes))?;
-            match self.store_update(scope, &key, &kv, (old, managed), prepared, &taken).await? {
+            let found = (&value, kv.mod_revision);
+            match self.store_update(scope, &key, found, (old, managed), prepared, &taken).await? {
                 Outcome::Done(written) => {
                     warnings.append(&mut notes);
                     return Ok(written);
@@ -230,7 +233,7 @@ impl Registry {
         &self,
         scope: &Scope<'_>,
         key: &Bytes,
-        kv: &KeyValue,
+        (old_value, old_revision): (&Bytes, i64),
         (old, old_managed): (Value, &str),
         prepared: Prepared,
         taken: &[Bytes],
@@ -247,21 +250,21 @@ impl Registry {
         let value = self.encode(scope.kind, &object, &managed).await?;
         if !remove {
             check_size(&object, Some(&old))?;
-            let before = || kv.value.len().max(scope.kind.encode(&old, old_managed).len());
+            let before = || old_value.len().max(scope.kind.encode(&old, old_managed).len());
             check_length(&value, before)?;
         }
-        let unchanged = value == kv.value && !remove;
+        let unchanged = value == *old_value && !remove;
         if unchanged || scope.options.dry_run {
             self.charges(scope, &object, Some(&old))?;
-            let written = Written { value, revision: kv.mod_revision, created: false };
+            let written = Written { value, revision: old_revision, created: false };
             return Ok(Outcome::Done(written));
         }
         let stored = (!remove).then_some(&value);
-        let commit = self.commit_of(scope, key, kv.mod_revision, stored, allocation).await?;
+        let commit = self.commit_of(scope, key, old_revision, stored, allocation).await?;
         Ok(match self.commit_object(scope, commit, object, &managed, Some(old)).await? {
             Committed::At(revision) => {
                 // As upstream, a removed object is answered as it was found.
-                let revision = if remove { kv.mod_revision } else { revision };
+                let revision = if remove { old_revision } else { revision };
                 Outcome::Done(Written { value, revision, created: false })
             }
             Committed::Moved(newer) => Outcome::Moved(newer),

@@ -3,21 +3,21 @@
 //! Items are written into chunks of limited size, one chunk at a time, so an array of any length costs its
 //! connection one chunk of memory.
 
-use std::convert::Infallible;
-
+use axum::BoxError;
 use axum::body::Body;
 use bytes::Bytes;
 
 /// Size at which a chunk is sent.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// `head`, the items with commas between them, and `tail`.
-pub fn array_body<T: Send + 'static>(
+/// `head`, the items with commas between them, and `tail`. An error in the first two chunks is returned, and a
+/// later one breaks the body off.
+pub fn array_body<T: Send + 'static, E: Into<BoxError> + Send + 'static>(
     head: Vec<u8>,
     items: Vec<T>,
     tail: &'static [u8],
-    write: impl Fn(&mut Vec<u8>, &T) + Send + 'static,
-) -> Body {
+    write: impl Fn(&mut Vec<u8>, &T) -> Result<(), E> + Send + 'static,
+) -> Result<Body, E> {
     let (mut items, mut next) = (items.into_iter().enumerate(), Some(head));
     let mut chunks = std::iter::from_fn(move || {
         let mut out = next.take()?;
@@ -27,21 +27,23 @@ pub fn array_body<T: Send + 'static>(
             if index > 0 {
                 out.push(b',');
             }
-            write(&mut out, &item);
+            if let Err(error) = write(&mut out, &item) {
+                return Some(Err(error));
+            }
             if out.len() >= CHUNK_BYTES {
                 next = Some(Vec::new());
-                return Some(Bytes::from(out));
+                return Some(Ok(Bytes::from(out)));
             }
         }
         out.extend_from_slice(tail);
-        Some(Bytes::from(out))
+        Some(Ok(Bytes::from(out)))
     });
     // A short array is sent as one buffer with a Content-Length.
-    match (chunks.next(), chunks.next()) {
-        (Some(only), None) => Body::from(only),
+    match (chunks.next().transpose()?, chunks.next().transpose()?) {
+        (Some(only), None) => Ok(Body::from(only)),
         (first, second) => {
-            let all = first.into_iter().chain(second).chain(chunks);
-            Body::from_stream(futures::stream::iter(all.map(Ok::<_, Infallible>)))
+            let all = first.into_iter().chain(second).map(Ok).chain(chunks);
+            Ok(Body::from_stream(futures::stream::iter(all)))
         }
     }
 }

@@ -12,8 +12,8 @@ use super::list_options::{ListOptions, parse_version};
 use super::list_response::{ItemForm, list_body, list_metadata};
 use super::protobuf_list::protobuf_list;
 use super::read::{Page, read_page};
-use crate::cache::Entry;
 use crate::cache::encoding::{metadata_into, object_into};
+use crate::cache::{Entry, read_value};
 use crate::call::Call;
 use crate::filter::Filter;
 use crate::negotiation::{Form, MediaType};
@@ -30,7 +30,7 @@ pub async fn get(call: &Call, kind: &Kind) -> Reply {
     let version = call.query.get("resourceVersion").map(parse_version).transpose()?;
     let Some(revision) = version else {
         let kv = registry.stored(kind, namespace, name).await?;
-        return object_response(call, kind, 200, (&kv.value, kv.mod_revision), form).await;
+        return object_response(call, kind, 200, (&read_value(&kv)?, kv.mod_revision), form).await;
     };
     registry.wait_for(revision).await?;
     let entry = kind.cache.get(&kind.suffix(namespace, name));
@@ -68,14 +68,14 @@ pub async fn written_response(call: &Call, kind: &Kind, written: &Written) -> Re
 fn entry_response(call: &Call, kind: &Kind, code: u16, entry: &Entry, form: Form) -> Reply {
     let mut out = Vec::new();
     match form {
-        Form::Objects => return Ok(plain(code, &entry.spliced())),
+        Form::Objects => return Ok(plain(code, &entry.spliced()?)),
         Form::Metadata { version } => {
-            metadata_into(&mut out, entry, version, entry.mod_revision);
+            metadata_into(&mut out, entry, version, entry.mod_revision)?;
         }
         Form::Table { version } => {
             let options = table_options(call)?;
             let renderer = options.renderer(&kind.row, version);
-            renderer.cached_into(&mut out, entry, entry.mod_revision, true);
+            renderer.cached_into(&mut out, entry, entry.mod_revision, true)?;
         }
     }
     Ok(json_response(code, Bytes::from(out)))
@@ -125,5 +125,5 @@ pub async fn page_response(
             table_options(call)?,
         ),
     };
-    Ok(json_response(200, body))
+    Ok(json_response(200, body?))
 }

@@ -6,6 +6,7 @@ use axum::body::Body;
 use resources::resource::Resource;
 
 use super::read::Page;
+use crate::cache::DamagedObject;
 use crate::cache::encoding::{item_into, metadata_into, object_into};
 use crate::registry::Kind;
 use crate::response::array_body;
@@ -47,7 +48,7 @@ pub fn list_metadata(page: &Page) -> String {
 }
 
 /// The list as a body.
-pub fn list_body(served: &Arc<Kind>, page: Page, form: ItemForm) -> Body {
+pub fn list_body(served: &Arc<Kind>, page: Page, form: ItemForm) -> Result<Body, DamagedObject> {
     let (served, (version, kind)) = (served.clone(), form.list_kind(&served.row));
     let mut metadata = list_metadata(&page);
     if form == ItemForm::Whole && page.next.is_none() {
@@ -58,10 +59,10 @@ pub fn list_body(served: &Arc<Kind>, page: Page, form: ItemForm) -> Body {
         "{{\"kind\":\"{kind}\",\"apiVersion\":\"{version}\",\"metadata\":{metadata},\"items\":["
     );
     array_body(head.into_bytes(), page.entries, b"]}\n", move |out, entry| {
-        let entry = &*served.entry(entry);
+        let entry = &*served.entry(entry)?;
         match form {
             ItemForm::Object => item_into(out, entry),
-            ItemForm::Whole => object_into(out, &entry.spliced()),
+            ItemForm::Whole => entry.spliced().map(|spliced| object_into(out, &spliced)),
             ItemForm::Metadata { version } => {
                 metadata_into(out, entry, version, entry.mod_revision)
             }

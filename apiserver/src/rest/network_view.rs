@@ -81,8 +81,8 @@ pub async fn serve(call: &Call) -> Reply {
     let (list, metadata) = (kind.row.list_kind(), list_metadata(&page));
     let head = format!(r#"{{"kind":"{list}","apiVersion":"v1","metadata":{metadata},"items":["#);
     let body = array_body(head.into_bytes(), page.entries, b"]}\n", move |out, entry| {
-        write(out, entry, entry.mod_revision);
-    });
+        entry.value().map(|value| write(out, entry, &value, entry.mod_revision))
+    })?;
     Ok(json_response(200, body))
 }
 
@@ -136,9 +136,8 @@ struct State {
 }
 
 /// An object that does not parse is shown by its name alone. A pod then has no address, and stays closed.
-fn read(entry: &Entry, kind: &str, revision: i64) -> (Value, Spec, State) {
-    let Shown { metadata, spec, status } =
-        serde_json::from_slice(&entry.value()).unwrap_or_default();
+fn read(entry: &Entry, value: &[u8], kind: &str, revision: i64) -> (Value, Spec, State) {
+    let Shown { metadata, spec, status } = serde_json::from_slice(value).unwrap_or_default();
     let (namespace, name) = (entry.namespace(), entry.name());
     let mut object = json!({"kind": kind, "apiVersion": "v1", "metadata": {
         "name": name,
@@ -152,13 +151,13 @@ fn read(entry: &Entry, kind: &str, revision: i64) -> (Value, Spec, State) {
     (object, spec, status)
 }
 
-fn namespace_into(out: &mut Vec<u8>, entry: &Entry, revision: i64) {
-    out.extend_from_slice(read(entry, "Namespace", revision).0.to_string().as_bytes());
+fn namespace_into(out: &mut Vec<u8>, entry: &Entry, value: &[u8], revision: i64) {
+    out.extend_from_slice(read(entry, value, "Namespace", revision).0.to_string().as_bytes());
 }
 
 /// The named ports of all containers are shown as those of one.
-fn pod_into(out: &mut Vec<u8>, entry: &Entry, revision: i64) {
-    let (mut pod, spec, status) = read(entry, "Pod", revision);
+fn pod_into(out: &mut Vec<u8>, entry: &Entry, value: &[u8], revision: i64) {
+    let (mut pod, spec, status) = read(entry, value, "Pod", revision);
     let containers = spec.containers.into_iter().chain(spec.init_containers).flatten();
     let ports = containers.filter_map(|one| one.ports).flatten();
     let ports = Vec::from_iter(ports.filter(|port| port.name.is_some()));

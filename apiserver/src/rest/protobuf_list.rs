@@ -10,7 +10,8 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::{HeaderValue, Response};
-use objects::protobuf::{EncodeError, List};
+use objects::protobuf::List;
+use resources::Status;
 
 use super::list_response::{ItemForm, list_metadata};
 use super::read::Page;
@@ -33,7 +34,7 @@ pub async fn protobuf_list(kind: &Arc<Kind>, page: Page, form: ItemForm) -> Repl
         Items { kind: kind.clone(), list, form, entries: page.entries, next: 0, json: Vec::new() };
     let mut held = Vec::new();
     let (mut length, mut sent_later) = (0, items.entries.len());
-    while let Some(chunk) = items.chunk().map_err(not_encodable)? {
+    while let Some(chunk) = items.chunk()? {
         length += chunk.len();
         if length <= MAX_HELD_BYTES {
             held.push(chunk);
@@ -45,7 +46,7 @@ pub async fn protobuf_list(kind: &Arc<Kind>, page: Page, form: ItemForm) -> Repl
     items.next = sent_later;
     let begin = Bytes::from(items.list.begin(length));
     let length = begin.len() + length + List::END.len();
-    let later = std::iter::from_fn(move || items.chunk().transpose());
+    let later = std::iter::from_fn(move || items.chunk().map_err(|it| it.message).transpose());
     let parts = std::iter::once(begin).chain(held).map(Ok);
     let parts = parts.chain(later).chain([Ok(Bytes::from_static(List::END))]);
     let mut response = Response::new(Body::from_stream(futures::stream::iter(parts)));
@@ -67,18 +68,20 @@ struct Items {
 
 impl Items {
     /// The next items; `None` at the end. The same entries give the same bytes.
-    fn chunk(&mut self) -> Result<Option<Bytes>, EncodeError> {
+    fn chunk(&mut self) -> Result<Option<Bytes>, Status> {
         let mut out = Vec::new();
         while let Some(entry) = self.entries.get(self.next) {
-            let entry = &*self.kind.entry(entry);
+            let entry = &*self.kind.entry(entry)?;
             self.json.clear();
             match self.form {
-                ItemForm::Object | ItemForm::Whole => object_into(&mut self.json, &entry.spliced()),
+                ItemForm::Object | ItemForm::Whole => {
+                    object_into(&mut self.json, &entry.spliced()?)
+                }
                 ItemForm::Metadata { version } => {
-                    metadata_into(&mut self.json, entry, version, entry.mod_revision);
+                    metadata_into(&mut self.json, entry, version, entry.mod_revision)?;
                 }
             }
-            self.list.item_into(&mut out, &self.json)?;
+            self.list.item_into(&mut out, &self.json).map_err(not_encodable)?;
             self.next += 1;
             if out.len() >= CHUNK_BYTES {
                 break;

@@ -42,7 +42,10 @@ pub async fn read_page(
     options: &ListOptions,
 ) -> Result<Page, Status> {
     let Some(converter) = &kind.converter else {
-        return stored_page(registry, kind, filter, options).await;
+        let page = stored_page(registry, kind, filter, options).await?;
+        // Before the response begins, or the deletion of a collection.
+        page.entries.iter().try_for_each(|entry| entry.check_not_lost())?;
+        return Ok(page);
     };
     // Selectors are about the converted objects.
     let unlimited = ListOptions { at: options.at.clone(), limit: 0 };
@@ -205,7 +208,11 @@ async fn past_page(
         let answer = registry.storage.range_at(range.clone(), revision, size).await?;
         let found = usize::try_from(answer.count).unwrap_or(0);
         for (at, kv) in answer.kvs.iter().enumerate() {
-            if let Ok(entry) = kind.cache.past_entry(kv) {
+            let entry = match kind.cache.unchanged_entry(kv) {
+                None => kind.cache.past_entry(kv, &kv.value.read()?).ok(),
+                cached => cached,
+            };
+            if let Some(entry) = entry {
                 selection.offer(&kv.key.slice(prefix.len()..), &entry);
             }
             if selection.is_full() {

@@ -9,7 +9,7 @@ use resources::Status;
 use resources::resource::Resource;
 use serde_json::Value;
 
-use crate::cache::Entry;
+use crate::cache::{DamagedObject, Entry};
 use crate::clock::SharedSources;
 use crate::registry::Kind;
 use crate::response::array_body;
@@ -51,11 +51,11 @@ pub fn list_body(
     entries: Vec<Arc<Entry>>,
     version: &'static str,
     options: Options,
-) -> Body {
+) -> Result<Body, DamagedObject> {
     let mut out = Vec::new();
     options.renderer(&kind.row, version).begin_into(&mut out, metadata);
     let kind = kind.clone();
     array_body(out, entries, b"]}", move |out, entry| {
-        options.renderer(&kind.row, version).entry_into(out, &kind.entry(entry))
+        options.renderer(&kind.row, version).entry_into(out, &*kind.entry(entry)?)
     })
 }

@@ -10,8 +10,8 @@ use objects::object::decode;
 use resources::resource::{Column, Resource};
 use serde_json::{Map, Value, json};
 
-use crate::cache::Entry;
 use crate::cache::table_row::{RowTemplate, conditions_into};
+use crate::cache::{DamagedObject, Entry};
 
 /// Part of the object that each row includes, by `?includeObject=`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -80,20 +80,23 @@ impl<'a> Renderer<'a> {
     }
 
     /// The row of a cached object. The form that kubectl asks for is kept with the entry.
-    pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) {
+    pub fn entry_into(&self, out: &mut Vec<u8>, entry: &Entry) -> Result<(), DamagedObject> {
+        let value = entry.value()?;
         let template = || {
-            let value = entry.value();
             let (object, managed) = decode(&value).ok()?;
-            RowTemplate::new(self.resource, entry, &object, managed)
+            RowTemplate::new(self.resource, entry, &value, &object, managed)
         };
         if self.resource.custom.is_none()
             && (self.include, self.version) == (IncludeObject::Metadata, "v1")
             && let Some(template) = entry.table_row.get_or_init(template)
         {
-            return template.write(out, entry, self.now);
+            template.write(out, entry, &value, self.now);
+            return Ok(());
         }
         // One that cannot be parsed is shown as empty, so that the rest of the table is shown.
-        self.row_into(out, &entry.object().unwrap_or_else(|| json!({})), entry.mod_revision);
+        let object = decode(&value).map_or_else(|_| json!({}), |(object, _)| object);
+        self.row_into(out, &object, entry.mod_revision);
+        Ok(())
     }
 
     /// Writes the end of the table, after the last row.
@@ -111,8 +114,15 @@ impl<'a> Renderer<'a> {
     }
 
     /// The same for a cached object.
-    pub fn cached_into(&self, out: &mut Vec<u8>, entry: &Entry, revision: i64, with_columns: bool) {
-        self.one_into(out, &entry.object().unwrap_or_else(|| json!({})), revision, with_columns);
+    pub fn cached_into(
+        &self,
+        out: &mut Vec<u8>,
+        entry: &Entry,
+        revision: i64,
+        with_columns: bool,
+    ) -> Result<(), DamagedObject> {
+        self.one_into(out, &entry.object()?.unwrap_or_else(|| json!({})), revision, with_columns);
+        Ok(())
     }
 
     /// The table of a bookmark. As upstream it has one row, which includes the object's annotations even if
@@ -253,7 +263,7 @@ mod tests {
             for now in [NOW, NOW + 1, NOW + 100_000] {
                 let renderer = Renderer::new(&resource, IncludeObject::Metadata, "v1", now);
                 let (mut cached, mut fresh) = (Vec::new(), Vec::new());
-                renderer.entry_into(&mut cached, &entry);
+                renderer.entry_into(&mut cached, &entry).unwrap();
                 renderer.row_into(&mut fresh, &object, 7);
                 assert_eq!(read(&cached), read(&fresh));
             }
@@ -276,7 +286,7 @@ mod tests {
             let value = format!(r#"{{"apiVersion":"v1","kind":"Pod","metadata":{{{metadata}}}}}"#);
             let entry = Entry::read(&resource, &value.into(), 7).unwrap();
             let mut row = Vec::new();
-            renderer.entry_into(&mut row, &entry);
+            renderer.entry_into(&mut row, &entry).unwrap();
             assert_eq!(entry.table_row.get().unwrap().is_some(), kept, "{metadata}");
             assert_eq!(
                 read(&row)["object"]["metadata"],

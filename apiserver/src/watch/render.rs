@@ -7,13 +7,13 @@ use resources::Status;
 use serde_json::json;
 
 use crate::cache::encoding::metadata_into;
-use crate::cache::{Change, ChangeType, Entry, FrameKind, frame};
+use crate::cache::{Change, ChangeType, DamagedObject, Entry, FrameKind, frame};
 use crate::negotiation::{Form, MediaType, event};
 use crate::registry::Kind;
 use crate::table;
 
-/// Writes a part of an object as JSON, with a revision.
-pub type Projection = fn(&mut Vec<u8>, &Entry, i64);
+/// Writes a part of an entry's value as JSON, with a revision.
+pub type Projection = fn(&mut Vec<u8>, &Entry, &[u8], i64);
 
 pub struct Renderer {
     projection: Option<Projection>,
@@ -41,8 +41,13 @@ impl Renderer {
     }
 
     /// One change for this watcher, with `version` as the object's resourceVersion.
-    pub fn change(&mut self, change: &Change, seen_as: ChangeType, version: i64) -> Bytes {
-        let Some(entry) = change.shown(seen_as) else { return Bytes::new() };
+    pub fn change(
+        &mut self,
+        change: &Change,
+        seen_as: ChangeType,
+        version: i64,
+    ) -> Result<Bytes, DamagedObject> {
+        let Some(entry) = change.shown(seen_as) else { return Ok(Bytes::new()) };
         if self.form != Form::Objects || !self.kind.is_stored() || version != change.revision {
             return self.entry(entry, seen_as, version);
         }
@@ -53,26 +58,31 @@ impl Renderer {
     }
 
     /// An object that existed when the watch began.
-    pub fn initial(&mut self, entry: &Arc<Entry>) -> Bytes {
+    pub fn initial(&mut self, entry: &Arc<Entry>) -> Result<Bytes, DamagedObject> {
         self.entry(entry, ChangeType::Added, entry.mod_revision)
     }
 
-    fn entry(&mut self, entry: &Arc<Entry>, seen_as: ChangeType, revision: i64) -> Bytes {
-        let entry = &*self.kind.entry(entry);
+    fn entry(
+        &mut self,
+        entry: &Arc<Entry>,
+        seen_as: ChangeType,
+        revision: i64,
+    ) -> Result<Bytes, DamagedObject> {
+        let entry = &*self.kind.entry(entry)?;
         let mut object = Vec::new();
         match self.form {
             Form::Objects => match self.projection {
-                Some(write) => write(&mut object, entry, revision),
-                None => return frame(self.media_type, seen_as, &entry.value(), revision),
+                Some(write) => write(&mut object, entry, &entry.value()?, revision),
+                None => return Ok(frame(self.media_type, seen_as, &entry.value()?, revision)),
             },
-            Form::Metadata { version } => metadata_into(&mut object, entry, version, revision),
+            Form::Metadata { version } => metadata_into(&mut object, entry, version, revision)?,
             Form::Table { version } => {
                 let columns = !std::mem::replace(&mut self.columns_sent, true);
                 let table = self.options.renderer(&self.kind.row, version);
-                table.cached_into(&mut object, entry, revision, columns);
+                table.cached_into(&mut object, entry, revision, columns)?;
             }
         }
-        event(self.media_type, seen_as.as_str(), &object)
+        Ok(event(self.media_type, seen_as.as_str(), &object))
     }
 
     /// An object of the watched kind with only a resourceVersion. `ends_initial` marks the end of the

@@ -15,7 +15,7 @@ use super::render::Renderer;
 use super::tap::Tap;
 use crate::cache::{
     Change, ChangeType, Cursor, Entry, Lagged, PausedReplay, Position, Reflector, Replay, Replayed,
-    ResourceCache, Subscription,
+    ResourceCache, Subscription, is_damage,
 };
 use crate::filter::Filter;
 use crate::intercept::WatchEnd;
@@ -143,7 +143,7 @@ impl Running {
                 continue;
             }
             if let Some(entry) = self.initial.next() {
-                self.send(|renderer| renderer.initial(&entry));
+                self.send(|renderer| Ok(renderer.initial(&entry)?));
                 continue;
             }
             // Frees the list's buffer.
@@ -215,7 +215,7 @@ impl Running {
         let Some(mut changes) = self.read_or_fail().await else { return };
         changes.retain(|change| change.revision == self.reached);
         self.render(&changes);
-        self.ended = changes.is_empty();
+        self.ended |= changes.is_empty();
     }
 
     /// No changes mean that the revision that was read last is complete.
@@ -229,7 +229,7 @@ impl Running {
             self.send_deletion(Some(change.revision));
             match seen_as {
                 ChangeType::Deleted => self.deletion = Some(change.clone()),
-                _ => self.send(|renderer| renderer.change(change, seen_as, change.revision)),
+                _ => self.send_change(change, seen_as, change.revision),
             }
         }
         if changes.is_empty() {
@@ -276,22 +276,36 @@ impl Running {
     fn send_deletion(&mut self, next_revision: Option<i64>) {
         let Some(change) = self.deletion.take() else { return };
         let version = change.revision - i64::from(next_revision == Some(change.revision));
-        self.send(|renderer| renderer.change(&change, ChangeType::Deleted, version));
+        self.send_change(&change, ChangeType::Deleted, version);
     }
 
-    fn send(&mut self, encode: impl FnOnce(&mut Renderer) -> Bytes) {
-        let frame = caught(|| Some(encode(&mut self.watch.renderer)));
-        self.ready.extend(frame.filter(|frame| !frame.is_empty()));
+    fn send_change(&mut self, change: &Change, seen_as: ChangeType, version: i64) {
+        self.send(|renderer| {
+            renderer
+                .change(change, seen_as, version)
+                .map_err(|error| expired_if_damaged(error.into()))
+        });
+    }
+
+    /// An error ends the stream, and no event follows it.
+    fn send(&mut self, encode: impl FnOnce(&mut Renderer) -> Result<Bytes, Status>) {
+        if self.ended {
+            return;
+        }
+        match caught(|| Some(encode(&mut self.watch.renderer))).transpose() {
+            Ok(frame) => self.ready.extend(frame.filter(|frame| !frame.is_empty())),
+            Err(status) => self.fail(&status),
+        }
+    }
+
+    fn fail(&mut self, status: &Status) {
+        self.ready.push_back(self.watch.renderer.error(status));
+        self.ended = true;
     }
 
     /// The next batch; `None` if an error ends the stream.
     async fn read_or_fail(&mut self) -> Option<Vec<Arc<Change>>> {
-        let read = self.read_changes().await;
-        if let Err(status) = &read {
-            self.ready.push_back(self.watch.renderer.error(status));
-            self.ended = true;
-        }
-        read.ok()
+        self.read_changes().await.map_err(|status| self.fail(&expired_if_damaged(status))).ok()
     }
 
     async fn read_changes(&mut self) -> Result<Vec<Arc<Change>>, Status> {
@@ -370,6 +384,12 @@ impl Running {
             () = watch.subscription.woken() => {}
         }
     }
+}
+
+/// Makes the client list again after a damaged change. If it resumed, it would meet a lost value for ever, or
+/// miss the rest of a revision.
+fn expired_if_damaged(status: Status) -> Status {
+    if is_damage(&status) { Status::expired(status.message) } else { status }
 }
 
 /// A step in making an event. One that fails is logged and left out: neither a foreign value nor a bug in

@@ -1,5 +1,6 @@
 //! Tests of the API through the router, over a store in memory, without sockets.
 
+mod faulty_store;
 mod harness;
 mod servers;
 
@@ -10,6 +11,7 @@ mod bounds;
 mod certificates;
 mod chain;
 mod custom_resources;
+mod damage;
 mod deletion;
 mod dry_run;
 mod encodings;

@@ -38,7 +38,8 @@ impl Roster {
         let request = RangeRequest { range: KeyRange::prefix(PREFIX), ..Default::default() };
         let mut found = self.0.range(request).await?.kvs;
         found.sort_by_key(|kv| kv.create_revision);
-        Ok(found.iter().filter_map(|kv| serde_json::from_slice(&kv.value).ok()).collect())
+        let values = found.iter().map(|kv| kv.value.read()).collect::<Result<Vec<_>, _>>()?;
+        Ok(values.iter().filter_map(|value| serde_json::from_slice(value).ok()).collect())
     }
 
     pub async fn watch(&self) -> anyhow::Result<Watcher> {
@@ -53,7 +54,7 @@ impl Roster {
         let (key, value) = (format!("{PREFIX}{}", record.name), serde_json::to_vec(record)?);
         let stored = RangeRequest { range: KeyRange::single(key.clone()), ..Default::default() };
         let stored = self.0.range(stored).await?.kvs;
-        if stored.first().is_some_and(|kv| kv.value[..] == value[..]) {
+        if stored.first().is_some_and(|kv| kv.value.read().is_ok_and(|stored| stored == value)) {
             return Ok(());
         }
         self.0

@@ -82,7 +82,10 @@ pub async fn contents(store: &Remote, revision: i64) -> (i64, BTreeMap<String, (
     let range = RangeRequest { range: KeyRange::prefix(""), revision, ..RangeRequest::default() };
     let answer = store.range(range).await.expect("it is read");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let keys = answer.kvs.iter().map(|kv| (text(&kv.key), (text(&kv.value), kv.mod_revision)));
+    let keys = answer
+        .kvs
+        .iter()
+        .map(|kv| (text(&kv.key), (text(&kv.value.read().unwrap()), kv.mod_revision)));
     (answer.header.revision, keys.collect())
 }
 

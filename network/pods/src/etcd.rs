@@ -77,12 +77,15 @@ impl Registry for Keys<'_> {
         let (keys, origin) =
             (self.store.range(request).await?.kvs, format!("{}config", self.prefix));
         let read = match keys.iter().find(|one| one.key == origin) {
-            Some(found) => NetConf::parse(&String::from_utf8_lossy(&found.value)),
+            Some(found) => NetConf::parse(&String::from_utf8_lossy(
+                &found.value.read().map_err(store::Error::from)?,
+            )),
             None => Err(r#"no such key: put one such as {"Network": "10.244.0.0/16"}"#.to_owned()),
         };
         let conf = self.conf.update(&origin, read, problems)?;
         let beside = |subnet| ipv6::Ranges::beside(conf.network6?, conf.network, subnet);
-        let mut peers: Vec<_> = keys.iter().filter_map(|one| self.peer(one)).collect();
+        let peers = keys.iter().filter_map(|one| self.peer(one).transpose());
+        let mut peers = peers.collect::<Result<Vec<_>, _>>()?;
         for peer in &mut peers {
             peer.subnet6 = beside(peer.subnet).map(|ranges| ranges.node);
         }
@@ -99,12 +102,15 @@ impl Registry for Keys<'_> {
 }
 
 impl Keys<'_> {
-    fn peer(&self, one: &KeyValue) -> Option<Peer> {
-        let name =
-            str::from_utf8(&one.key).ok()?.strip_prefix(self.prefix)?.strip_prefix("subnets/")?;
+    fn peer(&self, one: &KeyValue) -> Result<Option<Peer>, store::Error> {
+        Ok(self.parse_peer(&one.key, &one.value.read()?))
+    }
+
+    fn parse_peer(&self, key: &[u8], value: &[u8]) -> Option<Peer> {
+        let name = str::from_utf8(key).ok()?.strip_prefix(self.prefix)?.strip_prefix("subnets/")?;
         // flannel appends `&` and an IPv6 range.
         let subnet = name.split('&').next()?.replace('-', "/").parse::<Ipv4Net>().ok()?.trunc();
-        let lease: Lease = serde_json::from_slice(&one.value).ok()?;
+        let lease: Lease = serde_json::from_slice(value).ok()?;
         Some(Peer {
             name: lease.public_ip.to_string(),
             subnet,
@@ -123,7 +129,9 @@ impl Keys<'_> {
             Some(lease) => self.store.lease_keep_alive(lease).await?.id,
             None => self.store.lease_grant(0, LEASE_TTL).await?.id,
         };
-        if known.and_then(|known| self.peer(known)).is_some_and(|peer| peer.lease == *wanted) {
+        if let Some(known) = known
+            && self.peer(known)?.is_some_and(|peer| peer.lease == *wanted)
+        {
             return Ok(());
         }
         let target = CompareTarget::ModRevision(known.map_or(0, |known| known.mod_revision));

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::matching::Matcher;
 use super::view::View;
 use crate::admission::Operation;
-use crate::cache::Entry;
+use crate::cache::{DamagedObject, Entry};
 use crate::registry::{DeleteOptions, FieldValidation, Kind, Propagation, Registry, Scope, Served};
 
 /// The parts of a write that admission cannot change.
@@ -89,7 +89,7 @@ impl<'a> Attempt<'a> {
         write: Write<'a>,
         object: Option<&'a mut Value>,
         warnings: &'a mut Vec<String>,
-    ) -> Self {
+    ) -> Result<Self, DamagedObject> {
         let Scope { asked, namespace, subresource, .. } = *write.scope;
         let mut versions: Vec<&Kind> = served
             .kinds()
@@ -101,7 +101,17 @@ impl<'a> Attempt<'a> {
         versions.insert(0, asked);
         let namespace =
             served.resource("", "namespaces").and_then(|kind| kind.cache.get(namespace.as_bytes()));
-        Self { registry, served, write, object, warnings, namespace, versions, views: Vec::new() }
+        namespace.as_deref().map_or(Ok(()), Entry::check_not_lost)?;
+        Ok(Self {
+            registry,
+            served,
+            write,
+            object,
+            warnings,
+            namespace,
+            versions,
+            views: Vec::new(),
+        })
     }
 
     fn field(&self, path: &str) -> Option<&str> {

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::policy::{Binding, Policy};
 use super::webhook::Webhooks;
 use crate::admission::Plugins;
-use crate::cache::{Entry, Index, Indexed, ResourceCache};
+use crate::cache::{DamagedObject, Entry, Index, Indexed, ResourceCache};
 use crate::registry::Served;
 
 pub const GROUP: &str = "admissionregistration.k8s.io";
@@ -28,7 +28,7 @@ impl<T> Default for ByName<T> {
 
 impl<T: Compile> Indexed for ByName<T> {
     fn insert(&mut self, _: &ResourceCache, key: &Bytes, entry: &Arc<Entry>) {
-        if let Some(object) = entry.object() {
+        if let Some(object) = entry.resident_object() {
             self.0.insert(key.clone(), Arc::new(T::compile(&object)));
         }
     }
@@ -42,6 +42,10 @@ impl<T: Compile> Indexed for ByName<T> {
 pub(super) struct Compiled<T>(Option<Index<ByName<T>>>);
 
 impl<T: Compile> Compiled<T> {
+    fn check_none_lost(&self) -> Result<(), DamagedObject> {
+        self.0.as_ref().map_or(Ok(()), Index::check_none_lost)
+    }
+
     fn is_empty(&self) -> bool {
         self.0.as_ref().is_none_or(|index| index.with(|all| all.0.is_empty()))
     }
@@ -76,6 +80,13 @@ impl Configuration {
             policies: Compiled(cache("Policy", "admissionpolicies").map(Index::new)),
             bindings: Compiled(cache("Policy", "admissionpolicybindings").map(Index::new)),
         }
+    }
+
+    /// A lost webhook, policy or binding may apply to any write.
+    pub fn check_none_lost(&self) -> Result<(), DamagedObject> {
+        self.webhooks.check_none_lost()?;
+        self.policies.check_none_lost()?;
+        self.bindings.check_none_lost()
     }
 
     pub fn is_empty(&self) -> bool {

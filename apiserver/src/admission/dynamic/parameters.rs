@@ -41,7 +41,8 @@ impl Attempt<'_> {
         let fail = |cause: &str| binding.denial(&format!("failed to configure binding: {cause}"));
         let mut parameters = Vec::new();
         for entry in select(kind, reference, self.write.scope.namespace).map_err(fail)? {
-            let object = kind.view(&versioned(&entry)).into_owned();
+            let object = entry.object().map_err(|damaged| fail(&damaged.to_string()))?;
+            let object = kind.view(&versioned(&entry, object)).into_owned();
             let object = self.convert_custom(object, kind).await;
             parameters.push(object.map_err(|status| fail(&status.message))?);
         }
@@ -70,7 +71,7 @@ fn select(
             let selector = LabelSelector::from_object(at(reference, "selector"))
                 .map_err(|_| "paramRef.selector is invalid")?;
             let mut all = kind.cached_in(namespace);
-            all.retain(|entry| selector.matches(|key| entry.label(key)));
+            all.retain(|entry| entry.is_lost() || selector.matches(|key| entry.label(key)));
             all
         }
         name => kind.cache.get(&kind.suffix(namespace, name)).into_iter().collect(),
@@ -92,7 +93,7 @@ pub fn check_access(registry: &Registry, write: &Write<'_>, object: &Value) -> R
         ),
         Some(prefix) => {
             let name = text(object, "spec.policyName");
-            let policy = registry.cached(GROUP, &format!("{prefix}policies"), "", name);
+            let policy = registry.cached(GROUP, &format!("{prefix}policies"), "", name)?;
             (
                 "spec.paramRef",
                 policy.unwrap_or_default()["spec"]["paramKind"].clone(),

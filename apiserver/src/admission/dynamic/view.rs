@@ -26,9 +26,10 @@ pub struct View<'a> {
 impl View<'_> {
     /// The variables of a message expression: all but `authorizer`.
     pub fn plain_variables<'v>(&'v self, params: &'v Value) -> Variables<'v> {
-        let namespace = self
-            .namespace_object
-            .get_or_init(|| self.namespace.as_deref().map(versioned).unwrap_or_default());
+        let namespace = self.namespace_object.get_or_init(|| {
+            let entry = self.namespace.as_deref();
+            entry.map(|entry| versioned(entry, entry.resident_object())).unwrap_or_default()
+        });
         Variables::new()
             .json("object", &self.object)
             .json("oldObject", &self.old)
@@ -43,8 +44,8 @@ impl View<'_> {
 }
 
 /// A cached object with its resourceVersion.
-pub(super) fn versioned(entry: &Entry) -> Value {
-    let mut object = entry.object().unwrap_or_default();
+pub(super) fn versioned(entry: &Entry, object: Option<Value>) -> Value {
+    let mut object = object.unwrap_or_default();
     object["metadata"]["resourceVersion"] = entry.mod_revision.to_string().into();
     object
 }

@@ -2,12 +2,14 @@
 //!
 //! Upstream keeps a graph of all references. Here the only index is the cache's of pods by node, and the few
 //! pods of one node and namespace are read when it asks: kubelets ask once per pod and object.
+//! An object that cannot be read grants nothing.
 
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use objects::Identity;
 use objects::fields::text;
+use objects::object::decode;
 use serde_json::Value;
 
 use super::policy::{Condition, condition};
@@ -40,9 +42,11 @@ fn holds(node: &str, volume: &Value) -> bool {
     at(PROVISIONER) == Some("coracle.io/local-path") && at(HOST) == Some(node)
 }
 
-/// A quick test that saves parsing objects in which a name does not occur.
-fn mentions(entry: &Entry, name: &str) -> bool {
-    str::from_utf8(&entry.value()).is_ok_and(|json| json.contains(name))
+/// The object, if a name occurs in it. That test saves parsing most.
+fn mentioning(entry: &Entry, name: &str) -> Option<Value> {
+    let value = entry.value().ok()?;
+    let json = str::from_utf8(&value).ok().filter(|json| json.contains(name))?;
+    Some(decode(json.as_bytes()).ok()?.0)
 }
 
 impl NodeAuthorizer {
@@ -53,7 +57,7 @@ impl NodeAuthorizer {
 
     fn is_related(&self, node: &str, path: &ResourcePath) -> bool {
         let ResourcePath { group, plural, namespace, name, .. } = path;
-        let object = || self.served.resource(group, plural)?.cached(namespace, name);
+        let object = || self.served.resource(group, plural)?.cached(namespace, name).ok()?;
         match plural.as_str() {
             "pods" | "volumeattachments" | "resourceslices" | "podcertificaterequests" => {
                 object().is_some_and(|object| text(&object, "spec.nodeName") == node)
@@ -73,8 +77,7 @@ impl NodeAuthorizer {
         let on_node = self.pods.on_node(node);
         let pods = on_node.range(keys).map(|(_, pod)| pod);
         // The name of an ephemeral volume's claim is not in the pod.
-        pods.filter(|pod| plural == CLAIMS || mentions(pod, name))
-            .filter_map(|pod| pod.object())
+        pods.filter_map(|pod| mentioning(pod, if plural == CLAIMS { "" } else { name }))
             .any(|pod| pod_uses(&pod, plural, name))
     }
 
@@ -89,8 +92,7 @@ impl NodeAuthorizer {
         let volumes = kind.cache.snapshot(0).objects;
         volumes
             .values()
-            .filter(|volume| mentions(volume, secret))
-            .filter_map(|volume| volume.object())
+            .filter_map(|volume| mentioning(volume, secret))
             .any(|volume| volume_uses(&volume, namespace, secret) && self.mounts(node, &volume))
     }
 

@@ -118,7 +118,7 @@ impl Bindings {
 
 /// The key of a binding's role, and its grants.
 fn read(entry: &Entry) -> Option<(String, Vec<Stated>)> {
-    let binding = entry.object()?;
+    let binding = entry.resident_object()?;
     let (namespace, name) = (entry.namespace(), entry.name());
     let (kind, role) = (text(&binding, "roleRef.kind"), text(&binding, "roleRef.name"));
     let source = match namespace {

@@ -35,7 +35,8 @@ impl Roles {
     pub fn get(&self, RoleId(id): RoleId) -> Option<&CompiledRole> {
         let Role { compiled, entry, .. } = &self.roles[id];
         let entry = entry.as_ref()?;
-        let compile = || CompiledRole::new(&Rule::of_role(&entry.object().unwrap_or_default()));
+        let compile =
+            || CompiledRole::new(&Rule::of_role(&entry.resident_object().unwrap_or_default()));
         Some(compiled.get_or_init(compile))
     }
 

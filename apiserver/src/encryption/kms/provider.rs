@@ -98,9 +98,9 @@ impl Kms {
     pub fn reopener(&self, place: Vec<u8>, stored: &Bytes) -> Option<Remake> {
         let known = Envelope { data: Vec::new(), ..self.envelope(stored)? };
         let secret = *self.state().secrets.get(&known)?;
-        let encoded = stored.slice(self.prefix.len()..);
-        Some(Arc::new(move || {
-            let envelope = Envelope::decode(&encoded[..]).ok()?;
+        let start = self.prefix.len();
+        Some(Arc::new(move |stored| {
+            let envelope = Envelope::decode(&stored[start..]).ok()?;
             envelope.open(&secret, &place, &envelope.data).map(Bytes::from)
         }))
     }

@@ -77,7 +77,9 @@ fn holder(service: &Value) -> Bytes {
 fn open_ranges(pool: &Pool<'_>) -> Vec<IpNet> {
     let mut ranges: Vec<IpNet> = pool.network.ranges.iter().collect();
     let cidrs = (pool.cache_of)(NETWORKING, "servicecidrs").map(|cache| cache.snapshot(0).objects);
-    for object in cidrs.iter().flat_map(|cidrs| cidrs.values()).filter_map(|entry| entry.object()) {
+    for object in
+        cidrs.iter().flat_map(|cidrs| cidrs.values()).filter_map(|entry| entry.resident_object())
+    {
         let is_ready = condition::find(&object, "Ready")["status"] != "False";
         if is_ready && !has(&object, "metadata.deletionTimestamp") {
             let cidrs = items(&object, "spec.cidrs").iter().filter_map(Value::as_str);

@@ -59,7 +59,7 @@ impl InUse {
     }
 }
 
-/// What a Service or an IPAddress holds.
+/// What a Service or an IPAddress holds. The claims of a lost Service still have their keys in the store.
 fn claims(cache: &ResourceCache, entry: &Entry) -> BTreeSet<Claim> {
     let address = |text: &str| text.parse().map(Claim::Address).into_iter().collect();
     if cache.row.plural == ADDRESSES {
@@ -69,7 +69,7 @@ fn claims(cache: &ResourceCache, entry: &Entry) -> BTreeSet<Claim> {
     match ["spec.type", "spec.clusterIP"].map(|name| entry.field(&cache.row, name)) {
         [Some("ClusterIP" | "ExternalName"), Some(first)] => address(first),
         _ => {
-            let service = entry.object().unwrap_or_default();
+            let service = entry.resident_object().unwrap_or_default();
             let addresses = held_addresses(&service).into_iter().map(Claim::Address);
             addresses.chain(held_ports(&service).into_iter().map(Claim::Port)).collect()
         }

@@ -92,13 +92,16 @@ impl Converter {
         let api_version = self.row.api_version();
         // Cached values are in the canonical form, which begins like this.
         let head = format!("{{\"apiVersion\":\"{api_version}\"");
-        let mut missing = entries;
-        missing
-            .retain_mut(|entry| !entry.value().starts_with(head.as_bytes()) && !self.recall(entry));
+        let mut missing = Vec::new();
+        for entry in entries {
+            if !self.recall(entry) && !entry.value()?.starts_with(head.as_bytes()) {
+                missing.push(entry);
+            }
+        }
         for batch in missing.chunks_mut(BATCH) {
             let (mut objects, mut owners) = (Vec::new(), Vec::new());
             for entry in batch.iter() {
-                let value = entry.value();
+                let value = entry.value()?;
                 let (object, managed) =
                     decode(&value).map_err(|error| unreadable(&self.row, error))?;
                 objects.push(object);

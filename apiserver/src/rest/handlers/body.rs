@@ -7,6 +7,7 @@ use resources::Status;
 use serde_json::{Value, json};
 
 use crate::admission::Operation;
+use crate::cache::read_value;
 use crate::call::Call;
 use crate::registry::{
     Kind, Scope, Write, WriteOptions, Written, cannot_be_handled, check_envelope, report,
@@ -101,7 +102,7 @@ pub fn match_namespace(object: &mut Value, namespace: &str) -> Result<(), Status
 /// The stored object with its resourceVersion.
 pub async fn current(call: &Call, kind: &Kind) -> Result<Value, Status> {
     let kv = call.state.registry.stored(kind, &call.path.namespace, &call.path.name).await?;
-    let stored = Written { value: kv.value, revision: kv.mod_revision, created: false };
+    let stored = Written { value: read_value(&kv)?, revision: kv.mod_revision, created: false };
     with_version(call, kind, &stored).await
 }
 

@@ -75,9 +75,12 @@ fn absence(state: &State, program: &str) -> Option<String> {
         return own.down;
     }
     let lease = state.registry.cached("coordination.k8s.io", "leases", "kube-system", program);
+    let lease = match lease {
+        Ok(lease) => lease.unwrap_or_default(),
+        Err(damaged) => return Some(damaged.to_string()),
+    };
     let now = jiff::Timestamp::now().as_second();
-    (!is_held(&lease.unwrap_or_default(), now))
-        .then(|| format!("nobody holds the Lease kube-system/{program}"))
+    (!is_held(&lease, now)).then(|| format!("nobody holds the Lease kube-system/{program}"))
 }
 
 fn is_held(lease: &Value, now: i64) -> bool {

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::Route;
 use super::body::{admit, current, match_namespace, typed};
+use crate::cache::read_value;
 use crate::call::Call;
 use crate::clock::time_text;
 use crate::registry::{Kind, Registry, WriteOptions, parse};
@@ -166,5 +167,5 @@ async fn read(
 ) -> Result<Option<Value>, Status> {
     let Some(kind) = registry.resource("", plural) else { return Ok(None) };
     let stored = registry.storage.get(&kind.key(namespace, name)).await?;
-    stored.map(|kv| parse(&kind.row, &kv.value)).transpose()
+    stored.map(|kv| parse(&kind.row, &read_value(&kv)?)).transpose()
 }

@@ -31,7 +31,7 @@ async fn a_start_rewrites_with_the_first_key_and_needs_the_former_one() {
         let world = with(&[new, old]).await.unwrap();
         let item = tokio::time::timeout(TIMEOUT, stored.items.recv()).await.unwrap();
         let Some(WatchItem::Events { events, .. }) = item else { panic!("{item:?}") };
-        let value = String::from_utf8_lossy(&events[0].kv.value);
+        let value = String::from_utf8_lossy(&events[0].kv.value.read().unwrap()).into_owned();
         assert!(value.starts_with(&format!("k8s:enc:{new}:v1:k:")) && !value.contains("c2VjcmV0"));
         let read = world.get(&format!("{SECRETS}/s")).await.expect(200);
         let listed = &world.get(SECRETS).await.expect(200)["items"][0];

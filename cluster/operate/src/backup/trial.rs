@@ -64,7 +64,7 @@ impl Trial {
             for kv in page.kvs {
                 range.key = [&kv.key[..], b"\0"].concat().into();
                 let key = [b"/registry", &kv.key[self.prefix.len()..]].concat().into();
-                self.sort(PutRequest { key, value: kv.value, ..Default::default() });
+                self.sort(PutRequest { key, value: kv.value.read()?, ..Default::default() });
             }
             if !page.more {
                 return Ok(self);

@@ -52,7 +52,9 @@ async fn erase_after_rewrites(store: &Embedded, file: &Path) -> anyhow::Result<I
     loop {
         let read = RangeRequest { range: range.clone(), serializable: true, ..Default::default() };
         let found = store.range(read).await?.kvs;
-        if let Some(done) = found.iter().find(|kv| kv.value == REWRITE_DONE) {
+        if let Some(done) = found.first()
+            && done.value.read()? == REWRITE_DONE
+        {
             erase(store, file, done.mod_revision).await?;
         }
         changes.items.recv().await.context("the watch has ended")?;

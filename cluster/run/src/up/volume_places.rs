@@ -42,7 +42,7 @@ pub async fn place_volumes(
         let range = KeyRange::single(format!("/registry/persistentvolumes/{name}"));
         let mut found = store.range(RangeRequest { range, ..Default::default() }).await?;
         let Some(stored) = found.kvs.pop() else { continue };
-        let Ok(volume) = serde_json::from_slice(&stored.value) else {
+        let Ok(volume) = serde_json::from_slice(&stored.value.read()?) else {
             placed.encrypted.push(name.clone());
             continue;
         };

@@ -34,7 +34,8 @@ pub(super) fn is_held(key: &[u8], value: &[u8]) -> bool {
 pub(super) async fn current(store: &dyn Store) -> anyhow::Result<Entries> {
     let request = RangeRequest { range: KeyRange::prefix(REGISTRY), ..RangeRequest::default() };
     let found = store.range(request).await.context("cannot read the store")?.kvs.into_iter();
-    Ok(found.filter(|kv| !kv.key.starts_with(SERVERS)).map(|kv| (kv.key, kv.value)).collect())
+    let kept = found.filter(|kv| !kv.key.starts_with(SERVERS));
+    kept.map(|kv| Ok((kv.key, kv.value.read()?))).collect()
 }
 
 /// The entries that last. Events hang on leases of the store, and the holder of a Lease will be gone.
