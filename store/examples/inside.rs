@@ -1,7 +1,6 @@
 //! In-process throughput of the store, without gRPC: `inside puts|wal|memory|watch [N] [SECONDS]`.
 //!
-//! `$INSIDE_NO_HOME=1` turns the write-behind database off. The directory is `$INSIDE_DIR`, else a
-//! temporary one; `$INSIDE_MEMORY=1` keeps no files.
+//! The directory is `$INSIDE_DIR`, else a temporary one; `$INSIDE_MEMORY=1` keeps no files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -35,11 +34,7 @@ fn main() -> Outcome {
 
 fn config(dir: &std::path::Path) -> Config {
     let files = std::env::var_os("INSIDE_MEMORY").is_none();
-    let mut config = Config { data_dir: files.then(|| dir.join("store")), ..Config::default() };
-    if std::env::var_os("INSIDE_NO_HOME").is_some() {
-        config.write_behind.least_bytes = u64::MAX;
-    }
-    config
+    Config { data_dir: files.then(|| dir.join("store")), ..Config::default() }
 }
 
 /// Runs `once` in `tasks` tasks for `length`, and answers how often it ran.

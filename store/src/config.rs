@@ -32,14 +32,11 @@ pub const DEFAULT_MAX_LEARNERS: usize = 1;
 pub struct WriteBehind {
     /// Bytes of changes after which a checkpoint is due.
     pub checkpoint_bytes: u64,
-    /// A smaller state has no database, and a stop leaves fewer changes to the log: replaying them
-    /// is as quick as opening one.
-    pub least_bytes: u64,
 }
 
 impl Default for WriteBehind {
     fn default() -> Self {
-        Self { checkpoint_bytes: 16 << 20, least_bytes: 2 << 20 }
+        Self { checkpoint_bytes: 256 << 10 }
     }
 }
 

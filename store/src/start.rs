@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use tokio::sync::watch;
-
 use crate::config::WriteBehind;
 use crate::embedded::OnDisk;
 use crate::open_error::OpenError;
@@ -25,7 +23,6 @@ pub(crate) fn prepare(
     log: &LogStore,
     published: &Published,
     tuning: WriteBehind,
-    failed: &watch::Sender<Option<String>>,
 ) -> Result<Option<Start>, OpenError> {
     let newest = disk.snapshots.newest()?;
     if let Some((path, meta)) = &newest
@@ -50,23 +47,25 @@ pub(crate) fn prepare(
     let written = held.as_ref().map(|(meta, state)| (meta.log_index(), state));
     let mailbox = Mailbox::new(tuning, written);
     let snapshot = newest.as_ref().map(|(path, meta)| (meta.raft_meta(), path.clone()));
-    let start = match (held, &newest) {
+    let (from, start) = match (held, &newest) {
         (Some((meta, state)), newest) => {
             if let Some((path, _)) = newest {
                 check(path)?;
             }
-            Some(Start { applied: meta.raft_meta(), state, snapshot })
+            ("sled", Some(Start { applied: meta.raft_meta(), state, snapshot }))
         }
         (None, Some((path, _))) => {
             let loaded = load(path, values)?;
             let applied = loaded.meta.raft_meta();
-            Some(Start { applied, state: loaded.state, snapshot })
+            ("the snapshot", Some(Start { applied, state: loaded.state, snapshot }))
         }
-        (None, None) => None,
+        (None, None) => ("the log", None),
     };
+    let applied = start.as_ref().and_then(|start| start.applied.last_log_id);
+    tracing::info!(index = applied.map_or(0, |last| last.index), "the store starts from {from}");
     if !work::is_in_line() {
         let mailbox = Arc::new(mailbox);
-        match BackgroundWriter::start(database, Arc::clone(&mailbox), failed.clone()) {
+        match BackgroundWriter::start(database, Arc::clone(&mailbox)) {
             Ok(write_behind) => {
                 published.mailbox.get_or_init(|| mailbox);
                 disk.write_behind.get_or_init(|| write_behind);

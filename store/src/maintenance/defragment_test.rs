@@ -36,7 +36,7 @@ async fn no_file_holds_a_compacted_value() {
     let config = Config {
         data_dir: Some(dir.path().to_owned()),
         wal_segment_bytes: 1 << 20,
-        write_behind: WriteBehind { checkpoint_bytes: 1, least_bytes: 0 },
+        write_behind: WriteBehind { checkpoint_bytes: 1 },
         ..Config::default()
     };
     let store = Embedded::open(config.clone()).await.expect("the store opens");

@@ -102,10 +102,9 @@ async fn random_damage_to_a_large_one_is_refused() {
     }
 }
 
-async fn opened(data_dir: &Path, least_bytes: u64) -> Result<(), OpenError> {
-    let write_behind = WriteBehind { least_bytes, ..WriteBehind::default() };
+async fn opened(data_dir: &Path) -> Result<(), OpenError> {
     let data_dir = Some(data_dir.to_owned());
-    let config = Config { data_dir, write_behind, ..Config::default() };
+    let config = Config { data_dir, ..Config::default() };
     let store = Embedded::open(config).await?;
     store.shutdown().await;
     Ok(())
@@ -117,19 +116,22 @@ async fn a_member_does_not_start_with_a_damaged_one() {
     let (dir, file) = member(20, 100).await;
     let data_dir = dir.path().join("store");
     let whole = std::fs::read(&file).expect("the file is readable");
-    for least_bytes in [0, u64::MAX] {
-        opened(&data_dir, least_bytes).await.expect("the member is whole");
+    for has_sled in [true, false] {
+        opened(&data_dir).await.expect("the member is whole");
+        if !has_sled {
+            std::fs::remove_dir_all(data_dir.join("sled")).expect("it is removed");
+        }
         // At the front, in the middle, and in the hash.
         for at in [0, 9, 30, whole.len() / 2, whole.len() - 1] {
             let mut bytes = whole.clone();
             bytes[at] ^= 4;
             std::fs::write(&file, bytes).expect("the file is written");
-            let outcome = opened(&data_dir, least_bytes).await;
+            let outcome = opened(&data_dir).await;
             assert_refused(outcome, &file, &format!("byte {at}"));
         }
         std::fs::write(&file, &whole).expect("the file is written");
     }
-    opened(&data_dir, 0).await.expect("the member is whole again");
+    opened(&data_dir).await.expect("the member is whole again");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -140,17 +142,17 @@ async fn the_wrong_snapshot_is_refused() {
     let whole = std::fs::read(&file).expect("the file is readable");
     let another = std::fs::read(&other).expect("the file is readable");
     std::fs::write(&file, another).expect("the file is written");
-    let error = opened(&data_dir, 0).await.expect_err("it is another's").to_string();
+    let error = opened(&data_dir).await.expect_err("it is another's").to_string();
     assert!(error.contains("another member") && error.contains(WAY_OUT), "{error}");
     std::fs::remove_file(&file).expect("the file is removed");
     let renamed = file.with_file_name(format!("{:016x}.snap", 0x1234));
     std::fs::write(&renamed, &whole).expect("the file is written");
-    assert_refused(opened(&data_dir, 0).await, &renamed, "under another name");
+    assert_refused(opened(&data_dir).await, &renamed, "under another name");
     std::fs::remove_file(&renamed).expect("the file is removed");
-    let error = opened(&data_dir, 0).await.expect_err("it is missing");
+    let error = opened(&data_dir).await.expect_err("it is missing");
     assert!(matches!(error, OpenError::MissingSnapshot { .. }), "{error}");
     std::fs::write(&file, &whole).expect("the file is written");
-    opened(&data_dir, 0).await.expect("the member is whole again");
+    opened(&data_dir).await.expect("the member is whole again");
 }
 
 /// etcd's file has its hash at the end, and a restore demands it.

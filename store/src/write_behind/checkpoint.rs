@@ -4,28 +4,26 @@
 //! cache. So it is open only during a checkpoint, and a large checkpoint opens it several times.
 
 use std::io;
-use std::mem::ManuallyDrop;
 use std::path::PathBuf;
 
-use super::engine::{Engine, LEAF_FANOUT, Op, SledEngine};
-use super::layout::{FORMAT, META, Position};
+use super::engine;
+use super::layout::{FORMAT, META, Position, Tally, is_ahead};
 use super::mailbox::View;
-use super::plan;
-use super::start::{catch_panic, read_database, remove};
+use super::plan::{self, Op};
+use super::start::{Content, read_database, remove};
 use crate::mvcc::{Identity, State};
 use crate::snapshot::Meta;
 use crate::values::Values;
 
-/// Approximate memory that the changes of one opening may take in the engine. An opening takes time
+/// Approximate memory that the changes of one opening may take in sled. An opening takes time
 /// for every leaf, so a very large database gets more: so many bytes for each of its records.
 const OPENING_BYTES: usize = 4 << 20;
 const OPENING_BYTES_PER_RECORD: usize = 16;
 
-/// Approximate memory of a record in the engine, beyond its key and content.
-const RECORD_BYTES: usize = 128;
-
-/// The engine never returns space, so a database that has shrunk by this factor is written anew.
+/// sled reuses space but does not return it, so a database is written anew when it has shrunk by this
+/// factor from more than so many entries.
 const SPARSE_FACTOR: usize = 4;
+const SPARSE_ENTRIES: usize = 10_000;
 
 /// A member's database, which may not exist.
 #[derive(Debug)]
@@ -33,42 +31,34 @@ pub struct Database {
     dir: PathBuf,
     identity: Identity,
     pub(super) values: Values,
-    /// The state on disk. Holding it keeps its values in their places.
-    written: Option<State>,
+    written: Option<Content>,
     /// The most entries that a state in these files had.
     most_entries: usize,
+    /// Trees that failed checkpoints have left open.
+    pub(super) leaks: u32,
 }
 
 impl Database {
     /// The database in `dir`, taken for empty until it is read.
     pub fn new(dir: PathBuf, identity: Identity, values: Values) -> Self {
-        Self { dir, identity, values, written: None, most_entries: 0 }
+        Self { dir, identity, values, written: None, most_entries: 0, leaks: 0 }
     }
 
-    /// Reads the state and adopts its values, if `fits` accepts its position. Any other database,
-    /// and a damaged one, is removed.
+    /// Reads the state and adopts its values, if it is this member's and `fits` accepts its position.
+    /// Any other database, and a damaged one, is removed.
     pub fn read(&mut self, fits: impl Fn(&Meta) -> bool) -> Option<(Meta, State)> {
-        if !self.dir.exists() {
-            return None;
-        }
-        let read = catch_panic(|| {
-            // A damaged database is leaked: on drop, sled would write to it and could end the process.
-            let engine = ManuallyDrop::new(SledEngine::open(&self.dir)?);
-            let found = read_database(&*engine, self.identity, &self.values, &fits)?;
-            drop(ManuallyDrop::into_inner(engine));
-            if let Some((_, state)) = &found {
-                self.values.verify(state.values())?;
-            }
-            Ok(found)
-        });
+        let fits = |meta: &Meta| meta.identity() == self.identity && fits(meta);
+        let read = match engine::is_complete(&self.dir) {
+            true => engine::read(&self.dir, |tree| read_database(tree, &self.values, fits)),
+            false => Ok(None),
+        };
         let dir = self.dir.display();
         match read {
-            Ok(Some((meta, state))) => {
-                self.most_entries = state.entry_count();
-                self.written = Some(state.clone());
-                return Some((meta, state));
+            Ok(Some((meta, content))) => {
+                self.most_entries = content.state.entry_count();
+                return Some((meta, self.written.insert(content).state.clone()));
             }
-            // Usual after a kill during a checkpoint, or between a snapshot and the next one.
+            // Usual after an upgrade, or after a kill between a snapshot and its checkpoint.
             Ok(None) => tracing::debug!(%dir, "no recent state on disk: it is rewritten"),
             Err(error) => tracing::warn!(%error, %dir, "state on disk is rewritten"),
         }
@@ -76,52 +66,55 @@ impl Database {
         None
     }
 
-    /// Updates the database to `view`, whose values are synced. After an error it must be erased.
+    /// Updates the database to `view`. After an error it must be erased.
     pub(super) fn checkpoint(&mut self, view: &View) -> io::Result<()> {
+        self.values.sync()?;
         let entries = view.state.entry_count();
-        if self.written.is_none() || entries < self.most_entries / SPARSE_FACTOR {
+        let is_sparse = self.most_entries > SPARSE_ENTRIES.max(entries * SPARSE_FACTOR);
+        if self.written.is_none() || is_sparse || !engine::is_complete(&self.dir) {
             self.erase()?;
+            // sled would also bring back a data directory that was removed.
+            std::fs::create_dir(&self.dir)?;
         }
         self.most_entries = self.most_entries.max(entries);
-        let dir = self.dir.clone();
-        let opening_bytes = OPENING_BYTES.max(entries * OPENING_BYTES_PER_RECORD);
-        catch_panic(|| self.write(view, opening_bytes, || SledEngine::open(&dir)))
+        let written = self.written.get_or_insert_default();
+        let (old, strays) = (written.state.clone(), std::mem::take(&mut written.strays));
+        let bytes = OPENING_BYTES.max(entries * OPENING_BYTES_PER_RECORD);
+        let last = plan::batches(&old, strays, &view.state, bytes, |part| self.commit(part, None))?;
+        self.commit(last, Some(view))
     }
 
-    pub(super) fn write<E: Engine>(
-        &mut self,
-        view: &View,
-        opening_bytes: usize,
-        open: impl Fn() -> io::Result<E>,
-    ) -> io::Result<()> {
-        let commit = |batch: Vec<Op>| {
-            // A failed engine is leaked: on drop, sled would flush once more, and wait for the failed
-            // flush for ever or end the process.
-            let mut engine = ManuallyDrop::new(open()?);
-            engine.write(batch)?;
-            engine.flush()?;
-            drop(ManuallyDrop::into_inner(engine));
-            io::Result::Ok(())
-        };
-        let (mut batch, mut bytes) = (Vec::new(), 0);
-        let old = self.written.clone().unwrap_or_default();
-        let mut emit = |op: Op, unchanged: usize| {
-            // A leaf is read and written whole.
-            bytes += op.bytes() + RECORD_BYTES * (1 + unchanged.min(LEAF_FANOUT));
-            batch.push(op);
-            if bytes < opening_bytes {
-                return Ok(());
+    /// Writes a batch with one flush. The last one of a checkpoint names the view that is `reached`.
+    pub(super) fn commit(&mut self, batch: Vec<Op>, reached: Option<&View>) -> io::Result<()> {
+        let Content { state, tally, .. } = self.written.get_or_insert_default();
+        let keeps_state = batch.iter().all(|(key, _)| is_ahead(key, state.revision));
+        let meta = reached.map(|view| Meta::new(self.identity, &view.meta(), &view.state));
+        engine::write(&self.dir, &mut self.leaks, |tree| {
+            // Not a batch of sled's, which keeps the leaves that it empties for ever.
+            for (key, record) in batch {
+                let former = match record {
+                    Some(record) => {
+                        tally.add(&key, &record);
+                        tree.insert(&key, record)?
+                    }
+                    None => tree.remove(&key)?,
+                };
+                if let Some(former) = former {
+                    tally.remove(&key, &former);
+                }
             }
-            // A part of a checkpoint must not be taken for a state after a crash.
-            batch.push(Op::Remove(META.to_vec()));
-            bytes = 0;
-            commit(std::mem::take(&mut batch))
-        };
-        let records = plan::difference(&old, &view.state, &self.values, &mut emit)?;
-        let meta = Meta::new(self.identity, &view.meta(), &view.state);
-        batch.push(Op::Put(META.to_vec(), Position { format: FORMAT, meta, records }.encode()));
-        commit(batch)?;
-        self.written = Some(view.state.clone());
+            if let Some(meta) = meta {
+                let Tally { records, digest } = *tally;
+                let position = Position { format: FORMAT, meta, records, digest: Some(digest) };
+                tree.insert(META, position.encode())?;
+            } else if !keeps_state {
+                tree.remove(META)?;
+            }
+            Ok(())
+        })?;
+        if let Some(view) = reached {
+            state.clone_from(&view.state);
+        }
         Ok(())
     }
 

@@ -7,8 +7,9 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use super::checkpoint::Database;
-use super::engine::SledEngine;
-use super::write_behind_test::{IDENTITY, contents, put, view, walk};
+use super::engine;
+use super::layout::{base_key, changes_key};
+use super::write_behind_test::{IDENTITY, compact, contents, filled, put, reopened, view, walk};
 use crate::command::Command;
 use crate::mvcc::{Machine, State};
 use crate::scratch::in_memory;
@@ -57,20 +58,10 @@ impl Sample {
     }
 
     /// Restores the files with `bytes` as the content of `name`, and opens the database. Returns
-    /// true if its state was accepted; then it must be complete.
+    /// true if its state was accepted; then it must be complete. Damage to sled's log undoes the last
+    /// checkpoint, which the member's log makes up for.
     fn with(&self, name: &Path, bytes: Option<&[u8]>, what: &str) -> bool {
-        self.with_perhaps_older(name, bytes, false, what)
-    }
-
-    /// Like [`Sample::with`], but the database may also hold an earlier state, from which the log
-    /// continues.
-    fn with_perhaps_older(
-        &self,
-        name: &Path,
-        bytes: Option<&[u8]>,
-        older: bool,
-        what: &str,
-    ) -> bool {
+        let older = name.to_string_lossy().starts_with("metadata/log");
         let database = self.dir.path().join("damaged");
         for (file, whole) in &self.files {
             let path = database.join(file);
@@ -104,8 +95,8 @@ fn any_flipped_bit_is_detected_or_harmless() {
     assert!(none, "a whole database is believed");
     let (mut believed, mut bytes) = (0, 0);
     for (name, whole) in &sample.files {
-        // All bytes of sled's metadata, some of its data.
-        let step = if name.starts_with("slabs") { 7 } else { 1 };
+        // An opening takes milliseconds, so the bytes are sampled.
+        let step = if name.starts_with("slabs") { 53 } else { 3 };
         for at in (0..whole.len()).step_by(step) {
             let mut damaged = whole.clone();
             damaged[at] ^= 1 << (at % 8);
@@ -118,15 +109,14 @@ fn any_flipped_bit_is_detected_or_harmless() {
     assert!(believed < bytes, "{believed} of {bytes}");
 }
 
-/// A damaged database stays open, with some 80 files, so a process cannot try every length.
 #[test]
 fn lost_pages_and_files_are_detected_or_harmless() {
     let sample = Sample::new(3, 20);
     for (name, whole) in &sample.files {
-        sample.with_perhaps_older(name, None, true, &format!("without {}", name.display()));
+        sample.with(name, None, &format!("without {}", name.display()));
         for cut in (0..whole.len()).step_by(whole.len() / 8 + 1) {
             let what = format!("{} cut to {cut}", name.display());
-            sample.with_perhaps_older(name, Some(&whole[..cut]), true, &what);
+            sample.with(name, Some(&whole[..cut]), &what);
         }
         for start in (0..whole.len()).step_by(whole.len() / 8 + 64) {
             let mut damaged = whole.clone();
@@ -152,20 +142,82 @@ fn random_damage_to_a_larger_database_is_detected_or_harmless() {
     }
 }
 
-/// The reason for the check of frames: sled alone takes a damaged frame for the end of its log.
 #[test]
-fn an_engine_is_not_opened_on_a_damaged_record() {
-    let sample = Sample::new(3, 20);
-    let mut tried = 0;
-    for (name, whole) in sample.files.iter().filter(|(name, _)| name.starts_with("metadata")) {
-        let database = in_memory();
-        std::fs::create_dir(database.path().join("metadata")).expect("the directory is created");
-        let mut damaged = whole.clone();
-        *damaged.last_mut().expect("it holds something") ^= 1;
-        std::fs::write(database.path().join(name), damaged).expect("the file is written");
-        let error = SledEngine::open(database.path()).err().expect("it is refused");
-        assert!(error.to_string().contains("is damaged"), "{error}");
-        tried += 1;
+fn a_torn_checkpoint_leaves_the_one_before() {
+    let sample = Sample::new(300, 20);
+    let find = |prefix: &str| {
+        let mut files = sample.files.iter();
+        files.find(|(name, _)| name.to_string_lossy().starts_with(prefix)).expect("sled has it")
+    };
+    let (log, whole) = find("metadata/log");
+    for cut in [0, whole.len() / 2, whole.len() - 1] {
+        assert!(sample.with(log, Some(&whole[..cut]), "torn"), "cut to {cut}");
     }
-    assert_eq!(tried, 2, "a log and a snapshot of {:?}", sample.files.keys());
+    assert!(!sample.with(log, None, "without the log"));
+    assert!(!sample.with(find("metadata/snapshot").0, None, "without the snapshot"));
+}
+
+#[test]
+fn a_former_or_missing_record_is_detected() {
+    for is_missing in [false, true] {
+        let home = in_memory();
+        let dir = home.path().join("index");
+        let mut database = Database::new(dir.clone(), IDENTITY, Values::default());
+        let (mut machine, key) = (filled(9), base_key(b"key1"));
+        compact(&mut machine);
+        database.checkpoint(&view(&machine, 1)).expect("sled works");
+        let former = engine::read(&dir, |tree| tree.get(&key)).expect("sled works");
+        drop(machine.apply(1, put("key1".into(), "y".into(), 0)));
+        compact(&mut machine);
+        database.checkpoint(&view(&machine, 2)).expect("sled works");
+        let damaged = engine::write(&dir, &mut 0, |tree| match is_missing {
+            true => tree.remove(changes_key(machine.state().revision)).map(drop),
+            false => tree.insert(&key, former.expect("the key was there")).map(drop),
+        });
+        damaged.expect("sled works");
+        assert!(reopened(&dir).is_none());
+    }
+}
+
+#[cfg(target_os = "linux")]
+mod full_disk {
+    use std::fs::{self, File};
+    use std::mem::ManuallyDrop;
+    use std::os::fd::{FromRawFd, OwnedFd};
+
+    use super::*;
+
+    /// Leads the open log of the database in `dir` to a device that is always full.
+    fn fill_disk(dir: &Path) {
+        let full = File::options().write(true).open("/dev/full").expect("the device opens");
+        for entry in fs::read_dir("/proc/self/fd").expect("descriptors are listed").flatten() {
+            let path = fs::read_link(entry.path()).unwrap_or_default();
+            if path.starts_with(dir.join("metadata")) && path.is_file() {
+                let number = entry.file_name().to_string_lossy().parse().expect("a number");
+                // SAFETY: sled keeps the descriptor open, and it is not closed here.
+                let mut file = ManuallyDrop::new(unsafe { OwnedFd::from_raw_fd(number) });
+                rustix::io::dup2(&full, &mut file).expect("it is replaced");
+            }
+        }
+    }
+
+    #[test]
+    fn neither_a_close_nor_a_flush_ends_the_process() {
+        // Its files have gaps, into which sled would move leaves when it closes.
+        let sample = Sample::new(300, 20);
+        let (dir, mut leaks) = (sample.dir.path().join("sled"), 0);
+        let read = engine::read(&dir, |_| {
+            fill_disk(&dir);
+            Ok(())
+        });
+        read.expect("a close writes nothing");
+        let written = engine::write(&dir, &mut leaks, |tree| {
+            fill_disk(&dir);
+            tree.insert(b"key", b"value".to_vec()).map(drop)
+        });
+        assert!(written.is_err() && leaks == 1);
+        let mut database = Database::new(dir.clone(), IDENTITY, Values::default());
+        database.checkpoint(&view(&filled(1), 1)).expect("the locked directory is replaced");
+        assert!(reopened(&dir).is_some());
+    }
 }

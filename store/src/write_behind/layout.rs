@@ -4,7 +4,7 @@
 //!  b <key>        the key as it was at the compact revision
 //!  c <revision>   the changes of one revision after that, or at it
 //!  l <lease id>   its TTL, and what was left of it at the last checkpoint
-//!  m              what the database reaches: log id, revision, compaction
+//!  m              what the database reaches: log id, members, users, alarms, a digest
 //! ```
 //!
 //! Records are items of the snapshot format, with a *reference* for each value: the value itself,
@@ -20,7 +20,7 @@ use crate::mvcc::Changes;
 use crate::snapshot::Meta;
 use crate::snapshot::format::{Item, put_base, put_changes, put_lease, take_item};
 use crate::types::*;
-use crate::values::{Place, Reader, Values};
+use crate::values::{Place, Reader, Values, place_of};
 
 pub(super) const META: &[u8] = b"m";
 
@@ -39,28 +39,31 @@ pub(super) fn changes_key(revision: i64) -> Vec<u8> {
     [&b"c"[..], &revision.to_be_bytes()].concat()
 }
 
+/// True for the key of changes after `revision`. A database at that revision ignores such records.
+pub(super) fn is_ahead(key: &[u8], revision: i64) -> bool {
+    key.strip_prefix(b"c").is_some_and(|at| at > revision.to_be_bytes().as_slice())
+}
+
 pub(super) fn lease_key(id: i64) -> Vec<u8> {
     [&b"l"[..], &id.to_be_bytes()].concat()
 }
 
-pub(super) fn base_record(kv: &KeyValue, values: &Values) -> Vec<u8> {
+pub(super) fn base_record(kv: &KeyValue) -> io::Result<Vec<u8>> {
     let mut out = Vec::new();
     // The record's key has it.
-    let kv = KeyValue { key: Bytes::new(), ..with_reference(kv, values) };
-    put_base(&mut out, &kv, &mut Reader::default()).expect("no file is read");
-    out
+    let kv = KeyValue { key: Bytes::new(), ..with_reference(kv)? };
+    put_base(&mut out, &kv, &mut Reader::default())?;
+    Ok(out)
 }
 
-pub(super) fn changes_record(revision: i64, changes: &Changes, values: &Values) -> Vec<u8> {
-    let refer = |event: &Event| Event {
-        event_type: event.event_type,
-        kv: Arc::new(with_reference(&event.kv, values)),
-        prev_kv: None,
-    };
-    let mut out = Vec::new();
-    let events: Vec<_> = changes.events.iter().map(refer).collect();
-    put_changes(&mut out, revision, &events, &mut Reader::default()).expect("no file is read");
-    out
+pub(super) fn changes_record(revision: i64, changes: &Changes) -> io::Result<Vec<u8>> {
+    let (mut out, mut events) = (Vec::new(), Vec::with_capacity(changes.events.len()));
+    for event in changes.events.iter() {
+        let kv = Arc::new(with_reference(&event.kv)?);
+        events.push(Event { event_type: event.event_type, kv, prev_kv: None });
+    }
+    put_changes(&mut out, revision, &events, &mut Reader::default())?;
+    Ok(out)
 }
 
 pub(super) fn lease_record(id: i64, ttl: i64, remaining_ttl: i64) -> Vec<u8> {
@@ -69,9 +72,9 @@ pub(super) fn lease_record(id: i64, ttl: i64, remaining_ttl: i64) -> Vec<u8> {
     out
 }
 
-fn with_reference(kv: &KeyValue, values: &Values) -> KeyValue {
+fn with_reference(kv: &KeyValue) -> io::Result<KeyValue> {
     let mut reference = Vec::with_capacity(1 + size_of::<Place>());
-    match values.place_of(&kv.value) {
+    match place_of(&kv.value) {
         Some(Place { offset, length, checksum }) => {
             reference.put_u8(PLACED);
             reference.put_u64_le(offset);
@@ -80,10 +83,10 @@ fn with_reference(kv: &KeyValue, values: &Values) -> KeyValue {
         }
         None => {
             reference.put_u8(INLINE);
-            reference.put_slice(&kv.value);
+            reference.put_slice(&kv.value.read()?);
         }
     }
-    KeyValue { key: kv.key.clone(), value: reference.into(), ..*kv }
+    Ok(KeyValue { key: kv.key.clone(), value: reference.into(), ..*kv })
 }
 
 pub(super) fn invalid(what: &'static str) -> io::Error {
@@ -97,11 +100,11 @@ pub(super) fn read_record(key: &[u8], mut record: &[u8], values: &Values) -> io:
     match &mut item {
         Item::Base(kv) => {
             kv.key = Bytes::copy_from_slice(&key[1..]);
-            kv.value = resolve(&kv.value, values)?;
+            kv.value = resolve(&kv.value.read()?, values)?;
         }
         Item::Changes { events, .. } => {
             for (_, kv) in events {
-                kv.value = resolve(&kv.value, values)?;
+                kv.value = resolve(&kv.value.read()?, values)?;
             }
         }
         Item::Lease { .. } | Item::Meta(_) | Item::End(_) => {}
@@ -109,9 +112,9 @@ pub(super) fn read_record(key: &[u8], mut record: &[u8], values: &Values) -> io:
     Ok(item)
 }
 
-fn resolve(reference: &[u8], values: &Values) -> io::Result<Bytes> {
+fn resolve(reference: &[u8], values: &Values) -> io::Result<Value> {
     match reference {
-        [INLINE, value @ ..] => Ok(Bytes::copy_from_slice(value)),
+        [INLINE, value @ ..] => Ok(Bytes::copy_from_slice(value).into()),
         [PLACED, place @ ..] if place.len() == size_of::<Place>() => {
             let mut place = place;
             let (offset, length) = (place.get_u64_le(), place.get_u32_le());
@@ -121,13 +124,38 @@ fn resolve(reference: &[u8], values: &Values) -> io::Result<Bytes> {
     }
 }
 
+/// The number of records and the sum of their checksums. sled checks each leaf, but cannot tell a
+/// former version of one, as a lost write leaves it, from the latest.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Tally {
+    pub(super) records: u64,
+    pub(super) digest: u32,
+}
+
+impl Tally {
+    pub(super) fn add(&mut self, key: &[u8], record: &[u8]) {
+        self.records = self.records.wrapping_add(1);
+        self.digest = self.digest.wrapping_add(checksum(key, record));
+    }
+
+    pub(super) fn remove(&mut self, key: &[u8], record: &[u8]) {
+        self.records = self.records.wrapping_sub(1);
+        self.digest = self.digest.wrapping_sub(checksum(key, record));
+    }
+}
+
+fn checksum(key: &[u8], record: &[u8]) -> u32 {
+    crc32c::crc32c_append(crc32c::crc32c(key), record)
+}
+
 /// The state that the database has reached. Without it, the database counts as empty.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Position {
     pub(super) format: u32,
     pub(super) meta: Meta,
-    /// Number of records besides this one.
+    /// The [`Tally`] of the state's records. Earlier releases ignore the digest, and write none.
     pub(super) records: u64,
+    pub(super) digest: Option<u32>,
 }
 
 pub(super) const FORMAT: u32 = 2;

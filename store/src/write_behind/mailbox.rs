@@ -3,7 +3,7 @@
 
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use base::metrics::Histogram;
 use tokio::sync::oneshot;
@@ -15,8 +15,12 @@ use crate::raft::types::{LogId, SnapshotMeta, StoredMembership};
 /// A log entry counts as so many bytes of changes, since even one without any has to be replayed.
 const ENTRY_BYTES: u64 = 128;
 
-/// A checkpoint walks the whole state, so it waits for this many bytes of changes for each entry of it.
-const BYTES_PER_WALKED_ENTRY: u64 = 128;
+/// Each opening of sled writes a list of all leaves, so a checkpoint waits for this many bytes of
+/// changes for each entry of the state.
+const BYTES_PER_STATE_ENTRY: u64 = 16;
+
+/// Time for which a due checkpoint waits. That keeps it out of a start, and lets it cover a burst.
+const DELAY: Duration = Duration::from_secs(1);
 
 /// Weight of the bytes by which the state has shrunk: the last checkpoint keeps them from being freed.
 const SHRUNK_WEIGHT: u64 = 4;
@@ -64,7 +68,7 @@ impl Mark {
 /// Holds the latest view. Putting never blocks.
 #[derive(Debug)]
 pub struct Mailbox {
-    pub(super) tuning: WriteBehind,
+    tuning: WriteBehind,
     slot: Mutex<Slot>,
     changed: Condvar,
     /// Durations of the thread's checkpoints.
@@ -85,23 +89,24 @@ struct Slot {
 }
 
 impl Slot {
-    /// True if the view differs from the last checkpoint by `bytes`, or is required.
-    fn differs_by(&self, bytes: impl FnOnce(&State) -> u64) -> bool {
-        self.view.as_ref().is_some_and(|view| {
-            let now = Mark::new(view.applied.index, &view.state);
-            now.bytes_since(self.written) >= bytes(&view.state).max(1)
-                || (self.written.index < self.required && self.required <= now.index)
-        })
+    fn needs_checkpoint(&self, tuning: WriteBehind) -> bool {
+        let Some(view) = &self.view else { return false };
+        let (now, written) = (Mark::new(view.applied.index, &view.state), self.written);
+        let least = view.state.entry_count() as u64 * BYTES_PER_STATE_ENTRY;
+        now.bytes_since(written) > tuning.checkpoint_bytes.max(least)
+            // The tail is most of the log, as with a young member or an empty database.
+            || now.index > 2 * written.index
+            || (written.index < self.required && self.required <= now.index)
     }
 }
 
 /// Result of waiting.
 pub(super) enum Mail {
-    /// A checkpoint is due.
-    Due,
+    /// A checkpoint of this view is due. The next one is counted from it.
+    Due(Box<View>),
     /// A request to remove the database's files.
     Erase(oneshot::Sender<io::Result<()>>),
-    /// The member has stopped. Has the last view, if that is worth a checkpoint.
+    /// The member has stopped. Has the last view, unless the database has reached it.
     Closed(Option<Box<View>>),
 }
 
@@ -121,10 +126,7 @@ impl Mailbox {
     fn update<T>(&self, change: impl FnOnce(&mut Slot) -> T) -> T {
         let mut slot = self.lock();
         let result = change(&mut slot);
-        let enough = |state: &State| {
-            self.tuning.checkpoint_bytes.max(state.entry_count() as u64 * BYTES_PER_WALKED_ENTRY)
-        };
-        if !slot.is_due && slot.differs_by(enough) {
+        if !slot.is_due && slot.needs_checkpoint(self.tuning) {
             slot.is_due = true;
             self.changed.notify_one();
         }
@@ -154,7 +156,7 @@ impl Mailbox {
         erased
     }
 
-    /// Records that the database is empty, so that all of the state counts as changed.
+    /// Records that the database is empty, which makes a checkpoint due.
     pub(super) fn note_erased(&self) {
         self.update(|slot| slot.written = Mark::default());
     }
@@ -165,42 +167,34 @@ impl Mailbox {
         self.changed.notify_one();
     }
 
-    pub(super) fn wait(&self) -> Mail {
-        let mut slot = self.lock();
-        loop {
-            if let Some(caller) = slot.erasures.pop() {
-                return Mail::Erase(caller);
-            }
-            if slot.closed {
-                let is_worth_it = slot.differs_by(|_| self.tuning.least_bytes);
-                return Mail::Closed(slot.view.take().filter(|_| is_worth_it).map(Box::new));
-            }
-            if slot.is_due {
-                return Mail::Due;
-            }
-            slot = self.changed.wait(slot).expect("no code panics while it holds the mailbox");
+    /// Makes the thread end without one.
+    pub(super) fn abandon(&self) {
+        let _last = self.update(|slot| {
+            slot.closed = true;
+            slot.view.take()
+        });
+        self.changed.notify_one();
+    }
+
+    /// Waits for mail. [`Mail::Due`] does not come before `rest` has passed.
+    pub(super) fn wait(&self, rest: Duration) -> Mail {
+        let begun = Instant::now();
+        let is_calm = |slot: &mut Slot| !slot.closed && slot.erasures.is_empty();
+        let slot = self.changed.wait_while(self.lock(), |slot| is_calm(slot) && !slot.is_due);
+        let slot = slot.expect("no code panics while it holds the mailbox");
+        let delay = rest.saturating_sub(begun.elapsed()).max(DELAY);
+        let waited = self.changed.wait_timeout_while(slot, delay, is_calm);
+        let (mut slot, _) = waited.expect("no code panics while it holds the mailbox");
+        if let Some(caller) = slot.erasures.pop() {
+            return Mail::Erase(caller);
         }
-    }
-
-    /// Waits for `time`, and returns the number of entries that were applied in it. `None` if the
-    /// mailbox is closed or an erasure is asked for first.
-    pub(super) fn count_entries(&self, time: Duration) -> Option<u64> {
-        let index = |slot: &Slot| slot.view.as_ref().map_or(0, |view| view.applied.index);
-        let slot = self.lock();
-        let before = index(&slot);
-        let waited = self
-            .changed
-            .wait_timeout_while(slot, time, |slot| !slot.closed && slot.erasures.is_empty());
-        let (slot, expired) = waited.expect("no code panics while it holds the mailbox");
-        expired.timed_out().then(|| index(&slot).saturating_sub(before))
-    }
-
-    /// The latest view, from which the next checkpoint is counted.
-    pub(super) fn take(&self) -> Option<View> {
-        let mut slot = self.lock();
-        slot.is_due = false;
-        let view = slot.view.clone()?;
+        if slot.closed {
+            let last = slot.view.take().filter(|view| view.applied.index > slot.written.index);
+            return Mail::Closed(last.map(Box::new));
+        }
+        let view = slot.view.clone().expect("only a view makes a checkpoint due");
         slot.written = Mark::new(view.applied.index, &view.state);
-        Some(view)
+        slot.is_due = false;
+        Mail::Due(Box::new(view))
     }
 }

@@ -1,20 +1,27 @@
 //! Reading and removal of the database.
 
 use std::io;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
-use super::engine::Engine;
+use super::engine::Tree;
 use super::layout::*;
-use crate::mvcc::{Identity, Rebuild, State};
+use crate::mvcc::{Rebuild, State};
 use crate::snapshot::Meta;
 use crate::snapshot::format::Item;
 use crate::values::Values;
 
-/// Entries read from the engine at a time.
-const SCAN: usize = 1024;
+/// The content of a database.
+#[derive(Debug, Default)]
+pub(super) struct Content {
+    /// Holding it keeps its values in their places.
+    pub(super) state: State,
+    /// Keys of the records ahead of the state, which an interrupted checkpoint has left.
+    pub(super) strays: Vec<Vec<u8>>,
+    /// Includes the strays.
+    pub(super) tally: Tally,
+}
 
-/// Removes a database. Its files are truncated first: a leaked engine keeps them open, and with
+/// Removes a database. Its files are truncated first: a leaked tree keeps them open, and with
 /// them the disk space.
 pub(super) fn remove(path: &Path) -> io::Result<()> {
     if path.symlink_metadata()?.is_dir() {
@@ -32,31 +39,36 @@ pub fn remove_all_but(dir: &Path, kept: &[PathBuf]) -> io::Result<()> {
     paths.filter(|path| !kept.contains(path)).try_for_each(|path| remove(&path))
 }
 
-/// Runs `work`, and turns a panic inside the engine into an error.
-pub(super) fn catch_panic<T>(work: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-    catch_unwind(AssertUnwindSafe(work))
-        .unwrap_or_else(|_| Err(io::Error::other("the storage engine panicked")))
-}
-
-/// The whole content, with values that are not verified yet. `None` if the database is empty, is
-/// not this member's, or `fits` refuses its position.
+/// The whole content, with its values adopted and checked. `None` if the database has no position, or
+/// one of another release, or one that `fits` refuses.
 pub(super) fn read_database(
-    engine: &dyn Engine,
-    identity: Identity,
+    tree: &Tree,
     values: &Values,
-    fits: &dyn Fn(&Meta) -> bool,
-) -> io::Result<Option<(Meta, State)>> {
-    let Some(position) = engine.get(META)? else { return Ok(None) };
-    let Position { meta, records, .. } =
-        Position::decode(&position).ok_or_else(|| invalid("its description is unreadable"))?;
-    if meta.identity() != identity || !fits(&meta) {
+    fits: impl Fn(&Meta) -> bool,
+) -> io::Result<Option<(Meta, Content)>> {
+    let position = tree.get(META)?.and_then(|record| Position::decode(&record));
+    let Some(Position { meta, records, digest: Some(digest), .. }) =
+        position.filter(|position| fits(&position.meta))
+    else {
         return Ok(None);
-    }
+    };
     let mut rebuild = Rebuild::new(meta.revision, meta.compacted, meta.side.clone());
-    let mut found = 0;
+    let (mut tally, mut expected) = (Tally::default(), Tally { records, digest });
+    let mut strays = Vec::new();
     for kind in KINDS {
-        each(engine, kind, |key, record| {
-            match read_record(key, record, values)? {
+        // With an upper bound, sled would still read every leaf beyond it.
+        for entry in tree.range([kind]..) {
+            let (key, record) = entry?;
+            if !key.starts_with(&[kind]) {
+                break;
+            }
+            tally.add(&key, &record);
+            if is_ahead(&key, meta.revision) {
+                expected.add(&key, &record);
+                strays.push(key.to_vec());
+                continue;
+            }
+            match read_record(&key, &record, values)? {
                 Item::Lease { id, ttl, remaining_ttl } => {
                     rebuild.lease_with_remaining(id, ttl, remaining_ttl);
                 }
@@ -64,34 +76,11 @@ pub(super) fn read_database(
                 Item::Changes { revision, events } => rebuild.changes(revision, events),
                 Item::Meta(_) | Item::End(_) => return Err(invalid("a record is unknown")),
             }
-            found += 1;
-            Ok(())
-        })?;
-    }
-    let state = rebuild.finish();
-    if records != found || state.key_count() as u64 != meta.keys {
-        return Err(invalid("records are missing"));
-    }
-    Ok(Some((meta, state)))
-}
-
-fn each(
-    engine: &dyn Engine,
-    kind: u8,
-    mut visit: impl FnMut(&[u8], &[u8]) -> io::Result<()>,
-) -> io::Result<()> {
-    let mut from = vec![kind];
-    loop {
-        let entries = engine.scan(&from, &[kind + 1], SCAN)?;
-        for (key, value) in &entries {
-            visit(key, value)?;
-        }
-        match entries.last() {
-            Some((last, _)) if entries.len() == SCAN => {
-                from = last.clone();
-                from.push(0); // The first key after the last one read.
-            }
-            _ => return Ok(()),
         }
     }
+    if tally != expected {
+        return Err(invalid("the records do not match their digest"));
+    }
+    values.verify_adopted()?;
+    Ok(Some((meta, Content { state: rebuild.finish(), strays, tally })))
 }

@@ -5,14 +5,19 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use tokio::sync::watch;
-
 use super::checkpoint::Database;
 use super::mailbox::{Mail, Mailbox, View};
-use super::patience::{INTERVAL, wait_for_pause};
+use crate::work;
 
-/// Failed checkpoints after which none is tried. Each leaks an engine with its descriptors.
-const MAX_FAILURES: usize = 3;
+/// The thread rests so many times as long as a checkpoint took, which leaves the disk and the
+/// processors to a lasting load. The limit bounds the tail of the log.
+const REST_FACTOR: u32 = 20;
+const MAX_REST: Duration = Duration::from_secs(30);
+
+/// The rest after a failure, and its factor for each leaked tree. One holds some 80 descriptors and
+/// two threads, and this allows eight in a year.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+const LEAK_FACTOR: u32 = 8;
 
 /// A handle to the thread.
 #[derive(Debug)]
@@ -22,26 +27,16 @@ pub struct BackgroundWriter {
 }
 
 impl BackgroundWriter {
-    /// Starts writing the views in `mailbox` to `database`. `failed` is told if values cannot be synced.
-    pub fn start(
-        database: Database,
-        mailbox: Arc<Mailbox>,
-        failed: watch::Sender<Option<String>>,
-    ) -> io::Result<Self> {
-        let writer = Writer {
-            database,
-            mailbox: Arc::clone(&mailbox),
-            failed,
-            failures: 0,
-            last: Duration::ZERO,
-        };
+    /// Starts writing the views in `mailbox` to `database`.
+    pub fn start(database: Database, mailbox: Arc<Mailbox>) -> io::Result<Self> {
+        let writer = Writer::new(database, Arc::clone(&mailbox));
         let thread =
             std::thread::Builder::new().name("store-behind".into()).spawn(move || writer.run())?;
         Ok(Self { mailbox, thread: Mutex::new(Some(thread)) })
     }
 
     /// Removes the database's files, whose free space holds former values, and lets go of the values
-    /// that it names. Does not return after [`BackgroundWriter::stop`].
+    /// that it names. A new database follows. Does not return after [`BackgroundWriter::stop`].
     pub async fn erase(&self) -> io::Result<()> {
         self.mailbox.erase().await.map_err(io::Error::other)?
     }
@@ -51,7 +46,7 @@ impl BackgroundWriter {
         self.mailbox.close();
         let thread = self.thread.lock().expect("no code panics while it holds the handle").take();
         if let Some(thread) = thread {
-            let joined = tokio::task::spawn_blocking(move || thread.join()).await;
+            let joined = work::blocking(move || thread.join()).await;
             if !matches!(joined, Ok(Ok(()))) {
                 tracing::warn!("writing state behind ended abnormally");
             }
@@ -59,31 +54,36 @@ impl BackgroundWriter {
     }
 }
 
-struct Writer {
+/// A member that is dropped without a stop no longer has the lock of its directory.
+impl Drop for BackgroundWriter {
+    fn drop(&mut self) {
+        self.mailbox.abandon();
+    }
+}
+
+pub(super) struct Writer {
     database: Database,
     mailbox: Arc<Mailbox>,
-    failed: watch::Sender<Option<String>>,
-    failures: usize,
-    /// The duration of the last checkpoint.
-    last: Duration,
+    /// True if the last checkpoint failed, so that a lasting failure is logged once.
+    is_failing: bool,
 }
 
 impl Writer {
+    pub(super) fn new(database: Database, mailbox: Arc<Mailbox>) -> Self {
+        Self { database, mailbox, is_failing: false }
+    }
+
     fn run(mut self) {
-        // A pause in the writes may be full of reads.
-        crate::work::lower_priority();
+        work::lower_priority();
+        let mut rest = Duration::ZERO;
         loop {
-            match self.mailbox.wait() {
-                Mail::Due => {
-                    if let Some(view) = self.wait_out_burst() {
-                        self.checkpoint(&view);
-                    }
-                    base::memory::release();
-                }
+            match self.mailbox.wait(rest) {
+                Mail::Due(view) => rest = self.checkpoint(&view),
                 Mail::Erase(caller) => {
                     // The caller may have gone away.
                     drop(caller.send(self.database.erase()));
                     self.mailbox.note_erased();
+                    rest = Duration::ZERO;
                 }
                 Mail::Closed(last) => {
                     if let Some(view) = last {
@@ -93,42 +93,30 @@ impl Writer {
                     return self.database.values.close();
                 }
             }
+            base::memory::release();
         }
     }
 
-    /// Takes the latest view when the store is not busy, or has been for long. `None` if other mail
-    /// comes first.
-    fn wait_out_burst(&self) -> Option<View> {
-        wait_for_pause(self.last, || self.mailbox.count_entries(INTERVAL))?;
-        self.mailbox.take()
-    }
-
-    /// Leaves the database with the state of `view`, or removes it.
-    fn checkpoint(&mut self, view: &View) {
-        let is_useful = view.state.size() >= self.mailbox.tuning.least_bytes
-            && self.database.values.can_be_recorded()
-            && self.failures < MAX_FAILURES;
-        if !is_useful {
-            return self.database.discard();
-        }
-        let begun = Instant::now();
-        if let Err(error) = self.database.values.sync() {
-            // The kernel may now drop pages that never reached the disk. A start rebuilds them.
-            self.failures = MAX_FAILURES;
-            self.database.discard();
-            self.failed.send_modify(|failed| {
-                failed.get_or_insert_with(|| error.to_string());
-            });
-            return;
-        }
-        match self.database.checkpoint(view) {
-            Ok(()) => self.mailbox.flushes.record(begun.elapsed()),
-            Err(error) => {
-                tracing::warn!(%error, "the state is not on disk; the next start replays the log");
-                self.failures += 1;
-                self.database.discard();
+    /// Leaves the database with the state of `view`, or removes it. Returns the time to rest.
+    pub(super) fn checkpoint(&mut self, view: &View) -> Duration {
+        let (begun, leaks) = (Instant::now(), self.database.leaks);
+        // A full disk has its own alarm.
+        if self.database.values.can_be_recorded() {
+            let written = self.database.checkpoint(view);
+            let was_failing = std::mem::replace(&mut self.is_failing, written.is_err());
+            let Err(error) = written else {
+                self.mailbox.flushes.record(begun.elapsed());
+                return (begun.elapsed() * REST_FACTOR).min(MAX_REST);
+            };
+            if !was_failing {
+                tracing::warn!(%error, "cannot write the state to sled; it is tried again later");
             }
         }
-        self.last = begun.elapsed();
+        self.database.discard();
+        self.mailbox.note_erased();
+        match self.database.leaks > leaks {
+            true => RETRY_PAUSE * LEAK_FACTOR.saturating_pow(self.database.leaks),
+            false => RETRY_PAUSE,
+        }
     }
 }

@@ -1,74 +1,43 @@
 //! Tests of the write-behind database: its content after each step, and its handling of errors.
 
-use std::collections::BTreeMap;
-use std::io;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
-
-use base::memory::Budget;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
 
 use super::checkpoint::Database;
-use super::engine::{Engine, Entry, Op};
+use super::layout::{META, Position};
 use super::mailbox::{Mail, Mailbox, View};
 use super::start::read_database;
+use super::thread::Writer;
+use super::{engine, plan};
 use crate::command::Command;
 use crate::mvcc::{Identity, Machine, State};
+use crate::peer::testing::until;
 use crate::raft::types::{StoredMembership, log_id};
-use crate::snapshot::Meta;
+use crate::scratch::in_memory;
 use crate::values::Values;
 use crate::*;
 
 pub(super) const IDENTITY: Identity = Identity { cluster_id: 1, member_id: 2 };
 
-/// An engine in memory with shared access to its content.
-#[derive(Clone, Default)]
-struct Shared {
-    map: Arc<Mutex<BTreeMap<Vec<u8>, Vec<u8>>>>,
-    /// The batches that were written.
-    batches: Arc<Mutex<Vec<Vec<Op>>>>,
+fn database(dir: &Path) -> Database {
+    Database::new(dir.to_owned(), IDENTITY, Values::default())
 }
 
-impl Shared {
-    fn update(&self, database: &mut Database, view: &View, opening_bytes: usize) -> Vec<Vec<Op>> {
-        database.write(view, opening_bytes, || Ok(self.clone())).expect("the engine works");
-        std::mem::take(&mut *self.batches.lock().expect("not poisoned"))
-    }
-
-    fn read(&self, values: &Values) -> io::Result<Option<(Meta, State)>> {
-        read_database(self, IDENTITY, values, &|_| true)
-    }
+/// The log index and the state that a start finds in `dir`.
+pub(super) fn reopened(dir: &Path) -> Option<(u64, State)> {
+    database(dir).read(|_| true).map(|(meta, state)| (meta.log_index(), state))
 }
 
-impl Engine for Shared {
-    fn write(&mut self, batch: Vec<Op>) -> io::Result<()> {
-        self.batches.lock().expect("not poisoned").push(batch.clone());
-        let mut map = self.map.lock().expect("not poisoned");
-        for op in batch {
-            match op {
-                Op::Put(key, value) => drop(map.insert(key, value)),
-                Op::Remove(key) => drop(map.remove(&key)),
-            }
-        }
+/// The batches of a checkpoint.
+fn batches(old: &State, new: &State, bytes: usize) -> Vec<Vec<plan::Op>> {
+    let mut all = Vec::new();
+    let last = plan::batches(old, Vec::new(), new, bytes, |batch| {
+        all.push(batch);
         Ok(())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        Ok(self.map.lock().expect("not poisoned").get(key).cloned())
-    }
-
-    fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> io::Result<Vec<Entry>> {
-        let map = self.map.lock().expect("not poisoned");
-        let range = map.range(from.to_vec()..to.to_vec());
-        Ok(range.take(limit).map(|(key, value)| (key.clone(), value.clone())).collect())
-    }
-}
-
-fn database(values: &Values) -> Database {
-    Database::new(PathBuf::from("unused"), IDENTITY, values.clone())
+    });
+    all.push(last.expect("no commit fails"));
+    all
 }
 
 pub(super) fn view(machine: &Machine, index: u64) -> View {
@@ -99,50 +68,8 @@ pub(super) fn contents(state: &State) -> impl PartialEq + std::fmt::Debug + use<
     (state.revision, state.compacted, ranges, changes, leases)
 }
 
-/// An engine on a failing disk. Like sled, it blocks when dropped after that.
-struct Broken {
-    map: Shared,
-    takes_writes: bool,
-}
-
-impl Engine for Broken {
-    fn write(&mut self, batch: Vec<Op>) -> io::Result<()> {
-        match self.takes_writes {
-            true => self.map.write(batch),
-            false => self.flush(),
-        }
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Err(io::Error::other("the disk fails"))
-    }
-
-    fn get(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        self.map.get(key)
-    }
-
-    fn scan(&self, from: &[u8], to: &[u8], limit: usize) -> io::Result<Vec<Entry>> {
-        self.map.scan(from, to, limit)
-    }
-}
-
-impl Drop for Broken {
-    fn drop(&mut self) {
-        std::process::abort();
-    }
-}
-
-#[test]
-fn a_failed_engine_is_not_dropped() {
-    let machine = Machine::new(IDENTITY, State::default());
-    for takes_writes in [true, false] {
-        let open = || Ok(Broken { map: Shared::default(), takes_writes });
-        assert!(database(&Values::default()).write(&view(&machine, 1), usize::MAX, open).is_err());
-    }
-}
-
 /// A machine with `count` keys.
-fn filled(count: usize) -> Machine {
+pub(super) fn filled(count: usize) -> Machine {
     let mut machine = Machine::new(IDENTITY, State::default());
     for index in 0..count {
         drop(machine.apply(1, put(format!("key{index}"), "x".into(), 0)));
@@ -150,75 +77,146 @@ fn filled(count: usize) -> Machine {
     machine
 }
 
-fn compact(machine: &mut Machine) {
+pub(super) fn compact(machine: &mut Machine) {
     drop(machine.apply(1, Command::Compact { revision: machine.state().revision }));
+}
+
+fn overwrite(machine: &mut Machine, times: usize) {
+    for _ in 0..times {
+        drop(machine.apply(1, put("key7".into(), "y".into(), 0)));
+    }
 }
 
 #[test]
 fn a_checkpoint_writes_what_has_changed_even_beyond_a_compaction() {
-    let (engine, mut database) = (Shared::default(), database(&Values::default()));
     let mut machine = filled(1000);
     compact(&mut machine);
-    engine.update(&mut database, &view(&machine, 1), usize::MAX);
-    for _ in 0..50 {
-        drop(machine.apply(1, put("key7".into(), "y".into(), 0)));
-    }
+    let old = machine.state().clone();
+    overwrite(&mut machine, 50);
+    assert_eq!(batches(&old, machine.state(), usize::MAX).concat().len(), 50);
     compact(&mut machine);
-    // The key, the changes of the old and of the new compact revision, and the position.
-    assert_eq!(engine.update(&mut database, &view(&machine, 2), usize::MAX).concat().len(), 4);
+    // The key, and the changes of the old and of the new compact revision.
+    assert_eq!(batches(&old, machine.state(), usize::MAX).concat().len(), 3);
 }
 
 #[test]
-fn a_part_of_a_checkpoint_is_not_taken_for_a_state() {
-    let values = Values::default();
-    let (engine, mut database) = (Shared::default(), database(&values));
-    let mut machine = filled(100);
-    let mut crashed = Shared::default();
-    let first = engine.update(&mut database, &view(&machine, 1), usize::MAX);
-    crashed.write(first.concat()).expect("the engine works");
-    compact(&mut machine);
-    let batches = engine.update(&mut database, &view(&machine, 2), 4096);
-    let count = batches.len();
-    assert!(count > 2, "{count}");
-    for (at, batch) in batches.into_iter().enumerate() {
-        crashed.write(batch).expect("the engine works");
-        assert_eq!(crashed.read(&values).expect("it is readable").is_some(), at + 1 == count);
+fn equal_values_of_an_installed_snapshot_are_recorded_anew() {
+    let [old, new] = [filled(3), filled(3)].map(|mut machine| {
+        compact(&mut machine);
+        machine.state().clone()
+    });
+    assert_eq!(batches(&old, &new, usize::MAX).concat().len(), 4);
+}
+
+#[test]
+fn interrupted_appends_leave_the_last_state() {
+    let (home, mut machine) = (in_memory(), filled(10));
+    let (dir, first) = (home.path().join("index"), view(&machine, 1));
+    let mut killed = database(&dir);
+    killed.checkpoint(&first).expect("sled works");
+    overwrite(&mut machine, 100);
+    for batch in batches(&first.state, machine.state(), 4096) {
+        killed.commit(batch, None).expect("sled works");
     }
+    let mut next = database(&dir);
+    let (_, state) = next.read(|_| true).expect("the database is usable");
+    assert_eq!(contents(&state), contents(&first.state));
+
+    // No later record replaces those that were left.
+    compact(&mut machine);
+    next.checkpoint(&view(&machine, 2)).expect("sled works");
+    let (_, state) = reopened(&dir).expect("the database is usable");
+    assert_eq!(contents(&state), contents(machine.state()));
+    assert!(state.is_swept());
+}
+
+#[test]
+fn a_part_of_a_compaction_is_not_taken_for_a_state() {
+    let (home, mut machine) = (in_memory(), filled(100));
+    let (dir, first) = (home.path().join("index"), view(&machine, 1));
+    let mut killed = database(&dir);
+    killed.checkpoint(&first).expect("sled works");
+    compact(&mut machine);
+    let part = batches(&first.state, machine.state(), 4096).remove(0);
+    killed.commit(part, None).expect("sled works");
+    assert!(engine::read(&dir, |tree| tree.get(META)).expect("sled works").is_none());
+}
+
+#[test]
+fn trimmed_revisions_leave_no_leaves_behind() {
+    let (home, mut machine) = (in_memory(), filled(10));
+    let dir = home.path().join("index");
+    let mut writer = database(&dir);
+    overwrite(&mut machine, 1000);
+    writer.checkpoint(&view(&machine, 1)).expect("sled works");
+    compact(&mut machine);
+    writer.checkpoint(&view(&machine, 2)).expect("sled works");
+    let scanned = engine::read(&dir, |tree| Ok((tree.len(), tree.stats().cache.cache_misses)));
+    let (records, leaves) = scanned.expect("sled works");
+    assert!(leaves < 5, "{leaves} leaves for {records} records");
+}
+
+#[test]
+fn an_earlier_release_can_read_the_database_and_its_own_is_rebuilt() {
+    let home = in_memory();
+    let dir = home.path().join("index");
+    database(&dir).checkpoint(&view(&filled(9), 9)).expect("sled works");
+    let rewritten = engine::write(&dir, &mut 0, |tree| {
+        let position = tree.get(META)?.and_then(|record| Position::decode(&record));
+        let Position { format, meta, records, .. } = position.expect("it has a position");
+        assert_eq!((format, records), (2, 9));
+        let earlier = serde_json::json!({ "format": format, "meta": meta, "records": records });
+        tree.insert(META, earlier.to_string().into_bytes()).map(drop)
+    });
+    rewritten.expect("sled works");
+    let read = engine::read(&dir, |tree| read_database(tree, &Values::default(), |_| true));
+    assert!(read.expect("it is no damage").is_none());
 }
 
 #[test]
 fn checkpoints_follow_the_volume_of_changes_and_snapshots() {
-    let tuning = WriteBehind { checkpoint_bytes: 1 << 20, least_bytes: 10_000 };
     let cases = [
-        // bytes of a put, required index, due, written at a stop
-        (100, 0, false, false),
-        (100, 1, false, false),
-        (100, 2, true, true),
-        (100, 3, false, false),
-        (20_000, 0, false, true),
-        (1 << 20, 0, true, true),
+        // written index, bytes of the put at index 100, required index, due
+        (99, 100, 0, false),
+        (99, 100, 99, false),
+        (99, 100, 100, true),
+        (99, 100, 101, false),
+        (99, 256 << 10, 0, true),
+        (50, 100, 0, false),
+        (49, 100, 0, true),
+        (0, 100, 0, true),
     ];
-    for (bytes, required, is_due, is_written) in cases {
+    for (written, bytes, required, is_due) in cases {
         let mut machine = filled(100);
-        let mailbox = Mailbox::new(tuning, Some((1, machine.state())));
+        let mailbox = Mailbox::new(WriteBehind::default(), Some((written, machine.state())));
         drop(machine.apply(1, put("key".into(), "x".repeat(bytes), 0)));
-        mailbox.put(view(&machine, 2));
+        mailbox.put(view(&machine, 100));
         mailbox.require(required);
-        assert_eq!(mailbox.is_due(), is_due, "{bytes} {required}");
+        assert_eq!(mailbox.is_due(), is_due, "{written} {bytes} {required}");
         mailbox.close();
-        assert_eq!(matches!(mailbox.wait(), Mail::Closed(Some(_))), is_written, "{bytes}");
+        assert!(matches!(mailbox.wait(Duration::ZERO), Mail::Closed(Some(_))));
     }
 }
 
 #[test]
+fn an_unchanged_state_is_not_written() {
+    let machine = filled(1);
+    let mailbox = Mailbox::new(WriteBehind { checkpoint_bytes: 0 }, Some((1, machine.state())));
+    mailbox.put(view(&machine, 1));
+    assert!(!mailbox.is_due());
+    mailbox.close();
+    assert!(matches!(mailbox.wait(Duration::ZERO), Mail::Closed(None)));
+}
+
+#[test]
 fn the_database_follows_the_state() {
-    let dir = crate::scratch::in_memory();
-    let values = Values::open(&dir.path().join("values"), Budget::from_bytes(0), None);
-    let (engine, mut database) = (Shared::default(), database(&values));
+    let home = in_memory();
+    let dir = home.path().join("index");
+    let mut writer = database(&dir);
     let mut machine = Machine::new(IDENTITY, State::default());
     let apply = |machine: &mut Machine, index: u64| {
         let step = index as i64;
-        let mut command = match index % 17 {
+        let command = match index % 17 {
             3 => Command::LeaseGrant { id: step, ttl: 50 },
             5 => put(format!("leased{}", index % 3), index.to_string(), step - 2),
             9 if index > 40 => Command::LeaseRevoke { id: step - 6 - 17 },
@@ -232,60 +230,25 @@ fn the_database_follows_the_state() {
                 put(format!("key{}", index % 7), index.to_string().repeat(index as usize % 200), 0)
             }
         };
-        values.keep_puts([&mut command]);
         drop(machine.apply(1, command));
     };
-    for index in 1..400 {
+    for index in 1..140 {
         apply(&mut machine, index);
         // Some views contain several commands, as under load.
-        if index % 5 == 0 || index > 300 {
-            engine.update(&mut database, &view(&machine, index), usize::MAX);
-            let (meta, state) = engine.read(&values).expect("it is readable").expect("it is there");
-            assert_eq!(meta.last_log, Some((1, index)));
-            assert_eq!(contents(&state), contents(machine.state()), "after {index}");
+        if index % 7 == 0 || index > 120 {
+            writer.checkpoint(&view(&machine, index)).expect("sled works");
+            let (reached, state) = reopened(&dir).expect("the database is usable");
+            assert_eq!((reached, contents(&state)), (index, contents(machine.state())));
         }
     }
     let of_another = Identity { member_id: 3, ..IDENTITY };
-    let found = read_database(&engine, of_another, &values, &|_| true);
-    assert!(found.expect("it is readable").is_none());
+    assert!(Database::new(dir, of_another, Values::default()).read(|_| true).is_none());
 }
 
-#[test]
-fn equal_values_in_other_places_are_recorded_anew() {
-    let dir = crate::scratch::in_memory();
-    let values = Values::open(&dir.path().join("values"), Budget::from_bytes(0), None);
-    let (engine, mut database) = (Shared::default(), database(&values));
-    // The second state stands for an installed snapshot.
-    for index in 1..3 {
-        let mut machine = Machine::new(IDENTITY, State::default());
-        let mut command = put("key".into(), "x".repeat(1000), 0);
-        values.keep_puts([&mut command]);
-        drop(machine.apply(1, command));
-        compact(&mut machine);
-        engine.update(&mut database, &view(&machine, index), usize::MAX);
-        let (_, state) = engine.read(&values).expect("it is readable").expect("it is there");
-        assert_eq!(values.places_of(state.values()), values.places_of(machine.state().values()));
-    }
-}
-
-#[test]
-fn a_database_with_a_gap_is_rejected() {
-    let (engine, values) = (Shared::default(), Values::default());
-    engine.update(&mut database(&values), &view(&filled(9), 9), usize::MAX);
-    let whole = engine.map.lock().expect("not poisoned").clone();
-    assert!(engine.read(&values).is_ok());
-    for missing in whole.keys().filter(|key| *key != b"m") {
-        let mut damaged = whole.clone();
-        damaged.remove(missing);
-        *engine.map.lock().expect("not poisoned") = damaged;
-        assert!(engine.read(&values).is_err(), "without {missing:?}");
-    }
-}
-
-async fn open_store(dir: &std::path::Path) -> Arc<Embedded> {
-    // A stop writes the database, however little there is to replay.
-    let write_behind = WriteBehind { least_bytes: 0, ..WriteBehind::default() };
-    let config = Config { data_dir: Some(dir.to_owned()), write_behind, ..Config::default() };
+async fn open_store(dir: &Path) -> Arc<Embedded> {
+    // Small segments, so that a small file system does not count as full.
+    let (data_dir, wal_segment_bytes) = (Some(dir.to_owned()), 1 << 20);
+    let config = Config { data_dir, wal_segment_bytes, ..Config::default() };
     Embedded::open(config).await.expect("the store opens")
 }
 
@@ -299,7 +262,7 @@ async fn fill(store: &Embedded, from: usize) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_starts_from_its_database_and_without_it() {
-    let dir = crate::scratch::in_memory();
+    let dir = in_memory();
     let data_dir = dir.path().join("store");
     let store = open_store(&data_dir).await;
     fill(&store, 0).await;
@@ -336,7 +299,40 @@ async fn a_member_starts_from_its_database_and_without_it() {
     store.shutdown().await;
 }
 
-pub(super) fn walk(dir: &std::path::Path) -> Vec<PathBuf> {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_small_member_has_a_database_while_it_runs_and_after_a_defragmentation() {
+    let dir = in_memory();
+    let index = dir.path().join("sled/index");
+    let store = open_store(dir.path()).await;
+    fill(&store, 0).await;
+    let flushes = &store.published.mailbox.get().expect("the thread runs").flushes;
+    until("the first checkpoint", || flushes.count() > 0).await;
+    store.defragment().await.expect("the store is defragmented");
+    until("a new database", || engine::is_complete(&index)).await;
+    store.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_checkpoint_is_repeated_without_another_write() {
+    let dir = in_memory();
+    let store = open_store(&dir.path().join("store")).await;
+    let (parent, mailbox) =
+        (dir.path().join("absent"), Arc::new(Mailbox::new(WriteBehind::default(), None)));
+    let database = Database::new(parent.join("index"), IDENTITY, store.published.values.clone());
+    let mut writer = Writer::new(database, Arc::clone(&mailbox));
+    mailbox.put(view(&filled(1), 1));
+    let Mail::Due(due) = mailbox.wait(Duration::ZERO) else { panic!("there is no other mail") };
+    for _ in 0..10 {
+        writer.checkpoint(&due);
+        assert!(mailbox.flushes.count() == 0 && mailbox.is_due());
+    }
+    std::fs::create_dir(&parent).expect("the directory is created");
+    writer.checkpoint(&due);
+    assert!(reopened(&parent.join("index")).is_some());
+    store.shutdown().await;
+}
+
+pub(super) fn walk(dir: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(dir).expect("the directory is readable");
     entries
         .flat_map(|entry| {
@@ -348,7 +344,7 @@ pub(super) fn walk(dir: &std::path::Path) -> Vec<PathBuf> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_database_ahead_of_the_log_is_rejected() {
-    let dir = crate::scratch::in_memory();
+    let dir = in_memory();
     let data_dir = dir.path().join("store");
     let wal = data_dir.join("wal");
     let kept = dir.path().join("kept");
@@ -369,7 +365,7 @@ async fn a_database_ahead_of_the_log_is_rejected() {
     store.shutdown().await;
 }
 
-fn copy(from: &std::path::Path, to: &std::path::Path) {
+fn copy(from: &Path, to: &Path) {
     std::fs::create_dir(to).expect("the directory is created");
     for file in walk(from) {
         let name = file.file_name().expect("a file has a name");
