@@ -6,6 +6,7 @@
 
 pub mod chaos;
 pub mod check;
+mod damage;
 pub mod history;
 pub mod simulation;
 pub mod traffic;

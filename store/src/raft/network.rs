@@ -256,13 +256,16 @@ where
     /// When the oldest request in flight must be answered.
     fn deadline(&self) -> Option<Instant> {
         let (sent, bytes) = *self.sent.front()?;
+        if failpoint!(SlowLinkTimesOut) {
+            return Some(sent + self.client.timeout);
+        }
         let transfer = TIME_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
         Some(sent.max(self.answered.unwrap_or(sent)) + self.client.timeout + transfer)
     }
 
     /// Trims the first request of a call, which may be a probe. The others continue it.
     async fn trimmed(&mut self, request: pb::AppendRequest) -> Result<pb::AppendRequest, Failure> {
-        if self.answered.is_some() || !self.sent.is_empty() {
+        if self.answered.is_some() || !self.sent.is_empty() || failpoint!(SlowLinkTimesOut) {
             return Ok(request);
         }
         let client = &*self.client;

@@ -49,10 +49,18 @@ pub enum Bug {
     EvictedBeforeWritten,
     /// Values that are stored with one write get each other's places in the file.
     ValuesExchanged,
+    /// The checksum of a value is not verified when it is read.
+    RotServed,
+    /// A value that never reached the disk is served as zeros.
+    FailedWriteBackServed,
+    /// A snapshot that is finished after a newer one was installed becomes the current one.
+    OlderSnapshotWins,
+    /// An append has a fixed time from when it is queued, and probes carry all their entries.
+    SlowLinkTimesOut,
 }
 
 impl Bug {
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 26] = [
         Self::AcknowledgeBeforeSync,
         Self::LeaderRestored,
         Self::CacheBelieved,
@@ -75,6 +83,10 @@ impl Bug {
         Self::ApplyByChance,
         Self::EvictedBeforeWritten,
         Self::ValuesExchanged,
+        Self::RotServed,
+        Self::FailedWriteBackServed,
+        Self::OlderSnapshotWins,
+        Self::SlowLinkTimesOut,
     ];
 }
 

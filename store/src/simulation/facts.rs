@@ -3,8 +3,8 @@
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::{EntryPayload, ServerState};
 
-use crate::Embedded;
 use crate::raft::types::{Entry, Proposal, term_of};
+use crate::{AlarmKind, Embedded};
 
 /// A member's Raft state at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,6 +19,8 @@ pub struct Facts {
     pub compacted: i64,
     /// Voters of the membership that it has applied.
     pub voters: Vec<u64>,
+    /// True if it has applied a CORRUPT alarm of any member.
+    pub has_corrupt_alarm: bool,
 }
 
 /// An entry of a member's log.
@@ -63,7 +65,13 @@ impl Embedded {
             revision: state.revision,
             compacted: state.compacted,
             voters: self.published.membership.load().voter_ids().collect(),
+            has_corrupt_alarm: state.side.alarms.any(AlarmKind::Corrupt),
         }
+    }
+
+    /// Number of damaged values that this member has repaired since its start.
+    pub fn repaired_values(&self) -> u64 {
+        self.published.values.usage().repaired.iter().map(|(_, count)| count).sum()
     }
 
     /// The entries that this member's log holds from `index` on.

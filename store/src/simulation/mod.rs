@@ -1,11 +1,12 @@
 //! Hooks for the simulation: members over any network, access to their Raft state, notifications of
-//! applied entries, and deliberate bugs.
+//! applied entries, snapshots on demand, and deliberate bugs.
 //!
 //! Compiled only with the feature `simulation`.
 
 pub(crate) mod bugs;
 mod facts;
 pub(crate) mod observe;
+mod snapshots;
 
 use std::sync::Arc;
 
@@ -14,6 +15,8 @@ pub(crate) use self::facts::checksum;
 pub use self::facts::{Facts, LoggedEntry};
 pub(crate) use self::observe::STATE_INTERVAL;
 pub use self::observe::{Applied, observe};
+pub(crate) use self::snapshots::background_delay;
+pub use self::snapshots::delay_background_work;
 pub use crate::peer::{CallerIdentity, Network, Peer, PeerHandler, Responses};
 pub use crate::raft::log::UNREADABLE;
 pub use crate::work::in_line::{Pace, begin as work_in_line};

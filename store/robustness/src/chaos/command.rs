@@ -111,7 +111,7 @@ fn run_any(arguments: &Arguments) -> anyhow::Result<ExitCode> {
 }
 
 fn faults_and_examples() -> String {
-    let line = |kind: Kind| format!("  {:<16} {}", kind.name(), kind.about());
+    let line = |kind: Kind| format!("  {:<17} {}", kind.name(), kind.about());
     let faults: Vec<String> = Kind::ALL.into_iter().map(line).collect();
     format!("Faults:\n{}\n\n{EXAMPLES}", faults.join("\n"))
 }

@@ -102,7 +102,7 @@ async fn chaos(arguments: &Arguments, binary: Binary, kept: &Path) -> anyhow::Re
     }
     let seconds = began.elapsed().as_secs();
     let Environment { cluster, shared, failovers, .. } = env;
-    let logs = cluster.logs();
+    let (logs, repairs) = (cluster.logs(), cluster.repairs());
     drop(cluster);
     tracing::info!("judging the history");
     let lines = shared.recorder.lines();
@@ -113,6 +113,7 @@ async fn chaos(arguments: &Arguments, binary: Binary, kept: &Path) -> anyhow::Re
         seconds,
         operations: report::operations(&lines),
         faults: run.faults,
+        repairs,
         outages: outages::outages(&lines),
         failovers,
         failover_goal_ms: report::failover_goal_ms(),

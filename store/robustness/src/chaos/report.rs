@@ -54,6 +54,8 @@ pub struct Report {
     pub seconds: u64,
     pub operations: Operations,
     pub faults: Vec<Fault>,
+    /// Times that a member has repaired damaged values.
+    pub repairs: usize,
     pub outages: Vec<Outage>,
     pub failovers: Vec<Failover>,
     pub failover_goal_ms: u64,
@@ -129,6 +131,7 @@ impl fmt::Display for Report {
                 "  {at:>5} s  {kind}: {what} ({took_ms} ms, whole {recovery_ms} ms later)"
             )?;
         }
+        writeln!(f, "\nrepairs of damaged values: {}", self.repairs)?;
         self.write_outages(f)?;
         self.write_failovers(f)?;
         match &self.agreement {

@@ -200,7 +200,7 @@ fn tell_many(report: &Report, passed_on: &[String]) {
     let totals = &report.totals;
     println!(
         "{} seeds in {:.0} s: {:.1} simulated hours, {} entries, {} requests acknowledged, {} unknown, {} \
-         watch answers, {} faults, {} messages",
+         watch answers, {} faults, {} messages, {} values repaired, {} snapshots overtaken",
         report.runs,
         report.took.as_secs_f64(),
         totals.simulated_ms as f64 / 3_600_000.0,
@@ -209,7 +209,9 @@ fn tell_many(report: &Report, passed_on: &[String]) {
         totals.unknown,
         totals.events,
         totals.faults,
-        totals.messages
+        totals.messages,
+        totals.repaired_values,
+        totals.overtaken_snapshots
     );
     for outcome in &report.failures {
         let Some(failure) = &outcome.failure else { continue };

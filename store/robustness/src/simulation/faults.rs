@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use futures::future::BoxFuture;
 use store::InitialState;
 
+use super::data_faults::DataFaults;
 use super::disk::{self, Down};
 use super::invariants::Invariants;
 use super::member::{Member, Pace, Shared, Status, named};
@@ -33,6 +34,7 @@ const SLOW_FACTOR: u64 = 100;
 /// The faults of one run.
 pub struct Faults {
     random: Random,
+    data: DataFaults,
     rates: Rates,
     drift: u64,
     recorder: Arc<Recorder>,
@@ -61,7 +63,7 @@ pub struct Targets<'s> {
 
 impl Faults {
     pub fn new(
-        random: Random,
+        seed: u64,
         rates: Rates,
         drift: u64,
         recorder: Arc<Recorder>,
@@ -70,7 +72,8 @@ impl Faults {
     ) -> Self {
         Self {
             directory: directory.display().to_string(),
-            random,
+            random: Random::of(seed, "faults"),
+            data: DataFaults::new(Random::of(seed, "data faults")),
             rates,
             drift,
             recorder,
@@ -224,6 +227,9 @@ impl Faults {
             let until = targets.now + self.random.magnitude(10 * MILLI..LONGEST_FREEZE);
             targets.members[at].freeze(until);
             self.note(format!("{} stands still", targets.members[at].name));
+        }
+        for text in self.data.inject(targets, &rates, seconds)? {
+            self.note(text);
         }
         self.inject_network(targets, seconds);
         self.inject_orderly(targets, seconds)

@@ -9,6 +9,8 @@
 //! - *gapless-revisions*: an entry moves the revision by one, or leaves it.
 //! - *no-step-back*: what a running member has applied never becomes less.
 //! - *entries-readable*: no member fails because it cannot read an entry that has left its memory.
+//! - *damage-repaired*: log and snapshot are whole, so no damaged value stops a member or raises an alarm.
+//! - *snapshots-move-forward*: a member's current snapshot is never replaced by an older one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -17,6 +19,7 @@ use store::Embedded;
 use store::simulation::{Applied, Facts, UNREADABLE};
 
 use super::member::{Member, Status};
+use super::snapshot_race::Races;
 use super::votes::Votes;
 
 /// A violated invariant.
@@ -102,11 +105,20 @@ impl AppliedEntries {
     }
 }
 
+/// The invariant that forbids a member to stop for this reason.
+fn violated_by_stop(reason: &str) -> Option<&'static str> {
+    if reason.contains(UNREADABLE) {
+        return Some("entries-readable");
+    }
+    (reason.contains("value") && reason.contains("damaged")).then_some("damage-repaired")
+}
+
 /// Checks the members after every step.
 #[derive(Debug)]
 pub struct Invariants {
     applied: AppliedEntries,
     votes: Votes,
+    pub races: Races,
     /// Leaders by term.
     leaders: BTreeMap<u64, u64>,
     /// The last state of each running member.
@@ -115,7 +127,13 @@ pub struct Invariants {
 
 impl Invariants {
     pub fn new(applied: AppliedEntries, votes: Votes) -> Self {
-        Self { applied, votes, leaders: BTreeMap::new(), facts: BTreeMap::new() }
+        Self {
+            applied,
+            votes,
+            races: Races::default(),
+            leaders: BTreeMap::new(),
+            facts: BTreeMap::new(),
+        }
     }
 
     /// Forgets the state of a member whose process has ended.
@@ -132,10 +150,10 @@ impl Invariants {
     pub fn check(&mut self, members: &[Member]) -> Result<(), ViolatedInvariant> {
         for member in members {
             if let Status::Ended(reason) | Status::Refused(reason) = member.status()
-                && reason.contains(UNREADABLE)
+                && let Some(invariant) = violated_by_stop(&reason)
             {
                 let how = format!("{}: {reason}", member.name);
-                return Err(ViolatedInvariant { invariant: "entries-readable", how });
+                return Err(ViolatedInvariant { invariant, how });
             }
             let Some(store) = member.store() else { continue };
             let facts = store.facts();
@@ -151,6 +169,10 @@ impl Invariants {
                     how: format!("{}: {before:?}, then {facts:?}", member.name),
                 });
             }
+            if facts.has_corrupt_alarm {
+                let how = format!("{} has applied the alarm CORRUPT", member.name);
+                return Err(ViolatedInvariant { invariant: "damage-repaired", how });
+            }
             if facts.leads {
                 self.check_leader(&store, &facts)?;
             }
@@ -158,6 +180,9 @@ impl Invariants {
         }
         if let Some(how) = self.votes.broken() {
             return Err(ViolatedInvariant { invariant: "one-vote-per-term", how });
+        }
+        if let Some(how) = self.races.broken() {
+            return Err(ViolatedInvariant { invariant: "snapshots-move-forward", how });
         }
         self.applied.lock().broken.clone().map_or(Ok(()), Err)
     }

@@ -64,6 +64,8 @@ pub struct Member {
     pub removed: bool,
     /// True if it is an initial member.
     pub founder: bool,
+    /// Values that its former processes have repaired.
+    repaired: u64,
 }
 
 struct Process {
@@ -80,8 +82,8 @@ enum Stage {
     Open(Arc<Embedded>),
     /// It failed to start, with this reason.
     Refused(String),
-    /// It ended by itself, with this reason.
-    Ended(String),
+    /// It ended by itself, with this reason and number of repaired values.
+    Ended(String, u64),
 }
 
 /// Observable state of a process.
@@ -139,12 +141,17 @@ impl Member {
             frozen_until: 0,
             process: None,
             removed: false,
+            repaired: 0,
         })
+    }
+
+    pub fn data_dir(&self) -> PathBuf {
+        self.directory.join("store")
     }
 
     fn config(&self) -> Config {
         let mut config = Config {
-            data_dir: Some(self.directory.join("store")),
+            data_dir: Some(self.data_dir()),
             name: self.name.clone(),
             client_urls: vec![format!("http://{}:2379", self.name)],
             peer_urls: vec![self.url.clone()],
@@ -211,7 +218,8 @@ impl Member {
                     },
                     reason = failed.wait_for(Option::is_some) => {
                         let reason = reason.map(|reason| reason.clone().unwrap_or_default());
-                        *lock(&told) = Stage::Ended(reason.unwrap_or_default());
+                        let repaired = store.repaired_values();
+                        *lock(&told) = Stage::Ended(reason.unwrap_or_default(), repaired);
                         return;
                     }
                 }
@@ -223,6 +231,7 @@ impl Member {
 
     /// Kills the process. Written data stays in the cache.
     pub fn kill(&mut self) {
+        self.repaired = self.repaired_values();
         let Some(process) = self.process.take() else { return };
         process.alive.store(false, Ordering::SeqCst);
         self.network.unregister(&self.url);
@@ -246,7 +255,7 @@ impl Member {
         let Some(store) = self.store() else { return };
         process.runtime.spawn(async move {
             store.shutdown().await;
-            *lock(&stage) = Stage::Ended("stopped in order".into());
+            *lock(&stage) = Stage::Ended("stopped in order".into(), store.repaired_values());
         });
     }
 
@@ -261,7 +270,7 @@ impl Member {
             Stage::Opening => Status::Opening,
             Stage::Open(_) => Status::Running,
             Stage::Refused(reason) => Status::Refused(reason.clone()),
-            Stage::Ended(reason) => Status::Ended(reason.clone()),
+            Stage::Ended(reason, _) => Status::Ended(reason.clone()),
         }
     }
 
@@ -269,8 +278,19 @@ impl Member {
     pub fn store(&self) -> Option<Arc<Embedded>> {
         match &*lock(&self.process.as_ref()?.stage) {
             Stage::Open(store) => Some(Arc::clone(store)),
-            Stage::Opening | Stage::Refused(_) | Stage::Ended(_) => None,
+            Stage::Opening | Stage::Refused(_) | Stage::Ended(..) => None,
         }
+    }
+
+    /// Number of damaged values that its processes have repaired.
+    pub fn repaired_values(&self) -> u64 {
+        let Some(process) = &self.process else { return self.repaired };
+        let present = match &*lock(&process.stage) {
+            Stage::Open(store) => store.repaired_values(),
+            Stage::Ended(_, repaired) => *repaired,
+            Stage::Opening | Stage::Refused(_) => 0,
+        };
+        self.repaired + present
     }
 
     pub fn facts(&self) -> Option<Facts> {

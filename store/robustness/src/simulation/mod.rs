@@ -17,13 +17,15 @@
 //!
 //! In the first phase the faults of the seed's [`plan`] are injected; safety is checked after every
 //! step ([`invariants`]). Then the faults end, and the cluster must serve again within a time limit
-//! ([`recovery`]). Finally the clients' history is checked ([`crate::check`]).
+//! ([`recovery`]), in some seeds also over a [`slow_link`]. Finally the clients' history is checked
+//! ([`crate::check`]).
 //!
 //! Not simulated: sockets and gRPC (covered by the chaos tests), and the write-behind database,
-//! which is disposable and has its own thread.
+//! which has its own threads.
 
 mod clients;
 mod command;
+mod data_faults;
 mod determinism;
 mod disk;
 mod faults;
@@ -36,6 +38,8 @@ mod random;
 mod recovery;
 mod run;
 mod runner;
+mod slow_link;
+mod snapshot_race;
 mod votes;
 mod watchers;
 

@@ -17,6 +17,7 @@ use store::simulation::PeerHandler;
 use tokio::sync::mpsc;
 
 use super::random::Random;
+use super::slow_link::SlowLink;
 
 /// Simulated time, in nanoseconds since the run began.
 pub type Nanos = u64;
@@ -80,6 +81,10 @@ struct Inner {
     ports: BTreeMap<String, Port>,
     /// From, to.
     cuts: BTreeSet<(String, String)>,
+    /// A member that nothing reaches, and until when.
+    outage: Option<(String, Nanos)>,
+    /// By the member that they lead to.
+    slow_links: BTreeMap<String, SlowLink>,
     delivered: u64,
 }
 
@@ -141,6 +146,8 @@ impl SimulatedNetwork {
             flights: BinaryHeap::new(),
             ports: BTreeMap::new(),
             cuts: BTreeSet::new(),
+            outage: None,
+            slow_links: BTreeMap::new(),
             delivered: 0,
         })))
     }
@@ -158,6 +165,8 @@ impl SimulatedNetwork {
         let mut inner = self.lock();
         let delay = inner.conditions.delay;
         inner.conditions = Conditions { delay, ..Conditions::default() };
+        inner.outage = None;
+        inner.slow_links.clear();
     }
 
     /// Registers a member at `url`.
@@ -172,6 +181,21 @@ impl SimulatedNetwork {
     /// Blocks messages from `from` to `to`.
     pub fn cut(&self, from: &str, to: &str) {
         self.lock().cuts.insert((from.to_owned(), to.to_owned()));
+    }
+
+    /// Blocks all messages to `to` until that time, also if partitions heal.
+    pub fn block_until(&self, to: &str, until: Nanos) {
+        self.lock().outage = Some((to.to_owned(), until));
+    }
+
+    /// Puts the member at `to` behind a slow link.
+    pub fn slow_down(&self, to: &str, link: SlowLink) {
+        self.lock().slow_links.insert(to.to_owned(), link);
+    }
+
+    /// Bytes that were sent into the slow link to `to`.
+    pub fn sent_slowly(&self, to: &str) -> u64 {
+        self.lock().slow_links.get(to).map_or(0, SlowLink::sent)
     }
 
     pub fn heal_all(&self) {
@@ -217,6 +241,21 @@ impl SimulatedNetwork {
         land: impl FnOnce(Arrival) + Send + 'static,
     ) {
         self.lock().launch(from, to, 0, Some(order), Box::new(land));
+    }
+
+    /// Like [`Self::send_on`], for a message with `bytes` of entries or of a snapshot.
+    pub fn transfer(
+        &self,
+        order: &StreamOrder,
+        from: &str,
+        to: &str,
+        bytes: usize,
+        land: impl FnOnce(Arrival) + Send + 'static,
+    ) {
+        let mut inner = self.lock();
+        let now = inner.now;
+        let wait = inner.slow_links.get_mut(to).map_or(0, |link| link.enqueue(now, bytes as u64));
+        inner.launch(from, to, wait, Some(order), Box::new(land));
     }
 
     /// Runs `land` at `at` after a delay.
@@ -272,7 +311,10 @@ impl Inner {
     }
 
     fn is_cut(&self, flight: &Flight) -> bool {
-        flight.from != flight.to && self.cuts.contains(&(flight.from.clone(), flight.to.clone()))
+        let is_blocked =
+            self.outage.as_ref().is_some_and(|(to, until)| self.now < *until && *to == flight.to);
+        let is_parted = self.cuts.iter().any(|(from, to)| *from == flight.from && *to == flight.to);
+        flight.from != flight.to && (is_blocked || is_parted)
     }
 
     fn launch(

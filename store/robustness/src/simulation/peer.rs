@@ -9,6 +9,7 @@ use futures::stream::BoxStream;
 use store::simulation::{CallerIdentity, Network, Peer, Responses};
 use store_proto::peer as pb;
 use store_proto::peer::question::Question;
+use store_proto::peer::snapshot_piece::Piece;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Status;
@@ -129,6 +130,13 @@ fn take<T>(slot: &std::sync::Mutex<Option<T>>) -> Option<T> {
     slot.lock().expect("no code panics while it holds the reply").take()
 }
 
+fn command_bytes(entry: &pb::Entry) -> usize {
+    match &entry.payload {
+        Some(pb::entry::Payload::Command(command)) => command.len(),
+        _ => 0,
+    }
+}
+
 /// True for idempotent questions, which may be delivered twice.
 fn may_be_repeated(question: &pb::Question) -> bool {
     matches!(
@@ -205,7 +213,8 @@ impl Peer for SimulatedPeer {
                 network
                     .duplicate(&from, &to, move || repeat_append(&again, &again_at, caller, copy));
                 let incoming = incoming.clone();
-                network.send_on(&there, &from, &to, move |arrival| {
+                let bytes = request.entries.iter().map(command_bytes).sum();
+                network.transfer(&there, &from, &to, bytes, move |arrival| {
                     if arrival == Arrival::There {
                         let _ = incoming.send(Ok(request));
                     }
@@ -239,7 +248,11 @@ impl Peer for SimulatedPeer {
         });
         while let Some(piece) = pieces.next().await {
             let incoming = incoming.clone();
-            network.send_on(&there, from, to, move |arrival| {
+            let bytes = match &piece.piece {
+                Some(Piece::Data(data)) => data.len(),
+                Some(Piece::Head(_)) | None => 0,
+            };
+            network.transfer(&there, from, to, bytes, move |arrival| {
                 let _ = incoming.send(match arrival {
                     Arrival::There => Ok(piece),
                     Arrival::Lost => Err(message_lost()),

@@ -26,6 +26,13 @@ pub struct Rates {
     pub stop_in_order: f64,
     pub move_leader: f64,
     pub change_members: f64,
+    /// Bits flip in the file of values of a running member.
+    pub rot: f64,
+    /// That file is zeroed or cut.
+    pub failed_write_back: f64,
+    pub slow_link: f64,
+    /// A follower builds a snapshot while it installs another.
+    pub snapshot_race: f64,
 }
 
 /// The plan of a run.
@@ -47,11 +54,23 @@ pub struct Plan {
     pub disk_takes: Nanos,
     /// Greatest pause of a client between requests, in milliseconds.
     pub pause_ms: u64,
+    /// True if the cluster idles before the last reads, so that its leases expire.
+    pub idles: bool,
+    /// True if a follower must catch up over a slow link before the last reads.
+    pub ends_with_slow_link: bool,
 }
 
 /// Smallest and greatest rate of an enabled fault, per second.
 const MIN_RATE: f64 = 0.1;
 const MAX_RATE: f64 = 1.2;
+
+/// The rate of a fault that is enabled in this `share` of the seeds.
+fn draw_rate(random: &mut Random, share: f64) -> f64 {
+    if !random.happens(share) {
+        return 0.0;
+    }
+    MIN_RATE + (MAX_RATE - MIN_RATE) * (random.within(0..1000) as f64 / 1000.0)
+}
 
 impl Plan {
     /// Draws the plan of `seed`. Every seed enables only some of the faults, so that each also
@@ -59,12 +78,9 @@ impl Plan {
     pub fn of(seed: u64, members: Option<usize>) -> Self {
         let mut random = Random::of(seed, "storm");
         let chosen = *random.pick(&[3, 3, 5]).expect("there are some");
-        let mut rate = |share: f64| {
-            if !random.happens(share) {
-                return 0.0;
-            }
-            MIN_RATE + (MAX_RATE - MIN_RATE) * (random.within(0..1000) as f64 / 1000.0)
-        };
+        let (mut values, mut transfers) =
+            (Random::of(seed, "values"), Random::of(seed, "transfers"));
+        let mut rate = |share: f64| draw_rate(&mut random, share);
         let rates = Rates {
             kill: rate(0.4),
             power_loss: rate(0.4),
@@ -81,6 +97,10 @@ impl Plan {
             stop_in_order: rate(0.2),
             move_leader: rate(0.25),
             change_members: rate(0.25) / 2.0,
+            rot: draw_rate(&mut values, 0.3),
+            failed_write_back: draw_rate(&mut values, 0.3),
+            slow_link: draw_rate(&mut transfers, 0.2) / 2.0,
+            snapshot_race: draw_rate(&mut transfers, 0.3),
         };
         let spiky = random.happens(0.4);
         let conditions = Conditions {
@@ -109,6 +129,8 @@ impl Plan {
             drift: if random.happens(0.4) { random.within(10..250) } else { 0 },
             disk_takes: random.magnitude(MILLI / 10..6 * MILLI),
             pause_ms: random.magnitude(1..60),
+            idles: random.happens(0.15),
+            ends_with_slow_link: transfers.happens(0.25),
         }
     }
 }

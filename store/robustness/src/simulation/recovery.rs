@@ -104,7 +104,7 @@ pub async fn close(
         }
     }
     let range = KeyRange::prefix("");
-    for (name, url) in members.iter().filter(|(name, _)| clients.has(name)) {
+    for (name, url) in &members {
         follow_to(&clients, FINAL_READ_CLIENT, (name, url), &range, last).await;
     }
     closed.store(true, Ordering::SeqCst);

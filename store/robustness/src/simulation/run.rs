@@ -20,6 +20,7 @@ use super::network::{MILLI, Nanos, SimulatedNetwork};
 use super::plan::Plan;
 use super::random::Random;
 use super::recovery;
+use super::slow_link::{BALLAST_BYTES, SlowLink, propose_ballast};
 use super::votes::Votes;
 use super::watchers::watch_on;
 use crate::check::{self, Options};
@@ -28,6 +29,11 @@ use crate::traffic::{Profile, RequestGenerator};
 
 /// Time limit for clients to finish.
 const CLOSING_BOUND: Nanos = 10_000 * MILLI;
+
+/// A slow link that a member must cope with: 1 Mbit/s, with room for fast clocks.
+const SLOW_BYTES_PER_SECOND: u64 = 200_000;
+/// Entries of ballast that take more than twice a call's timeout on that link.
+const SLOW_ENTRIES: usize = 32;
 
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +58,9 @@ pub struct Statistics {
     pub messages: u64,
     pub disk_changes: u64,
     pub terms: u64,
+    pub repaired_values: u64,
+    /// Snapshots that were being built when a newer one was installed.
+    pub overtaken_snapshots: u64,
 }
 
 impl Statistics {
@@ -66,6 +75,8 @@ impl Statistics {
         self.messages += other.messages;
         self.disk_changes += other.disk_changes;
         self.terms += other.terms;
+        self.repaired_values += other.repaired_values;
+        self.overtaken_snapshots += other.overtaken_snapshots;
     }
 }
 
@@ -152,14 +163,8 @@ impl SimulatedCluster {
             let time = Arc::clone(&time);
             move || time.load(Ordering::SeqCst)
         }));
-        let mut faults = Faults::new(
-            Random::of(seed, "faults"),
-            plan.rates,
-            plan.drift,
-            Arc::clone(&recorder),
-            slowness,
-            directory,
-        );
+        let mut faults =
+            Faults::new(seed, plan.rates, plan.drift, Arc::clone(&recorder), slowness, directory);
         let names: Vec<String> = (0..plan.members).map(|number| format!("m{number}")).collect();
         let initial: Vec<_> = names.iter().map(|name| named(name)).collect();
         let mut places = Vec::new();
@@ -220,6 +225,11 @@ impl SimulatedCluster {
                 return Ok(Some(failure));
             }
         }
+        if self.plan.ends_with_slow_link
+            && let Some(failure) = self.cross_slow_link()?
+        {
+            return Ok(Some(failure));
+        }
         let closed = Arc::new(AtomicBool::new(false));
         let members = recovery::serving(&self.members);
         self.clients.spawn(recovery::close(self.context.clone(), members, Arc::clone(&closed)));
@@ -228,6 +238,7 @@ impl SimulatedCluster {
         })
     }
 
+    /// Starts clients and watchers, and returns those that the last reads wait for.
     fn start_clients(&self) -> Vec<tokio::task::JoinHandle<()>> {
         let seed = self.shared.seed;
         let mut working = Vec::new();
@@ -249,7 +260,11 @@ impl SimulatedCluster {
             };
             let prev_kv = random.happens(0.7);
             let watching = watch_on(self.context.clone(), 100 + watcher, range, prev_kv, random);
-            working.push(self.clients.spawn(watching));
+            let watching = self.clients.spawn(watching);
+            // A watcher finishes only when it switches members, which takes it seconds.
+            if self.plan.idles {
+                working.push(watching);
+            }
         }
         working
     }
@@ -342,6 +357,34 @@ impl SimulatedCluster {
         })
     }
 
+    /// Checks that a follower behind a slow link catches up, with at most twice the bytes that it lacks.
+    fn cross_slow_link(&mut self) -> anyhow::Result<Option<Failure>> {
+        let follows =
+            |member: &&Member| member.founder && member.facts().is_some_and(|facts| !facts.leads);
+        let Some(follower) = self.members.iter().find(follows) else { return Ok(None) };
+        let (name, url, terms) =
+            (follower.name.clone(), follower.url.clone(), self.invariants.terms());
+        self.network.slow_down(&url, SlowLink::new(SLOW_BYTES_PER_SECOND, Nanos::MAX));
+        // The last entry queues behind all that was sent twice.
+        for entries in [SLOW_ENTRIES - 1, 1] {
+            let ended = propose_ballast(&self.network, &url, entries);
+            let lacking = |cluster: &Self| match ended.is_cancelled() {
+                true => recovery::missing(&cluster.members),
+                false => Some("writes are not answered".into()),
+            };
+            if let Some(failure) = self.until("behind a slow link", recovery::BOUND, lacking)? {
+                return Ok(Some(failure));
+            }
+        }
+        let (sent, lacked) =
+            (self.network.sent_slowly(&url), (SLOW_ENTRIES * BALLAST_BYTES) as u64);
+        // With a new leader or member, replication starts again.
+        let is_steady =
+            terms == self.invariants.terms() && self.members.iter().all(|member| member.founder);
+        let how = format!("{name} lacked {lacked} bytes and was sent {sent}");
+        Ok((is_steady && sent > 2 * lacked).then(|| self.failure("bounded-transfer", how)))
+    }
+
     fn digest(&self, lines: &[Line]) -> u64 {
         let mut digest = self.applied.digest() ^ self.network.delivered().rotate_left(7);
         for member in &self.members {
@@ -364,6 +407,8 @@ impl SimulatedCluster {
             messages: self.network.delivered(),
             disk_changes: self.members.iter().map(|member| member.disk.changes()).sum(),
             terms: self.invariants.terms() as u64,
+            repaired_values: self.members.iter().map(Member::repaired_values).sum(),
+            overtaken_snapshots: self.invariants.races.overtaken(),
             ..Statistics::default()
         };
         for line in lines {

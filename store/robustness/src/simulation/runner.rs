@@ -14,7 +14,7 @@ use super::run::{Failure, Outcome, Statistics};
 /// Timeout of a run. An unoptimized build on a busy machine needs minutes for some seeds.
 const LONGEST_RUN: Duration = Duration::from_secs(900);
 /// Interval of polls for the end of a run.
-const POLL_INTERVAL: Duration = Duration::from_millis(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Length of the reported output of a crashed run, in bytes.
 const OUTPUT_TAIL: usize = 4000;
 

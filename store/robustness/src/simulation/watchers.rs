@@ -108,7 +108,7 @@ pub async fn follow_to(
     last: i64,
 ) {
     let mut start_revision = 1;
-    loop {
+    while clients.has(name) {
         let start = WatchStart {
             key: String::from_utf8_lossy(&range.key).into_owned(),
             end: end_of(range),
@@ -187,10 +187,13 @@ fn open(
                 };
                 let ends = matches!(item, WatchItem::Compacted { .. });
                 tell(Message::Answer(match item {
-                    WatchItem::Events { revision, events } => WatchAnswer::Events {
-                        revision,
-                        events: events.iter().map(|one| event(one, prev_kv)).collect(),
-                    },
+                    WatchItem::Events { revision, events } => {
+                        let read: Result<Vec<_>, _> =
+                            events.iter().map(|one| event(one, prev_kv)).collect();
+                        // A damaged value breaks the stream, and the watcher resumes.
+                        let Ok(events) = read else { return };
+                        WatchAnswer::Events { revision, events }
+                    }
                     WatchItem::Progress { revision } => WatchAnswer::Progress { revision },
                     WatchItem::Compacted { compact_revision } => {
                         WatchAnswer::Compacted { compact_revision }

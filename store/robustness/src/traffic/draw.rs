@@ -79,6 +79,12 @@ pub fn padded(value: String, number: u64) -> String {
     format!("{value}.").repeat(PADDED_BYTES.div_ceil(value.len() + 1))
 }
 
+/// A write that takes `bytes` in the log and changes nothing, so that no history needs to record it.
+pub fn ballast(bytes: usize) -> Request {
+    let put = Put { key: "ballast".into(), value: ".".repeat(bytes), ..Put::default() };
+    Request::Txn(Txn { compares: Vec::new(), success: Vec::new(), failure: vec![Op::Put(put)] })
+}
+
 impl RequestGenerator {
     pub fn new(client: u64, profile: Profile, random: Random) -> Self {
         Self {

@@ -3,5 +3,5 @@
 mod draw;
 mod perform;
 
-pub use draw::{Profile, RequestGenerator, padded};
+pub use draw::{Profile, RequestGenerator, ballast, padded};
 pub use perform::{end_of, event, perform};

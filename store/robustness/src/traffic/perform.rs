@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use store::{
-    CompareResult, CompareTarget, DeleteRangeRequest, DeleteRangeResponse, Error, EventType,
-    KeyRange, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseOp, Store, TxnResponse,
+    CompareResult, CompareTarget, Damaged, DeleteRangeRequest, DeleteRangeResponse, Error,
+    EventType, KeyRange, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseOp, Store,
+    TxnResponse,
 };
 
 use crate::history::{self, Body, Op, Outcome, Refusal, Request, Response, Target};
@@ -17,21 +18,21 @@ async fn answered(store: &dyn Store, request: Request) -> Result<Response, Error
     let (revision, body) = match request {
         Request::Range(range) => {
             let answer = store.range(range_request(range)).await?;
-            (answer.header.revision, range_body(&answer))
+            (answer.header.revision, range_body(&answer)?)
         }
         Request::Put(put) => {
             let wanted = put.prev_kv;
             let answer = store.put(put_request(put)).await?;
-            let prev_kv = answer.prev_kv.as_ref().filter(|_| wanted).map(key_value);
+            let prev_kv = answer.prev_kv.as_ref().filter(|_| wanted).map(key_value).transpose()?;
             (answer.header.revision, Body::Put { prev_kv })
         }
         Request::Delete(delete) => {
             let answer = store.delete_range(delete_request(delete)).await?;
-            (answer.header.revision, delete_body(&answer))
+            (answer.header.revision, delete_body(&answer)?)
         }
         Request::Txn(txn) => {
             let answer = store.txn(txn_request(txn)).await?;
-            (answer.header.revision, txn_body(&answer))
+            (answer.header.revision, txn_body(&answer)?)
         }
         Request::Compact { revision } => (store.compact(revision).await?.revision, Body::Compact),
         Request::LeaseGrant { id, ttl } => {
@@ -48,7 +49,7 @@ async fn answered(store: &dyn Store, request: Request) -> Result<Response, Error
 }
 
 /// Only errors from applying the request are refusals: after any other error the write may have
-/// been, or may still be, applied.
+/// been, or may still be, applied. That includes a damaged value in its answer.
 fn refused_or_unknown(error: &Error) -> Outcome {
     match error {
         Error::Compacted { .. } => Outcome::Refused(Refusal::Compacted),
@@ -132,45 +133,45 @@ fn compare_request(compare: history::Compare) -> store::Compare {
     }
 }
 
-fn key_value(kv: &store::KeyValue) -> history::KeyValue {
-    history::KeyValue {
+fn key_value(kv: &store::KeyValue) -> Result<history::KeyValue, Damaged> {
+    Ok(history::KeyValue {
         key: text(&kv.key),
-        value: text(&kv.value),
+        value: text(&kv.value.read()?),
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,
         lease: kv.lease,
-    }
+    })
 }
 
-fn range_body(answer: &RangeResponse) -> Body {
-    let kvs = answer.kvs.iter().map(key_value).collect();
-    Body::Range { kvs, count: answer.count, more: answer.more }
+fn range_body(answer: &RangeResponse) -> Result<Body, Damaged> {
+    let kvs = answer.kvs.iter().map(key_value).collect::<Result<_, _>>()?;
+    Ok(Body::Range { kvs, count: answer.count, more: answer.more })
 }
 
-fn delete_body(answer: &DeleteRangeResponse) -> Body {
-    let prev_kvs = answer.prev_kvs.iter().map(key_value).collect();
-    Body::Delete { deleted: answer.deleted, prev_kvs }
+fn delete_body(answer: &DeleteRangeResponse) -> Result<Body, Damaged> {
+    let prev_kvs = answer.prev_kvs.iter().map(key_value).collect::<Result<_, _>>()?;
+    Ok(Body::Delete { deleted: answer.deleted, prev_kvs })
 }
 
-fn txn_body(answer: &TxnResponse) -> Body {
+fn txn_body(answer: &TxnResponse) -> Result<Body, Damaged> {
     let body = |response: &ResponseOp| match response {
         ResponseOp::Range(answer) => range_body(answer),
-        ResponseOp::Put(answer) => Body::Put { prev_kv: answer.prev_kv.as_ref().map(key_value) },
+        ResponseOp::Put(answer) => {
+            Ok(Body::Put { prev_kv: answer.prev_kv.as_ref().map(key_value).transpose()? })
+        }
         ResponseOp::DeleteRange(answer) => delete_body(answer),
         ResponseOp::Txn(answer) => txn_body(answer),
     };
-    Body::Txn {
-        succeeded: answer.succeeded,
-        responses: answer.responses.iter().map(body).collect(),
-    }
+    let responses = answer.responses.iter().map(body).collect::<Result<_, Damaged>>()?;
+    Ok(Body::Txn { succeeded: answer.succeeded, responses })
 }
 
-/// Converts an event; `prev_kv` is omitted unless the watch requested it.
-pub fn event(event: &store::Event, prev_kv: bool) -> history::Event {
-    history::Event {
+/// Converts an event and reads its values; `prev_kv` is omitted unless the watch requested it.
+pub fn event(event: &store::Event, prev_kv: bool) -> Result<history::Event, Damaged> {
+    Ok(history::Event {
         delete: event.event_type == EventType::Delete,
-        kv: key_value(&event.kv),
-        prev_kv: event.prev_kv.as_deref().filter(|_| prev_kv).map(key_value),
-    }
+        kv: key_value(&event.kv)?,
+        prev_kv: event.prev_kv.as_deref().filter(|_| prev_kv).map(key_value).transpose()?,
+    })
 }

@@ -61,6 +61,7 @@ fn members_survive_every_fault_without_violations() {
         assert!(operations[kind].as_u64() > Some(0), "no {kind} in {operations}");
     }
     assert!(report["verdict"]["events"].as_u64() > Some(0), "nothing was watched");
+    assert!(report["repairs"].as_u64() > Some(0), "no damage was met");
     assert!(report["agreement"]["keys"].as_u64() > Some(0), "nothing was left to agree on");
     assert!(!report["failovers"].as_array().expect("a list").is_empty(), "no fail-over was timed");
 

@@ -66,6 +66,8 @@ mod tests {
             Status::unavailable("etcdserver: request timed out"),
             Status::unavailable("tcp connect error"),
             Status::cancelled("Timeout expired"),
+            Status::from(store::Damaged::Repairing),
+            Status::from(store::Damaged::Lost),
             Status::unknown("etcdserver: requested lease not found"),
         ] {
             assert!(matches!(outcome(&write, &status), Outcome::Unknown(_)), "{status}");

@@ -6,7 +6,9 @@ use store::remote::Tls;
 use store_proto::etcdserverpb as pb;
 
 use super::ClusterError;
-use crate::chaos::clients::Connection;
+use crate::chaos::clients::{Connection, perform};
+use crate::history::Outcome;
+use crate::traffic::ballast;
 
 /// Timeout of each request.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -82,7 +84,25 @@ impl Admin {
         Ok(self.within(client.member_list(request)).await?.members)
     }
 
-    /// Disarms all alarms and returns their number.
+    pub async fn defragment(&self) -> Result<(), ClusterError> {
+        let mut client = self.connection.maintenance();
+        self.within(client.defragment(pb::DefragmentRequest {})).await.map(drop)
+    }
+
+    pub async fn move_leader(&self, target_id: u64) -> Result<(), ClusterError> {
+        let mut client = self.connection.maintenance();
+        self.within(client.move_leader(pb::MoveLeaderRequest { target_id })).await.map(drop)
+    }
+
+    /// Adds an entry of `bytes` to the log, and returns an index at or after it.
+    pub async fn write_ballast(&self, bytes: usize) -> Result<u64, ClusterError> {
+        match perform(&self.connection, &ballast(bytes)).await {
+            Outcome::Done(_) => Ok(self.health().await?.applied),
+            other => Err(unreachable(&self.member, format!("{other:?}"))),
+        }
+    }
+
+    /// Disarms all alarms and returns their number. Fails at CORRUPT, which no fault may cause.
     pub async fn disarm(&self) -> Result<usize, ClusterError> {
         let mut client = self.connection.maintenance();
         let ask = |action: pb::alarm_request::AlarmAction, alarm, member_id| pb::AlarmRequest {
@@ -93,6 +113,9 @@ impl Admin {
         let list = ask(pb::alarm_request::AlarmAction::Get, pb::AlarmType::None.into(), 0);
         let alarms = self.within(client.alarm(list)).await?.alarms;
         for alarm in &alarms {
+            if alarm.alarm == i32::from(pb::AlarmType::Corrupt) {
+                return Err(ClusterError::Corrupt { member_id: alarm.member_id });
+            }
             let action = pb::alarm_request::AlarmAction::Deactivate;
             self.within(client.alarm(ask(action, alarm.alarm, alarm.member_id))).await?;
         }

@@ -20,6 +20,8 @@ pub enum ClusterError {
     Certificates(#[from] certs::Error),
     #[error("{member} does not answer: {reason}")]
     Unreachable { member: String, reason: String },
+    #[error("member {member_id:x} has the alarm CORRUPT")]
+    Corrupt { member_id: u64 },
     #[error("the cluster did not recover within {seconds} s: {reason}")]
     NotRecovered { seconds: u64, reason: String },
     #[error("{member} {what}; its log is {}", log.display())]

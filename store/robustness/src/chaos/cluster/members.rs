@@ -75,6 +75,14 @@ impl Cluster {
         self.members.iter().map(|member| member.log().to_owned()).collect()
     }
 
+    /// Number of times that members have logged a repair of values.
+    pub fn repairs(&self) -> usize {
+        // A member that never started has no log.
+        let logs = self.members.iter().filter_map(|member| std::fs::read(member.log()).ok());
+        logs.map(|log| String::from_utf8_lossy(&log).matches("damaged values repaired").count())
+            .sum()
+    }
+
     /// Starts a member that is part of the cluster.
     pub fn start(&mut self, slot: usize) -> Result<(), ClusterError> {
         self.start_as(slot, false)

@@ -11,12 +11,17 @@ use nix::errno::Errno;
 
 use super::{DiskError, io_error};
 
-/// Six 32-bit numbers, as `struct control` in `faultfs.c` has them.
-const LENGTH: u64 = 24;
+/// Seven 32-bit numbers, as `struct control` in `faultfs.c` has them.
+const LENGTH: u64 = 28;
 const SYNC_ERROR: u64 = 0;
 const WRITE_ERROR: u64 = 4;
 const SYNC_DELAY: u64 = 8;
 const INJECTED: u64 = 12;
+const SNAPSHOT_HOLD: u64 = 24;
+
+/// States at [`SNAPSHOT_HOLD`].
+const HOLD_NEXT: i32 = 1;
+const HOLDING: i32 = 2;
 
 /// Number of injected faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -59,9 +64,22 @@ impl Controls {
         self.set(SYNC_DELAY, i32::try_from(by.as_millis()).unwrap_or(i32::MAX))
     }
 
+    /// Holds the writer of the next snapshot at its sync, and releases one that is held.
+    pub fn hold_next_snapshot(&self) -> Result<(), DiskError> {
+        self.set(SNAPSHOT_HOLD, HOLD_NEXT)
+    }
+
+    pub fn holds_snapshot(&self) -> Result<bool, DiskError> {
+        let mut state = [0; 4];
+        self.file.read_exact_at(&mut state, SNAPSHOT_HOLD).map_err(io_error("read", &self.path))?;
+        Ok(i32::from_ne_bytes(state) == HOLDING)
+    }
+
     /// Turns all faults off.
     pub fn heal(&self) -> Result<(), DiskError> {
-        [SYNC_ERROR, WRITE_ERROR, SYNC_DELAY].into_iter().try_for_each(|at| self.set(at, 0))
+        [SYNC_ERROR, WRITE_ERROR, SYNC_DELAY, SNAPSHOT_HOLD]
+            .into_iter()
+            .try_for_each(|at| self.set(at, 0))
     }
 
     pub fn injected(&self) -> Result<InjectedFaults, DiskError> {

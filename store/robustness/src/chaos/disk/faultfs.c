@@ -4,7 +4,7 @@
  * It watches every file of one file system (that of CHAOS_VOLUME, told by its device number, so
  * that no table of descriptors is needed) and does two things to it:
  *
- *  - Faults on command: errors of syncs and writes, slow syncs. The commands lie in CHAOS_CONTROL,
+ *  - Faults on command: errors of syncs and writes, slow or held syncs. The commands lie in CHAOS_CONTROL,
  *    a file mapped by the harness too, which also reads there how often each was obeyed.
  *  - A journal of what no sync has covered yet, in CHAOS_JOURNAL (elsewhere, so that it has room
  *    when the volume has none). From it the harness makes a power loss, after it has killed the
@@ -31,6 +31,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -49,9 +50,12 @@
 /* Files whose journalled pages are remembered. Forgetting one only journals a page twice. */
 #define FILES 64
 
+enum { HOLD_NEXT = 1, HOLDING = 2 };
+
 struct control {
     _Atomic int32_t sync_error, write_error, sync_delay_ms;
     _Atomic int32_t syncs_failed, writes_failed, syncs_delayed;
+    _Atomic int32_t snapshot_hold;
 };
 
 struct file {
@@ -347,9 +351,21 @@ static int truncated(int fd, off_t size) {
 int ftruncate(int fd, off_t size) { return LOCKED(int, truncated(fd, size)); }
 int ftruncate64(int fd, off_t size) { return ftruncate(fd, size); }
 
+/* On command, holds the writer of one snapshot of the member's own until the next command. */
+static void hold_snapshot(int fd) {
+    int32_t expected = HOLD_NEXT;
+    if (atomic_load(&control->snapshot_hold) != expected) return;
+    char link[64], path[PATH_MAX] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    if (readlink(link, path, sizeof path - 1) < 0 || fnmatch("*/snap/0*.tmp", path, 0)) return;
+    if (!atomic_compare_exchange_strong(&control->snapshot_hold, &expected, HOLDING)) return;
+    while (atomic_load(&control->snapshot_hold) == HOLDING) usleep(10000);
+}
+
 static int sync_with(int fd, int (*sync)(int)) {
     struct stat about;
     if (!watched(fd, &about)) return sync(fd);
+    hold_snapshot(fd);
     int32_t delay = atomic_load(&control->sync_delay_ms);
     if (delay > 0) {
         struct timespec time = {delay / 1000, delay % 1000 * 1000000L};

@@ -9,8 +9,10 @@ use rand::rngs::StdRng;
 use rand::seq::index;
 use serde::Serialize;
 
+use super::retry::retry;
 use crate::chaos::clients::Shared;
 use crate::chaos::cluster::{Cluster, ClusterError};
+use crate::simulation::Random;
 
 /// Duration without writes after a leader was killed.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -43,6 +45,18 @@ impl Environment {
     /// The leader in half of the cases, otherwise a random member.
     pub async fn leader_or_any(&mut self) -> Result<usize, ClusterError> {
         if self.rng.random() { self.cluster.leader().await } else { Ok(self.any()) }
+    }
+
+    /// The leader, and a random other member.
+    pub async fn leader_and_follower(&mut self) -> Result<(usize, usize), ClusterError> {
+        let leader = retry(async || self.cluster.leader().await).await?;
+        let count = self.cluster.len();
+        Ok((leader, (leader + self.rng.random_range(1..count)) % count))
+    }
+
+    /// A generator for faults that are shared with the simulation.
+    pub fn random(&mut self) -> Random {
+        Random::of(self.rng.random(), "chaos")
     }
 
     /// `count` random members.

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::{
     Environment, certificates, damaged_values, full_disk, kill, partition, pause, power_loss,
-    read_only, replace, rolling_restart, slow_disk, slow_network, sync_error,
+    read_only, replace, rolling_restart, rot, slow_disk, slow_link, slow_network, snapshot_race,
+    sync_error,
 };
 use crate::chaos::cluster::ClusterError;
 
@@ -27,6 +28,10 @@ pub enum Kind {
     PowerLoss,
     PowerLossAll,
     DamagedValues,
+    Rot,
+    FailedWriteBack,
+    SlowLink,
+    SnapshotRace,
     Replace,
     Certificates,
     RollingRestart,
@@ -40,7 +45,7 @@ pub struct UnknownKind {
 }
 
 impl Kind {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 20] = [
         Self::Kill,
         Self::KillLeader,
         Self::KillAll,
@@ -54,6 +59,10 @@ impl Kind {
         Self::PowerLoss,
         Self::PowerLossAll,
         Self::DamagedValues,
+        Self::Rot,
+        Self::FailedWriteBack,
+        Self::SlowLink,
+        Self::SnapshotRace,
         Self::Replace,
         Self::Certificates,
         Self::RollingRestart,
@@ -74,6 +83,10 @@ impl Kind {
             Self::PowerLoss => "power-loss",
             Self::PowerLossAll => "power-loss-all",
             Self::DamagedValues => "damaged-values",
+            Self::Rot => "rot",
+            Self::FailedWriteBack => "failed-write-back",
+            Self::SlowLink => "slow-link",
+            Self::SnapshotRace => "snapshot-race",
             Self::Replace => "replace",
             Self::Certificates => "certificates",
             Self::RollingRestart => "rolling-restart",
@@ -96,6 +109,10 @@ impl Kind {
             Self::PowerLoss => "one member loses what no fsync covered",
             Self::PowerLossAll => "all members do, at once",
             Self::DamagedValues => "a member's file of values is torn, lost, cut or changed",
+            Self::Rot => "bits flip in the file of values of a running member, or of all",
+            Self::FailedWriteBack => "that file is zeroed or cut while they run",
+            Self::SlowLink => "a member catches up over a link of 4 Mbit/s",
+            Self::SnapshotRace => "a member builds a snapshot while it installs a newer one",
             Self::Replace => "a member is lost for good and another takes its place",
             Self::Certificates => "all certificates and their authority are replaced",
             Self::RollingRestart => "SIGTERM and a new start, one member after another",
@@ -118,6 +135,10 @@ impl Kind {
             Self::PowerLoss => power_loss::one(env).await,
             Self::PowerLossAll => power_loss::all(env).await,
             Self::DamagedValues => damaged_values::inject(env).await,
+            Self::Rot => rot::flip_bits(env).await,
+            Self::FailedWriteBack => rot::fail_write_back(env).await,
+            Self::SlowLink => slow_link::inject(env).await,
+            Self::SnapshotRace => snapshot_race::inject(env).await,
             Self::Replace => replace::inject(env).await,
             Self::Certificates => certificates::inject(env).await,
             Self::RollingRestart => rolling_restart::inject(env).await,

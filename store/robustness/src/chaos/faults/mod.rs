@@ -16,9 +16,13 @@ mod plan;
 mod power_loss;
 mod read_only;
 mod replace;
+mod retry;
 mod rolling_restart;
+mod rot;
 mod slow_disk;
+mod slow_link;
 mod slow_network;
+mod snapshot_race;
 mod sync_error;
 
 pub use environment::{Environment, Failover};

@@ -15,6 +15,8 @@ const CUT_PREFERENCE: &str = "100";
 const LOCAL_PREFERENCE: &str = "1000";
 /// Limits of a slow link: a few requests fill it, and packets that would wait longer are dropped.
 const SLOW: [&str; 6] = ["rate", "1mbit", "burst", "8kb", "latency", "300ms"];
+/// Limits of a link over which a member must still catch up.
+const NARROW: &str = "rate 4mbit burst 32kb latency 300ms";
 
 #[derive(Debug, thiserror::Error)]
 pub enum NetworkError {
@@ -41,6 +43,7 @@ pub struct Network {
     /// Dropped directions: packets from the first do not reach the second.
     cuts: Vec<(Node, usize)>,
     slow: Vec<usize>,
+    narrow: Vec<usize>,
 }
 
 impl Network {
@@ -65,7 +68,7 @@ impl Network {
             ip(inside, "rule del preference 0")?;
             namespaces.push(namespace);
         }
-        Ok(Self { namespaces, cuts: Vec::new(), slow: Vec::new() })
+        Ok(Self { namespaces, cuts: Vec::new(), slow: Vec::new(), narrow: Vec::new() })
     }
 
     pub fn address(node: Node) -> Ipv4Addr {
@@ -107,6 +110,24 @@ impl Network {
         Ok(())
     }
 
+    /// Limits everything that the member receives to 4 Mbit/s.
+    pub fn narrow(&mut self, slot: usize) -> Result<(), NetworkError> {
+        tc(&format!("qdisc add dev member{slot} root tbf {NARROW}"))?;
+        self.narrow.push(slot);
+        Ok(())
+    }
+
+    /// Bytes that the member has received since [`Network::narrow`].
+    pub fn received(&self, slot: usize) -> Result<usize, NetworkError> {
+        let arguments = format!("-s qdisc show dev member{slot}");
+        let shown = tc(&arguments)?;
+        let bytes = shown.split_whitespace().skip_while(|word| *word != "Sent").nth(1);
+        bytes.and_then(|bytes| bytes.parse().ok()).ok_or_else(|| NetworkError::Failed {
+            command: format!("tc {arguments}"),
+            reason: format!("no count of bytes in {shown:?}"),
+        })
+    }
+
     /// Heals all partitions and slow links.
     pub fn heal(&mut self) -> Result<(), NetworkError> {
         while let Some((from, to)) = self.cuts.last().copied() {
@@ -117,6 +138,10 @@ impl Network {
             let inside = Some(&self.namespaces[slot]);
             run(inside, "tc", &["qdisc", "del", "dev", "eth0", "root"])?;
             self.slow.pop();
+        }
+        while let Some(slot) = self.narrow.last().copied() {
+            tc(&format!("qdisc del dev member{slot} root"))?;
+            self.narrow.pop();
         }
         Ok(())
     }
@@ -129,14 +154,19 @@ impl Network {
 }
 
 fn ip(inside: Option<&Namespace>, arguments: &str) -> Result<(), NetworkError> {
-    run(inside, "ip", &arguments.split_whitespace().collect::<Vec<_>>())
+    run(inside, "ip", &arguments.split_whitespace().collect::<Vec<_>>()).map(drop)
+}
+
+/// Runs `tc` at the bridge, and returns its output.
+fn tc(arguments: &str) -> Result<String, NetworkError> {
+    run(None, "tc", &arguments.split_whitespace().collect::<Vec<_>>())
 }
 
 fn run(
     inside: Option<&Namespace>,
     program: &'static str,
     arguments: &[&str],
-) -> Result<(), NetworkError> {
+) -> Result<String, NetworkError> {
     let mut command = Command::new(program);
     command.args(arguments);
     // Directories that may be missing from an ordinary user's PATH.
@@ -147,7 +177,7 @@ fn run(
     }
     let output = command.output().map_err(|source| NetworkError::Missing { program, source })?;
     if output.status.success() {
-        return Ok(());
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
     Err(NetworkError::Failed {
         command: format!("{program} {}", arguments.join(" ")),
