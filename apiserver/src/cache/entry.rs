@@ -41,7 +41,7 @@ enum Content {
     Kept(store_contract::Value),
     Remade(Box<Remade>),
     /// Lost before it was indexed.
-    Lost,
+    Lost(store_contract::Value),
 }
 
 struct Remade {
@@ -118,11 +118,11 @@ impl Entry {
     }
 
     /// The entry of an object of which only the key is known, after the resource's prefix.
-    pub(super) fn lost(key: &[u8], mod_revision: i64) -> Self {
+    pub(super) fn lost(key: &[u8], stored: store_contract::Value, mod_revision: i64) -> Self {
         let key = String::from_utf8_lossy(key);
         let (namespace, name) = key.split_once('/').unwrap_or(("", &key));
         Self {
-            content: Content::Lost,
+            content: Content::Lost(stored),
             mod_revision,
             label_bits: LabelBits::default(),
             metadata: 0..0,
@@ -135,7 +135,12 @@ impl Entry {
 
     /// True if labels and fields are unknown, so that any selector may match. Every read fails.
     pub fn is_lost(&self) -> bool {
-        matches!(self.content, Content::Lost)
+        matches!(self.content, Content::Lost(_))
+    }
+
+    /// True if the entry is lost, and the store has found a copy since.
+    pub(super) fn is_repaired(&self) -> bool {
+        matches!(&self.content, Content::Lost(stored) if stored.read().is_ok())
     }
 
     /// For decisions by labels or fields. Reads nothing.
@@ -172,7 +177,7 @@ impl Entry {
             Content::Remade(remade) => remade.stored.read().map(|stored| {
                 (remade.remake)(&stored).expect("the same bytes were readable before")
             }),
-            Content::Lost => Err(Damaged::Lost),
+            Content::Lost(_) => Err(Damaged::Lost),
         };
         read.map_err(|cause| self.damaged(cause))
     }
@@ -182,7 +187,7 @@ impl Entry {
         match &self.content {
             Content::Kept(value) => value.len(),
             Content::Remade(remade) => remade.size,
-            Content::Lost => 0,
+            Content::Lost(_) => 0,
         }
     }
 

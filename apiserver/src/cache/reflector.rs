@@ -62,6 +62,8 @@ pub(super) type KeyChange = (Bytes, Option<Clear>);
 enum Interrupted {
     /// Its history is gone: the caches are loaded again.
     Compacted,
+    /// A lost value is back, which no event tells: the caches are loaded again.
+    Repaired,
     /// It can go on from where the caches are.
     Closed,
 }
@@ -284,6 +286,9 @@ impl Reflector {
             let item = tokio::select! {
                 item = watcher.items.recv() => item,
                 () = aging.due() => {
+                    if self.caches().values().any(|cache| cache.has_repaired()) {
+                        return Interrupted::Repaired;
+                    }
                     aging.age(&self.caches(), self.revision(), &self.shares.changes);
                     continue;
                 }

@@ -174,7 +174,7 @@ impl ResourceCache {
         let (kv, suffix) = (&stored.kv, self.suffix(&stored.kv.key));
         let Some(text) = &stored.text else {
             self.note_unreadable(kv, "the store has lost it");
-            let entry = Entry::lost(&suffix, kv.mod_revision);
+            let entry = Entry::lost(&suffix, kv.value.clone(), kv.mod_revision);
             return Some((suffix, Arc::new(entry)));
         };
         let parse = || read_entry(&self.row, &text.clear, kv.mod_revision);
@@ -240,6 +240,12 @@ impl ResourceCache {
     /// For decisions that need every object of the resource.
     pub fn check_none_lost(&self) -> Result<(), DamagedObject> {
         self.read().objects.lost.get_min().map_or(Ok(()), |(_, entry)| entry.check_not_lost())
+    }
+
+    /// True if a lost object can be read again.
+    pub(super) fn has_repaired(&self) -> bool {
+        let lost = self.read().objects.lost.clone();
+        lost.values().any(|entry| entry.is_repaired())
     }
 
     fn unreadable_keys(&self) -> std::sync::MutexGuard<'_, BTreeSet<Bytes>> {

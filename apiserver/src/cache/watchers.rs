@@ -136,7 +136,8 @@ impl Watchers {
             return;
         }
         for (sequence, change) in changes {
-            let concerned = if change.current.as_ref().is_some_and(|entry| entry.is_lost()) {
+            let mut states = change.current.iter().chain(&change.previous);
+            let concerned = if states.any(|entry| entry.is_lost()) {
                 groups.marks.keys().cloned().collect()
             } else {
                 interests(change, groups.fields.keys().copied())

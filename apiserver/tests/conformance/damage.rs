@@ -1,6 +1,7 @@
 //! Values that the store cannot read.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::Method;
 use http_body_util::BodyExt;
@@ -136,8 +137,28 @@ async fn a_lost_object_fails_what_may_select_it_until_its_key_is_deleted() {
     world.get("/api/v1/namespaces/kube-system/pods").await.expect(200);
     world.config_map("c", json!({})).await;
     assert_eq!(disk.take_reads(key), 1);
+    let now = world.store.current_revision();
+    let resumed = world.watch(&format!("{on_node}&watch=true&resourceVersion={now}")).await;
     delete_key(&world, key).await;
+    ends_with(resumed, 410).await;
     world.get(on_node).await.expect(200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lost_object_returns_after_a_late_repair() {
+    let (world, disk) = filled().await;
+    let key = "/registry/configmaps/default/c";
+    disk.set(key, Some(Damaged::Lost));
+    world.config_map("c", json!({})).await;
+    world.get(CONFIG_MAPS).await.refused_with(500, "default/c");
+    disk.set(key, None);
+    let listed = async {
+        while world.get(CONFIG_MAPS).await.code != 200 {
+            tokio::time::sleep(Duration::from_secs(5)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, listed).await.expect("a list");
+    assert_eq!(names(&world.get(CONFIG_MAPS).await.expect(200)), ["b", "c"]);
 }
 
 #[tokio::test]
