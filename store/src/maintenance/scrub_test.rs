@@ -93,3 +93,17 @@ async fn a_missing_snapshot_is_replaced() {
     until("a new snapshot", || has_good_snapshot(&store)).await;
     assert_starts_again(&store).await;
 }
+
+fn only_segment(store: &Embedded) -> PathBuf {
+    let mut segments = std::fs::read_dir(disk(store).dir.wal()).expect("it is listed").flatten();
+    segments.next().expect("the log has a segment").path()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_log_is_replaced() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let store = with_a_value(dir.path(), Settings::default()).await;
+    damage_value(&only_segment(&store));
+    assert!(store.scrub().await.expect("the pass ends"));
+    assert_starts_again(&store).await;
+}
