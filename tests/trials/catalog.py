@@ -91,6 +91,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             ["kubectl", "curl", "openssl", *upstream("etcdctl", "kube-apiserver")],
             needs_root=False,
         ),
+        Trial("patroni", [HERE / "patroni/run", tested, f"--logs={logs}/patroni"], [*LAB, "patroni", "pg_config"]),
         Trial(
             "swap",
             [HERE / "peers/swap", tested, f"--peers={peers}"],
