@@ -148,3 +148,10 @@ pub fn sync_above(dir: &Path) -> io::Result<()> {
     }
     Ok(())
 }
+
+/// True for a lack of threads, memory or file descriptors.
+pub(crate) fn lacks_resources(error: &io::Error) -> bool {
+    use rustix::io::Errno;
+    error.kind() == io::ErrorKind::WouldBlock
+        || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM))
+}

@@ -37,7 +37,7 @@ use crate::raft::machine::StateMachine;
 use crate::raft::types::TypeConfig;
 use crate::snapshot::{self, SnapshotDir, SnapshotFormat, SnapshotReader};
 use crate::wal::Wal;
-use crate::work;
+
 use crate::write_behind::BackgroundWriter;
 
 pub(crate) use contact::Contact;
@@ -125,13 +125,8 @@ impl Embedded {
             })
             .await;
         let (meta, state) = captured.map_err(|fatal| self.fail(fatal.to_string()))?;
-        let values = self.published.values.clone();
-        // Before the first byte, so that damage is an error of the call and stops the member.
-        let verified = work::blocking_io(move || values.verify(state.values()).map(|()| state));
-        // A start rebuilds the values from the log and the last snapshot.
-        let state = verified.await.map_err(|error| self.fail(error.to_string()))?;
         let failed = |error: std::io::Error| Error::Fatal { reason: error.to_string() };
-        snapshot::stream(format, meta, state, self.published.values.clone()).await.map_err(failed)
+        snapshot::stream(format, meta, state).await.map_err(failed)
     }
 
     /// Shuts down in order: refuses new requests, hands leadership over, stops Raft, ends watches.
@@ -165,6 +160,9 @@ impl Embedded {
         self.published.hub.close();
         if let Some(disk) = &self.disk {
             disk.wal.stop().await;
+            if let Some(mailbox) = self.published.mailbox.get() {
+                mailbox.abandon();
+            }
             if let Some(write_behind) = disk.write_behind.get() {
                 write_behind.stop().await;
             }

@@ -9,7 +9,8 @@ use crate::command::Command;
 use crate::embedded::Embedded;
 use crate::lease::min_ttl;
 use crate::mvcc::{
-    State, check_delete, check_put, check_txn, is_read_only, read_only_txn, read_range,
+    State, check_compared_values, check_delete, check_put, check_txn, is_read_only, read_only_txn,
+    read_range,
 };
 use crate::reply::{Reply, reply};
 use crate::types::*;
@@ -44,7 +45,11 @@ impl Embedded {
         match command {
             Command::Put(request) => check_put(request)?,
             Command::DeleteRange(request) => check_delete(request)?,
-            Command::Txn(txn) => check_txn(txn, self.config.max_txn_ops)?,
+            Command::Txn(txn) => {
+                check_txn(txn, self.config.max_txn_ops)?;
+                // In the log, a compare with a lost value would stop the member.
+                check_compared_values(&self.published.state.load(), txn)?;
+            }
             other => unreachable!("a {} writes no keys", other.name()),
         }
         self.propose(command).await

@@ -28,6 +28,7 @@ mod peer;
 mod published;
 mod raft;
 pub mod remote;
+mod repair;
 mod reply;
 pub mod server;
 #[cfg(feature = "simulation")]

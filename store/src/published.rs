@@ -141,8 +141,6 @@ impl Published {
 
     /// A response header for `revision`.
     pub fn header(&self, revision: i64) -> Header {
-        // Every read and every watch response passes here, and may page values in.
-        self.values.note_use();
         self.identity.header(revision, self.term.load(Ordering::Relaxed))
     }
 

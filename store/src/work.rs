@@ -9,6 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
@@ -51,12 +52,24 @@ pub(crate) async fn blocking_io<T: Send + 'static>(
     blocking(work).await?
 }
 
+/// Runs blocking `work` for a caller that cannot wait otherwise. Its argument is true if the runtime's other
+/// tasks go on meanwhile.
+pub(crate) fn in_place<T>(work: impl FnOnce(bool) -> T) -> T {
+    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(|| work(true)),
+        Ok(_) => work(false),
+        Err(_) => work(!is_in_line()),
+    }
+}
+
 /// Like [`blocking_io`], for long work that reads and writes of keys do not wait for. It gets a smaller
 /// share of busy processors.
 pub(crate) async fn in_background<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     if is_in_line() {
+        #[cfg(feature = "simulation")]
+        crate::simulation::background_delay().await;
         return blocking_io(work).await;
     }
     // A thread of the pool could not take its priority back. It waits, so that the runtime does.

@@ -9,8 +9,8 @@ use crate::member::{TIMEOUT, store};
 
 /// To each of two ports.
 const CONNECTIONS: usize = 520;
-/// Of 1024: the budget of 640 for connections, and the member's own.
-const MOST_OPEN: usize = 740;
+/// Of 1024: the budget of 640 for connections, and the member's own, with sled's during a checkpoint.
+const MOST_OPEN: usize = 840;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silent_connections_take_neither_the_stores_files_nor_the_room_of_others() {

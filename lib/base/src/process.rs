@@ -26,13 +26,6 @@ pub fn usage() -> Usage {
     usage
 }
 
-/// Resident bytes of all files that this process maps, its program among them.
-pub fn mapped_bytes() -> u64 {
-    let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages = text.split_whitespace().nth(2).and_then(|pages| pages.parse::<u64>().ok());
-    pages.unwrap_or(0) * rustix::param::page_size() as u64
-}
-
 /// Start time of the process in Unix seconds.
 pub fn start_time() -> Option<f64> {
     let ticks: f64 = stat("self")?.get(19)?.parse().ok()?;

@@ -5,6 +5,7 @@
 
 use crate::auth::Refusal;
 use crate::membership;
+use crate::value::Damaged;
 
 /// A failed store operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -40,6 +41,9 @@ pub enum Error {
     NoSpace,
     #[error("etcdserver: corrupt cluster")]
     Corrupt,
+    /// A write whose response has the value may have been applied.
+    #[error(transparent)]
+    Damaged(#[from] Damaged),
     /// An error of authentication or authorization.
     #[error(transparent)]
     Auth(#[from] Refusal),

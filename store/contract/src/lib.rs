@@ -10,6 +10,7 @@ mod progress;
 mod status;
 mod store;
 pub mod types;
+mod value;
 
 pub use error::Error;
 pub use prefixed::Prefixed;

@@ -4,6 +4,13 @@ use tonic::{Code, Status};
 
 use crate::auth::Refusal;
 use crate::error::Error;
+use crate::value::Damaged;
+
+impl From<Damaged> for Status {
+    fn from(damaged: Damaged) -> Self {
+        Error::from(damaged).into()
+    }
+}
 
 impl From<Error> for Status {
     fn from(error: Error) -> Self {
@@ -21,10 +28,11 @@ impl From<Error> for Status {
             Error::LeaseNotFound => Code::NotFound,
             Error::LeaseExists => Code::FailedPrecondition,
             Error::NoSpace | Error::TooManyRequests => Code::ResourceExhausted,
-            Error::Corrupt => Code::DataLoss,
+            Error::Corrupt | Error::Damaged(Damaged::Lost) => Code::DataLoss,
             Error::Auth(refusal) => auth_code(*refusal),
             Error::Membership(refusal) => refusal.code(),
             Error::NoLeader
+            | Error::Damaged(Damaged::Repairing)
             | Error::LeaderChanged
             | Error::TimedOut
             | Error::TimedOutLeaderFailed

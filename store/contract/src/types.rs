@@ -1,17 +1,19 @@
 //! Requests, responses and events of the store: etcd's messages as plain Rust types.
 //!
-//! Keys and values are [`Bytes`], shared without copying. Names and meanings are etcd v3's; a field
+//! Keys and values are shared without copying. Names and meanings are etcd v3's; a field
 //! that is missing here has its upstream default.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub use crate::value::{Damaged, Stored, Value};
+
 /// A key-value pair with etcd's metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyValue {
     pub key: Bytes,
-    pub value: Bytes,
+    pub value: Value,
     /// Revision of the put that created this generation of the key.
     pub create_revision: i64,
     /// Revision of the last change.

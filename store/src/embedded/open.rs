@@ -32,6 +32,7 @@ use crate::raft::machine::{Start, StateMachine};
 use crate::raft::network::Cluster;
 use crate::raft::tuning;
 use crate::raft::types::TypeConfig;
+use crate::repair;
 use crate::snapshot::SnapshotDir;
 use crate::start;
 use crate::values::Values;
@@ -90,6 +91,7 @@ impl Embedded {
             Values::open(&disk.dir.values(), config.memory_budget, disk.reserve.clone())
         });
         let published = Arc::new(Published::new(identity, lessor, tokens, values));
+        let copies = disk.as_ref().map(|disk| repair::attach(&published, &log, &disk.snapshots));
         let machine = match &disk {
             None => StateMachine::in_memory(identity, Arc::clone(&published)),
             Some(disk) => {
@@ -97,7 +99,7 @@ impl Embedded {
                     published.space.keep_reserve(Arc::clone(reserve), known);
                 }
                 let home = disk.snapshots.clone();
-                let start = start::prepare(disk, &log, &published, config.write_behind, &failed)?;
+                let start = start::prepare(disk, &log, &published, config.write_behind)?;
                 if config.cluster.force_new {
                     force_new(&log, start.as_ref(), identity, &config).await?;
                 }
@@ -139,6 +141,9 @@ impl Embedded {
         store.look();
         lease::start(&store, &store.tasks, &store.stop);
         maintenance::start(&store, &store.tasks, &store.stop);
+        if let Some(copies) = copies {
+            repair::start(&store, copies, &store.tasks, &store.stop);
+        }
         store.start_leader_tracking();
         store.start_fast_failover();
         store.start_snapshots();

@@ -16,9 +16,7 @@ use openraft::RaftMetrics;
 
 use crate::Error;
 use crate::embedded::{Embedded, OnDisk};
-use crate::published::Published;
 use crate::raft::types::TypeConfig;
-use crate::values::Place;
 use crate::work;
 
 /// Greatest number of snapshots requested: one that was under way when defragmentation began may be
@@ -73,21 +71,32 @@ impl Embedded {
         self.erase_values().await.map_err(failed)
     }
 
-    /// Leaves only the values of the state in the value file. A compacted one cannot be cleared under a
-    /// holder, such as a cache or a slow watcher. If one is held for long, the file loses its name
-    /// instead, and the next start copies the values from the snapshot.
+    /// Leaves only the values of the state in the value file. A compacted one that a cache or a slow watcher
+    /// holds for long moves to the heap.
     async fn erase_values(&self) -> io::Result<()> {
-        let values = self.published.values.clone();
-        let mut strays = values.held();
-        for _ in 0..HOLDER_ATTEMPTS {
+        let look = || {
             let published = Arc::clone(&self.published);
-            strays = work::blocking(move || held_outside_the_state(&published, strays)).await?;
-            if strays.is_empty() {
-                return work::blocking_io(move || values.erase_freed()).await;
-            }
+            work::blocking(move || published.values.strays(published.state.load_full().values()))
+        };
+        let mut strays = look().await?;
+        // The values of an arriving snapshot are in no published state yet.
+        while !strays.is_empty() && Arc::strong_count(&self.published.space.installations) > 1 {
             tokio::time::sleep(HOLDER_PAUSE).await;
         }
-        work::blocking_io(move || values.unlink().and_then(|()| values.erase_freed())).await
+        for _ in 0..HOLDER_ATTEMPTS {
+            if strays.is_empty() {
+                break;
+            }
+            tokio::time::sleep(HOLDER_PAUSE).await;
+            let now = look().await?;
+            strays.retain(|place| now.binary_search(place).is_ok());
+        }
+        let values = self.published.values.clone();
+        work::blocking_io(move || {
+            values.detach(&strays);
+            values.erase_freed()
+        })
+        .await
     }
 
     /// Checks that the disk has room for a snapshot and `more` bytes.
@@ -133,14 +142,6 @@ impl Embedded {
         }
         Err(Error::TimedOut)
     }
-}
-
-/// Those of `places` whose values are still held, but are not in the state.
-fn held_outside_the_state(published: &Published, mut places: Vec<Place>) -> Vec<Place> {
-    let in_state = published.values.places_of(published.state.load_full().values());
-    let held = published.values.held();
-    places.retain(|at| held.binary_search(at).is_ok() && in_state.binary_search(at).is_err());
-    places
 }
 
 /// Removes the files that a snapshot up to `index` has replaced. Segments from `open` on stay.

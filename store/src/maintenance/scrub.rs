@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use base::system::drop_cached_range;
+use base::system::drop_cached_pages;
 use rustix::io::Errno;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -129,16 +129,14 @@ impl Embedded {
         let uncache = move || {
             let entries = crate::data_dir::entries(&dir)?.flatten();
             for file in entries.filter_map(|entry| File::open(entry.path()).ok()) {
-                drop_cached_range(&file, 0..0);
+                drop_cached_pages(&file)?;
             }
             Ok(())
         };
         work::blocking_io(uncache).await?;
         let last = self.published.applied_index();
         let step = move |from: u64| match log.scan(from).filter(|_| from <= last) {
-            Some((Err(error), next)) if log.purged_index() < next.checked_sub(1) => {
-                Err(io::Error::new(io::ErrorKind::InvalidData, error))
-            }
+            Some((Err(error), next)) if log.purged_index() < next.checked_sub(1) => Err(error),
             scanned => Ok(scanned.map(|(_, next)| next)),
         };
         damage_in(self.in_steps(0, step).await)
@@ -149,7 +147,7 @@ impl Embedded {
 fn fetch(path: &Path, from: u64) -> io::Result<Option<u64>> {
     let file = File::open(path)?;
     if from == 0 {
-        drop_cached_range(&file, 0..0);
+        drop_cached_pages(&file)?;
     }
     let read = file.read_at(&mut vec![0; STEP_BYTES], from)?;
     Ok((read > 0).then_some(from + read as u64))
@@ -160,7 +158,7 @@ fn check_snapshot(path: &Path) -> io::Result<()> {
         SnapshotError::Io { source, .. } => source,
         error => io::Error::new(io::ErrorKind::InvalidData, error),
     })?;
-    drop_cached_range(&File::open(path)?, 0..0);
+    drop_cached_pages(&File::open(path)?)?;
     Ok(())
 }
 

@@ -34,6 +34,8 @@ pub struct Space {
     pub(super) changed: Notify,
     /// Notified to start a pass of the scrub, which replaces a damaged log or snapshot.
     pub(crate) scrub_due: Notify,
+    /// Each snapshot that is being received or installed holds a clone.
+    pub(crate) installations: Arc<()>,
     /// True once the quota or the disk was full, as far as this process knows.
     was_full: AtomicBool,
     /// Number of stalls of the log's disk.

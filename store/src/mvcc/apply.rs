@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::compare;
+use crate::values::Keeper;
+
 use super::machine::seal;
 use super::range::evaluate;
 use super::state::{Change, Changes, Lease, Side, State, value_before};
@@ -17,14 +18,15 @@ use crate::types::*;
 
 pub(super) struct Batch<'a> {
     state: &'a mut State,
+    keeper: &'a mut Keeper,
     /// Template of headers, with the revision before the batch.
     header: Header,
     changes: Vec<Change>,
 }
 
 impl<'a> Batch<'a> {
-    pub(super) fn new(state: &'a mut State, header: Header) -> Self {
-        Self { state, header, changes: Vec::new() }
+    pub(super) fn new(state: &'a mut State, keeper: &'a mut Keeper, header: Header) -> Self {
+        Self { state, keeper, header, changes: Vec::new() }
     }
 
     pub(super) fn state(&self) -> &State {
@@ -51,16 +53,12 @@ impl<'a> Batch<'a> {
         Some(changes)
     }
 
-    /// Evaluates the compares and checks everything that could refuse the chosen branches. Returns
-    /// these branches.
-    pub(super) fn prepare(&self, txn: &Txn) -> Result<Vec<bool>, Error> {
-        let mut path = Vec::new();
-        compare::path(self.state, txn, &mut path);
-        self.check_branch(txn, &mut path.iter().copied())?;
-        Ok(path)
-    }
-
-    fn check_branch(&self, txn: &Txn, path: &mut impl Iterator<Item = bool>) -> Result<(), Error> {
+    /// Checks everything that could refuse the branches of `path`.
+    pub(super) fn check_branch(
+        &self,
+        txn: &Txn,
+        path: &mut impl Iterator<Item = bool>,
+    ) -> Result<(), Error> {
         for op in branch(txn, path).1 {
             match op {
                 RequestOp::Range(request) => self.state.check_revision(request.revision)?,
@@ -87,30 +85,35 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// Runs the branches that [`Batch::prepare`] chose. `before` is the state without this batch,
-    /// if a range names a revision.
+    /// Runs the branches of `path`. `before` is the state without this batch, if a range names a revision.
+    /// Only the response can fail: every write is applied.
     pub(super) fn txn(
         &mut self,
         before: Option<&State>,
         txn: &Txn,
         path: &mut impl Iterator<Item = bool>,
-    ) -> TxnResponse {
+    ) -> Result<TxnResponse, Damaged> {
         let (succeeded, ops) = branch(txn, path);
-        let responses = ops
-            .iter()
-            .map(|op| match op {
-                RequestOp::Range(request) => ResponseOp::Range(self.range(before, request)),
-                RequestOp::Put(request) => ResponseOp::Put(self.put_checked(request.clone())),
+        let (mut responses, mut outcome) = (Vec::with_capacity(ops.len()), Ok(()));
+        for op in ops {
+            let response = match op {
+                RequestOp::Range(request) => self.range(before, request).map(ResponseOp::Range),
+                RequestOp::Put(request) => Ok(ResponseOp::Put(self.put_checked(request.clone()))),
                 RequestOp::DeleteRange(request) => {
-                    ResponseOp::DeleteRange(self.delete_range(request))
+                    Ok(ResponseOp::DeleteRange(self.delete_range(request)))
                 }
-                RequestOp::Txn(nested) => ResponseOp::Txn(self.txn(before, nested, path)),
-            })
-            .collect();
-        TxnResponse { header: self.header(), succeeded, responses }
+                RequestOp::Txn(nested) => self.txn(before, nested, path).map(ResponseOp::Txn),
+            };
+            outcome = outcome.and(response.map(|response| responses.push(response)));
+        }
+        outcome.map(|()| TxnResponse { header: self.header(), succeeded, responses })
     }
 
-    fn range(&self, before: Option<&State>, request: &RangeRequest) -> RangeResponse {
+    fn range(
+        &self,
+        before: Option<&State>,
+        request: &RangeRequest,
+    ) -> Result<RangeResponse, Damaged> {
         let state = before.filter(|_| request.revision > 0).unwrap_or(&*self.state);
         evaluate(state, self.header(), request)
     }
@@ -144,7 +147,7 @@ impl<'a> Batch<'a> {
         let kv = KeyValue {
             value: match &previous {
                 Some(kv) if request.ignore_value => kv.value.clone(),
-                _ => request.value,
+                _ => self.keeper.keep(request.value),
             },
             lease: if request.ignore_lease { old_lease } else { request.lease },
             // One allocation for all versions of a key. The request's would pin the whole command.

@@ -4,50 +4,68 @@ use super::state::State;
 use crate::types::*;
 
 /// The branch of `txn` that the state selects.
-pub(super) fn choose<'a>(state: &State, txn: &'a Txn) -> (bool, &'a [RequestOp]) {
-    let succeeded = txn.compare.iter().all(|compare| holds(state, compare));
-    (succeeded, if succeeded { &txn.success } else { &txn.failure })
+pub(super) fn choose<'a>(state: &State, txn: &'a Txn) -> Result<(bool, &'a [RequestOp]), Damaged> {
+    for compare in &txn.compare {
+        if !holds(state, compare)? {
+            return Ok((false, &txn.failure));
+        }
+    }
+    Ok((true, &txn.success))
 }
 
 /// The branches that `txn` and the transactions nested in its chosen branch take, in the order in
 /// which they are reached. Every compare is evaluated before any operation, as in etcd.
-pub(super) fn path(state: &State, txn: &Txn, taken: &mut Vec<bool>) {
-    let (succeeded, ops) = choose(state, txn);
+pub(super) fn path(state: &State, txn: &Txn, taken: &mut Vec<bool>) -> Result<(), Damaged> {
+    let (succeeded, ops) = choose(state, txn)?;
     taken.push(succeeded);
     for op in ops {
         if let RequestOp::Txn(nested) = op {
-            path(state, nested, taken);
+            path(state, nested, taken)?;
         }
     }
+    Ok(())
+}
+
+/// Fails if a value that `txn` may compare cannot be read.
+pub fn check_compared_values(state: &State, txn: &Txn) -> Result<(), Damaged> {
+    for compare in &txn.compare {
+        if matches!(compare.target, CompareTarget::Value(_)) {
+            holds(state, compare)?;
+        }
+    }
+    txn.success.iter().chain(&txn.failure).try_for_each(|op| match op {
+        RequestOp::Txn(nested) => check_compared_values(state, nested),
+        RequestOp::Range(_) | RequestOp::Put(_) | RequestOp::DeleteRange(_) => Ok(()),
+    })
 }
 
 /// True if `compare` holds for its key, or for every key of its range.
 ///
 /// On a missing key a value comparison is false, any other compares with 0.
-fn holds(state: &State, compare: &Compare) -> bool {
+fn holds(state: &State, compare: &Compare) -> Result<bool, Damaged> {
     let mut found = false;
     for kv in state.live(&compare.range) {
         found = true;
-        if !holds_for(compare, kv) {
-            return false;
+        if !holds_for(compare, kv)? {
+            return Ok(false);
         }
     }
     let compares_value = matches!(compare.target, CompareTarget::Value(_));
-    found || (!compares_value && holds_for(compare, &KeyValue::default()))
+    Ok(found || (!compares_value && holds_for(compare, &KeyValue::default())?))
 }
 
-fn holds_for(compare: &Compare, kv: &KeyValue) -> bool {
+fn holds_for(compare: &Compare, kv: &KeyValue) -> Result<bool, Damaged> {
     let ordering = match &compare.target {
         CompareTarget::Version(version) => kv.version.cmp(version),
         CompareTarget::CreateRevision(revision) => kv.create_revision.cmp(revision),
         CompareTarget::ModRevision(revision) => kv.mod_revision.cmp(revision),
-        CompareTarget::Value(value) => kv.value.cmp(value),
+        CompareTarget::Value(value) => kv.value.read()?.cmp(value),
         CompareTarget::Lease(lease) => kv.lease.cmp(lease),
     };
-    match compare.result {
+    Ok(match compare.result {
         CompareResult::Equal => ordering.is_eq(),
         CompareResult::NotEqual => ordering.is_ne(),
         CompareResult::Greater => ordering.is_gt(),
         CompareResult::Less => ordering.is_lt(),
-    }
+    })
 }

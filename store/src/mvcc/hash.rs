@@ -2,6 +2,7 @@
 
 use super::state::State;
 use crate::types::*;
+use crate::values::append_to_checksum;
 
 /// A running CRC-32C over length-prefixed fields, so that different contents give different input.
 struct Hasher(u32);
@@ -18,7 +19,8 @@ impl Hasher {
 
     fn key_value(&mut self, kv: &KeyValue) {
         self.bytes(&kv.key);
-        self.bytes(&kv.value);
+        self.number(kv.value.len() as i64);
+        self.0 = append_to_checksum(self.0, &kv.value);
         for number in [kv.create_revision, kv.mod_revision, kv.version, kv.lease] {
             self.number(number);
         }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::apply::Batch;
+use super::compare;
 use super::state::{Change, Changes, Lease, State};
 use crate::Error;
 use crate::alarm::Alarm;
@@ -11,6 +12,7 @@ use crate::command::{Command, LeaseCheckpoint};
 use crate::maintenance::quota;
 use crate::reply::Reply;
 use crate::types::*;
+use crate::values::{Keeper, Values};
 
 /// Ids of cluster and member, as response headers carry them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -41,7 +43,12 @@ const SWEEP_REVISIONS: usize = 32;
 pub struct Machine {
     identity: Identity,
     pub(super) state: State,
+    keeper: Keeper,
 }
+
+/// The branches that a command takes, in the order in which they are reached.
+#[derive(Debug, Default)]
+pub struct Decision(Vec<bool>);
 
 /// The result of one applied command.
 #[derive(Debug)]
@@ -53,7 +60,37 @@ pub struct Applied {
 
 impl Machine {
     pub fn new(identity: Identity, state: State) -> Self {
-        Self { identity, state }
+        Self { identity, state, keeper: Keeper::default() }
+    }
+
+    /// Keeps the values of later commands in `values`. Without this they stay on the heap.
+    pub fn keeping_in(self, values: &Values) -> Self {
+        Self { keeper: Keeper::new(values), ..self }
+    }
+
+    /// Stores the values of the commands so far, with one write.
+    pub fn flush(&mut self) {
+        self.keeper.flush();
+    }
+
+    /// Evaluates the compares of the next command. This is the only step at which a stored value can influence the
+    /// state. A failure is this member's alone, so it must not count as the command's outcome.
+    pub fn decide(&self, command: &Command) -> Result<Decision, Damaged> {
+        let mut path = Vec::new();
+        if let Command::Txn(txn) = command
+            && quota::permit(&self.state.side.alarms, command).is_ok()
+        {
+            compare::path(&self.state, txn, &mut path)?;
+        }
+        Ok(Decision(path))
+    }
+
+    #[cfg(test)]
+    pub fn apply(&mut self, term: u64, command: Command) -> Applied {
+        let decision = self.decide(&command).expect("no value is damaged");
+        let applied = self.apply_decided(term, command, &decision);
+        self.flush();
+        applied
     }
 
     /// The current state. Clone it to publish.
@@ -70,12 +107,12 @@ impl Machine {
     /// and the command alone: no clock, no randomness, no hash-map order.
     ///
     /// A refusal is an answer; state is then unchanged.
-    pub fn apply(&mut self, term: u64, command: Command) -> Applied {
+    pub fn apply_decided(&mut self, term: u64, command: Command, decision: &Decision) -> Applied {
         let header = self.identity.header(self.state.revision, term);
-        let mut batch = Batch::new(&mut self.state, header);
+        let mut batch = Batch::new(&mut self.state, &mut self.keeper, header);
         let reply = match quota::permit(&batch.state().side.alarms, &command) {
             Err(refusal) => Err(refusal),
-            Ok(()) => perform(&mut batch, command),
+            Ok(()) => perform(&mut batch, command, &decision.0),
         };
         let changes = batch.finish();
         self.state.sweep(SWEEP_REVISIONS);
@@ -89,11 +126,11 @@ impl Machine {
     }
 }
 
-fn perform(batch: &mut Batch<'_>, command: Command) -> Result<Reply, Error> {
+fn perform(batch: &mut Batch<'_>, command: Command, path: &[bool]) -> Result<Reply, Error> {
     match command {
         Command::Put(request) => batch.put(request).map(Reply::Put),
         Command::DeleteRange(request) => Ok(Reply::DeleteRange(batch.delete_range(&request))),
-        Command::Txn(txn) => apply_txn(batch, &txn).map(Reply::Txn),
+        Command::Txn(txn) => apply_txn(batch, &txn, path).map(Reply::Txn),
         Command::Compact { revision } => batch.compact(revision).map(Reply::Header),
         Command::LeaseGrant { id, ttl } => batch.grant(id, ttl).map(Reply::LeaseGranted),
         Command::LeaseRevoke { id } => batch.revoke(id).map(Reply::Header),
@@ -107,12 +144,12 @@ fn perform(batch: &mut Batch<'_>, command: Command) -> Result<Reply, Error> {
     }
 }
 
-fn apply_txn(batch: &mut Batch<'_>, txn: &Txn) -> Result<TxnResponse, Error> {
-    let path = batch.prepare(txn)?;
+fn apply_txn(batch: &mut Batch<'_>, txn: &Txn, path: &[bool]) -> Result<TxnResponse, Error> {
+    batch.check_branch(txn, &mut path.iter().copied())?;
     // Ranges at a revision must not see this transaction's partial writes. Others go without the
     // copy, beside which each write would copy its path through the map.
     let before = reads_at_a_revision(txn).then(|| batch.state().clone());
-    Ok(batch.txn(before.as_ref(), txn, &mut path.into_iter()))
+    Ok(batch.txn(before.as_ref(), txn, &mut path.iter().copied())?)
 }
 
 fn reads_at_a_revision(txn: &Txn) -> bool {

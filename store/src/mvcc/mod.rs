@@ -17,7 +17,7 @@
 //! keys for compaction.
 //!
 //! Memory: the maps, the keys and the small values are on the heap, so their bound is the
-//! compactor's: the live keys plus the changes between two compactions. Other values point into a
+//! compactor's: the live keys plus the changes between two compactions. Other values are in a
 //! file ([`crate::values`]).
 
 mod apply;
@@ -28,10 +28,12 @@ mod hash;
 mod machine;
 mod range;
 mod rebuild;
+mod sort;
 mod state;
 
 pub use check::{check_delete, check_put, check_txn, is_read_only};
-pub use machine::{Applied, Identity, Machine};
+pub use compare::check_compared_values;
+pub use machine::{Applied, Decision, Identity, Machine};
 pub use range::{read_only_txn, read_range};
 pub use rebuild::Rebuild;
 pub use state::{Changes, Side, State};

@@ -49,7 +49,7 @@ impl Model {
         let old = world.get(&request.key);
         let kv = KeyValue {
             key: request.key.clone(),
-            value: request.value.clone(),
+            value: request.value.clone().into(),
             create_revision: old.map_or(revision, |kv| kv.create_revision),
             mod_revision: revision,
             version: old.map_or(1, |kv| kv.version + 1),

@@ -1,11 +1,8 @@
 //! Evaluation of range requests on one state.
 
-use std::cmp::Ordering;
-
-use bytes::Bytes;
-
 use super::check::check_range;
 use super::compare::choose;
+use super::sort::{is_sorted, sort};
 use super::state::State;
 use crate::Error;
 use crate::types::*;
@@ -19,13 +16,13 @@ pub fn read_range(
     check_range(request)?;
     state.check_revision(request.revision)?;
     let header = Header { revision: state.revision, ..header };
-    Ok(evaluate(state, header, request))
+    Ok(evaluate(state, header, request)?)
 }
 
 /// Answers a transaction that writes nothing in either branch.
 pub fn read_only_txn(state: &State, header: Header, txn: &Txn) -> Result<TxnResponse, Error> {
     let header = Header { revision: state.revision, ..header };
-    let (succeeded, ops) = choose(state, txn);
+    let (succeeded, ops) = choose(state, txn)?;
     let responses = ops
         .iter()
         .map(|op| match op {
@@ -43,7 +40,11 @@ pub fn read_only_txn(state: &State, header: Header, txn: &Txn) -> Result<TxnResp
 ///
 /// As in etcd, `count` counts every key of the range at that revision whatever the limit and the
 /// filters, and a limit applies after filters and after an order that was asked for.
-pub(super) fn evaluate(state: &State, header: Header, request: &RangeRequest) -> RangeResponse {
+pub(super) fn evaluate(
+    state: &State,
+    header: Header,
+    request: &RangeRequest,
+) -> Result<RangeResponse, Damaged> {
     let historical = request.revision > 0 && request.revision < state.revision;
     let mut collector = Collector::new(request);
     if historical {
@@ -80,15 +81,15 @@ impl<'a> Collector<'a> {
         }
         let mut kv = kv.clone();
         if self.request.keys_only && !sorts_by_value(self.request) {
-            kv.value = Bytes::new();
+            kv.value = Value::default();
         }
         self.kvs.push(kv);
     }
 
-    fn finish(self, header: Header) -> RangeResponse {
+    fn finish(self, header: Header) -> Result<RangeResponse, Damaged> {
         let Self { request, mut kvs, count, .. } = self;
-        if let Some(order) = sorting(request) {
-            kvs.sort_by(order);
+        if is_sorted(request) {
+            sort(&mut kvs, request)?;
         }
         let limit = usize::try_from(request.limit).unwrap_or(0);
         let more = limit > 0 && kvs.len() > limit;
@@ -96,9 +97,9 @@ impl<'a> Collector<'a> {
             kvs.truncate(limit);
         }
         if request.keys_only && sorts_by_value(request) {
-            kvs.iter_mut().for_each(|kv| kv.value = Bytes::new());
+            kvs.iter_mut().for_each(|kv| kv.value = Value::default());
         }
-        RangeResponse { header, kvs, more, count }
+        Ok(RangeResponse { header, kvs, more, count })
     }
 }
 
@@ -118,30 +119,9 @@ fn needs_all(request: &RangeRequest) -> bool {
         || request.max_mod_revision != 0
         || request.min_create_revision != 0
         || request.max_create_revision != 0;
-    sorting(request).is_some() && (request.sort_order != SortOrder::None || filters)
+    is_sorted(request) && (request.sort_order != SortOrder::None || filters)
 }
 
 fn sorts_by_value(request: &RangeRequest) -> bool {
     request.sort_target == SortTarget::Value
-}
-
-/// The requested order; `None` for key order, which the maps have already.
-fn sorting(request: &RangeRequest) -> Option<impl Fn(&KeyValue, &KeyValue) -> Ordering + use<>> {
-    let (target, order) = (request.sort_target, request.sort_order);
-    if target == SortTarget::Key && order != SortOrder::Descend {
-        return None;
-    }
-    Some(move |a: &KeyValue, b: &KeyValue| {
-        let ordering = match target {
-            SortTarget::Key => a.key.cmp(&b.key),
-            SortTarget::Version => a.version.cmp(&b.version),
-            SortTarget::CreateRevision => a.create_revision.cmp(&b.create_revision),
-            SortTarget::ModRevision => a.mod_revision.cmp(&b.mod_revision),
-            SortTarget::Value => a.value.cmp(&b.value),
-        };
-        match order {
-            SortOrder::None | SortOrder::Ascend => ordering,
-            SortOrder::Descend => ordering.reverse(),
-        }
-    })
 }

@@ -8,7 +8,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::state::{Change, Changes, Lease, Side, State, value_before};
 use crate::types::*;
-use crate::values::Values;
+use crate::values::{Keeper, Values};
 
 impl State {
     /// The revision whose key space is the base: all changes after it are in history.
@@ -22,6 +22,13 @@ impl State {
         let base = self.base_revision();
         (base > 1).then(|| self.at(&EVERYTHING, base)).into_iter().flatten()
     }
+
+    /// Every version of a key that can still be read: the base, and the changes since.
+    pub fn records(&self) -> impl Iterator<Item = &KeyValue> {
+        let events =
+            self.changes_from(self.compacted.max(0)).flat_map(|(_, changes)| changes.events.iter());
+        self.base().chain(events.map(|event| &*event.kv))
+    }
 }
 
 /// The range of all keys, with a static lifetime.
@@ -31,7 +38,7 @@ static EVERYTHING: LazyLock<KeyRange> = LazyLock::new(|| KeyRange::prefix(""));
 #[derive(Debug, Default)]
 pub struct Rebuild {
     state: State,
-    values: Values,
+    keeper: Keeper,
 }
 
 impl Rebuild {
@@ -42,7 +49,13 @@ impl Rebuild {
 
     /// Moves the values that follow into `values` as they come. Without this they stay on the heap.
     pub fn keeping_in(self, values: &Values) -> Self {
-        Self { values: values.clone(), ..self }
+        Self { keeper: Keeper::new(values), ..self }
+    }
+
+    fn keep(&mut self, kv: &mut KeyValue) {
+        if let Some(bytes) = kv.value.in_memory() {
+            kv.value = self.keeper.keep(bytes.clone());
+        }
     }
 
     /// A lease of which `remaining_ttl` seconds were left at its last checkpoint.
@@ -53,7 +66,7 @@ impl Rebuild {
 
     /// A key as it was at the compact revision. A later call for the same key counts.
     pub fn base(&mut self, mut kv: KeyValue) {
-        self.values.keep([&mut kv.value]);
+        self.keep(&mut kv);
         self.state.replace_live(Arc::new(kv));
     }
 
@@ -64,11 +77,11 @@ impl Rebuild {
 
     /// The changes of one revision, in their order. A put carries the whole new value, a delete the
     /// key and revision.
-    pub fn changes(&mut self, revision: i64, mut events: Vec<(EventType, KeyValue)>) {
-        self.values.keep(events.iter_mut().map(|(_, kv)| &mut kv.value));
+    pub fn changes(&mut self, revision: i64, events: Vec<(EventType, KeyValue)>) {
         let in_base = revision <= self.state.compacted;
         let mut changes = Vec::with_capacity(events.len());
         for (event_type, mut kv) in events {
+            self.keep(&mut kv);
             // One allocation for all versions of a key.
             if let Some(live) = self.state.get(&kv.key) {
                 kv.key = live.key.clone();

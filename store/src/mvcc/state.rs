@@ -300,7 +300,7 @@ impl State {
     }
 
     /// Every value that the state holds, some more than once.
-    pub fn values(&self) -> impl Iterator<Item = &Bytes> {
+    pub fn values(&self) -> impl Iterator<Item = &Value> {
         let events = self.history.values().flat_map(|changes| changes.events.iter());
         let in_history = events.flat_map(|event| event.prev_kv.iter().chain([&event.kv]));
         self.live.values().chain(in_history).map(|kv| &kv.value)

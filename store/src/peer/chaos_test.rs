@@ -105,7 +105,9 @@ async fn count_and_read(stores: Stores, stop: Arc<AtomicBool>, seed: u64) {
             continue;
         };
         let read = read.kvs.first().map_or(0, |kv| {
-            String::from_utf8_lossy(&kv.value).parse::<u64>().expect("a number was written")
+            String::from_utf8_lossy(&kv.value.read().expect("it is whole"))
+                .parse::<u64>()
+                .expect("a number was written")
         });
         assert!(read >= before, "read {read} after {before} was acknowledged");
         tokio::time::sleep(Duration::from_millis(1)).await;

@@ -10,7 +10,10 @@ pub(super) async fn get(store: &Embedded, key: &str) -> Option<String> {
     let range = KeyRange::single(key.to_owned());
     let request = RangeRequest { range, ..RangeRequest::default() };
     let response = store.range(request).await.expect("the range is read");
-    response.kvs.first().map(|kv| String::from_utf8_lossy(&kv.value).into_owned())
+    response
+        .kvs
+        .first()
+        .map(|kv| String::from_utf8_lossy(&kv.value.read().expect("it is whole")).into_owned())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

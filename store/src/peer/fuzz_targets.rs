@@ -71,6 +71,7 @@ fn question(message: &[u8]) {
             | Question::LeaseBatch(_)
             | Question::LeaseRemaining(_)
             | Question::HashKv(_)
+            | Question::Copies(_)
             | Question::ChangeMembers(_)
             | Question::Removed(_)
             | Question::Members(_),

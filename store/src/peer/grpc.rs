@@ -147,7 +147,7 @@ impl Peer for Remote {
     }
 
     fn bulk(&self) -> Option<Arc<dyn Peer>> {
-        Some(Arc::new(Self { calls: Arc::unwrap_or_clone(self.bulk.load_full()), ..self.clone() }))
+        Some(Arc::new(Self { calls: self.bulk.load().client.clone(), ..self.clone() }))
     }
 
     fn replace_bulk(&self) {

@@ -106,6 +106,7 @@ impl PeerHandler {
     ) -> Result<pb::SnapshotAnswer, Status> {
         let store = self.authorize(&caller)?;
         let values = store.published.values.clone();
+        let under_way = Arc::clone(&store.published.space.installations);
         let received = pieces::receive(pieces, store.snapshot_dir(), values).await?;
         tracing::info!(
             from = format_args!("{:x}", caller.from),
@@ -116,8 +117,19 @@ impl PeerHandler {
             meta: received.meta,
             snapshot: received.image,
         };
-        let installed = store.raft.install_full_snapshot(received.vote, snapshot).await;
-        let response = installed.map_err(stopped)?;
+        let reserve = store.published.space.reserve();
+        let file = Some(received.file)
+            .filter(|file| reserve.is_none_or(|reserve| reserve.fits_snapshot(file.bytes())));
+        let (raft, vote) = (store.raft.clone(), received.vote);
+        // The installation goes on if the caller leaves.
+        let installing = tokio::spawn(async move {
+            let installed = raft.install_full_snapshot(vote, snapshot).await;
+            drop(under_way);
+            // Removing a large file takes long. Work that cannot run is dropped here.
+            drop(crate::work::blocking(move || drop(file)).await);
+            installed
+        });
+        let response = installing.await.map_err(|_| crate::Error::Stopped)?.map_err(stopped)?;
         Ok(pb::SnapshotAnswer { vote: Some(wire::put_vote(&response.vote)) })
     }
 
@@ -177,6 +189,9 @@ impl PeerHandler {
                     compact_revision: hashed.compact_revision,
                     current_revision: hashed.header.revision,
                 })
+            }
+            Question::Copies(wanted) => {
+                Answer::Copies(crate::repair::answer(&store, wanted).await?)
             }
             Question::ChangeMembers(change) => {
                 let index = store.change_members_here(change).await?;

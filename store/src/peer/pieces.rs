@@ -39,8 +39,7 @@ pub(crate) async fn send(
         Image::File(path) => read_file(&path)?,
         Image::Memory(state) => {
             let meta = snapshot::Meta::new(identity, meta, &state);
-            let reader =
-                snapshot::stream(SnapshotFormat::Coracle, meta, *state, Values::default()).await?;
+            let reader = snapshot::stream(SnapshotFormat::Coracle, meta, *state).await?;
             (reader.total_size, reader.boxed())
         }
     };
@@ -88,6 +87,8 @@ pub(super) struct Received {
     pub vote: Vote,
     pub meta: SnapshotMeta,
     pub image: Image,
+    /// The only local copy of its values, until the member has written its own snapshot.
+    pub file: Target,
 }
 
 /// Receives a snapshot, into `dir` if there is one, and verifies it as a whole. Its values go into
@@ -127,12 +128,12 @@ pub(super) async fn receive(
             head.size
         )));
     }
-    let loaded = target.finish(values).await.map_err(broken)?;
+    let (loaded, file) = target.finish(values).await.map_err(broken)?;
     // The head has the log position, and no checksum.
     if loaded.meta.raft_meta().last_log_id != meta.last_log_id {
         return Err(Status::data_loss("the snapshot is another than its head says"));
     }
-    Ok(Received { vote, meta, image: Image::Memory(Box::new(loaded.state)) })
+    Ok(Received { vote, meta, image: Image::Memory(Box::new(loaded.state)), file })
 }
 
 async fn next(
@@ -148,7 +149,7 @@ async fn next(
 }
 
 /// The destination of a snapshot, which is removed when it is dropped.
-struct Target {
+pub(super) struct Target {
     path: PathBuf,
     file: Appender,
     /// The file of a member without a directory, which removes itself.
@@ -163,7 +164,7 @@ impl Target {
             return Ok(Self { path: scratch.path(), file, scratch: Some(scratch) });
         };
         // Files with this suffix are removed at the next start.
-        let path = dir.join(format!("received-{:016x}.tmp", rand::random::<u64>()));
+        let path = dir.join(format!("{}{:016x}.tmp", snapshot::RECEIVED, rand::random::<u64>()));
         let file = Appender::new(OsDisk.create_growing(&path)?);
         Ok(Self { path, file, scratch: None })
     }
@@ -173,12 +174,15 @@ impl Target {
     }
 
     /// The snapshot, read back and checked.
-    async fn finish(self, values: Values) -> io::Result<Loaded> {
-        work::blocking_io(move || self.load(&values)).await
+    async fn finish(self, values: Values) -> io::Result<(Loaded, Self)> {
+        work::blocking_io(move || {
+            Ok((snapshot::load(&self.path, &values).map_err(io::Error::other)?, self))
+        })
+        .await
     }
 
-    fn load(self, values: &Values) -> io::Result<Loaded> {
-        snapshot::load(&self.path, values).map_err(io::Error::other)
+    pub(super) fn bytes(&self) -> u64 {
+        self.file.written()
     }
 }
 
@@ -233,8 +237,7 @@ mod tests {
         let home = snapshot::SnapshotDir::new(dir.path().to_owned());
         let state = crate::mvcc::State::default();
         let written = snapshot::Meta::new(Identity::default(), &meta(), &state);
-        let file =
-            home.write(&written, &state, &Default::default(), &mut |_| {}).expect("it is written");
+        let file = home.write(&written, &state, &mut |_| {}).expect("it is written");
         let pieces = sent(Image::File(file.clone()), &meta()).await.expect("it is whole");
         received(pieces).await.expect("it is whole");
         let mut bytes = std::fs::read(&file).expect("it is readable");

@@ -18,7 +18,8 @@ use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
 
 use super::entries::{Found, Log};
 use super::types::*;
-use crate::wal::{Done, FlushedCallback, Record, Run, Wal};
+use crate::disk::lacks_resources;
+use crate::wal::{Done, FlushedCallback, Record, Run, Wal, WalError};
 use crate::work;
 
 /// Bytes of commands that are read at once to be sent or applied, as in etcd's largest message; at
@@ -74,6 +75,41 @@ impl LogStore {
             index = last.log_id.index + 1;
             entries.extend(some);
         }
+    }
+
+    /// The next entries at or after index `from`, and the index after them, even if they are damaged. Those that
+    /// the WAL has are read from it. `None` at the end. Blocks.
+    pub fn scan(&self, from: u64) -> Option<(io::Result<Vec<Entry>>, u64)> {
+        let log = self.lock();
+        let range = from.max(log.indexes().start)..log.indexes().end;
+        let runs = log.index.runs(range.clone(), 1);
+        let Some(run) = runs.last() else {
+            let Found::InMemory(entries) = log.find(range, READ_BYTES) else { return None };
+            return after(&entries).map(|next| (Ok(entries), next));
+        };
+        drop(log);
+        let read = self.wal.as_ref()?.read(&runs).map_err(|error| match error {
+            WalError::Io { source, .. } if lacks_resources(&source) => source,
+            error => io::Error::new(io::ErrorKind::InvalidData, error),
+        });
+        Some((read, run.after()))
+    }
+
+    /// The entries of a damaged `range` that are whole in memory or in the WAL, in any order. Blocks.
+    pub fn salvage(&self, range: Range<u64>) -> Vec<Entry> {
+        let log = self.lock();
+        let runs = log.index.runs(range.start.max(log.indexes().start)..range.end, usize::MAX);
+        let mut entries: Vec<_> = log
+            .entries
+            .iter()
+            .filter(|entry| range.contains(&entry.log_id.index))
+            .cloned()
+            .collect();
+        drop(log);
+        if let Some(wal) = &self.wal {
+            entries.extend(runs.iter().flat_map(|run| wal.salvage(run)));
+        }
+        entries
     }
 
     /// False if the log certainly never contained an entry with this id.

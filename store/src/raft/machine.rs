@@ -1,12 +1,13 @@
 //! openraft's state machine: applies committed entries and publishes the results.
 //!
-//! Ordering, for each batch of entries: store the values → apply all → publish the state → notify
+//! Ordering, for each batch of entries: apply all → store the values → publish the state → notify
 //! watchers → answer the proposers. So a client that has its answer reads its own write, and every
 //! synced watch has the event queued already.
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -20,10 +21,11 @@ use super::types::*;
 use crate::auth;
 use crate::command::{Command, Envelope};
 use crate::meters;
-use crate::mvcc::{Applied, Changes, Identity, Machine, State};
+use crate::mvcc::{Applied, Changes, Decision, Identity, Machine, State};
 use crate::published::Published;
 use crate::reply::Reply;
 use crate::snapshot::{self, Image, SnapshotDir};
+use crate::types::Damaged;
 use crate::work;
 
 /// Entries applied before their effect is published. Bounds the latency of the first one in a long
@@ -32,6 +34,9 @@ const PUBLISH_BATCH: usize = 128;
 
 /// A batch also closes when its commands have this many bytes.
 const PUBLISH_BYTES: usize = 1 << 20;
+
+/// Pause between two attempts to read a value that other members are asked for.
+const REPAIR_PAUSE: Duration = Duration::from_millis(100);
 
 /// openraft's view of the store's state.
 #[derive(Debug)]
@@ -92,13 +97,6 @@ impl Decoded {
             checksum,
         })
     }
-
-    fn command_mut(&mut self) -> Option<&mut Command> {
-        match &mut self.content {
-            Content::Command(envelope) => Some(&mut envelope.command),
-            Content::Blank | Content::Membership(_) => None,
-        }
-    }
 }
 
 /// Effects of applied entries that are not published yet.
@@ -144,7 +142,7 @@ impl StateMachine {
     ) -> Self {
         let backlog = Backlog::after(state.size());
         Self {
-            machine: Machine::new(identity, state),
+            machine: Machine::new(identity, state).keeping_in(&published.values),
             current: Current::new(Arc::clone(&published)),
             published,
             last_applied: None,
@@ -223,22 +221,48 @@ impl StateMachine {
     }
 
     /// Applies and publishes entries. Their values are stored with one write.
-    fn apply_batch(&mut self, mut batch: Vec<Decoded>) {
+    async fn apply_batch(&mut self, mut batch: Vec<Decoded>) -> io::Result<()> {
         if failpoint!(ApplyOutOfOrder)
             && let [first, second, ..] = &mut batch[..]
         {
             std::mem::swap(first, second);
             std::mem::swap(&mut first.log_id, &mut second.log_id);
         }
-        self.published.values.keep_puts(batch.iter_mut().filter_map(Decoded::command_mut));
+
         let mut pending = Pending::default();
         for entry in batch {
-            self.apply_entry(entry, &mut pending);
+            let decision = loop {
+                let Content::Command(envelope) = &entry.content else { break Decision::default() };
+                match self.machine.decide(&envelope.command) {
+                    Ok(decision) => break decision,
+                    // It is refused whatever the value is.
+                    Err(_) if auth::recheck_permission(self.machine.state(), envelope).is_err() => {
+                        break Decision::default();
+                    }
+                    Err(damaged) => {
+                        // A loss is judged by the published state.
+                        self.publish(&mut pending);
+                        self.await_repair(damaged).await?;
+                    }
+                }
+            };
+            self.apply_entry(entry, &decision, &mut pending);
         }
         self.publish(&mut pending);
+        Ok(())
     }
 
-    fn apply_entry(&mut self, entry: Decoded, pending: &mut Pending) {
+    /// Pauses before the next attempt, or fails if no repair will come. The member then stops, since any guess
+    /// could make it differ from the others.
+    async fn await_repair(&self, damaged: Damaged) -> io::Result<()> {
+        if damaged == Damaged::Lost || !self.published.values.ask_others() {
+            return Err(damaged.into());
+        }
+        tokio::time::sleep(REPAIR_PAUSE).await;
+        Ok(())
+    }
+
+    fn apply_entry(&mut self, entry: Decoded, decision: &Decision, pending: &mut Pending) {
         let log_id = entry.log_id;
         let answer = match entry.content {
             Content::Blank => Answer::None,
@@ -248,7 +272,7 @@ impl StateMachine {
             }
             Content::Command(envelope) => {
                 let request_id = envelope.request_id;
-                let reply = self.apply_envelope(&log_id, envelope, pending);
+                let reply = self.apply_envelope(&log_id, envelope, decision, pending);
                 if request_id != 0 && self.published.waiters.has(request_id) {
                     pending.forwarded.push((request_id, reply.clone()));
                 }
@@ -286,11 +310,12 @@ impl StateMachine {
         &mut self,
         log_id: &LogId,
         envelope: Envelope,
+        decision: &Decision,
         pending: &mut Pending,
     ) -> Result<Reply, crate::Error> {
         auth::recheck_permission(self.machine.state(), &envelope)?;
         let tokens = auth::Effect::of(&envelope.command, log_id.index);
-        let reply = self.apply_command(term_of(log_id), envelope.command, pending)?;
+        let reply = self.apply_command(term_of(log_id), envelope.command, decision, pending)?;
         Ok(match tokens {
             Some(effect) => self.published.tokens.apply(effect, reply),
             None => reply,
@@ -301,6 +326,7 @@ impl StateMachine {
         &mut self,
         term: u64,
         command: Command,
+        decision: &Decision,
         pending: &mut Pending,
     ) -> Result<Reply, crate::Error> {
         let revoked = match &command {
@@ -316,7 +342,7 @@ impl StateMachine {
             | Command::Downgrade { .. } => None,
         };
         let (began, what) = (std::time::Instant::now(), command.name());
-        let Applied { reply, changes } = self.machine.apply(term, command);
+        let Applied { reply, changes } = self.machine.apply_decided(term, command, decision);
         let index = self.last_applied.as_ref().map_or(0, |last| last.index) + 1;
         self.published.space.note_apply(began.elapsed(), index, what);
         if let Some(changes) = changes {
@@ -337,6 +363,7 @@ impl StateMachine {
     }
 
     fn publish(&mut self, pending: &mut Pending) {
+        self.machine.flush();
         let Some(last_applied) = &self.last_applied else { return };
         self.published.publish(self.machine.state().clone(), last_applied, &self.membership);
         for (revision, changes) in pending.changes.drain(..) {
@@ -371,12 +398,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             bytes += entry.command_bytes;
             batch.push(entry);
             if batch.len() >= PUBLISH_BATCH || bytes >= PUBLISH_BYTES {
-                self.apply_batch(std::mem::take(&mut batch));
+                self.apply_batch(std::mem::take(&mut batch)).await?;
                 bytes = 0;
             }
         }
         if !batch.is_empty() {
-            self.apply_batch(batch);
+            self.apply_batch(batch).await?;
         }
         self.request_snapshot();
         Ok(())

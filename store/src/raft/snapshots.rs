@@ -12,10 +12,11 @@ use openraft::type_config::alias::SnapshotOf;
 use tokio::sync::watch;
 
 use super::types::{LogId, SnapshotMeta, TypeConfig};
-use crate::disk::is_out_of_space;
+use crate::disk::{is_out_of_space, lacks_resources};
 use crate::mvcc::State;
 use crate::published::Published;
 use crate::snapshot::{self, Image, SnapshotDir, SnapshotError};
+use crate::types::Damaged;
 use crate::work;
 
 /// Time after which a damaged snapshot is reported again, because its replacement may have been put off.
@@ -49,7 +50,7 @@ impl Current {
         self.newest.send_if_modified(|newest| {
             let is_older =
                 newest.as_ref().is_some_and(|(kept, _)| meta.last_log_id < kept.last_log_id);
-            if is_older {
+            if is_older && !failpoint!(OlderSnapshotWins) {
                 return false;
             }
             *newest = Some((meta, image));
@@ -79,13 +80,6 @@ impl Current {
     }
 }
 
-/// True for a lack of threads, memory or file descriptors.
-fn lacks_resources(error: &io::Error) -> bool {
-    use rustix::io::Errno;
-    error.kind() == io::ErrorKind::WouldBlock
-        || matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM))
-}
-
 /// Builds a snapshot of the state at the time of the request.
 #[derive(Debug)]
 pub struct Builder {
@@ -93,7 +87,7 @@ pub struct Builder {
     pub(super) state: State,
     pub(super) snapshots: Option<SnapshotDir>,
     pub(super) current: Current,
-    /// The result if a shortage interrupts the write. openraft cannot put off a snapshot that has
+    /// The result if a shortage or damage ends the write. openraft cannot put off a snapshot that has
     /// begun, and stops after an error, but it ignores one that is no newer than its own.
     pub(super) fallback: Option<Snapshot>,
 }
@@ -104,7 +98,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         match (self.write().await, self.fallback.take()) {
             (Ok(snapshot), _) => Ok(Snapshot { meta: self.meta.clone(), snapshot }),
-            (Err(error), Some(fallback)) if self.is_shortage(&error) => {
+            (Err(error), Some(fallback)) if self.can_put_off(&error) => {
                 tracing::warn!(%error, "cannot write a snapshot; the log is kept instead");
                 Ok(fallback)
             }
@@ -114,9 +108,10 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
 }
 
 impl Builder {
-    /// True for a lack of resources, or of space if the log has a reserve.
-    fn is_shortage(&self, error: &io::Error) -> bool {
-        lacks_resources(error)
+    /// True for a damaged value, a lack of resources, or one of space if the log has a reserve.
+    fn can_put_off(&self, error: &io::Error) -> bool {
+        error.get_ref().is_some_and(|cause| cause.is::<Damaged>())
+            || lacks_resources(error)
             || (is_out_of_space(error) && self.current.published.space.reserve().is_some())
     }
 
@@ -132,7 +127,7 @@ impl Builder {
             let published = &current.published;
             let head = snapshot::Meta::new(published.identity, &meta, &state);
             let mut rest = snapshot::resting(|| published.state.load().added_bytes());
-            let path = snapshots.write(&head, &state, &published.values, &mut |written| {
+            let path = snapshots.write(&head, &state, &mut |written| {
                 if !published.space.is_snapshot_urgent() {
                     rest(written);
                 }

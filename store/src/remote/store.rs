@@ -36,8 +36,10 @@ impl Store for Remote {
         let response = loop {
             match self.kv().range(request.clone()).await.map_err(from_status) {
                 Ok(response) => break response.into_inner(),
-                Err(Error::Remote { code, .. })
-                    if code == i32::from(Code::Unavailable) && attempts < READ_ATTEMPTS =>
+                Err(error)
+                    if tonic::Status::from(error.clone()).code() == Code::Unavailable
+                        && matches!(error, Error::Remote { .. } | Error::Damaged(_))
+                        && attempts < READ_ATTEMPTS =>
                 {
                     tokio::time::sleep(READ_PAUSE * attempts).await;
                     attempts += 1;

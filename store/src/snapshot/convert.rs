@@ -38,7 +38,7 @@ pub fn convert(
         meta.version = crate::ETCD_VERSION.to_owned();
     }
     let write = || {
-        let encoding = Encoding::new(format, meta, state, values)?;
+        let encoding = Encoding::new(format, meta, state)?;
         write_file(&OsDisk, to, &encoding, &mut writing(encoding.size(), on_progress))
     };
     write().map_err(|source| ConvertError::Io { path: to.to_owned(), source })

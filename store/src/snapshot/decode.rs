@@ -9,6 +9,7 @@ use aws_lc_rs::digest::{Context, SHA256};
 use super::error::SnapshotError;
 use super::format::*;
 use super::progress::{OnProgress, Phase, Progress};
+use crate::disk::lacks_resources;
 use crate::mvcc::{Rebuild, State};
 use crate::values::Values;
 
@@ -61,6 +62,32 @@ pub(super) fn load_telling(
 /// Verifies all of `path` without keeping its content.
 pub(crate) fn check(path: &Path) -> Result<Checked, SnapshotError> {
     read(path, true, &|_| {}, |_, _| {})
+}
+
+/// Passes all that looks like a value to `take`, even from damaged frames. Returns false if there was damage,
+/// and fails only for a lack of resources.
+pub(crate) fn salvage(path: &Path, mut take: impl FnMut(&[u8])) -> io::Result<bool> {
+    let mut read = || {
+        let (mut input, mut is_whole) = (Input::open(path)?, true);
+        input.read(&mut [0; HEADER])?;
+        while let Some((frame, matches)) = input.any_frame()? {
+            is_whole &= matches;
+            let mut rest = &frame[..];
+            while let Some(item) = take_item(&mut rest) {
+                let kvs = match item {
+                    Item::Base(kv) => vec![kv],
+                    Item::Changes { events, .. } => events.into_iter().map(|(_, kv)| kv).collect(),
+                    Item::Meta(_) | Item::Lease { .. } | Item::End(_) => continue,
+                };
+                kvs.iter().filter_map(|kv| kv.value.in_memory()).for_each(|value| take(value));
+            }
+        }
+        Ok::<_, SnapshotError>(is_whole && input.hash_is_next())
+    };
+    match read() {
+        Err(SnapshotError::Io { source, .. }) if lacks_resources(&source) => Err(source),
+        outcome => Ok(outcome.unwrap_or(false)),
+    }
 }
 
 /// Passes each item to `take`; the first call has none.
@@ -209,6 +236,19 @@ impl<'p> Input<'p> {
 
     /// The next frame, `None` after the last.
     fn frame(&mut self) -> Result<Option<Vec<u8>>, SnapshotError> {
+        match self.any_frame()? {
+            Some((_, false)) => Err(self.corrupt("a frame does not match its checksum")),
+            frame => Ok(frame.map(|(frame, _)| frame)),
+        }
+    }
+
+    /// True if only the padding and the hash are left.
+    fn hash_is_next(&self) -> bool {
+        self.offset.next_multiple_of(BLOCK as u64) + HASH as u64 == self.length
+    }
+
+    /// The next frame, and true if it matches its checksum.
+    fn any_frame(&mut self) -> Result<Option<(Vec<u8>, bool)>, SnapshotError> {
         self.part = self.offset;
         let length = self.number()? as usize;
         if length == 0 {
@@ -220,10 +260,8 @@ impl<'p> Input<'p> {
         let checksum = self.number()?;
         let mut frame = vec![0; length];
         self.read_hashed(&mut frame)?;
-        if crc32c::crc32c(&frame) != checksum {
-            return Err(self.corrupt("a frame does not match its checksum"));
-        }
-        Ok(Some(frame))
+        let matches = crc32c::crc32c(&frame) == checksum;
+        Ok(Some((frame, matches)))
     }
 
     /// Checks the padding and the hash after the frames.

@@ -8,7 +8,7 @@ use bytes::BufMut;
 use super::format::*;
 use crate::mvcc::State;
 use crate::types::{Event, KeyValue};
-use crate::values::{Reader, Values};
+use crate::values::Reader;
 
 /// Length and checksum before the items of a frame.
 const FRAME_HEADER: usize = 8;
@@ -100,13 +100,8 @@ pub(super) fn size(meta: &Meta, state: &State) -> u64 {
     size.next_multiple_of(BLOCK as u64) + HASH as u64
 }
 
-/// Writes the whole file. Values that are in the file of `values` are checked on the way.
-pub(super) fn encode(
-    meta: &Meta,
-    state: &State,
-    values: &Values,
-    sink: &mut dyn Sink,
-) -> io::Result<()> {
+/// Writes the whole file. Values are checked on the way.
+pub(super) fn encode(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
     // Twice as quick as sha2 on processors without SHA instructions.
     let mut hash = Context::new(&SHA256);
     let mut written = 0;
@@ -115,21 +110,21 @@ pub(super) fn encode(
         written += bytes.len();
         sink.take(bytes)
     };
-    frames(meta, state, values, &mut hashing)?;
+    frames(meta, state, &mut hashing)?;
     let padding = vec![0; written.next_multiple_of(BLOCK) - written];
     hash.update(&padding);
     sink.take(&padding)?;
     sink.take(hash.finish().as_ref())
 }
 
-fn frames(meta: &Meta, state: &State, values: &Values, sink: &mut dyn Sink) -> io::Result<()> {
+fn frames(meta: &Meta, state: &State, sink: &mut dyn Sink) -> io::Result<()> {
     let mut header = Vec::with_capacity(HEADER);
     header.put_slice(MAGIC);
     header.put_u32_le(FORMAT);
     header.put_u32_le(0);
     sink.take(&header)?;
     let mut frame = Frame { sink, bytes: Vec::with_capacity(2 * FRAME_BYTES) };
-    let mut values = values.reader();
+    let mut values = Reader::default();
     parts(meta, state, |part| frame.add(&part, &mut values))?;
     frame.flush()?;
     sink.take(&LAST_FRAME)

@@ -7,29 +7,22 @@ use super::encode::{self, Sink};
 use super::etcd::Export;
 use super::format::Meta;
 use crate::mvcc::State;
-use crate::values::Values;
 
 /// A state with its target format.
 #[derive(Debug)]
 pub(super) enum Encoding {
-    Coracle { meta: Box<Meta>, state: Box<State>, values: Values },
+    Coracle { meta: Box<Meta>, state: Box<State> },
     Etcd(Box<Export>),
 }
 
 impl Encoding {
-    /// The values that are in the file of `values` are read beside its mapping, and checked.
-    pub(super) fn new(
-        format: SnapshotFormat,
-        meta: Meta,
-        state: State,
-        values: Values,
-    ) -> io::Result<Self> {
+    pub(super) fn new(format: SnapshotFormat, meta: Meta, state: State) -> io::Result<Self> {
         Ok(match format {
             SnapshotFormat::Coracle => {
-                Self::Coracle { meta: Box::new(meta), state: Box::new(state), values }
+                Self::Coracle { meta: Box::new(meta), state: Box::new(state) }
             }
             SnapshotFormat::Etcd => {
-                Self::Etcd(Box::new(Export::new(meta, state, values).map_err(io::Error::other)?))
+                Self::Etcd(Box::new(Export::new(meta, state).map_err(io::Error::other)?))
             }
         })
     }
@@ -37,14 +30,14 @@ impl Encoding {
     /// Size of the whole file in bytes.
     pub(super) fn size(&self) -> u64 {
         match self {
-            Self::Coracle { meta, state, .. } => encode::size(meta, state),
+            Self::Coracle { meta, state } => encode::size(meta, state),
             Self::Etcd(export) => export.size(),
         }
     }
 
     pub(super) fn encode(&self, sink: &mut dyn Sink) -> io::Result<()> {
         match self {
-            Self::Coracle { meta, state, values } => encode::encode(meta, state, values, sink),
+            Self::Coracle { meta, state } => encode::encode(meta, state, sink),
             Self::Etcd(export) => export.encode(sink),
         }
     }

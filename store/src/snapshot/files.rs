@@ -10,9 +10,11 @@ use super::encoding::Encoding;
 use super::error::SnapshotError;
 use super::format::Meta;
 use super::output::write_file;
-use crate::disk::{Disk, OsDisk};
+use crate::disk::{Disk, OsDisk, lacks_resources};
 use crate::mvcc::State;
-use crate::values::Values;
+
+/// The beginning of the name of a snapshot that comes from another member.
+pub(crate) const RECEIVED: &str = "received-";
 
 /// The directory that keeps the member's snapshots: normally one.
 #[derive(Clone, Debug)]
@@ -70,19 +72,18 @@ impl SnapshotDir {
     }
 
     /// Writes a snapshot; it is durable when this returns. Older ones are removed. Fails if a value
-    /// is damaged in the file of `values`, so that the log that has it whole is not purged.
+    /// is damaged beyond repair.
     /// `on_written` is often told the bytes so far.
     pub(crate) fn write(
         &self,
         meta: &Meta,
         state: &State,
-        values: &Values,
+
         on_written: &mut dyn FnMut(u64),
     ) -> io::Result<PathBuf> {
         let index = meta.log_index();
         let path = self.dir.join(format!("{index:016x}.snap"));
-        let encoding =
-            Encoding::new(SnapshotFormat::Coracle, meta.clone(), state.clone(), values.clone())?;
+        let encoding = Encoding::new(SnapshotFormat::Coracle, meta.clone(), state.clone())?;
         write_file(&*self.disk, &path, &encoding, on_written)?;
         self.remove_older(index)?;
         Ok(path)
@@ -106,10 +107,31 @@ impl SnapshotDir {
         self.disk.sync_dir(&self.dir)
     }
 
-    /// Bytes of all snapshots.
+    /// The finished snapshots, newest first.
+    pub(crate) fn paths(&self) -> Vec<PathBuf> {
+        let names = base::file::list(&self.dir).unwrap_or_default();
+        let mut paths: Vec<_> = names
+            .into_iter()
+            .map(|name| self.dir.join(name))
+            .filter(|path| index_of(path).is_some())
+            .collect();
+        paths.sort_unstable_by(|a, b| b.cmp(a));
+        paths
+    }
+
+    /// The snapshots that are arriving, or being installed. Fails only for a lack of resources.
+    pub(crate) fn received(&self) -> io::Result<Vec<PathBuf>> {
+        let mut names = match base::file::list(&self.dir) {
+            Err(error) if lacks_resources(&error) => return Err(error),
+            listed => listed.unwrap_or_default(),
+        };
+        names.retain(|name| name.to_string_lossy().starts_with(RECEIVED));
+        Ok(names.into_iter().map(|name| self.dir.join(name)).collect())
+    }
+
+    /// Bytes of the finished snapshots.
     pub(crate) fn bytes(&self) -> u64 {
-        let Ok(entries) = std::fs::read_dir(&self.dir) else { return 0 };
-        entries.flatten().filter_map(|entry| entry.metadata().ok()).map(|file| file.len()).sum()
+        self.paths().iter().filter_map(|path| path.metadata().ok()).map(|file| file.len()).sum()
     }
 }
 

@@ -163,18 +163,18 @@ pub(crate) fn put_end(out: &mut Vec<u8>, items: u64) {
     out.put_u64_le(items);
 }
 
-fn put_length(out: &mut Vec<u8>, bytes: &[u8]) {
-    out.put_u32_le(u32::try_from(bytes.len()).expect("keys and values are far below 4 GiB"));
+fn put_length(out: &mut Vec<u8>, length: usize) {
+    out.put_u32_le(u32::try_from(length).expect("keys and values are far below 4 GiB"));
 }
 
 fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
-    put_length(out, bytes);
+    put_length(out, bytes.len());
     out.put_slice(bytes);
 }
 
 fn put_kv(out: &mut Vec<u8>, kv: &KeyValue, values: &mut Reader) -> io::Result<()> {
     put_bytes(out, &kv.key);
-    put_length(out, &kv.value);
+    put_length(out, kv.value.len());
     values.append(out, &kv.value)?;
     for number in [kv.create_revision, kv.mod_revision, kv.version, kv.lease] {
         out.put_i64_le(number);
@@ -228,7 +228,7 @@ fn take_slice<'i>(input: &mut &'i [u8]) -> Option<&'i [u8]> {
 fn take_kv(input: &mut &[u8]) -> Option<KeyValue> {
     Some(KeyValue {
         key: Bytes::copy_from_slice(take_slice(input)?),
-        value: Bytes::copy_from_slice(take_slice(input)?),
+        value: Bytes::copy_from_slice(take_slice(input)?).into(),
         create_revision: input.try_get_i64_le().ok()?,
         mod_revision: input.try_get_i64_le().ok()?,
         version: input.try_get_i64_le().ok()?,

@@ -31,8 +31,7 @@ fn written(loaded: &Loaded) -> Vec<u8> {
         bytes.extend_from_slice(piece);
         Ok(())
     };
-    encode::encode(&loaded.meta, &loaded.state, &Values::default(), &mut sink)
-        .expect("memory takes it");
+    encode::encode(&loaded.meta, &loaded.state, &mut sink).expect("memory takes it");
     assert_eq!(bytes.len() as u64, encode::size(&loaded.meta, &loaded.state));
     bytes
 }
@@ -140,7 +139,7 @@ pub(crate) fn frames() -> Vec<Vec<u8>> {
 /// Undamaged database files, without the hash at their end.
 pub(crate) fn databases() -> Vec<Vec<u8>> {
     let Loaded { meta, state } = example();
-    let export = etcd::Export::new(meta, state, Default::default()).expect("etcd can keep it");
+    let export = etcd::Export::new(meta, state).expect("etcd can keep it");
     let mut bytes = Vec::new();
     let mut sink = |piece: &[u8]| {
         bytes.extend_from_slice(piece);

@@ -51,8 +51,8 @@ pub use restore::{RestoreError, RestoreOptions, Restored, restore};
 pub use restoring::is_unfinished;
 pub use stream::SnapshotReader;
 
-pub(crate) use decode::{Loaded, check, load};
-pub(crate) use files::SnapshotDir;
+pub(crate) use decode::{Loaded, check, load, salvage};
+pub(crate) use files::{RECEIVED, SnapshotDir};
 pub(crate) use format::Meta;
 pub(crate) use image::Image;
 pub(crate) use output::Appender;

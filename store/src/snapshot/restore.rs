@@ -149,7 +149,7 @@ pub fn restore(
         let snapshots = restoring.snapshots();
         let home = SnapshotDir::new(snapshots.clone());
         let mut on_written = writing(encode::size(&loaded.meta, &loaded.state), on_progress);
-        let written = home.write(&loaded.meta, &loaded.state, &values, &mut on_written);
+        let written = home.write(&loaded.meta, &loaded.state, &mut on_written);
         written.map_err(io_error("write a snapshot into", &snapshots))?;
         restoring.finish(identity)
     });

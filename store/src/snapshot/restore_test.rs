@@ -57,8 +57,8 @@ async fn members_restored_apart_from_one_file_form_a_cluster() {
         let store = cluster.store(number);
         assert_eq!(store.published.identity.member_id, restored.member_id);
         assert_eq!(store.current_revision(), restored.revision);
-        assert_eq!(get(store, "k1", 0).await.expect("it is read")[0].value, "15");
-        assert_eq!(get(store, "k1", 3).await.expect("it is read")[0].value, "1");
+        assert_eq!(get(store, "k1", 0).await.expect("it is read")[0].value, "15".into());
+        assert_eq!(get(store, "k1", 3).await.expect("it is read")[0].value, "1".into());
     }
     put(cluster.store(0), "after", "1").await;
     for number in 0..3 {

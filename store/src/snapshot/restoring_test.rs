@@ -17,7 +17,7 @@ async fn open(dir: &Path) -> Result<std::sync::Arc<Embedded>, OpenError> {
 
 async fn holds_what_was_saved(dir: &Path) {
     let store = open(dir).await.expect("the member starts");
-    assert_eq!(get(&store, "k1", 0).await.expect("it is read")[0].value, "15");
+    assert_eq!(get(&store, "k1", 0).await.expect("it is read")[0].value, "15".into());
     store.shutdown().await;
 }
 

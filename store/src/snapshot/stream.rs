@@ -12,7 +12,7 @@ use super::any::SnapshotFormat;
 use super::encoding::Encoding;
 use super::format::Meta;
 use crate::mvcc::State;
-use crate::values::Values;
+
 use crate::work::{self, TakePiece};
 
 /// Size of a piece, as in etcd.
@@ -54,12 +54,11 @@ pub(crate) async fn start(
     format: SnapshotFormat,
     meta: Meta,
     state: State,
-    values: Values,
 ) -> io::Result<SnapshotReader> {
     let revision = state.revision;
     let version = meta.version.clone();
     let (total_size, encoding) = work::blocking_io(move || {
-        let encoding = Encoding::new(format, meta, state, values)?;
+        let encoding = Encoding::new(format, meta, state)?;
         Ok((encoding.size(), encoding))
     })
     .await?;

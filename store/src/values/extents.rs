@@ -8,14 +8,11 @@ use std::collections::BTreeMap;
 use std::iter::once;
 use std::ops::Range;
 
-/// The unit in which file systems give space back.
+/// The least unit in which file systems give space back.
 pub(super) const BLOCK: u64 = 4096;
 
-/// The file is mapped in windows of this size, and no value crosses from one into the next.
-pub(super) const WINDOW: u64 = 64 << 20;
-
-/// Greatest length of the file: 4,096 mappings.
-const MAX_LENGTH: u64 = 4096 * WINDOW;
+/// Greatest length of the file.
+const MAX_LENGTH: u64 = 256 << 30;
 
 /// Smaller gaps are not reused: a batch would take a write for every few values.
 const MIN_RUN: u64 = 4 * BLOCK;
@@ -24,39 +21,18 @@ const MAX_RUN: u64 = 4 << 20;
 /// A map that never had so many values is not worth [`Extents::repack`].
 const MIN_REPACKED: usize = 4096;
 
-/// The position and checksum of a value in the file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
-    pub offset: u64,
-    pub length: u32,
-    /// CRC32C.
-    pub checksum: u32,
-}
-
-impl Place {
-    pub(super) fn end(self) -> u64 {
-        self.offset.saturating_add(self.length.into())
-    }
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Used {
-    length: u32,
-    checksum: u32,
-    /// More than one only after a start, if several records name the value.
-    owners: u32,
-}
-
-impl Used {
-    fn at(self, offset: u64) -> Place {
-        Place { offset, length: self.length, checksum: self.checksum }
-    }
-}
-
-/// The used and free parts of the file.
 #[derive(Debug)]
-pub(super) struct Extents {
-    used: BTreeMap<u64, Used>,
+struct Used<T> {
+    end: u64,
+    owner: T,
+}
+
+/// The used and free parts of the file. Each used part has an owner of type `T`.
+#[derive(Debug)]
+pub(super) struct Extents<T> {
+    used: BTreeMap<u64, Used<T>>,
+    /// The file system's block.
+    block: u64,
     /// The most values since the map was last built.
     most_used: usize,
     /// The rest of the present run.
@@ -72,10 +48,11 @@ fn round_down(offset: u64, unit: u64) -> u64 {
     offset - offset % unit
 }
 
-impl Extents {
+impl<T: Default> Extents<T> {
     /// An empty file. `run_bytes` is the wanted size of a run.
-    pub(super) fn new(run_bytes: u64) -> Self {
+    pub(super) fn new(run_bytes: u64, block: u64) -> Self {
         Self {
+            block: block.clamp(BLOCK, MAX_RUN),
             used: BTreeMap::new(),
             most_used: 0,
             run: 0..0,
@@ -88,28 +65,31 @@ impl Extents {
 
     /// The end of the last value.
     pub(super) fn end(&self) -> u64 {
-        self.used.last_key_value().map_or(0, |(offset, used)| used.at(*offset).end())
+        self.used.last_key_value().map_or(0, |(_, used)| used.end)
     }
 
-    /// The value that starts at `offset`.
-    pub(super) fn get(&self, offset: u64) -> Option<Place> {
-        self.used.get(&offset).map(|used| used.at(offset))
+    /// The offsets and owners of the values from `offset` on.
+    pub(super) fn owners(&self, offset: u64) -> impl Iterator<Item = (u64, &T)> {
+        self.used.range(offset..).map(|(offset, used)| (*offset, &used.owner))
     }
 
-    pub(super) fn places(&self) -> impl Iterator<Item = Place> {
-        self.used.iter().map(|(offset, used)| used.at(*offset))
-    }
-
-    /// Finds room for a value; `None` if the file has reached its greatest length.
-    pub(super) fn allocate(&mut self, length: u32, checksum: u32) -> Option<Place> {
-        if self.run.end - self.run.start < u64::from(length) {
-            self.run = self.next_run(length.into())?;
+    /// Finds room for a value, and returns its offset and a place for its owner. `None` if the file has reached
+    /// its greatest length.
+    pub(super) fn allocate(&mut self, length: u64) -> Option<(u64, &mut T)> {
+        if self.run.end - self.run.start < length {
+            self.run = self.next_run(length)?;
         }
-        let used = Used { length, checksum, owners: 1 };
-        let place = used.at(self.run.start);
-        self.used.insert(place.offset, used);
-        self.run.start = place.end();
-        Some(place)
+        let offset = self.run.start;
+        self.run.start += length;
+        Some((offset, self.occupy(offset..offset + length)))
+    }
+
+    fn occupy(&mut self, range: Range<u64>) -> &mut T {
+        &mut self
+            .used
+            .entry(range.start)
+            .or_insert(Used { end: range.end, owner: T::default() })
+            .owner
     }
 
     fn next_run(&mut self, length: u64) -> Option<Range<u64>> {
@@ -121,19 +101,15 @@ impl Extents {
         let least = length.max(MIN_RUN);
         // Whole blocks only: a write into a block with an older value would have to read it first.
         self.gaps(from..MAX_LENGTH).find_map(|gap| {
-            let mut start = gap.start.next_multiple_of(BLOCK);
-            if start % WINDOW + least > WINDOW {
-                start = start.next_multiple_of(WINDOW);
-            }
-            let limit = round_down(gap.end, BLOCK).min(round_down(start, WINDOW) + WINDOW);
-            let run = start..limit.min(start + least.max(self.run_bytes));
+            let start = gap.start.next_multiple_of(BLOCK);
+            let run = start..round_down(gap.end, BLOCK).min(start + least.max(self.run_bytes));
             (start + least <= run.end).then_some(run)
         })
     }
 
     /// The free ranges within `range`, in order.
     fn gaps(&self, range: Range<u64>) -> impl Iterator<Item = Range<u64>> {
-        let taken = |(offset, used): (&u64, &Used)| *offset..used.at(*offset).end();
+        let taken = |(offset, used): (&u64, &Used<T>)| *offset..used.end;
         let before = self.used.range(..range.start).next_back().map(taken);
         let mut at = before.map_or(0, |before| before.end).max(range.start);
         let end = once(range.end..range.end);
@@ -143,34 +119,19 @@ impl Extents {
         })
     }
 
-    /// Takes over a value of an earlier process, before anything is allocated. Returns false if no
-    /// allocation can have had that place.
-    pub(super) fn adopt(&mut self, place: Place) -> bool {
-        if let Some(used) = self.used.get_mut(&place.offset) {
-            let is_same = used.at(place.offset) == place;
-            used.owners += u32::from(is_same);
-            return is_same;
-        }
-        let range = place.offset..place.end();
-        let is_free = range.end <= MAX_LENGTH
-            && range.start % WINDOW + u64::from(place.length) <= WINDOW
-            && self.gaps(range.clone()).next() == Some(range);
-        if is_free {
-            let Place { offset, length, checksum } = place;
-            self.used.insert(offset, Used { length, checksum, owners: 1 });
-        }
-        is_free
+    /// The owner of a value of an earlier process, before anything is allocated. Several records may name the
+    /// same value. `None` if no allocation can have had that range.
+    pub(super) fn adopt(&mut self, range: Range<u64>) -> Option<&mut T> {
+        let is_known = self.used.get(&range.start).is_some_and(|used| used.end == range.end);
+        let is_free =
+            || range.end <= MAX_LENGTH && self.gaps(range.clone()).next().as_ref() == Some(&range);
+        (is_known || is_free()).then(|| self.occupy(range))
     }
 
-    /// Ends one ownership of the value at `offset`.
     pub(super) fn free(&mut self, offset: u64) {
         self.most_used = self.most_used.max(self.used.len());
-        let Some(used) = self.used.get_mut(&offset) else { return };
-        used.owners -= 1;
-        if used.owners == 0 {
-            let place = used.at(offset);
-            self.used.remove(&offset);
-            self.note_dead(offset..place.end());
+        if let Some(used) = self.used.remove(&offset) {
+            self.note_dead(offset..used.end);
         }
     }
 
@@ -189,7 +150,8 @@ impl Extents {
     pub(super) fn note_dead(&mut self, range: Range<u64>) {
         self.freed_in_lap += range.end - range.start;
         self.dead_bytes += range.end - range.start;
-        let blocks = round_down(range.start, BLOCK)..range.end.next_multiple_of(BLOCK);
+        // A block is freed only by one hole that covers it, so earlier gaps in it are punched again.
+        let blocks = round_down(range.start, self.block)..range.end.next_multiple_of(self.block);
         add_range(&mut self.dead, blocks);
     }
 
@@ -216,8 +178,7 @@ impl Extents {
             let whole = start..round_down(gap.end, unit).min(start + MAX_RUN);
             (!whole.is_empty()).then_some(whole)
         })?;
-        let length = (gap.end - gap.start) as u32;
-        self.used.insert(gap.start, Used { length, checksum: 0, owners: 1 });
+        self.occupy(gap.clone());
         if gap.start < self.run.end && self.run.start < gap.end {
             self.run.end = self.run.start;
         }
@@ -245,13 +206,29 @@ mod tests {
 
     use super::*;
 
-    fn allocate(extents: &mut Extents, length: u32) -> Place {
-        extents.allocate(length, 0).expect("there is room")
+    fn allocate(extents: &mut Extents<()>, length: u64) -> Range<u64> {
+        let (offset, ()) = extents.allocate(length).expect("there is room");
+        offset..offset + length
+    }
+
+    fn used(extents: &Extents<()>) -> Vec<Range<u64>> {
+        extents.used.iter().map(|(offset, used)| *offset..used.end).collect()
+    }
+
+    #[test]
+    fn the_last_value_of_a_large_block_frees_all_of_it() {
+        let mut extents = Extents::new(MAX_RUN, 64 << 10);
+        let holes = [30_000, 30_000].map(|length| allocate(&mut extents, length)).map(|value| {
+            extents.free(value.start);
+            let dead = extents.take_dead().remove(0);
+            extents.claim(dead, BLOCK).inspect(|hole| extents.unclaim(hole))
+        });
+        assert_eq!(holes, [Some(0..7 * BLOCK), Some(0..64 << 10)]);
     }
 
     #[test]
     fn churn_between_values_that_stay_does_not_grow_the_file() {
-        let mut extents = Extents::new(64 << 10);
+        let mut extents = Extents::new(64 << 10, BLOCK);
         let mut recent = VecDeque::new();
         for turn in 0..50_000 {
             let place = allocate(&mut extents, 300 + turn % 7 * 500);
@@ -259,58 +236,48 @@ mod tests {
                 recent.push_back(place);
             }
             if recent.len() > 200 {
-                extents.free(recent.pop_front().expect("it has some").offset);
+                extents.free(recent.pop_front().expect("it has some").start);
             }
         }
         // 90 MB were written, and 450 kB are held.
         assert!(extents.end() < 2 << 20, "{}", extents.end());
-        let places: Vec<_> = extents.places().collect();
+        let places = used(&extents);
         assert_eq!(places.len(), 250);
-        assert!(places.windows(2).all(|pair| pair[0].end() <= pair[1].offset));
+        assert!(places.windows(2).all(|pair| pair[0].end <= pair[1].start));
     }
 
     #[test]
     fn the_map_is_repacked_once_for_each_halving_and_keeps_its_values() {
-        let mut extents = Extents::new(MAX_RUN);
+        let mut extents = Extents::new(MAX_RUN, BLOCK);
         let places: Vec<_> = (0..2 * MIN_REPACKED).map(|_| allocate(&mut extents, 300)).collect();
         let (kept, gone) = places.split_at(100);
         let mut repacked_at = Vec::new();
         for place in gone {
-            extents.free(place.offset);
+            extents.free(place.start);
             if extents.repack() {
                 repacked_at.push(extents.used.len());
             }
         }
         assert_eq!(repacked_at, [MIN_REPACKED, MIN_REPACKED / 2]);
-        assert_eq!(extents.places().collect::<Vec<_>>(), kept);
-    }
-
-    #[test]
-    fn no_value_crosses_a_window() {
-        let mut extents = Extents::new(MAX_RUN);
-        for _ in 0..200 {
-            let place = allocate(&mut extents, 1_000_000);
-            assert_eq!(place.offset / WINDOW, (place.end() - 1) / WINDOW);
-        }
-        assert!(extents.end() < 204_000_000);
+        assert_eq!(used(&extents), kept);
     }
 
     #[test]
     fn a_claimed_gap_has_only_free_blocks_and_gets_no_value() {
-        let mut extents = Extents::new(MIN_RUN);
+        let mut extents = Extents::new(MIN_RUN, BLOCK);
         let places = [1000, 12_000, 1000].map(|length| allocate(&mut extents, length));
-        extents.free(places[1].offset);
+        extents.free(places[1].start);
         let dead = extents.take_dead().pop().expect("blocks are dead");
         assert_eq!(dead, 0..4 * BLOCK);
         assert_eq!(extents.claim(dead.clone(), BLOCK), Some(BLOCK..3 * BLOCK));
         assert_eq!(extents.claim(dead, BLOCK), None);
         assert_eq!(extents.claim(13_000..20_000, 1), Some(14_000..20_000));
-        assert!(allocate(&mut extents, 300).offset >= 20_000);
+        assert!(allocate(&mut extents, 300).start >= 20_000);
     }
 
     #[test]
     fn only_possible_places_are_adopted() {
-        let mut extents = Extents::new(MIN_RUN);
+        let mut extents = Extents::new(MIN_RUN, BLOCK);
         let cases = [
             (1000, 500, true),
             (1000, 500, true),
@@ -319,16 +286,11 @@ mod tests {
             (1499, 300, false),
             (1500, 300, true),
             (5000, 0, false),
-            (WINDOW - 1, 300, false),
             (u64::MAX, 300, false),
         ];
         for (offset, length, expected) in cases {
-            let place = Place { offset, length, checksum: 0 };
-            assert_eq!(extents.adopt(place), expected, "{place:?}");
-        }
-        for remains in [true, false] {
-            extents.free(1000);
-            assert_eq!(extents.get(1000).is_some(), remains);
+            let range = offset..offset.saturating_add(length);
+            assert_eq!(extents.adopt(range.clone()), expected.then_some(&mut ()), "{range:?}");
         }
     }
 }

@@ -1,21 +1,23 @@
-//! The value file: writing, mapping, checking and clearing.
+//! The value file: writing, reading and clearing.
 
 use std::fs::{File, OpenOptions};
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use base::file::{PRIVATE, optional};
+use base::file::PRIVATE;
 use base::system::punch_hole;
 use bytes::Bytes;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::Errno;
 
-use super::extents::{BLOCK, Extents, Place, WINDOW};
-use super::upkeep::Upkeep;
-use super::window::Window;
+use super::cache::Cache;
+use super::damage::Repairs;
+use super::extents::{BLOCK, Extents};
+use super::holes::Holes;
+use super::slot::{Content, Place, Slot};
 
 /// Neighbours are written, and read, in pieces of up to this size.
 pub(super) const PIECE_BYTES: usize = 128 << 10;
@@ -29,50 +31,12 @@ pub(super) struct ValueFile {
     pub(super) path: PathBuf,
     file: File,
     /// No value may be dropped while this is held.
-    layout: Mutex<Layout>,
+    extents: Mutex<Extents<Weak<Slot>>>,
     /// Held while gaps are cleared, so that an erasure skips none that is claimed.
     clearing: Mutex<()>,
-    pub(super) upkeep: Upkeep,
-}
-
-#[derive(Debug)]
-struct Layout {
-    extents: Extents,
-    windows: Vec<Window>,
-}
-
-impl Layout {
-    fn place_of(&self, value: &[u8]) -> Option<Place> {
-        let offset = self.windows.iter().zip(0..).find_map(|(window, number): (_, u64)| {
-            Some(number * WINDOW + window.position(value.as_ptr())?)
-        })?;
-        self.extents.get(offset).filter(|place| place.length as usize == value.len())
-    }
-}
-
-/// The owner of a value's `Bytes`.
-struct Extent {
-    file: Arc<ValueFile>,
-    start: *const u8,
-    offset: u64,
-    length: u32,
-}
-
-// SAFETY: the pointer is only read, and `file` keeps its mapping.
-unsafe impl Send for Extent {}
-
-impl AsRef<[u8]> for Extent {
-    fn as_ref(&self) -> &[u8] {
-        // SAFETY: the range is mapped and written. Until this owner is dropped, nothing changes it or
-        // cuts it off: the allocator keeps this `ValueFile` away, and the file's lock any other.
-        unsafe { std::slice::from_raw_parts(self.start, self.length as usize) }
-    }
-}
-
-impl Drop for Extent {
-    fn drop(&mut self) {
-        self.file.free(|extents| extents.free(self.offset));
-    }
+    pub(super) holes: Holes,
+    pub(super) cache: Cache,
+    pub(super) repairs: Repairs,
 }
 
 /// Opens and locks `path`. Values of a member that ran earlier in this process may still point into
@@ -100,116 +64,100 @@ fn open_locked(path: &Path) -> io::Result<File> {
 }
 
 impl ValueFile {
-    /// Opens or creates the file, of which `share` bytes may be resident.
+    /// Opens or creates the file, of which `share` bytes may be cached.
     pub(super) fn open(path: &Path, share: u64) -> io::Result<Arc<Self>> {
+        let file = open_locked(path)?;
         let file = Arc::new(Self {
             path: path.to_owned(),
-            file: open_locked(path)?,
-            layout: Mutex::new(Layout { extents: Extents::new(share / 4), windows: Vec::new() }),
+            extents: Mutex::new(Extents::new(share / 4, file.metadata()?.blksize())),
+            file,
             clearing: Mutex::default(),
-            upkeep: Upkeep::new(share),
+            holes: Holes::default(),
+            cache: Cache::new(share),
+            repairs: Repairs::default(),
         });
-        file.upkeep.start(Arc::downgrade(&file))?;
+        file.holes.start(Arc::downgrade(&file))?;
         Ok(file)
     }
 
-    fn layout(&self) -> MutexGuard<'_, Layout> {
-        self.layout.lock().unwrap_or_else(PoisonError::into_inner)
+    fn extents(&self) -> MutexGuard<'_, Extents<Weak<Slot>>> {
+        self.extents.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes an owner for the place that `choose` takes.
-    fn own(
-        self: &Arc<Self>,
-        choose: impl FnOnce(&mut Extents) -> io::Result<Place>,
-    ) -> io::Result<Extent> {
-        let mut layout = self.layout();
-        let place = choose(&mut layout.extents)?;
-        let number = (place.offset / WINDOW) as usize;
-        while layout.windows.len() <= number {
-            let mapped = Window::map(&self.file, layout.windows.len());
-            let window = mapped.inspect_err(|_| layout.extents.free(place.offset))?;
-            layout.windows.push(window);
-        }
-        self.upkeep.note_end(place.end());
-        let start = layout.windows[number].address(place.offset);
-        Ok(Extent { file: Arc::clone(self), start, offset: place.offset, length: place.length })
+    /// A place for `bytes`, which are still to be written. `None` if the file has its greatest length.
+    pub(super) fn allocate(self: &Arc<Self>, bytes: &Bytes) -> Option<Arc<Slot>> {
+        let (length, checksum) = (u32::try_from(bytes.len()).ok()?, crc32c::crc32c(bytes));
+        let mut extents = self.extents();
+        let (offset, owner) = extents.allocate(length.into())?;
+        let slot =
+            Slot::new(self, Place { offset, length, checksum }, Content::Unwritten(bytes.clone()));
+        *owner = Arc::downgrade(&slot);
+        drop(extents);
+        slot.identify(bytes);
+        Some(slot)
     }
 
-    fn free(&self, change: impl FnOnce(&mut Extents)) {
-        let mut layout = self.layout();
-        let was_due = layout.extents.has_dead();
-        change(&mut layout.extents);
-        if !was_due && layout.extents.has_dead() {
-            self.upkeep.note_dead();
+    /// The value of an earlier process at `place`, if there can be one.
+    pub(super) fn adopt(self: &Arc<Self>, place: Place) -> Option<Arc<Slot>> {
+        let mut extents = self.extents();
+        let owner = extents.adopt(place.offset..place.end())?;
+        let slot = owner.upgrade().unwrap_or_else(|| Slot::new(self, place, Content::COLD));
+        *owner = Arc::downgrade(&slot);
+        drop(extents);
+        (slot.place == place).then_some(slot)
+    }
+
+    pub(super) fn free(&self, place: Place) {
+        let mut extents = self.extents();
+        let was_due = extents.has_dead();
+        extents.free(place.offset);
+        if !was_due && extents.has_dead() {
+            self.holes.wake();
         }
     }
 
-    /// Writes values that are no longer than a window, and replaces them by their mapped bytes: all
-    /// of them, or none.
-    pub(super) fn write(self: &Arc<Self>, values: &mut [&mut Bytes]) -> io::Result<()> {
-        let mut extents = Vec::with_capacity(values.len());
-        for value in values.iter() {
-            let (length, checksum) = (value.len() as u32, crc32c::crc32c(value));
-            let full = || io::Error::from(io::ErrorKind::FileTooLarge);
-            extents.push(self.own(|extents| extents.allocate(length, checksum).ok_or_else(full))?);
-        }
-        let total: usize = values.iter().map(|value| value.len()).sum();
+    /// The values that anybody holds, in order from the offset `from`.
+    pub(super) fn slots(&self, mut from: u64) -> impl Iterator<Item = Arc<Slot>> {
+        let next = move || {
+            let mut some = Vec::new();
+            for (offset, owner) in self.extents().owners(from).take(LOOKUPS_PER_LOCK) {
+                some.push(Weak::clone(owner));
+                from = offset + 1;
+            }
+            (!some.is_empty()).then_some(some)
+        };
+        std::iter::from_fn(next).flatten().filter_map(|owner| owner.upgrade())
+    }
+
+    /// Writes values of `total` bytes to their places, neighbours together.
+    pub(super) fn write(&self, values: &[(Arc<Slot>, Bytes)], total: usize) -> io::Result<()> {
         let (mut start, mut piece) = (0, Vec::with_capacity(total.min(PIECE_BYTES)));
-        for (value, extent) in values.iter().zip(&extents) {
+        for (slot, value) in values {
+            let offset = slot.place.offset;
             if value.len() > PIECE_BYTES {
-                self.file.write_all_at(value, extent.offset)?;
+                self.file.write_all_at(value, offset)?;
                 continue;
             }
-            let follows = extent.offset == start + piece.len() as u64;
-            if !follows || piece.len() + value.len() > PIECE_BYTES {
+            if offset != start + piece.len() as u64 || piece.len() + value.len() > PIECE_BYTES {
                 self.file.write_all_at(&piece, start)?;
                 piece.clear();
-                start = extent.offset;
+                start = offset;
             }
             piece.extend_from_slice(value);
         }
-        self.file.write_all_at(&piece, start)?;
-        if failpoint!(ValuesExchanged) {
-            extents.reverse();
-        }
-        for (value, extent) in values.iter_mut().zip(extents) {
-            **value = Bytes::from_owner(extent);
-        }
-        Ok(())
+        self.file.write_all_at(&piece, start)
     }
 
-    /// The bytes at `place`, which must not be read before they are verified.
-    pub(super) fn adopt(self: &Arc<Self>, place: Place) -> io::Result<Bytes> {
-        let choose = |extents: &mut Extents| match extents.adopt(place) {
-            true => Ok(place),
-            false => Err(self.damaged(place)),
-        };
-        self.own(choose).map(Bytes::from_owner)
+    /// Writes a value once more. Returns true if it can be read then.
+    pub(super) fn rewrite(&self, place: Place, value: &[u8]) -> bool {
+        self.file.write_all_at(value, place.offset).is_ok() && self.read(place).is_some()
     }
 
-    /// The place of a whole value in this file. Does not read it.
-    pub(super) fn place_of(&self, value: &[u8]) -> Option<Place> {
-        self.layout().place_of(value)
-    }
-
-    /// The places of those of `values` that are whole values in this file, in order and once each.
-    pub(super) fn places_of(&self, mut values: Vec<&[u8]>) -> Vec<Place> {
-        // Neighbours share the nodes of the map, and a state names most values twice.
-        values.sort_unstable_by_key(|value| (value.as_ptr(), value.len()));
-        values.dedup_by_key(|value| (value.as_ptr(), value.len()));
-        let mut places = Vec::with_capacity(values.len());
-        for some in values.chunks(LOOKUPS_PER_LOCK) {
-            let layout = self.layout();
-            places.extend(some.iter().filter_map(|value| layout.place_of(value)));
-        }
-        // The windows are mapped in any order.
-        places.sort_unstable();
-        places
-    }
-
-    /// The places of all values that anybody holds, and of a gap that is being cleared, in order.
-    pub(super) fn places(&self) -> Vec<Place> {
-        self.layout().extents.places().collect()
+    /// The value at `place`, if it is whole. The copy is checked, since the file may change between two reads.
+    pub(super) fn read(&self, place: Place) -> Option<Bytes> {
+        let mut bytes = vec![0; place.length as usize];
+        self.read_at_least(bytes.len(), &mut bytes, place.offset)?;
+        place.matches(&bytes).then(|| bytes.into())
     }
 
     /// Reads `least` bytes into `buffer`, and the rest of it if the file has that. Returns their number.
@@ -218,14 +166,26 @@ impl ValueFile {
         least: usize,
         buffer: &mut [u8],
         offset: u64,
-    ) -> io::Result<usize> {
+    ) -> Option<usize> {
         match self.file.read_at(buffer, offset) {
-            Ok(read) if read >= least => Ok(read),
-            _ => {
-                let read = self.file.read_exact_at(&mut buffer[..least], offset);
-                read.map(|()| least).map_err(self.failed("read"))
-            }
+            Ok(read) if read >= least || failpoint!(FailedWriteBackServed) => Some(read.max(least)),
+            _ => self
+                .file
+                .read_exact_at(&mut buffer[..least], offset)
+                .inspect_err(|error| tracing::debug!(%error, offset, "cannot read a value"))
+                .ok()
+                .map(|()| least),
         }
+    }
+
+    /// Makes the next read of `range` reach the disk.
+    pub(super) fn drop_cached(&self, range: Range<u64>) {
+        // The kernel drops only whole folios, which have up to this size.
+        const FOLIO: u64 = 2 << 20;
+        base::system::drop_cached_range(
+            &self.file,
+            range.start / FOLIO * FOLIO..range.end.next_multiple_of(FOLIO),
+        );
     }
 
     pub(super) fn damaged(&self, place: Place) -> io::Error {
@@ -249,42 +209,37 @@ impl ValueFile {
     /// Frees everything in the file that was not adopted.
     pub(super) fn free_the_rest(&self) -> io::Result<()> {
         let length = self.truncate()?;
-        self.free(|extents| extents.note_dead(0..length));
+        self.extents().note_dead(0..length);
+        self.holes.wake();
         Ok(())
     }
 
     /// Cuts off the blocks after the last value. Returns the file's length.
     fn truncate(&self) -> io::Result<u64> {
-        let layout = self.layout();
-        let end = layout.extents.end().next_multiple_of(BLOCK);
+        let extents = self.extents();
+        let end = extents.end().next_multiple_of(BLOCK);
         let length = self.file.metadata()?.len();
         if length > end {
             self.file.set_len(end)?;
         }
-        self.upkeep.set_end(end);
-        Ok(length.min(end))
-    }
 
-    /// Stalls all clearing until the guard is dropped, as a slow disk does.
-    #[cfg(all(test, target_os = "linux"))]
-    pub(super) fn stall_clearing(&self) -> std::sync::MutexGuard<'_, ()> {
-        self.clearing.lock().unwrap_or_else(PoisonError::into_inner)
+        Ok(length.min(end))
     }
 
     /// Gives free blocks back to the file system, if enough were freed. Where that has no holes, they
     /// wait for reuse.
     pub(super) fn give_back(&self) {
-        if !self.layout().extents.has_dead() {
+        if !self.extents().has_dead() {
             return;
         }
         let _clearing = self.clearing.lock().unwrap_or_else(PoisonError::into_inner);
-        let dead = self.layout().extents.take_dead();
+        let dead = self.extents().take_dead();
         let punch = |gap| punch_hole(&self.file, gap);
         let punched = dead.into_iter().try_for_each(|range| self.clear(range, BLOCK, punch));
         if let Err(error) = self.truncate().and(punched) {
             tracing::debug!(%error, "free space stays in {}", self.path.display());
         }
-        self.layout().extents.repack();
+        self.extents().repack();
     }
 
     /// Leaves nothing in the file but the values that are held, durably.
@@ -308,21 +263,12 @@ impl ValueFile {
         clear: impl Fn(Range<u64>) -> io::Result<()>,
     ) -> io::Result<()> {
         loop {
-            let Some(gap) = self.layout().extents.claim(range.clone(), unit) else { return Ok(()) };
+            let Some(gap) = self.extents().claim(range.clone(), unit) else { return Ok(()) };
             let cleared = clear(gap.clone());
-            self.layout().extents.unclaim(&gap);
+            self.extents().unclaim(&gap);
             cleared?;
             range.start = gap.end;
         }
-    }
-
-    /// Removes the file's name, durably. The file serves on until its last value is dropped.
-    pub(super) fn unlink(&self) -> io::Result<()> {
-        if self.is_linked() {
-            optional(std::fs::remove_file(&self.path))?;
-            base::file::sync_directory(base::file::parent(&self.path))?;
-        }
-        Ok(())
     }
 
     pub(super) fn is_linked(&self) -> bool {
@@ -332,11 +278,5 @@ impl ValueFile {
     /// Bytes of the file's blocks.
     pub(super) fn disk_bytes(&self) -> u64 {
         self.file.metadata().map_or(0, |about| about.blocks() * 512)
-    }
-
-    /// Takes all pages out of the resident set, a window at a time so that writes go on.
-    pub(super) fn release_pages(&self) -> io::Result<()> {
-        let count = self.layout().windows.len();
-        (0..count).try_for_each(|number| self.layout().windows[number].release())
     }
 }

@@ -1,31 +1,36 @@
-//! The home of values: one file, whose read-only mapping all holders of a value share.
+//! The home of large values: one file, of which every read is checked.
 //!
 //! ```text
-//!  keep ──► pwrite ──► Bytes that point into the mapping ──► history, caches, watchers
-//!                       the last holder drops them ──► the extent is free: reused, or punched
+//!  keep ──► pwrite ──► a handle, shared by history, watchers and the API server's caches
+//!                        ├─ read: the cache, or pread and a checksum ─ mismatch ─► repair
+//!                        └─ its last holder drops it: the extent is reused, or punched
 //! ```
 //!
-//! A value never moves or changes while it is held, so reads need no lock and no call. The kernel
-//! is the cache: it maps a page when that is read, and [`upkeep`] unmaps the pages when they exceed
-//! their share of the memory budget. Nothing is written through the mapping, so a full disk is an
-//! error of a write, which leaves the value on the heap.
-//!
-//! The file is disposable. It has no structure of its own: the write-behind database records each
-//! value's [`Place`], and a start takes over the values that match their checksums.
-//!
-//! Rejected: a file for each segment. Values that live long would pin a descriptor and a mapping
-//! each, unless they were moved, and their holders cannot be told of that.
+//! The file has no structure of its own: sled records each value's [`Place`]. It is only a copy of what
+//! the log and the snapshot hold, so it is synced for sled's sake alone, and a value that the disk refuses
+//! stays on the heap.
 
+mod cache;
+mod damage;
 mod extents;
 mod file;
-mod keep;
+mod holes;
+mod home;
+mod keeper;
 mod reader;
-mod upkeep;
-mod window;
+mod slot;
+mod sums;
+mod wanted;
 
-pub use extents::Place;
-pub use keep::{Usage, Values};
+pub use damage::Copies;
+pub use home::{Usage, Values};
+pub use keeper::Keeper;
 pub use reader::Reader;
+pub use slot::{Place, place_of};
+pub use sums::{Digest, append_to_checksum};
+pub use wanted::{Source, Wanted, copies_of};
 
+#[cfg(test)]
+pub(crate) mod testing;
 #[cfg(test)]
 mod values_test;

@@ -41,6 +41,11 @@ pub struct Run {
 }
 
 impl Run {
+    /// The index after its last entry.
+    pub fn after(&self) -> u64 {
+        self.last + 1
+    }
+
     fn is_continued_by(&self, entry: &LogId, at: &Span) -> bool {
         !self.cut
             && self.term == term_of(entry)

@@ -208,6 +208,11 @@ impl Wal {
         reader::read(&self.dir, runs)
     }
 
+    /// The whole entries of a damaged run. Blocks.
+    pub fn salvage(&self, run: &Run) -> Vec<Entry> {
+        reader::salvage(&self.dir, run)
+    }
+
     /// Bytes of all segments on disk.
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)

@@ -168,7 +168,7 @@ impl Mailbox {
     }
 
     /// Makes the thread end without one.
-    pub(super) fn abandon(&self) {
+    pub(crate) fn abandon(&self) {
         let _last = self.update(|slot| {
             slot.closed = true;
             slot.view.take()

@@ -28,6 +28,7 @@ impl Relocation<'_> {
         if self.from.node == self.node && self.volumes.is_empty() {
             return Ok(());
         }
+        let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
         let (data_dir, name) = (Some(store_dir.to_owned()), self.node.to_owned());
         local::wait::runtime()?.block_on(async {
             let store =

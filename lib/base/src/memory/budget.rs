@@ -31,7 +31,7 @@ const UNITS: [(&str, usize); 7] = [
 /// A cache that the budget bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Share {
-    /// The resident pages of the store's values.
+    /// The cache of the store's values.
     Values,
     /// The entries of Raft's log that stay in memory.
     Log,

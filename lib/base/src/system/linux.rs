@@ -1,6 +1,5 @@
 //! The calls of Linux.
 
-use std::ffi::c_void;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
@@ -28,14 +27,10 @@ pub fn punch_hole(file: &File, range: Range<u64>) -> io::Result<()> {
     Ok(rustix::fs::fallocate(file, mode, range.start, range.end - range.start)?)
 }
 
-/// Takes mapped pages out of this process's resident set. The next access maps them again.
-///
-/// # Safety
-///
-/// The range must be a shared mapping of a file: any other would lose its content.
-pub unsafe fn release_mapped_pages(start: *mut c_void, length: usize) -> io::Result<()> {
-    // SAFETY: the content of a shared mapping stays in its file.
-    Ok(unsafe { rustix::mm::madvise(start, length, rustix::mm::Advice::LinuxDontNeed) }?)
+/// Like [`drop_cached_pages`], for a range. This is only advice, so a failure is ignored.
+pub fn drop_cached_range(file: &File, range: Range<u64>) {
+    let length = std::num::NonZero::new(range.end - range.start);
+    let _ = rustix::fs::fadvise(file, range.start, length, Advice::DontNeed);
 }
 
 /// Keeps all present and future memory of this process out of swap.

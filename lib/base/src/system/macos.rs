@@ -1,6 +1,5 @@
 //! The calls of macOS, with the contracts of those in `linux.rs`.
 
-use std::ffi::c_void;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
@@ -34,13 +33,8 @@ pub fn punch_hole(_file: &File, _range: Range<u64>) -> io::Result<()> {
     Err(io::Error::new(ErrorKind::Unsupported, "holes are not punched on macOS"))
 }
 
-/// # Safety
-///
-/// The range must be a shared mapping of a file.
-pub unsafe fn release_mapped_pages(start: *mut c_void, length: usize) -> io::Result<()> {
-    // SAFETY: the content of a shared mapping stays in its file.
-    Ok(unsafe { rustix::mm::madvise(start, length, rustix::mm::Advice::DontNeed) }?)
-}
+/// Does nothing: macOS takes no such advice.
+pub fn drop_cached_range(_file: &File, _range: Range<u64>) {}
 
 pub fn lock_memory() -> io::Result<()> {
     Err(io::Error::new(ErrorKind::Unsupported, "macOS cannot lock all memory of a process"))

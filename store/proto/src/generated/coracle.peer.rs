@@ -302,11 +302,32 @@ pub struct Removed {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Done {}
+/// A request for copies of values that are damaged on the caller's disk.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Copies {
+    /// For each value, its length in the upper half and its CRC32C in the lower.
+    #[prost(uint64, repeated, tag = "1")]
+    pub digests: ::prost::alloc::vec::Vec<u64>,
+    /// The last entry that the caller has applied.
+    #[prost(uint64, tag = "2")]
+    pub applied_index: u64,
+}
+/// The values with one of the digests, in any order.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CopiesAnswer {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub values: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// The position of the state that was searched.
+    #[prost(uint64, tag = "2")]
+    pub applied_index: u64,
+    #[prost(int64, tag = "3")]
+    pub compact_revision: i64,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Question {
     #[prost(
         oneof = "question::Question",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13"
     )]
     pub question: ::core::option::Option<question::Question>,
 }
@@ -338,11 +359,13 @@ pub mod question {
         Removed(super::Removed),
         #[prost(message, tag = "12")]
         LeaseBatch(super::LeaseBatch),
+        #[prost(message, tag = "13")]
+        Copies(super::Copies),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Answer {
-    #[prost(oneof = "answer::Answer", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "answer::Answer", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub answer: ::core::option::Option<answer::Answer>,
 }
 /// Nested message and enum types in `Answer`.
@@ -369,6 +392,8 @@ pub mod answer {
         Done(super::Done),
         #[prost(message, tag = "10")]
         LeaseBatch(super::LeaseBatchAnswer),
+        #[prost(message, tag = "11")]
+        Copies(super::CopiesAnswer),
     }
 }
 /// Generated client implementations.

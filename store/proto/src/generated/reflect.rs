@@ -442,6 +442,8 @@ Field { number: 1, name: "vote", json_name: "vote", kind: Kind::Message(&CORACLE
 Field { number: 2, name: "previous", json_name: "previous", kind: Kind::Message(&CORACLE_PEER_LOGID), repeated: false, oneof: None },
 Field { number: 3, name: "entries", json_name: "entries", kind: Kind::Message(&CORACLE_PEER_ENTRY), repeated: true, oneof: None },
 Field { number: 4, name: "commit", json_name: "commit", kind: Kind::Message(&CORACLE_PEER_LOGID), repeated: false, oneof: None },
+Field { number: 5, name: "is_confirmation", json_name: "isConfirmation", kind: Kind::Bool, repeated: false, oneof: None },
+Field { number: 6, name: "is_notice", json_name: "isNotice", kind: Kind::Bool, repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_MATCHED: Message = Message { name: "coracle.peer.Matched", fields: &[
 Field { number: 1, name: "at", json_name: "at", kind: Kind::Message(&CORACLE_PEER_LOGID), repeated: false, oneof: None },
@@ -450,6 +452,7 @@ pub static CORACLE_PEER_APPENDRESPONSE: Message = Message { name: "coracle.peer.
 Field { number: 1, name: "matched", json_name: "matched", kind: Kind::Message(&CORACLE_PEER_MATCHED), repeated: false, oneof: Some("coracle.peer.AppendResponse.outcome") },
 Field { number: 2, name: "conflict", json_name: "conflict", kind: Kind::Message(&CORACLE_PEER_LOGID), repeated: false, oneof: Some("coracle.peer.AppendResponse.outcome") },
 Field { number: 3, name: "higher_vote", json_name: "higherVote", kind: Kind::Message(&CORACLE_PEER_VOTE), repeated: false, oneof: Some("coracle.peer.AppendResponse.outcome") },
+Field { number: 4, name: "takes_notices", json_name: "takesNotices", kind: Kind::Bool, repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_SNAPSHOTHEAD: Message = Message { name: "coracle.peer.SnapshotHead", fields: &[
 Field { number: 1, name: "vote", json_name: "vote", kind: Kind::Message(&CORACLE_PEER_VOTE), repeated: false, oneof: None },
@@ -491,6 +494,7 @@ pub static CORACLE_PEER_FORWARDANSWER: Message = Message { name: "coracle.peer.F
 Field { number: 1, name: "refused", json_name: "refused", kind: Kind::Uint32, repeated: true, oneof: None },
 ] };
 pub static CORACLE_PEER_READINDEX: Message = Message { name: "coracle.peer.ReadIndex", fields: &[
+Field { number: 1, name: "term", json_name: "term", kind: Kind::Uint64, repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_READINDEXANSWER: Message = Message { name: "coracle.peer.ReadIndexAnswer", fields: &[
 Field { number: 1, name: "index", json_name: "index", kind: Kind::Uint64, repeated: false, oneof: None },
@@ -503,6 +507,12 @@ Field { number: 1, name: "id", json_name: "id", kind: Kind::Int64, repeated: fal
 ] };
 pub static CORACLE_PEER_LEASEANSWER: Message = Message { name: "coracle.peer.LeaseAnswer", fields: &[
 Field { number: 1, name: "ttl", json_name: "ttl", kind: Kind::Int64, repeated: false, oneof: None },
+] };
+pub static CORACLE_PEER_LEASEBATCH: Message = Message { name: "coracle.peer.LeaseBatch", fields: &[
+Field { number: 1, name: "ids", json_name: "ids", kind: Kind::Int64, repeated: true, oneof: None },
+] };
+pub static CORACLE_PEER_LEASEBATCHANSWER: Message = Message { name: "coracle.peer.LeaseBatchAnswer", fields: &[
+Field { number: 1, name: "ttls", json_name: "ttls", kind: Kind::Int64, repeated: true, oneof: None },
 ] };
 pub static CORACLE_PEER_HASHKV: Message = Message { name: "coracle.peer.HashKv", fields: &[
 Field { number: 1, name: "revision", json_name: "revision", kind: Kind::Int64, repeated: false, oneof: None },
@@ -555,6 +565,15 @@ Field { number: 1, name: "index", json_name: "index", kind: Kind::Uint64, repeat
 ] };
 pub static CORACLE_PEER_DONE: Message = Message { name: "coracle.peer.Done", fields: &[
 ] };
+pub static CORACLE_PEER_COPIES: Message = Message { name: "coracle.peer.Copies", fields: &[
+Field { number: 1, name: "digests", json_name: "digests", kind: Kind::Uint64, repeated: true, oneof: None },
+Field { number: 2, name: "applied_index", json_name: "appliedIndex", kind: Kind::Uint64, repeated: false, oneof: None },
+] };
+pub static CORACLE_PEER_COPIESANSWER: Message = Message { name: "coracle.peer.CopiesAnswer", fields: &[
+Field { number: 1, name: "values", json_name: "values", kind: Kind::Bytes, repeated: true, oneof: None },
+Field { number: 2, name: "applied_index", json_name: "appliedIndex", kind: Kind::Uint64, repeated: false, oneof: None },
+Field { number: 3, name: "compact_revision", json_name: "compactRevision", kind: Kind::Int64, repeated: false, oneof: None },
+] };
 pub static CORACLE_PEER_QUESTION: Message = Message { name: "coracle.peer.Question", fields: &[
 Field { number: 1, name: "vote", json_name: "vote", kind: Kind::Message(&CORACLE_PEER_BALLOT), repeated: false, oneof: Some("coracle.peer.Question.question") },
 Field { number: 2, name: "pre_vote", json_name: "preVote", kind: Kind::Message(&CORACLE_PEER_BALLOT), repeated: false, oneof: Some("coracle.peer.Question.question") },
@@ -567,6 +586,8 @@ Field { number: 8, name: "hash_kv", json_name: "hashKv", kind: Kind::Message(&CO
 Field { number: 9, name: "change_members", json_name: "changeMembers", kind: Kind::Message(&CORACLE_PEER_CHANGEMEMBERS), repeated: false, oneof: Some("coracle.peer.Question.question") },
 Field { number: 10, name: "members", json_name: "members", kind: Kind::Message(&CORACLE_PEER_MEMBERS), repeated: false, oneof: Some("coracle.peer.Question.question") },
 Field { number: 11, name: "removed", json_name: "removed", kind: Kind::Message(&CORACLE_PEER_REMOVED), repeated: false, oneof: Some("coracle.peer.Question.question") },
+Field { number: 12, name: "lease_batch", json_name: "leaseBatch", kind: Kind::Message(&CORACLE_PEER_LEASEBATCH), repeated: false, oneof: Some("coracle.peer.Question.question") },
+Field { number: 13, name: "copies", json_name: "copies", kind: Kind::Message(&CORACLE_PEER_COPIES), repeated: false, oneof: Some("coracle.peer.Question.question") },
 ] };
 pub static CORACLE_PEER_ANSWER: Message = Message { name: "coracle.peer.Answer", fields: &[
 Field { number: 1, name: "vote", json_name: "vote", kind: Kind::Message(&CORACLE_PEER_BALLOTANSWER), repeated: false, oneof: Some("coracle.peer.Answer.answer") },
@@ -578,6 +599,8 @@ Field { number: 6, name: "hash_kv", json_name: "hashKv", kind: Kind::Message(&CO
 Field { number: 7, name: "change_members", json_name: "changeMembers", kind: Kind::Message(&CORACLE_PEER_CHANGEANSWER), repeated: false, oneof: Some("coracle.peer.Answer.answer") },
 Field { number: 8, name: "members", json_name: "members", kind: Kind::Message(&CORACLE_PEER_MEMBERSANSWER), repeated: false, oneof: Some("coracle.peer.Answer.answer") },
 Field { number: 9, name: "done", json_name: "done", kind: Kind::Message(&CORACLE_PEER_DONE), repeated: false, oneof: Some("coracle.peer.Answer.answer") },
+Field { number: 10, name: "lease_batch", json_name: "leaseBatch", kind: Kind::Message(&CORACLE_PEER_LEASEBATCHANSWER), repeated: false, oneof: Some("coracle.peer.Answer.answer") },
+Field { number: 11, name: "copies", json_name: "copies", kind: Kind::Message(&CORACLE_PEER_COPIESANSWER), repeated: false, oneof: Some("coracle.peer.Answer.answer") },
 ] };
 pub static V3ELECTIONPB_CAMPAIGNREQUEST: Message = Message { name: "v3electionpb.CampaignRequest", fields: &[
 Field { number: 1, name: "name", json_name: "name", kind: Kind::Bytes, repeated: false, oneof: None },

@@ -359,8 +359,12 @@ impl SimulatedCluster {
 
     /// Checks that a follower behind a slow link catches up, with at most twice the bytes that it lacks.
     fn cross_slow_link(&mut self) -> anyhow::Result<Option<Failure>> {
-        let follows =
-            |member: &&Member| member.founder && member.facts().is_some_and(|facts| !facts.leads);
+        let serving = recovery::serving(&self.members);
+        let follows = |member: &&Member| {
+            member.founder
+                && serving.iter().any(|(name, _)| *name == member.name)
+                && member.facts().is_some_and(|facts| !facts.leads)
+        };
         let Some(follower) = self.members.iter().find(follows) else { return Ok(None) };
         let (name, url, terms) =
             (follower.name.clone(), follower.url.clone(), self.invariants.terms());

@@ -114,6 +114,9 @@ fn assert_found(bug: &str, first_seed: u64) {
     let replay = format!("--bug {bug}");
     assert!(text.contains("replay: ") && text.contains(&replay), "{text}");
     assert!(!text.contains("process-died"), "{bug} is found by luck: {text}");
+    let seed = text.split("--seed ").nth(1).and_then(|rest| rest.split_whitespace().next());
+    let without = simulate(&["--seed", seed.expect("the replay names its seed")]);
+    assert!(without.status.success(), "the seed fails without {bug} too: {text}");
 }
 
 #[test]

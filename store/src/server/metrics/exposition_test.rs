@@ -148,7 +148,7 @@ async fn the_page_is_valid() {
     for name in ["process_cpu_seconds_total", "process_max_fds", "etcd_server_health_success"] {
         assert_eq!(families[name].samples.len(), 1, "{name}");
     }
-    for (name, series) in [("damaged", 1), ("repaired", 3), ("lost", 1)] {
+    for (name, series) in [("damaged", 1), ("repaired", 4), ("lost", 1)] {
         let name = format!("coracle_store_values_{name}_total");
         assert_eq!(families[name.as_str()].samples.len(), series, "{name}");
     }

@@ -16,14 +16,14 @@ use crate::mvcc::State;
 use crate::snapshot::encode::Sink;
 use crate::snapshot::format::{HASH, Meta};
 use crate::types::*;
-use crate::values::{Reader, Values};
+use crate::values::Reader;
 
 /// A state that is ready to be exported.
 #[derive(Debug)]
 pub(in crate::snapshot) struct Export {
     meta: Meta,
     state: State,
-    values: Values,
+
     /// Revisions and keys from before the compaction, oldest first: etcd orders by revision, the
     /// state by key. Values are not copied.
     base: Vec<(i64, Bytes)>,
@@ -32,18 +32,14 @@ pub(in crate::snapshot) struct Export {
 
 impl Export {
     /// Computes the size of the file.
-    pub(in crate::snapshot) fn new(
-        meta: Meta,
-        state: State,
-        values: Values,
-    ) -> Result<Self, WriteError> {
+    pub(in crate::snapshot) fn new(meta: Meta, state: State) -> Result<Self, WriteError> {
         let base = state.base().filter(|kv| kv.mod_revision < state.compacted);
         let mut base: Vec<_> = base.map(|kv| (kv.mod_revision, kv.key.clone())).collect();
         base.sort_unstable();
         let mut writer = Writer::planning();
-        fill(&meta, &state, &base, values.reader(), &mut writer)?;
+        fill(&meta, &state, &base, &mut writer)?;
         let plan = writer.finish()?;
-        Ok(Self { meta, state, values, base, plan })
+        Ok(Self { meta, state, base, plan })
     }
 
     /// Size of the file in bytes.
@@ -67,7 +63,7 @@ impl Export {
 
     fn write(&self, output: &mut dyn FnMut(&[u8]) -> io::Result<()>) -> Result<(), WriteError> {
         let mut writer = Writer::writing(self.plan, output)?;
-        fill(&self.meta, &self.state, &self.base, self.values.reader(), &mut writer)?;
+        fill(&self.meta, &self.state, &self.base, &mut writer)?;
         writer.finish().map(drop)
     }
 }
@@ -77,14 +73,14 @@ fn fill(
     meta: &Meta,
     state: &State,
     base: &[(i64, Bytes)],
-    values: Reader<'_>,
+
     writer: &mut Writer<'_>,
 ) -> Result<(), WriteError> {
     put_alarms(state, writer)?;
     super::auth::put(&state.side.auth, writer)?;
     // Without a cluster version etcd 3.5 takes the file too; the first leader writes its own.
     writer.bucket(b"cluster")?;
-    put_keys(state, base, values, writer)?;
+    put_keys(state, base, writer)?;
     put_leases(state, writer)?;
     put_members(meta, writer)?;
     writer.bucket(b"members_removed")?;
@@ -112,11 +108,12 @@ fn put_alarms(state: &State, writer: &mut Writer<'_>) -> Result<(), WriteError> 
 fn put_keys(
     state: &State,
     base: &[(i64, Bytes)],
-    values: Reader<'_>,
+
     writer: &mut Writer<'_>,
 ) -> Result<(), WriteError> {
     writer.bucket(b"key")?;
-    let mut records = Records { writer, values, revision: 0, place: 0, value: Vec::new() };
+    let mut records =
+        Records { writer, values: Reader::default(), revision: 0, place: 0, value: Vec::new() };
     for (_, key) in base {
         let range = KeyRange::single(key.clone());
         for kv in state.at(&range, state.compacted) {
@@ -147,36 +144,36 @@ fn put_keys(
 }
 
 /// Numbers the records of each revision.
-struct Records<'w, 's, 'v> {
+struct Records<'w, 's> {
     writer: &'w mut Writer<'s>,
-    values: Reader<'v>,
+    values: Reader,
     revision: i64,
     place: i64,
     value: Vec<u8>,
 }
 
-impl Records<'_, '_, '_> {
+impl Records<'_, '_> {
     fn put(&mut self, revision: i64, kind: EventType, kv: &KeyValue) -> Result<(), WriteError> {
         self.place = if revision == self.revision { self.place + 1 } else { 0 };
         self.revision = revision;
         let tombstone = kind == EventType::Delete;
-        let mut message = match kind {
-            EventType::Put => to_message(kv),
+        let message = match kind {
+            // The plan needs only the length.
+            EventType::Put if self.writer.is_planning() => {
+                to_message(kv, vec![0; kv.value.len()].into())
+            }
+            EventType::Put => {
+                let mut value = Vec::new();
+                self.values.append(&mut value, &kv.value).map_err(WriteError::Io)?;
+                to_message(kv, value.into())
+            }
             EventType::Delete => {
                 let key = kv.key.clone();
                 store_proto::mvccpb::KeyValue { key, ..Default::default() }
             }
         };
         self.value.clear();
-        if self.writer.is_planning() {
-            // The value may be on disk only, and is not read for the plan.
-            self.value.resize(message.encoded_len(), 0);
-        } else {
-            let mut value = Vec::new();
-            self.values.append(&mut value, &message.value).map_err(WriteError::Io)?;
-            message.value = value.into();
-            message.encode(&mut self.value).expect("a vector takes any number of bytes");
-        }
+        message.encode(&mut self.value).expect("a vector takes any number of bytes");
         let id = ChangeId { revision, place: self.place, tombstone };
         self.writer.put(&id.bytes(), &self.value)
     }

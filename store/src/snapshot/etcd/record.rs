@@ -50,13 +50,13 @@ pub(super) fn revision_bytes(revision: i64, place: i64) -> Vec<u8> {
     bytes
 }
 
-pub(super) fn to_message(kv: &KeyValue) -> mvccpb::KeyValue {
+pub(super) fn to_message(kv: &KeyValue, value: bytes::Bytes) -> mvccpb::KeyValue {
     mvccpb::KeyValue {
         key: kv.key.clone(),
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,
-        value: kv.value.clone(),
+        value,
         lease: kv.lease,
     }
 }
@@ -64,7 +64,7 @@ pub(super) fn to_message(kv: &KeyValue) -> mvccpb::KeyValue {
 pub(super) fn from_message(kv: mvccpb::KeyValue) -> KeyValue {
     KeyValue {
         key: kv.key,
-        value: kv.value,
+        value: kv.value.into(),
         create_revision: kv.create_revision,
         mod_revision: kv.mod_revision,
         version: kv.version,
