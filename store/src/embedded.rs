@@ -150,6 +150,14 @@ impl Embedded {
         }
     }
 
+    /// Like [`Embedded::shutdown`], for a member whose directory is about to be removed: sled is not updated.
+    pub async fn discard(&self) {
+        if let Some(mailbox) = self.published.mailbox.get() {
+            mailbox.abandon();
+        }
+        self.shutdown().await;
+    }
+
     /// Stops the member as a crash would: nothing is handed over or finished. Only its threads are
     /// ended properly.
     #[cfg(test)]

@@ -95,9 +95,13 @@ async fn what_is_written_opens_whole() {
     check(&store).await;
     store.shutdown().await;
     drop(store);
-    let store = open(data_dir).await;
-    check(&store).await;
-    store.shutdown().await;
+    // From sled, then from the snapshot and the log.
+    for _ in 0..2 {
+        let store = open(data_dir.clone()).await;
+        check(&store).await;
+        store.shutdown().await;
+        std::fs::remove_dir_all(data_dir.join("sled")).expect("sled is removed");
+    }
 }
 
 #[tokio::test]

@@ -65,6 +65,7 @@ async fn everything_is_there_after_a_restart() {
     .await;
     let status = store.status().await.expect("status is told");
     store.shutdown().await;
+    std::fs::remove_dir_all(dir.path().join("store/sled")).expect("sled is removed");
     let store = open(dir.path()).await;
     let after: Vec<_> = futures::future::join_all(
         (100..=store.current_revision()).map(|revision| all_at(&store, revision)),

@@ -20,6 +20,7 @@ use super::timer::sleep;
 use crate::command::Command;
 use crate::embedded::{Embedded, OnDisk};
 use crate::snapshot::{self, SnapshotError};
+use crate::wal::Verifier;
 use crate::work;
 
 /// Time from the start to the first pass, unless the interval is shorter.
@@ -125,21 +126,10 @@ impl Embedded {
     }
 
     async fn log_damage(&self, disk: &OnDisk) -> io::Result<Option<io::Error>> {
-        let (dir, log) = (disk.dir.wal(), self.log.clone());
-        let uncache = move || {
-            let entries = crate::data_dir::entries(&dir)?.flatten();
-            for file in entries.filter_map(|entry| File::open(entry.path()).ok()) {
-                drop_cached_pages(&file)?;
-            }
-            Ok(())
-        };
-        work::blocking_io(uncache).await?;
-        let last = self.published.applied_index();
-        let step = move |from: u64| match log.scan(from).filter(|_| from <= last) {
-            Some((Err(error), next)) if log.purged_index() < next.checked_sub(1) => Err(error),
-            scanned => Ok(scanned.map(|(_, next)| next)),
-        };
-        damage_in(self.in_steps(0, step).await)
+        let (dir, mark) = (disk.dir.wal(), disk.dir.wal_mark());
+        let verifier = work::blocking_io(move || Verifier::new(dir, &mark)).await?;
+        let Some(verifier) = verifier else { return Ok(None) };
+        damage_in(self.in_steps(verifier, |verifier: Verifier| verifier.step(STEP_BYTES)).await)
     }
 }
 

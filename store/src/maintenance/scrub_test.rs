@@ -107,3 +107,16 @@ async fn a_damaged_log_is_replaced() {
     assert!(store.scrub().await.expect("the pass ends"));
     assert_starts_again(&store).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_damaged_segment_without_entries_is_replaced() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let store = with_a_value(dir.path(), Settings::default()).await;
+    // In its header, and in its first record.
+    for offset in [8, 64] {
+        take_snapshot(&store).await;
+        overwrite(&only_segment(&store), offset);
+        assert!(store.scrub().await.expect("the pass ends"));
+    }
+    assert_starts_again(&store).await;
+}

@@ -35,6 +35,7 @@ mod recovery;
 mod replay;
 mod segment;
 mod stall;
+mod verify;
 mod writer;
 
 pub use index::{Index, Run};
@@ -42,6 +43,7 @@ pub use probe::WalProbe;
 pub use record::Record;
 pub use recovery::{WalError, recover};
 pub use segment::{SEGMENT_BYTES, SMALL_SEGMENT_BYTES};
+pub use verify::Verifier;
 pub use writer::{Done, FlushedCallback, Options, Wal};
 
 #[cfg(test)]

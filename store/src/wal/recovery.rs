@@ -184,7 +184,7 @@ pub(super) fn io_error(action: &'static str, path: &Path) -> impl FnOnce(io::Err
 }
 
 /// The sequences present, in order.
-fn list(dir: &Path) -> Result<Vec<u64>, WalError> {
+pub(super) fn list(dir: &Path) -> Result<Vec<u64>, WalError> {
     let mut sequences = Vec::new();
     for entry in crate::data_dir::entries(dir).map_err(io_error("list", dir))? {
         let path = entry.map_err(io_error("list", dir))?.path();

@@ -105,7 +105,6 @@ fn any_flipped_bit_is_detected_or_harmless() {
             bytes += 1;
         }
     }
-    // Damage to free space has no effect.
     assert!(believed < bytes, "{believed} of {bytes}");
 }
 
@@ -143,7 +142,7 @@ fn random_damage_to_a_larger_database_is_detected_or_harmless() {
 }
 
 #[test]
-fn a_torn_checkpoint_leaves_the_one_before() {
+fn a_cut_log_of_sled_leaves_the_checkpoint_before() {
     let sample = Sample::new(300, 20);
     let find = |prefix: &str| {
         let mut files = sample.files.iter();

@@ -1,13 +1,15 @@
 //! Openings of sled, each for one scan or for one flush.
 //!
-//! An opening folds sled's log into a checked snapshot, and a flush writes only into slots that are
-//! free in that snapshot. So a flush that is torn or damaged leaves the whole tree from before it.
+//! sled searches for ever if a leaf is not the one that it expects, so it opens only the leaves that it wrote.
 
+use std::fs::File;
 use std::io;
 use std::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::{Duration, Instant};
+
+use base::file::{PRIVATE, Survives};
 
 use super::no_sync::without_sync;
 
@@ -28,15 +30,36 @@ const FLUSH_EVERY_MS: usize = 1 << 44;
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 const LOCK_PAUSE: Duration = Duration::from_millis(2);
 
-/// True if `dir` has one snapshot of sled's, and a log. Without a log sled deletes the snapshot, and
-/// without the right snapshot it searches for a leaf for ever.
+/// The file with the checksum of all leaves.
+const SEAL: &str = "seal";
+
+/// True if `dir` has the sealed leaves, one snapshot of sled's, and a log. Without a log sled deletes the snapshot.
 pub(super) fn is_complete(dir: &Path) -> bool {
     let names = base::file::list(&dir.join("metadata")).unwrap_or_default();
     let count = |kind: &str| {
         let names = names.iter().filter_map(|name| name.to_str());
         names.filter(|name| name.starts_with(kind) && !name.ends_with(".tmp")).count()
     };
-    count("snapshot") == 1 && count("log") > 0
+    count("snapshot") == 1
+        && count("log") > 0
+        && std::fs::read(dir.join(SEAL))
+            .is_ok_and(|seal| sum_of_leaves(dir).is_ok_and(|sum| seal == sum))
+}
+
+fn sum_of_leaves(dir: &Path) -> io::Result<[u8; 4]> {
+    let (slabs, mut sum) = (dir.join("slabs"), crc32c::Crc32cWriter::new(io::sink()));
+    for name in base::file::list(&slabs)? {
+        io::copy(&mut File::open(slabs.join(name))?, &mut sum)?;
+    }
+    Ok(sum.crc32c().to_le_bytes())
+}
+
+fn seal(dir: &Path) -> io::Result<()> {
+    if !dir.join(SEAL).exists() {
+        // sled leaves this file to the program `sync`.
+        File::open(dir.join("durability_cookie"))?.sync_all()?;
+    }
+    base::file::replace(&dir.join(SEAL), &sum_of_leaves(dir)?, PRIVATE, Survives::PowerLoss)
 }
 
 /// Runs `scan`, which must change nothing.
@@ -60,7 +83,7 @@ pub(super) fn write(
         tree.flush()?;
         *leaks -= 1;
         drop(ManuallyDrop::into_inner(tree));
-        Ok(())
+        seal(dir)
     })
 }
 

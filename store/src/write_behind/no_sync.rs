@@ -1,4 +1,4 @@
-//! A thread in which `sync` does nothing.
+//! A thread that cannot run `sync`.
 //!
 //! sled runs that program twice whenever it opens a database. It would write out every file system
 //! of the host for each checkpoint, hold up the log's own syncs, and hang on a dead network mount.
@@ -6,12 +6,12 @@
 
 use std::io;
 
-/// Runs `work` in a new thread, whose child processes skip `sync` where the kernel allows that.
+/// Runs `work` in a new thread, which can run no program if the kernel has filters.
 pub(super) fn without_sync<T: Send>(work: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, || {
             #[cfg(target_os = "linux")]
-            if let Err(error) = skip(nix::libc::SYS_sync as u32) {
+            if let Err(error) = refuse(nix::libc::SYS_execve as u32) {
                 tracing::debug!(%error, "sled syncs all file systems");
             }
             work()
@@ -20,9 +20,9 @@ pub(super) fn without_sync<T: Send>(work: impl FnOnce() -> io::Result<T> + Send)
     })
 }
 
-/// Makes a system call succeed without effect, in this thread and in all that it starts.
+/// Makes a system call fail, in this thread and in all that it starts.
 #[cfg(target_os = "linux")]
-fn skip(call: u32) -> io::Result<()> {
+fn refuse(call: u32) -> io::Result<()> {
     use nix::libc::{self, sock_filter, sock_fprog};
 
     let step = |code: u32, jf, k| sock_filter { code: code as u16, jt: 0, jf, k };
@@ -30,8 +30,7 @@ fn skip(call: u32) -> io::Result<()> {
         // The call's number is the first word.
         step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0),
         step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 1, call),
-        // The error number 0 is success.
-        step(libc::BPF_RET | libc::BPF_K, 0, libc::SECCOMP_RET_ERRNO),
+        step(libc::BPF_RET | libc::BPF_K, 0, libc::SECCOMP_RET_ERRNO | libc::EPERM as u32),
         step(libc::BPF_RET | libc::BPF_K, 0, libc::SECCOMP_RET_ALLOW),
     ];
     let program = sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
@@ -49,14 +48,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_call_is_skipped_in_one_thread_only() {
-        let ids = || (rustix::process::getpid(), rustix::process::getppid());
-        let before = ids();
-        let inside = without_sync(|| {
-            skip(nix::libc::SYS_getppid as u32)?;
-            Ok(ids())
-        });
-        assert_eq!(inside.expect("the filters are accepted"), (before.0, None));
-        assert_eq!(ids(), before);
+    fn programs_are_refused_in_one_thread_only() {
+        let run = || std::process::Command::new("true").status();
+        assert_eq!(
+            without_sync(run).map_err(|error| error.kind()),
+            Err(io::ErrorKind::PermissionDenied)
+        );
+        assert!(run().expect("it runs").success());
     }
 }

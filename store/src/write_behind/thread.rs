@@ -83,7 +83,9 @@ impl Writer {
                     // The caller may have gone away.
                     drop(caller.send(self.database.erase()));
                     self.mailbox.note_erased();
-                    rest = Duration::ZERO;
+                    if !self.is_failing {
+                        rest = Duration::ZERO;
+                    }
                 }
                 Mail::Closed(last) => {
                     if let Some(view) = last {

@@ -112,7 +112,7 @@ fn save_stopped(path: &Path, file: &Path, format: SnapshotFormat) -> anyhow::Res
     let store = runtime.block_on(Embedded::open(config))?;
     let mut fill = |file: &mut File| runtime.block_on(stream(&store, format, file));
     let written = files::replace(file, files::PRIVATE, &mut fill);
-    runtime.block_on(store.shutdown());
+    runtime.block_on(store.discard());
     written
 }
 

@@ -50,7 +50,7 @@ impl Trial {
         wait::runtime()?.block_on(async {
             let store = Embedded::open(config).await?;
             let outcome = Self { prefix: prefix.to_owned(), ..Self::default() }.scan(&*store).await;
-            store.shutdown().await;
+            store.discard().await;
             outcome
         })
     }

@@ -194,9 +194,10 @@ impl Survey<'_, '_> {
                     "NOSPACE",
                     "it is read-only, because a disk or its quota is full: free space or delete objects",
                 ),
-                AlarmKind::Corrupt => {
-                    ("CORRUPT", "it takes no writes, because the data of its members differs")
-                }
+                AlarmKind::Corrupt => (
+                    "CORRUPT",
+                    "it takes no writes, because a value is lost or the data of its members differs",
+                ),
             };
             self.add("store", reason, message, &self.logs("store"));
         }
