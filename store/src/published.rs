@@ -45,6 +45,8 @@ pub struct Published {
     pub alone: AtomicBool,
     /// True if this member leads, as far as it knows.
     pub leads: AtomicBool,
+    /// True while the state machine waits for a damaged value.
+    pub awaits_repair: AtomicBool,
     /// The greatest known term.
     term: AtomicU64,
     /// The term of the last applied entry. Updated after the waiters of earlier entries are
@@ -74,6 +76,7 @@ impl Published {
             waiters: Waiters::default(),
             alone: AtomicBool::new(false),
             leads: AtomicBool::new(false),
+            awaits_repair: AtomicBool::new(false),
             term: AtomicU64::new(0),
             applied_term: watch::Sender::new(0),
             applied_index: AtomicU64::new(0),

@@ -347,7 +347,7 @@ pub static SECTIONS: &[Section] = &[
             value(
                 "scrub-interval",
                 "24h",
-                "Interval of checking this member's files for damage; 0 for never",
+                "Interval of checking this member's files for damage; 0 for only after damage was met",
             ),
             value(
                 "watch-progress-notify-interval",

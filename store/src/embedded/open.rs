@@ -222,6 +222,7 @@ async fn start_raft(
         links: Arc::clone(links),
         me: identity.member_id,
         snapshot: machine.current(),
+        replacement: Arc::clone(&log.replacement),
         timeout: PEER_TIMEOUT_ELECTIONS * config.cluster.election_timeout,
     };
     machine.replay(&log).await.map_err(raft_failed)?;

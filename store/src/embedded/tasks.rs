@@ -260,9 +260,9 @@ impl Embedded {
         self.ready.subscribe()
     }
 
-    /// Transfers leadership to the voter with the longest log before this member stops. Gives up
+    /// Transfers leadership to the voter with the longest log, as before a stop. Gives up
     /// after an election timeout: the others elect a leader then.
-    pub(super) async fn transfer_leadership(&self) {
+    pub(crate) async fn transfer_leadership(&self) {
         let me = self.published.identity.member_id;
         if !self.is_leader() || !self.ticking.load(Ordering::Relaxed) {
             return;

@@ -122,7 +122,7 @@ impl Embedded {
         purged.await.map(drop).map_err(|_| Error::TimedOut)
     }
 
-    async fn snapshot_up_to(&self, index: u64) -> Result<(), Error> {
+    pub(super) async fn snapshot_up_to(&self, index: u64) -> Result<(), Error> {
         let mut newest = self.raft.watch_snapshot_progress().get().map(|at| at.index);
         if newest >= Some(index) {
             return Ok(());

@@ -9,6 +9,7 @@ mod auto_compaction;
 mod checks;
 mod compactor;
 mod consistency;
+mod damaged_entries;
 mod defragment;
 mod full_disk;
 mod hashes;

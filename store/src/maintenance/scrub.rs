@@ -45,31 +45,32 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
         let mut wait = interval.min(FIRST_PASS_AFTER);
         while store.strong_count() > 0 {
-            tokio::select! {
+            let was_damaged = tokio::select! {
                 biased;
-                () = published.space.scrub_due.notified() => {}
-                () = sleep(&*clock, wait), if !interval.is_zero() => {}
-            }
-            let mut rest = MIN_REST;
-            while needs_another_pass(&store).await {
-                sleep(&*clock, rest).await;
-                rest = (rest * 2).min(MAX_REST);
-            }
+                () = published.space.scrub_due.notified() => true,
+                () = sleep(&*clock, wait), if !interval.is_zero() => false,
+            };
+            until_whole(&store, &*clock, was_damaged).await;
             sleep(&*clock, MIN_REST).await;
             wait = interval.saturating_sub(MIN_REST);
         }
     }));
 }
 
-/// Runs a pass, unless the member has stopped.
-async fn needs_another_pass(store: &Weak<Embedded>) -> bool {
-    let Some(store) = store.upgrade().filter(|store| store.check_running().is_ok()) else {
-        return false;
-    };
-    store.scrub().await.unwrap_or_else(|error| {
-        tracing::warn!(%error, "the scrub has not finished, and is repeated");
-        true
-    })
+/// Runs passes until one finds the snapshot and the log whole, or the member stops.
+async fn until_whole(store: &Weak<Embedded>, clock: &dyn crate::Clock, mut was_damaged: bool) {
+    let mut rest = MIN_REST;
+    while let Some(store) = store.upgrade().filter(|store| store.check_running().is_ok()) {
+        match store.scrub().await {
+            Ok(true) => was_damaged = true,
+            Ok(false) if was_damaged => return tracing::warn!("the damaged files are replaced"),
+            Ok(false) => return,
+            Err(error) => tracing::warn!(%error, "the scrub has not finished, and is repeated"),
+        }
+        drop(store);
+        sleep(clock, rest).await;
+        rest = (rest * 2).min(MAX_REST);
+    }
 }
 
 impl Embedded {
@@ -90,7 +91,9 @@ impl Embedded {
             if let Err(error) = self.propose(Command::LeaseCheckpoint(Vec::new())).await {
                 tracing::debug!(%error, "the open segment may stay");
             }
-            self.defragment().await.map_err(io::Error::other)?;
+            if let Err(error) = self.defragment().await {
+                tracing::warn!(%error, "the log is not replaced yet; do not restart this member");
+            }
         }
         Ok(in_snapshot.is_some() || in_log.is_some())
     }
@@ -126,6 +129,9 @@ impl Embedded {
     }
 
     async fn log_damage(&self, disk: &OnDisk) -> io::Result<Option<io::Error>> {
+        if let Some(path) = disk.wal.missing_segment().await? {
+            return Ok(Some(io::Error::other(format!("{} is missing", path.display()))));
+        }
         let (dir, mark) = (disk.dir.wal(), disk.dir.wal_mark());
         let verifier = work::blocking_io(move || Verifier::new(dir, &mark)).await?;
         let Some(verifier) = verifier else { return Ok(None) };

@@ -9,7 +9,8 @@ use super::Settings;
 use super::maintenance_test::put;
 use super::scrub::FIRST_PASS_AFTER;
 use crate::embedded::OnDisk;
-use crate::peer::testing::until;
+
+use crate::peer::testing::{TestCluster, Transport, until};
 use crate::work::in_line::InLine;
 use crate::{Config, Embedded, KeyRange, RangeRequest, Store, snapshot};
 
@@ -119,4 +120,34 @@ async fn a_damaged_segment_without_entries_is_replaced() {
         assert!(store.scrub().await.expect("the pass ends"));
     }
     assert_starts_again(&store).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_missing_segment_is_replaced() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let store = with_a_value(dir.path(), Settings::default()).await;
+    std::fs::remove_file(only_segment(&store)).expect("it is removed");
+    assert!(store.scrub().await.expect("the pass ends"));
+    assert_starts_again(&store).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_lacks_a_damaged_entry_gets_a_snapshot() {
+    let mut cluster = TestCluster::prepare(3, Transport::Memory(Default::default()), true).await;
+    for member in &mut cluster.members {
+        // No entry stays in memory.
+        member.config.memory_budget = base::memory::Budget::from_bytes(0);
+    }
+    cluster.open_all().await;
+    let behind = cluster.follower().await;
+    cluster.stop(behind).await;
+    let leader = Arc::clone(cluster.store(cluster.leader().await));
+    for (key, length) in [("a", VALUE.len()), ("b", 1)] {
+        leader.put(put(key, length)).await.expect("a put is accepted");
+    }
+    damage_value(&only_segment(&leader));
+    cluster.open(behind).await.expect("the member starts");
+    until("the member catches up", || cluster.store(behind).current_revision() == 3).await;
+    assert!(has_good_snapshot(cluster.store(behind)) && leader.failed().borrow().is_none());
+    cluster.stop_all().await;
 }

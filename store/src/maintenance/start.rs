@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::{auto_compaction, checks, full_disk, reclaim, scrub, stalled_disk};
+use super::{auto_compaction, checks, damaged_entries, full_disk, reclaim, scrub, stalled_disk};
 use crate::alarm::{Alarm, AlarmKind};
 use crate::embedded::Embedded;
 
@@ -22,6 +22,7 @@ pub(crate) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
     reclaim::start(store, tasks, stop);
     full_disk::start(store, tasks, stop);
     auto_compaction::start(store, tasks, stop);
+    damaged_entries::start(store, tasks, stop);
     checks::start(store, tasks, stop);
     scrub::start(store, tasks, stop);
     stalled_disk::start(store, tasks, stop);

@@ -15,6 +15,7 @@ use futures::stream::BoxStream;
 use futures::{Stream, StreamExt, TryStreamExt};
 use openraft::OptionalSend;
 use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
+use tokio::sync::{Notify, watch};
 
 use super::entries::{Found, Log};
 use super::types::*;
@@ -32,18 +33,31 @@ pub const UNREADABLE: &str = "cannot read entries back";
 /// Pause before replication looks again for an entry that the log lacks.
 const ABSENT_PAUSE: Duration = Duration::from_millis(10);
 
+/// Pause before replication tries again to read an entry that it could not.
+const UNREADABLE_PAUSE: Duration = Duration::from_secs(1);
+
+/// Signals between replication and the task that replaces damaged entries by a snapshot.
+#[derive(Debug, Default)]
+pub struct Replacement {
+    /// The applied entry at which replication waits, and the reason.
+    pub wanted: watch::Sender<(u64, String)>,
+    /// Ends all streams of appends, since openraft purges no entry that one may send.
+    pub interruption: Notify,
+}
+
 /// The log of one member. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct LogStore {
     shared: Arc<Mutex<Log>>,
     /// `None` keeps the log in memory only.
     wal: Option<Wal>,
+    pub replacement: Arc<Replacement>,
 }
 
 impl LogStore {
     /// A log recovered from a WAL, which stores the next records.
     pub fn recovered(log: Log, wal: Wal) -> Self {
-        Self { shared: Arc::new(Mutex::new(log)), wal: Some(wal) }
+        Self { shared: Arc::new(Mutex::new(log)), wal: Some(wal), replacement: Arc::default() }
     }
 
     /// Index of the last entry that the log no longer holds.
@@ -129,8 +143,9 @@ impl LogStore {
 
     /// The committed entries from `index` on, for the state machine; none if the log begins later.
     pub fn committed_from(&self, index: u64) -> BoxStream<'static, io::Result<Entry>> {
-        let log = self.lock();
+        let mut log = self.lock();
         let committed = log.committed.filter(|_| log.indexes().start <= index);
+        log.applied_before = index;
         self.to_apply(index..committed.map_or(0, |last| last.index.saturating_add(1)))
     }
 
@@ -176,10 +191,26 @@ impl LogStore {
         let reason = match self.wal.as_ref().filter(|_| !runs.is_empty()).map(|wal| wal.read(runs))
         {
             Some(Ok(entries)) => return Ok(entries),
-            Some(Err(error)) => error.to_string(),
+            Some(Err(WalError::Io { source, .. })) if lacks_resources(&source) => {
+                return Err(source);
+            }
+            Some(Err(error)) => {
+                let whole = self.before_damage(&runs[0]);
+                if !whole.is_empty() {
+                    return Ok(whole);
+                }
+                error.to_string()
+            }
             None => "they are not in the write-ahead log".to_owned(),
         };
         Err(io::Error::other(format!("{UNREADABLE}: {reason}")))
+    }
+
+    /// The first entries of `run`, as far as they are whole.
+    fn before_damage(&self, run: &Run) -> Vec<Entry> {
+        let mut wanted = run.log_ids().peekable();
+        let found = self.wal.iter().flat_map(|wal| wal.salvage(run));
+        found.filter(|entry| wanted.next_if_eq(&entry.log_id).is_some()).collect()
     }
 
     /// Appends an entry before Raft starts; durable when this returns.
@@ -251,7 +282,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
 
     /// Only replication reads this way. A former leader's may ask for entries that were truncated or
     /// purged. openraft forbids an empty result and stops after an error, so such a read waits until
-    /// openraft cancels it.
+    /// openraft cancels it. So does one of a damaged entry that a snapshot can replace.
     async fn limited_get_log_entries(
         &mut self,
         start: u64,
@@ -259,7 +290,16 @@ impl RaftLogReader<TypeConfig> for LogStore {
     ) -> Result<Vec<Entry>, io::Error> {
         self.lock().replicates = true;
         loop {
-            let entries = self.read_some(start..end).await?;
+            let entries = match self.read_some(start..end).await {
+                Err(error) if lacks_resources(&error) || start < self.lock().applied_before => {
+                    if !lacks_resources(&error) {
+                        self.replacement.wanted.send_replace((start, error.to_string()));
+                    }
+                    tokio::time::sleep(UNREADABLE_PAUSE).await;
+                    continue;
+                }
+                read => read?,
+            };
             if start >= end || entries.first().is_some_and(|first| first.log_id.index == start) {
                 return Ok(entries);
             }

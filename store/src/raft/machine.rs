@@ -7,6 +7,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt, TryStreamExt};
@@ -258,7 +259,9 @@ impl StateMachine {
         if damaged == Damaged::Lost || !self.published.values.ask_others() {
             return Err(damaged.into());
         }
+        self.published.awaits_repair.store(true, Ordering::Relaxed);
         tokio::time::sleep(REPAIR_PAUSE).await;
+        self.published.awaits_repair.store(false, Ordering::Relaxed);
         Ok(())
     }
 

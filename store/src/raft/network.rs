@@ -35,6 +35,7 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
+use super::log::Replacement;
 use super::overlap;
 use super::snapshots::Current;
 use super::types::{MemberNode, TypeConfig, Vote};
@@ -63,6 +64,7 @@ pub struct Cluster {
     pub links: Arc<Links>,
     pub me: u64,
     pub snapshot: Current,
+    pub replacement: Arc<Replacement>,
     /// Timeout of a question, or of an append without entries.
     pub timeout: Duration,
 }
@@ -78,6 +80,7 @@ impl RaftNetworkFactory<TypeConfig> for Cluster {
             urls: node.peer_urls.clone(),
             timeout: self.timeout,
             snapshot: self.snapshot.clone(),
+            replacement: Arc::clone(&self.replacement),
             sends_entries: true,
             session: None,
         }
@@ -97,6 +100,7 @@ pub struct Client {
     urls: Vec<String>,
     timeout: Duration,
     snapshot: Current,
+    replacement: Arc<Replacement>,
     sends_entries: bool,
     session: Option<Session>,
 }
@@ -236,6 +240,10 @@ where
                         None => self.ended = true,
                     }
                 }
+                () = self.client.replacement.interruption.notified(), if self.client.sends_entries => {
+                    let reason = Status::aborted("the log is being replaced");
+                    return Some(Err(RPCError::Network(NetworkError::new(&reason))));
+                }
                 () = waiting => return Some(Err(self.client.timeout(RPCTypes::AppendEntries))),
             }
         }
@@ -253,7 +261,7 @@ where
         let _ = self.session.requests.try_send(request);
     }
 
-    /// When the oldest request in flight must be answered.
+    /// The time by which the oldest request in flight must be answered.
     fn deadline(&self) -> Option<Instant> {
         let (sent, bytes) = *self.sent.front()?;
         if failpoint!(SlowLinkTimesOut) {

@@ -1,6 +1,7 @@
 //! Copies of values on other members, and the verdict that there is none.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -25,6 +26,9 @@ const LAG_TIMEOUT: Duration = Duration::from_secs(1);
 
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
+/// Pause between requests for values that were given up: a member with a copy may return.
+const LOST_PAUSE: Duration = Duration::from_secs(30);
+
 /// A silent member may have the only copy, so a quorum's answer is final only after this time.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -41,9 +45,19 @@ pub(crate) fn start(
     let requests = store.published.values.requests_for_copies();
     let store = Arc::downgrade(store);
     let serving = async move {
+        let mut may_lack = false;
         loop {
-            requests.notified().await;
-            settle(&store, &own).await;
+            may_lack = tokio::select! {
+                biased;
+                () = requests.notified() => {
+                    settle(&store, &own).await;
+                    true
+                }
+                () = tokio::time::sleep(LOST_PAUSE), if may_lack => {
+                    let Some(store) = store.upgrade() else { return };
+                    !ask_all(&store).await.is_ok_and(|round| round.wanted.is_empty())
+                }
+            };
         }
     };
     tasks.spawn(stop.clone().run_until_cancelled_owned(serving));
@@ -51,11 +65,12 @@ pub(crate) fn start(
 
 /// Returns when every damaged value is repaired or given up, and a loss has raised the alarm.
 async fn settle(store: &Weak<Embedded>, own: &Arc<dyn Copies>) {
-    let (began, mut has_lost) = (Instant::now(), false);
+    let (began, mut behind_since, mut has_lost) = (Instant::now(), None, false);
     while let Some(store) = store.upgrade() {
         // In every round: the alarm's entry may wait behind a compare of another damaged value.
-        let mut outcome =
-            search(&store, Arc::clone(own), began).await.map(|is_lost| has_lost |= is_lost);
+        let mut outcome = search(&store, Arc::clone(own), began, &mut behind_since)
+            .await
+            .map(|is_lost| has_lost |= is_lost);
         if has_lost {
             let alarm =
                 Alarm { kind: AlarmKind::Corrupt, member_id: store.published.identity.member_id };
@@ -70,9 +85,16 @@ async fn settle(store: &Weak<Embedded>, own: &Arc<dyn Copies>) {
     }
 }
 
-/// Asks every other member once. Returns true if values are lost, and fails if that is not certain.
-async fn search(store: &Embedded, own: Arc<dyn Copies>, began: Instant) -> io::Result<bool> {
-    let published = Arc::clone(&store.published);
+/// The result of asking every other member once.
+struct Round {
+    wanted: Wanted,
+    silent: Vec<u64>,
+    /// The greatest compact revision among those that answered.
+    compacted: i64,
+}
+
+async fn ask_all(store: &Embedded) -> io::Result<Round> {
+    let published = &store.published;
     let (values, membership) = (published.values.clone(), published.membership.load_full());
     let mut wanted = work::blocking(move || values.unrepaired()).await?;
     let mut others: Vec<_> = membership.nodes().map(|(id, _)| *id).collect();
@@ -87,9 +109,22 @@ async fn search(store: &Embedded, own: Arc<dyn Copies>, began: Instant) -> io::R
             None => silent.push(id),
         }
     }
+    Ok(Round { wanted, silent, compacted })
+}
+
+/// One round, and its verdict. Returns true if values are lost, and fails if that is not certain.
+async fn search(
+    store: &Embedded,
+    own: Arc<dyn Copies>,
+    began: Instant,
+    behind_since: &mut Option<Instant>,
+) -> io::Result<bool> {
+    let Round { mut wanted, silent, compacted } = ask_all(store).await?;
     if wanted.is_empty() {
         return Ok(false);
     }
+    let (published, was_behind) = (Arc::clone(&store.published), behind_since.take());
+    let membership = published.membership.load_full();
     let silent_voters = membership.voter_ids().filter(|id| silent.contains(id)).count();
     let has_quorum = 2 * silent_voters < membership.voter_ids().count();
     let is_final = silent.is_empty() || (has_quorum && began.elapsed() >= SILENCE_TIMEOUT);
@@ -99,8 +134,10 @@ async fn search(store: &Embedded, own: Arc<dyn Copies>, began: Instant) -> io::R
     if compacted > published.state.load().compacted {
         // The others may have lost nothing, so this is no reason to stop their writes.
         let reason = "this member has damaged values that the others may have compacted";
-        if began.elapsed() >= SILENCE_TIMEOUT && compacted > published.state.load().revision {
-            drop(store.fail(format!("{reason}, and does not catch up; replace it")));
+        let is_stuck = published.awaits_repair.load(Ordering::Relaxed);
+        let since = *behind_since.insert(was_behind.unwrap_or_else(Instant::now));
+        if is_stuck && since.elapsed() >= SILENCE_TIMEOUT {
+            drop(store.fail(format!("{reason}, and cannot apply its log; replace it")));
         }
         return Err(io::Error::other(reason));
     }

@@ -19,6 +19,8 @@ pub struct Facts {
     pub compacted: i64,
     /// Voters of the membership that it has applied.
     pub voters: Vec<u64>,
+    /// The reason why replication could not read an entry; empty if it always could.
+    pub unreadable: String,
     /// True if it has applied a CORRUPT alarm of any member.
     pub has_corrupt_alarm: bool,
 }
@@ -65,6 +67,7 @@ impl Embedded {
             revision: state.revision,
             compacted: state.compacted,
             voters: self.published.membership.load().voter_ids().collect(),
+            unreadable: self.log.replacement.wanted.borrow().1.clone(),
             has_corrupt_alarm: state.side.alarms.any(AlarmKind::Corrupt),
         }
     }

@@ -25,9 +25,10 @@ impl Place {
     }
 
     pub(super) fn matches(self, bytes: &[u8]) -> bool {
-        Digest::of(bytes) == Digest::at(self)
-            || failpoint!(RotServed)
-            || (failpoint!(FailedWriteBackServed) && bytes.iter().all(|byte| *byte == 0))
+        if failpoint!(FailedWriteBackServed) && bytes.iter().all(|byte| *byte == 0) {
+            return true;
+        }
+        Digest::of(bytes) == Digest::at(self) || failpoint!(RotServed)
     }
 }
 

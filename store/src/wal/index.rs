@@ -41,6 +41,10 @@ pub struct Run {
 }
 
 impl Run {
+    pub fn log_ids(&self) -> impl Iterator<Item = LogId> {
+        (self.first..=self.last).map(|index| log_id(self.term, index))
+    }
+
     /// The index after its last entry.
     pub fn after(&self) -> u64 {
         self.last + 1

@@ -66,7 +66,8 @@ impl Verifier {
             file.read_exact_at(&mut bytes, offset as u64).map(|()| bytes)
         };
         let damaged = ErrorKind::InvalidData;
-        let salt = segment::Header::decode(&read(0, segment::HEADER)?).or(Err(damaged))?.salt;
+        let header = segment::Header::decode(&read(0, segment::HEADER)?).ok();
+        let salt = header.filter(|header| header.sequence == self.sequence).ok_or(damaged)?.salt;
         while self.offset < limit && self.has_more() {
             let place = Place { salt, offset: self.offset };
             let header =

@@ -193,6 +193,19 @@ impl Wal {
         self.request(Upkeep::RemovePurged).await
     }
 
+    /// A segment of the log whose file is gone.
+    pub async fn missing_segment(&self) -> io::Result<Option<PathBuf>> {
+        let Segments { oldest, open, .. } = self.remove_purged().await?;
+        let path = |sequence| segment::path(&self.dir, sequence);
+        let Some(missing) =
+            (oldest..=open).rfind(|sequence| matches!(path(*sequence).try_exists(), Ok(false)))
+        else {
+            return Ok(None);
+        };
+        // It may have been purged meanwhile.
+        Ok((self.remove_purged().await?.oldest <= missing).then(|| path(missing)))
+    }
+
     async fn request(&self, upkeep: Upkeep) -> io::Result<Segments> {
         let (done, written) = oneshot::channel();
         let (report, segments) = oneshot::channel();
@@ -528,11 +541,12 @@ impl Writer {
             let path = segment::path(&self.dir, self.segments[0].sequence);
             self.disposal.hold(&path);
             let disk = &self.options.disk;
-            let removed =
-                disk.remove(&path).and_then(|()| match failpoint!(SegmentsRemovedTogether) {
+            let removed = base::file::optional(disk.remove(&path)).and_then(|_| {
+                match failpoint!(SegmentsRemovedTogether) {
                     true => Ok(()),
                     false => disk.sync_dir(&self.dir),
-                });
+                }
+            });
             if let Err(error) = removed {
                 tracing::warn!(path = %path.display(), %error, "cannot remove a purged segment");
                 break;

@@ -54,8 +54,13 @@ fn sum_of_leaves(dir: &Path) -> io::Result<[u8; 4]> {
     Ok(sum.crc32c().to_le_bytes())
 }
 
-fn seal(dir: &Path) -> io::Result<()> {
-    if !dir.join(SEAL).exists() {
+/// True unless there is no database, or a checkpoint was interrupted.
+pub(super) fn is_sealed(dir: &Path) -> bool {
+    dir.join(SEAL).exists()
+}
+
+fn seal(dir: &Path, is_new: bool) -> io::Result<()> {
+    if is_new {
         // sled leaves this file to the program `sync`.
         File::open(dir.join("durability_cookie"))?.sync_all()?;
     }
@@ -76,6 +81,7 @@ pub(super) fn write(
     leaks: &mut u32,
     change: impl FnOnce(&Tree) -> io::Result<()>,
 ) -> io::Result<()> {
+    let is_new = base::file::optional(std::fs::remove_file(dir.join(SEAL)))?.is_none();
     with_tree(dir, |tree| {
         let tree = ManuallyDrop::new(tree);
         *leaks += 1;
@@ -83,7 +89,7 @@ pub(super) fn write(
         tree.flush()?;
         *leaks -= 1;
         drop(ManuallyDrop::into_inner(tree));
-        seal(dir)
+        seal(dir, is_new)
     })
 }
 

@@ -50,6 +50,11 @@ pub fn check(path: &Path, report: &mut dyn FnMut(Finding)) -> bool {
         report(Finding::skipped("cluster", reason));
         return false;
     }
+    if run::endpoint::state(path).is_ok_and(|state| !state.alarms.is_empty()) {
+        let fix = format!("coracle status --data-dir {}", quoted(path));
+        report(Finding::problem("cluster", "the store has an alarm, and takes no writes", fix));
+        return false;
+    }
     examine(path, report).unwrap_or_else(|error| {
         let fix = format!(
             "kubectl --kubeconfig {} get --raw '/readyz?verbose'",

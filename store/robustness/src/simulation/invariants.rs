@@ -157,6 +157,10 @@ impl Invariants {
             }
             let Some(store) = member.store() else { continue };
             let facts = store.facts();
+            if let Some(invariant) = violated_by_stop(&facts.unreadable) {
+                let how = format!("{}: {}", member.name, facts.unreadable);
+                return Err(ViolatedInvariant { invariant, how });
+            }
             let before = self.facts.get(&member.name);
             if before == Some(&facts) {
                 continue;
