@@ -35,7 +35,9 @@ where
     let message = requests.only().await?.split_off(HEAD_BYTES);
     let message = Q::decode(message).map_err(|error| Status::internal(error.to_string()))?;
     let metadata = MetadataMap::from_headers(parts.headers);
-    let (answer, long) = run(Caller { metadata, extensions: parts.extensions }, message).await?;
+    // Boxed, so that a call whose message never comes holds little memory.
+    let (answer, long) =
+        Box::pin(run(Caller { metadata, extensions: parts.extensions }, message)).await?;
     let length = answer.checked_length()?;
     let mut rest = Pieces::default();
     let write = || begin(answer, length, &mut rest);
