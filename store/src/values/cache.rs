@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use bytes::Bytes;
 
@@ -42,7 +42,10 @@ impl Cache {
             return;
         }
         let mut evicted = Vec::new();
-        let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue();
+        if queue.slots.is_empty() {
+            slot.file.upkeep.wake();
+        }
         queue.slots.push_back((Arc::downgrade(slot), size));
         queue.bytes += size;
         while queue.bytes > self.share
@@ -52,9 +55,20 @@ impl Cache {
             evicted.extend(oldest.upgrade());
         }
         drop(queue);
-        for slot in evicted {
-            slot.update(|content| matches!(content, Content::Cached(_)).then_some(Content::COLD));
-        }
+        evicted.into_iter().for_each(evict);
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.queue().slots.is_empty()
+    }
+
+    pub(super) fn clear(&self) {
+        let queue = std::mem::take(&mut *self.queue());
+        queue.slots.into_iter().filter_map(|(slot, _)| slot.upgrade()).for_each(evict);
     }
 
     /// Records a change of the bytes that one value has in memory.
@@ -67,4 +81,8 @@ impl Cache {
     pub(super) fn resident_bytes(&self) -> u64 {
         self.resident.load(Ordering::Relaxed)
     }
+}
+
+fn evict(slot: Arc<Slot>) {
+    slot.update(|content| matches!(content, Content::Cached(_)).then_some(Content::COLD));
 }

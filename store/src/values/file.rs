@@ -16,8 +16,8 @@ use rustix::io::Errno;
 use super::cache::Cache;
 use super::damage::Repairs;
 use super::extents::{BLOCK, Extents};
-use super::holes::Holes;
 use super::slot::{Content, Place, Slot};
+use super::upkeep::Upkeep;
 
 /// Neighbours are written, and read, in pieces of up to this size.
 pub(super) const PIECE_BYTES: usize = 128 << 10;
@@ -34,7 +34,7 @@ pub(super) struct ValueFile {
     extents: Mutex<Extents<Weak<Slot>>>,
     /// Held while gaps are cleared, so that an erasure skips none that is claimed.
     clearing: Mutex<()>,
-    pub(super) holes: Holes,
+    pub(super) upkeep: Upkeep,
     pub(super) cache: Cache,
     pub(super) repairs: Repairs,
 }
@@ -72,11 +72,11 @@ impl ValueFile {
             extents: Mutex::new(Extents::new(share / 4, file.metadata()?.blksize())),
             file,
             clearing: Mutex::default(),
-            holes: Holes::default(),
+            upkeep: Upkeep::default(),
             cache: Cache::new(share),
             repairs: Repairs::default(),
         });
-        file.holes.start(Arc::downgrade(&file))?;
+        file.upkeep.start(Arc::downgrade(&file))?;
         Ok(file)
     }
 
@@ -112,7 +112,7 @@ impl ValueFile {
         let was_due = extents.has_dead();
         extents.free(place.offset);
         if !was_due && extents.has_dead() {
-            self.holes.wake();
+            self.upkeep.wake();
         }
     }
 
@@ -210,7 +210,7 @@ impl ValueFile {
     pub(super) fn free_the_rest(&self) -> io::Result<()> {
         let length = self.truncate()?;
         self.extents().note_dead(0..length);
-        self.holes.wake();
+        self.upkeep.wake();
         Ok(())
     }
 

@@ -63,7 +63,7 @@ impl Values {
     /// Writes values of `total` bytes. Returns false if the disk refuses them.
     pub(super) fn write(&self, values: &[(Arc<Slot>, Bytes)], total: usize) -> bool {
         let Some(file) = &self.file else { return false };
-        if file.holes.is_in_line() {
+        if file.upkeep.is_in_line() {
             file.give_back();
         }
         let written = match self.reserve.as_ref().is_none_or(|reserve| reserve.spares(total as u64))
@@ -144,7 +144,7 @@ impl Values {
     /// Leaves the file as it is from now on, for the next start. Values stay readable.
     pub fn close(&self) {
         if let Some(file) = &self.file {
-            file.holes.stop();
+            file.upkeep.stop();
         }
     }
 

@@ -14,12 +14,12 @@ mod cache;
 mod damage;
 mod extents;
 mod file;
-mod holes;
 mod home;
 mod keeper;
 mod reader;
 mod slot;
 mod sums;
+mod upkeep;
 mod wanted;
 
 pub use damage::Copies;

@@ -212,3 +212,12 @@ fn the_scrub_repairs_the_file_from_the_cache() {
     assert_eq!(values.usage().repaired[0], ("memory", 1));
     assert!(std::fs::read(&path).expect("it is readable") == whole);
 }
+
+#[tokio::test]
+async fn an_idle_cache_is_emptied() {
+    let dir = in_memory();
+    let values = open(dir.path());
+    let held = kept(&values, 1, 1000).remove(0);
+    until("a cached value", || held.read().is_ok() && values.usage().resident_bytes > 0).await;
+    until("an empty cache", || values.usage().resident_bytes == 0).await;
+}

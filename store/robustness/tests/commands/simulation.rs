@@ -91,10 +91,10 @@ deliberate_bugs! {
     apply_by_chance: 1,
     evicted_before_written: 1,
     values_exchanged: 1,
-    rot_served: 1,
-    failed_write_back_served: 1,
-    older_snapshot_wins: 1,
-    slow_link_times_out: 1,
+    rot_served: 3,
+    failed_write_back_served: 3,
+    older_snapshot_wins: 13,
+    slow_link_times_out: 10,
 }
 
 fn assert_found(bug: &str, first_seed: u64) {
