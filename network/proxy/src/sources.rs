@@ -61,6 +61,16 @@ impl Sources {
         Self { services, slices, index }
     }
 
+    #[cfg(test)]
+    pub fn of(services: impl IntoIterator<Item = Service>) -> Self {
+        Self { services: Cache::of(services), slices: Cache::of([]), index: Arc::default() }
+    }
+
+    #[cfg(test)]
+    pub fn set_slice(&self, slice: EndpointSlice) {
+        lock(&self.index).note_slice(&Delta::Added(Arc::new(slice)));
+    }
+
     pub async fn synced(&self) {
         self.services.synced().await;
         self.slices.synced().await;

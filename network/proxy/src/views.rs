@@ -132,6 +132,7 @@ impl Status {
 pub struct EndpointSlice {
     #[serde(deserialize_with = "light_metadata")]
     pub metadata: ObjectMeta,
+    pub address_type: Box<str>,
     pub endpoints: Box<[Endpoint]>,
     pub ports: Box<[Port]>,
 }

@@ -3,12 +3,11 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use client::light::Secret;
 use http::HeaderValue;
 use ipnet::IpNet;
 
 use super::annotations::{Annotations, NGINX, is_off, items};
-use super::passwords::Users;
+use super::passwords::{UserSecret, Users};
 use crate::objects::namespace;
 
 #[derive(Default, PartialEq)]
@@ -23,7 +22,7 @@ pub struct Access {
 
 #[derive(PartialEq)]
 pub struct Login {
-    pub users: Users,
+    pub users: Arc<Users>,
     /// The value of `WWW-Authenticate`.
     pub challenge: HeaderValue,
 }
@@ -38,7 +37,7 @@ impl Access {
     /// The error names the annotation, and quotes nothing of the Secret.
     pub fn read(
         annotations: Annotations<'_>,
-        secret: impl Fn(&str) -> Option<Arc<Secret>>,
+        secret: impl Fn(&str) -> Option<Arc<UserSecret>>,
     ) -> Result<Self, String> {
         let lists = ["allowlist-source-range", "whitelist-source-range"];
         let allowed = lists.into_iter().filter_map(|name| ranges(annotations, name));
@@ -83,7 +82,7 @@ impl Access {
 impl Login {
     fn read(
         annotations: Annotations<'_>,
-        secret: impl Fn(&str) -> Option<Arc<Secret>>,
+        secret: impl Fn(&str) -> Option<Arc<UserSecret>>,
     ) -> Result<Option<Self>, String> {
         let kind = annotations.get("auth-type").filter(|kind| !is_off(kind));
         if kind.is_none() && annotations.get("auth-secret").is_none() {
@@ -101,8 +100,8 @@ impl Login {
         let secret =
             secret(name).ok_or_else(|| format!("{asks}, but Secret {name:?} is missing"))?;
         let users = match annotations.get("auth-secret-type") {
-            None | Some("auth-file") => Users::of_file(&secret),
-            Some("auth-map") => Users::of_map(&secret),
+            None | Some("auth-file") => secret.as_file(),
+            Some("auth-map") => secret.as_map(),
             Some(_) => {
                 return Err(format!("{asks}; set auth-secret-type to auth-file or auth-map"));
             }

@@ -1,19 +1,23 @@
 //! The servers behind the port of a Service that a rule names.
+//!
+//! All rules for one port share one [`Backend`], whose endpoints are replaced in place. So a change of
+//! endpoints touches no rule.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use client::ObjectKey;
 use network::Protocol;
 use serde_json::json;
 
-use super::external::{External, Lookup};
+use super::destination::Destinations;
+use super::external::{External, Lookup, Unusable};
 use super::views::{Port, ServiceTarget, Target};
 use crate::model::{Endpoint, Locality, Plan, Policy, protocol};
-use crate::objects::port_number;
+use crate::objects::{addresses, port_number};
 use crate::sources::Sources;
 
 /// ExternalName Services that lead to one another.
@@ -23,45 +27,101 @@ const MAX_ATTEMPTS: usize = 16;
 
 #[derive(Default)]
 pub struct Backend {
-    pub endpoints: Vec<SocketAddr>,
+    endpoints: Mutex<Arc<[SocketAddr]>>,
     /// In place of the endpoints.
     pub external: Option<External>,
-    pub turn: AtomicUsize,
+    destinations: Destinations,
+    turn: AtomicUsize,
 }
 
 impl PartialEq for Backend {
     fn eq(&self, other: &Self) -> bool {
-        self.endpoints == other.endpoints && self.external == other.external
+        self.endpoints() == other.endpoints() && self.external == other.external
     }
 }
 
 impl Backend {
-    /// The servers for one request, in the order in which it tries them.
+    pub fn new(external: Option<External>, destinations: Destinations) -> Self {
+        Self { external, destinations, ..Self::default() }
+    }
+
+    pub fn endpoints(&self) -> Arc<[SocketAddr]> {
+        self.endpoints.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    pub fn set_endpoints(&self, endpoints: &[SocketAddr]) {
+        *self.endpoints.lock().unwrap_or_else(PoisonError::into_inner) = endpoints.into();
+    }
+
+    /// The servers for one request, in the order in which it tries them. Nothing else is dialled.
     pub async fn candidates(&self) -> Lookup {
-        if let Some(external) = &self.external {
-            let mut addresses = external.addresses().await?;
-            addresses.truncate(MAX_ATTEMPTS);
-            return Ok(addresses);
+        let (all, turn) = match &self.external {
+            Some(external) => (external.addresses().await?.into(), 0),
+            None => (self.endpoints(), self.turn.fetch_add(1, Ordering::Relaxed)),
+        };
+        let (before, rest) = all.split_at(turn.checked_rem(all.len()).unwrap_or_default());
+        let allowed = rest.iter().chain(before).filter(|one| self.destinations.allow(one.ip()));
+        let allowed: Vec<_> = allowed.copied().take(MAX_ATTEMPTS).collect();
+        if allowed.is_empty() && !all.is_empty() { Err(Unusable::Forbidden) } else { Ok(allowed) }
+    }
+}
+
+/// The backends of the current routes, by Service and by the name of its port.
+#[derive(Default)]
+pub struct Backends(HashMap<ObjectKey, HashMap<String, Arc<Backend>>>);
+
+impl Backends {
+    /// Reads the endpoints of these Services. Returns the number of backends that it has updated.
+    pub fn update<'a>(
+        &self,
+        sources: &Sources,
+        services: impl IntoIterator<Item = &'a ObjectKey>,
+    ) -> usize {
+        let mut updated = 0;
+        for (service, ports) in services.into_iter().filter_map(|key| self.0.get_key_value(key)) {
+            let all = sources.endpoints(service, &Locality::default());
+            let mut by_port = HashMap::<&str, Vec<_>>::new();
+            for endpoint in &all {
+                by_port.entry(&endpoint.port_name).or_default().push(endpoint);
+            }
+            for (port, backend) in ports {
+                let own = by_port.remove(port.as_str()).unwrap_or_default();
+                backend.set_endpoints(&Endpoint::choose(&own, Policy::Cluster));
+            }
+            updated += ports.len();
         }
-        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
-        let at = turn.checked_rem(self.endpoints.len()).unwrap_or_default();
-        let (before, rest) = self.endpoints.split_at(at);
-        Ok(rest.iter().chain(before).copied().take(MAX_ATTEMPTS).collect())
+        updated
     }
 }
 
 /// Finds backends during one pass.
-pub struct Backends<'a> {
+pub struct Finder<'a> {
     sources: &'a Sources,
+    destinations: Destinations,
     service_addresses: OnceCell<Arc<BTreeSet<IpAddr>>>,
+    found: Backends,
 }
 
-impl<'a> Backends<'a> {
+impl<'a> Finder<'a> {
     pub fn new(sources: &'a Sources) -> Self {
-        Self { sources, service_addresses: OnceCell::new() }
+        let services = sources.services.list();
+        let cluster_ips = addresses(services.iter().flat_map(|service| &service.spec.cluster_ips));
+        let destinations = Destinations::new(cluster_ips.into_iter().collect());
+        Self {
+            sources,
+            destinations,
+            service_addresses: OnceCell::new(),
+            found: Backends::default(),
+        }
     }
 
-    pub fn find(&self, namespace: &str, target: &Target) -> Result<Backend, String> {
+    /// Gives the backends that were found their endpoints.
+    pub fn finish(self) -> Backends {
+        self.found.update(self.sources, self.found.0.keys());
+        self.found
+    }
+
+    pub fn find(&mut self, namespace: &str, target: &Target) -> Result<Arc<Backend>, String> {
         let ServiceTarget { name, port } =
             target.service.as_ref().ok_or("only Services are supported as backends")?;
         let (mut key, mut wanted) = (ObjectKey::new(namespace, name), port.clone());
@@ -88,13 +148,13 @@ impl<'a> Backends<'a> {
         Err(format!("Service {name} leads through more than {MAX_ALIASES} ExternalNames"))
     }
 
-    fn pods(&self, service: &ObjectKey, port: &str) -> Backend {
-        let all = self.sources.endpoints(service, &Locality::default());
-        let of_port: Vec<_> = all.iter().filter(|one| one.port_name == port).collect();
-        Backend { endpoints: Endpoint::choose(&of_port, Policy::Cluster), ..Backend::default() }
+    fn pods(&mut self, service: &ObjectKey, port: &str) -> Arc<Backend> {
+        let ports = self.found.0.entry(service.clone()).or_default();
+        let new = || Arc::new(Backend::new(None, self.destinations.clone()));
+        ports.entry(port.to_owned()).or_insert_with(new).clone()
     }
 
-    fn external(&self, host: &str, port: u16) -> Result<Backend, String> {
+    fn external(&self, host: &str, port: u16) -> Result<Arc<Backend>, String> {
         let services = self.service_addresses.get_or_init(|| {
             let all = self.sources.services.list();
             let routes = all.iter().flat_map(|service| Plan::of(service, &[]).routes);
@@ -107,7 +167,7 @@ impl<'a> Backends<'a> {
                  name another server, or a Service as NAME.NAMESPACE.svc.cluster.local"
             ));
         }
-        Ok(Backend { external: Some(external), ..Backend::default() })
+        Ok(Arc::new(Backend::new(Some(external), self.destinations.clone())))
     }
 }
 
@@ -122,5 +182,54 @@ fn in_cluster(host: &str) -> Result<Option<ObjectKey>, String> {
         Some(_) | None => Err(format!(
             "the ExternalName {host} is not that of a Service; use NAME.NAMESPACE.svc.cluster.local"
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ingress::path::Path;
+    use crate::ingress::routes::Routes;
+    use crate::ingress::routes_test::{ingress, spec};
+    use crate::objects::of;
+
+    fn set_endpoint(sources: &Sources, service: &str, address: &str) {
+        let labels = json!({"kubernetes.io/service-name": service});
+        sources.set_slice(of(json!({
+            "metadata": {"namespace": "n", "name": service, "labels": labels},
+            "endpoints": [{"addresses": [address]}],
+            "ports": [{"port": 8080}],
+        })));
+    }
+
+    #[tokio::test]
+    async fn a_change_of_endpoints_updates_one_backend_beside_any_number_of_ingresses() {
+        for count in [100, 1000] {
+            let sources = Sources::of((0..count / 2).map(|number| {
+                let spec = json!({"ports": [{"port": 80}], "clusterIPs": ["10.96.0.7"]});
+                let metadata = json!({"namespace": "n", "name": format!("s{number}")});
+                of(json!({"metadata": metadata, "spec": spec, "status": {}}))
+            }));
+            set_endpoint(&sources, "s0", "10.0.0.1");
+            let (mut finder, mut routes) = (Finder::new(&sources), Routes::default());
+            for number in 0..count {
+                let mut spec = spec(&format!("h{number}/"));
+                spec["rules"][0]["http"]["paths"][0]["backend"]["service"] =
+                    json!({"name": format!("s{}", number / 2), "port": {"number": 80}});
+                routes.add(&ingress("n", "", spec), |target| finder.find("n", target).unwrap());
+            }
+            let backends = finder.finish();
+            let rule = routes.find("h1", &Path::parse("/").unwrap()).unwrap();
+            let at = |address: &str| Ok(vec![SocketAddr::new(address.parse().unwrap(), 8080)]);
+            assert_eq!(rule.backend.candidates().await, at("10.0.0.1"));
+            for (address, expected) in
+                [("10.0.0.2", at("10.0.0.2")), ("10.96.0.7", Err(Unusable::Forbidden))]
+            {
+                set_endpoint(&sources, "s0", address);
+                set_endpoint(&sources, "unused", address);
+                assert_eq!(backends.update(&sources, &sources.take_changed()), 1);
+                assert_eq!(rule.backend.candidates().await, expected);
+            }
+        }
     }
 }

@@ -7,15 +7,16 @@ use std::sync::Arc;
 
 use http::header::COOKIE;
 use http::{HeaderMap, HeaderName};
-use regex::bytes::{Regex, RegexBuilder};
 
 use super::annotations::{Annotations, NGINX};
-use super::pattern::MAX_EXPRESSION_BYTES;
+use super::budget::Expressions;
+use super::expression::{Expression, Steps};
 use super::settings::{Reader, boolean};
 use super::views::Ingress;
 
 /// The default of `canary-weight-total`, and its least value.
 const PERCENT: u32 = 100;
+pub const HEADER_PATTERN: &str = "canary-by-header-pattern";
 
 pub struct Canary<B> {
     pub backend: B,
@@ -34,24 +35,24 @@ pub struct Split {
 enum HeaderTest {
     AlwaysOrNever,
     Equals(String),
-    Matches(Regex),
+    Matches(Arc<Expression>),
 }
 
 /// The Ingresses in their order, but canaries after all others, whose rules they need.
-pub fn canaries_last(ingresses: &[Arc<Ingress>]) -> Vec<&Arc<Ingress>> {
-    let mut all: Vec<_> = ingresses.iter().collect();
+pub fn canaries_last(ingresses: &[Arc<Ingress>]) -> Vec<Arc<Ingress>> {
+    let mut all = ingresses.to_vec();
     all.sort_by_cached_key(|ingress| is_canary(Annotations(ingress)));
     all
 }
 
 /// Also true for a bad value, so that a typing error does not replace the main Ingress.
-fn is_canary(annotations: Annotations<'_>) -> bool {
+pub fn is_canary(annotations: Annotations<'_>) -> bool {
     annotations.get("canary").is_some_and(|value| boolean(value) != Ok(false))
 }
 
 impl Split {
     /// `None` if the Ingress is no canary.
-    pub fn read(reader: &mut Reader<'_>) -> Option<Self> {
+    pub fn read(reader: &mut Reader<'_>, expressions: &Expressions) -> Option<Self> {
         if reader.get("canary", boolean) != Some(true) {
             let all = "by-header by-header-value by-header-pattern by-cookie weight weight-total";
             report_unused(reader, all, "canary: \"true\"");
@@ -60,7 +61,7 @@ impl Split {
         let weight = reader.get("canary-weight", weight).unwrap_or(0);
         let total = reader.get("canary-weight-total", total).unwrap_or(PERCENT);
         Some(Self {
-            header: header(reader),
+            header: header(reader, expressions),
             cookie: reader.annotations.get("canary-by-cookie").map(str::to_owned),
             share: f64::from(weight.min(total)) / f64::from(total),
         })
@@ -78,7 +79,9 @@ impl Split {
         match test {
             HeaderTest::AlwaysOrNever => always_or_never(value),
             HeaderTest::Equals(wanted) => (value == wanted.as_bytes()).then_some(true),
-            HeaderTest::Matches(expression) => expression.is_match(value).then_some(true),
+            HeaderTest::Matches(expression) => {
+                expression.is_match(value, &mut Steps::default()).then_some(true)
+            }
         }
     }
 
@@ -101,15 +104,22 @@ fn always_or_never(value: &[u8]) -> Option<bool> {
     }
 }
 
-fn header(reader: &mut Reader<'_>) -> Option<(HeaderName, HeaderTest)> {
+fn header(reader: &mut Reader<'_>, expressions: &Expressions) -> Option<(HeaderName, HeaderTest)> {
     let Some(name) = reader.get("canary-by-header", header_name) else {
         report_unused(reader, "by-header-value by-header-pattern", "canary-by-header");
         return None;
     };
     let test = if let Some(value) = reader.annotations.get("canary-by-header-value") {
         HeaderTest::Equals(value.to_owned())
-    } else if reader.annotations.get("canary-by-header-pattern").is_some() {
-        HeaderTest::Matches(reader.get("canary-by-header-pattern", expression)?)
+    } else if let Some(text) = reader.annotations.get(HEADER_PATTERN) {
+        let expression = expressions.get(text).inspect_err(|refusal| {
+            let message = format!(
+                "the annotation {NGINX}{HEADER_PATTERN} has no effect: {}",
+                refusal.explain()
+            );
+            reader.warnings.push(("InvalidAnnotation", message));
+        });
+        HeaderTest::Matches(expression.ok()?)
     } else {
         HeaderTest::AlwaysOrNever
     };
@@ -138,12 +148,6 @@ fn header_name(text: &str) -> Result<HeaderName, &'static str> {
     text.parse().map_err(|_| "the name of a header")
 }
 
-fn expression(text: &str) -> Result<Regex, &'static str> {
-    let mut builder = RegexBuilder::new(text);
-    builder.unicode(false).size_limit(MAX_EXPRESSION_BYTES).dfa_size_limit(MAX_EXPRESSION_BYTES);
-    builder.build().map_err(|_| "a regular expression without look-around or backreferences")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -170,7 +174,8 @@ mod tests {
             ("canary=yes", "always", "", 0),
         ] {
             let ingress = ingress("n", &format!("{all}|{more}"), spec("h/"));
-            let split = Settings::read(&ingress, |_| None).0.canary.unwrap();
+            let split =
+                Settings::read(&ingress, &Expressions::of(&ingress), |_| None).0.canary.unwrap();
             let mut headers = HeaderMap::new();
             headers.insert("x", header.parse().unwrap());
             headers.insert(COOKIE, cookie.parse().unwrap());

@@ -1,6 +1,6 @@
 //! Certificates from TLS Secrets, chosen by the name that the client asks for.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use certs::{AlternativeNames, Authority, Leaf, Usage};
@@ -14,7 +14,7 @@ use rustls::sign::CertifiedKey;
 use tokio::sync::watch;
 
 use super::host::{for_host, wildcard};
-use super::routes::Warning;
+use super::routes::{MAX_EVENTS, Warning};
 use super::views::{Ingress, Tls};
 
 /// By host, which is empty for the certificate of all other hosts.
@@ -49,12 +49,16 @@ impl Key for Arc<CertifiedKey> {
 pub fn insert<K: Key>(
     keys: &mut HashMap<String, K>,
     ingress: &Ingress,
-    load: impl Fn(&Tls) -> Result<K, &'static str>,
+    mut load: impl FnMut(&Tls) -> Result<K, &'static str>,
 ) -> Vec<Warning> {
-    let mut warnings = vec![];
+    let (mut warnings, mut without_hosts) = (vec![], HashSet::new());
     // An entry without a Secret asks for the default certificate.
     for tls in ingress.spec.tls.iter().filter(|tls| !tls.secret_name.is_empty()) {
         let name = &tls.secret_name;
+        // Each such entry reads all rules.
+        if tls.hosts.is_empty() && !without_hosts.insert(name) {
+            continue;
+        }
         let key = match load(tls) {
             Ok(key) => key,
             Err(why) => {
@@ -64,7 +68,7 @@ pub fn insert<K: Key>(
         };
         for host in hosts(ingress, tls, &key) {
             let held = keys.entry(host.to_owned()).or_insert_with(|| key.clone());
-            if !held.is_same(&key) {
+            if warnings.len() <= MAX_EVENTS && !held.is_same(&key) {
                 let host = if host.is_empty() { "all hosts" } else { host };
                 let message = format!(
                     "Secret {name:?} is not used for {host}: an older Ingress or an earlier entry \
@@ -78,9 +82,9 @@ pub fn insert<K: Key>(
         }
     }
     // A host that is served with a wildcard certificate has its certificate, too.
-    let is_listed = |name: &String| ingress.spec.tls.iter().any(|tls| tls.hosts.contains(name));
+    let listed: HashSet<_> = ingress.spec.tls.iter().flat_map(|tls| &tls.hosts).collect();
     for rule in &ingress.spec.rules {
-        let wider = wildcard(&rule.host).filter(is_listed);
+        let wider = wildcard(&rule.host).filter(|name| listed.contains(name));
         if let Some(key) = wider.and_then(|name| keys.get(&name).cloned()) {
             keys.entry(rule.host.clone()).or_insert(key);
         }
@@ -93,10 +97,10 @@ fn hosts<'a>(ingress: &'a Ingress, tls: &'a Tls, key: &impl Key) -> Vec<&'a str>
     if !tls.hosts.is_empty() {
         return tls.hosts.iter().map(String::as_str).collect();
     }
-    let names = key.names();
+    let names: HashSet<_> = key.names().into_iter().collect();
     let mut hosts: Vec<_> = ingress.spec.rules.iter().map(|rule| rule.host.as_str()).collect();
     hosts.retain(|host| {
-        names.iter().any(|name| name == host || Some(name) == wildcard(host).as_ref())
+        names.contains(*host) || wildcard(host).is_some_and(|name| names.contains(&name))
     });
     if hosts.is_empty() { vec![""] } else { hosts }
 }

@@ -13,6 +13,8 @@ use network::{interfaces, node_netns};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
+use super::destination::is_routable;
+
 /// Time for which the outcome of a lookup is used. The host's resolver tells no TTL.
 const LOOKUP_PERIOD: Duration = Duration::from_secs(5);
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -81,12 +83,7 @@ impl External {
 
 fn is_outside(address: IpAddr, own: &[IpAddr], services: &BTreeSet<IpAddr>) -> bool {
     let address = address.to_canonical();
-    let is_of_link = match address {
-        IpAddr::V4(address) => address.is_link_local() || address.is_broadcast(),
-        IpAddr::V6(address) => address.is_unicast_link_local(),
-    };
-    let is_of_node = address.is_loopback() || address.is_unspecified() || own.contains(&address);
-    !(is_of_link || is_of_node || address.is_multicast() || services.contains(&address))
+    is_routable(address) && !own.contains(&address) && !services.contains(&address)
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ use super::external::Unusable;
 use super::headers::{remove_hop_by_hop, rewrite};
 use super::host::Host;
 use super::passwords::Checker;
-use super::path::Path;
+use super::path::{MAX_PATH_BYTES, Path};
 use super::rewrite::{Asked, Step};
 use super::routes::{Miss, Routes, Rule};
 use super::transport::{Failure, Transport, Way};
@@ -37,7 +37,7 @@ use crate::policy::{Connection, Gate};
 const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub struct Forwarder {
-    routes: watch::Receiver<Routes<Backend>>,
+    routes: watch::Receiver<Routes<Arc<Backend>>>,
     gate: Gate,
     /// For redirects.
     https_port: u16,
@@ -50,6 +50,8 @@ pub struct Forwarder {
 type Refusal = (StatusCode, &'static str);
 
 const BAD_REQUEST: Refusal = (StatusCode::BAD_REQUEST, "invalid method, host or path\n");
+const TOO_LONG: Refusal = (StatusCode::URI_TOO_LONG, "the path is too long for the Ingress\n");
+const NO_TRACE: Refusal = (StatusCode::METHOD_NOT_ALLOWED, "the Ingress does not forward TRACE\n");
 const NO_RULE: Refusal = (StatusCode::NOT_FOUND, "no Ingress has this host and path\n");
 const CLOSED: Refusal = (
     StatusCode::FORBIDDEN,
@@ -64,10 +66,8 @@ const TOO_LARGE: Refusal =
 const NO_ENDPOINT: Refusal = (StatusCode::SERVICE_UNAVAILABLE, "the Service has no endpoints\n");
 const UNRESOLVED: Refusal =
     (StatusCode::BAD_GATEWAY, "the node cannot resolve the Service's externalName\n");
-const NOT_OUTSIDE: Refusal = (
-    StatusCode::BAD_GATEWAY,
-    "the Service's externalName leads to the node, its link or another Service\n",
-);
+const NOT_OUTSIDE: Refusal =
+    (StatusCode::BAD_GATEWAY, "the Service leads to the node, its link or another Service\n");
 const DENIED: Refusal = (StatusCode::FORBIDDEN, "a NetworkPolicy does not allow this client\n");
 pub(super) const NO_ROOM: Refusal = (
     StatusCode::SERVICE_UNAVAILABLE,
@@ -91,7 +91,7 @@ pub fn handler(forwarder: Arc<Forwarder>, scheme: &'static str) -> Handler {
 
 /// A request that its rule admits, in the form for the backend.
 struct Admitted<'a> {
-    rule: &'a Rule<Backend>,
+    rule: &'a Rule<Arc<Backend>>,
     backend: &'a Backend,
     from: SocketAddr,
     head: Parts,
@@ -100,7 +100,7 @@ struct Admitted<'a> {
 }
 
 impl Forwarder {
-    pub fn new(routes: watch::Receiver<Routes<Backend>>, gate: Gate, https_port: u16) -> Self {
+    pub fn new(routes: watch::Receiver<Routes<Arc<Backend>>>, gate: Gate, https_port: u16) -> Self {
         let (transport, passwords) = (Transport::default(), Checker::default());
         let room = Room::new(Purpose::Services, 1, usize::MAX);
         Self { routes, gate, https_port, transport, passwords, room }
@@ -112,7 +112,7 @@ impl Forwarder {
         scheme: &'static str,
         from: Option<SocketAddr>,
     ) -> Result<Response, Refusal> {
-        let asked = asked(&request, scheme).ok_or(BAD_REQUEST)?;
+        let asked = asked(&request, scheme)?;
         let ((mut head, body), from) = (request.into_parts(), from.ok_or(DENIED)?);
         let upload = Upload::new(body, &head.headers);
         if let Some(url) = self.app_root(&asked) {
@@ -151,14 +151,15 @@ impl Forwarder {
         if asked.path.normal != "/" {
             return None;
         }
-        self.routes.borrow().app_root(&asked.host.name).map(|root| asked.beside(root))
+        self.routes.borrow().app_root(&asked.host.name).and_then(|root| asked.beside(root))
     }
 
-    fn rule(&self, asked: &Asked) -> Result<Arc<Rule<Backend>>, Refusal> {
+    fn rule(&self, asked: &Asked) -> Result<Arc<Rule<Arc<Backend>>>, Refusal> {
         self.routes.borrow().find(&asked.host.name, &asked.path).map_err(|miss| match miss {
             Miss::NoRule => NO_RULE,
             Miss::Closed => CLOSED,
             Miss::Ambiguous => AMBIGUOUS,
+            Miss::TooCostly => TOO_LONG,
         })
     }
 
@@ -254,17 +255,24 @@ impl Admitted<'_> {
 }
 
 /// As in ingress-nginx, a canary without endpoints leaves its requests to the main backend.
-fn choose_backend<'a>(rule: &'a Rule<Backend>, headers: &HeaderMap) -> &'a Backend {
+fn choose_backend<'a>(rule: &'a Rule<Arc<Backend>>, headers: &HeaderMap) -> &'a Backend {
     let Some(canary) = rule.canary.get() else { return &rule.backend };
-    let is_up = canary.backend.external.is_some() || !canary.backend.endpoints.is_empty();
+    let is_up = canary.backend.external.is_some() || !canary.backend.endpoints().is_empty();
     let draw = RandomState::new().hash_one(0) as u32;
     if is_up && canary.split.takes(headers, draw) { &canary.backend } else { &rule.backend }
 }
 
-fn asked(request: &Request, scheme: &'static str) -> Option<Asked> {
-    let (host, path) = (Host::of(request)?, Path::parse(request.uri().path())?);
-    let query = request.uri().query().map(str::to_owned);
-    (request.method() != Method::CONNECT).then_some(Asked { scheme, host, path, query })
+fn asked(request: &Request, scheme: &'static str) -> Result<Asked, Refusal> {
+    let uri = request.uri();
+    match *request.method() {
+        Method::CONNECT => return Err(BAD_REQUEST),
+        // A backend would echo the headers, with the client's cookies.
+        Method::TRACE => return Err(NO_TRACE),
+        _ if uri.path().len() > MAX_PATH_BYTES => return Err(TOO_LONG),
+        _ => {}
+    }
+    let (host, path) = Host::of(request).zip(Path::parse(uri.path())).ok_or(BAD_REQUEST)?;
+    Ok(Asked { scheme, host, path, query: uri.query().map(str::to_owned) })
 }
 
 fn redirect(code: StatusCode, url: &str) -> Result<Response, Refusal> {

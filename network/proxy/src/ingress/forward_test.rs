@@ -14,14 +14,15 @@ use tokio::sync::watch;
 use super::backend::Backend;
 use super::canary::canaries_last;
 use super::certificates;
+use super::destination::Destinations;
 use super::external::External;
 use super::forward::{Forwarder, NO_ROOM, handler, limits};
 use super::routes::Routes;
-use super::routes_test::{LOGIN, PASSWORD, ingress, spec, users};
+use super::routes_test::{LOGIN, PASSWORD, ingress, spec};
 use crate::http_listener::{Handler, serve};
 use crate::policy::Gate;
 
-async fn head(stream: &mut TcpStream) -> String {
+pub async fn head(stream: &mut TcpStream) -> String {
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
         head.push(stream.read_u8().await.unwrap().into());
@@ -33,22 +34,24 @@ async fn bind() -> TcpListener {
     TcpListener::bind("127.0.0.1:0").await.unwrap()
 }
 
-fn at(endpoints: &[SocketAddr]) -> Backend {
-    Backend { endpoints: endpoints.to_vec(), ..Backend::default() }
+pub fn at(endpoints: &[SocketAddr]) -> Arc<Backend> {
+    let backend = Backend::new(None, Destinations::with_loopback());
+    backend.set_endpoints(endpoints);
+    Arc::new(backend)
 }
 
 /// Serves the host `h`, where `/admin` is closed.
-fn forwarder(annotations: &str, backend: impl Fn() -> Backend) -> Forwarder {
+fn forwarder(annotations: &str, backend: impl Fn() -> Arc<Backend>) -> Forwarder {
     let mut routes = Routes::default();
     for (annotations, rule) in [(annotations, "h/"), (PASSWORD, "h/admin")] {
         let mut spec = spec(rule);
         spec["tls"] = json!([{"hosts": ["h"]}]);
-        routes.insert(&ingress("n", annotations, spec), users, |_| backend());
+        routes.add(&ingress("n", annotations, spec), |_| backend());
     }
     Forwarder::new(watch::channel(routes).1, Gate::open(), 8443)
 }
 
-async fn listen(security: Security, handler: Handler) -> SocketAddr {
+pub async fn listen(security: Security, handler: Handler) -> SocketAddr {
     let listener = bind().await;
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(listener, security, limits(), handler, Default::default()));
@@ -100,7 +103,7 @@ async fn a_websocket_passes_with_the_true_origin_of_its_client() {
 #[tokio::test]
 async fn the_backend_gets_the_normal_target_and_no_claim_of_the_client() {
     let claims = "Host X-Real-IP X_Real_IP X-Forwarded-Prefix X.Forwarded.For X-Forwarded-Proto \
-        Forwarded X-Original-URL Trailer";
+        Forwarded X-Original-URL Trailer Proxy";
     let claims = claims.split(' ').collect::<Vec<_>>().join(": gone\r\n");
     let target = "http://H.:81/admin/..//%61%2Fb?c=/../%61";
     let (_client, back) = send(&format!("GET {target} HTTP/1.1\r\n{claims}: gone\r\n\r\n")).await;
@@ -246,15 +249,17 @@ async fn a_backend_is_spoken_to_in_its_protocol() {
 }
 
 #[tokio::test]
-async fn an_external_name_does_not_lead_to_loopback() {
-    let back = bind().await;
-    let port = back.local_addr().unwrap().port();
-    let backend = || Backend {
-        external: Some(External::new("127.0.0.1", port, Arc::default())),
-        ..Backend::default()
-    };
-    let client = send_to(forwarder("", backend), "GET / HTTP/1.1\r\nhost: h\r\n\r\n").await;
-    assert!(refusal(client, back).await.starts_with("HTTP/1.1 502"));
+async fn neither_a_name_nor_an_endpoint_leads_to_loopback() {
+    for is_name in [true, false] {
+        let back = bind().await;
+        let address = back.local_addr().unwrap();
+        let external = is_name.then(|| External::new("127.0.0.1", address.port(), Arc::default()));
+        let backend = Arc::new(Backend::new(external, Destinations::default()));
+        backend.set_endpoints(&[address]);
+        let forwarder = forwarder("", || backend.clone());
+        let client = send_to(forwarder, "GET / HTTP/1.1\r\nhost: h\r\n\r\n").await;
+        assert!(refusal(client, back).await.starts_with("HTTP/1.1 502"));
+    }
 }
 
 #[tokio::test]
@@ -271,7 +276,7 @@ async fn an_older_canary_gets_only_its_share_and_has_the_password_of_the_main_in
         let by_age = [ingress("n", &annotations, spec("h/")), ingress("n", LOGIN, spec("h/"))];
         let mut routes = Routes::default();
         for one in canaries_last(&by_age) {
-            routes.insert(one, users, |_| match Arc::ptr_eq(one, &by_age[0]) {
+            routes.add(&one, |_| match Arc::ptr_eq(&one, &by_age[0]) {
                 true => at(&[canary.local_addr().unwrap()][..endpoints]),
                 false => at(&[main.local_addr().unwrap()]),
             });

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
@@ -23,8 +23,29 @@ const MAX_CHECKS: usize = 2;
 const MAX_REMEMBERED: usize = 4096;
 
 /// Hashes by name.
-#[derive(PartialEq)]
+#[derive(PartialEq, Eq)]
 pub struct Users(BTreeMap<String, String>);
+
+/// A Secret whose users are read once, however many Ingresses name it.
+pub struct UserSecret {
+    secret: Arc<Secret>,
+    file: OnceLock<Result<Arc<Users>, String>>,
+    map: OnceLock<Result<Arc<Users>, String>>,
+}
+
+impl UserSecret {
+    pub fn new(secret: Arc<Secret>) -> Self {
+        Self { secret, file: OnceLock::new(), map: OnceLock::new() }
+    }
+
+    pub fn as_file(&self) -> Result<Arc<Users>, String> {
+        self.file.get_or_init(|| Users::of_file(&self.secret).map(Arc::new)).clone()
+    }
+
+    pub fn as_map(&self) -> Result<Arc<Users>, String> {
+        self.map.get_or_init(|| Users::of_map(&self.secret).map(Arc::new)).clone()
+    }
+}
 
 impl Users {
     /// From the key `auth`, with a line `name:hash` for each user.

@@ -13,6 +13,9 @@ const LIBERTIES: [fn(&str) -> String; 6] = [
     |path| path.split(['?', '#']).next().unwrap_or_default().to_owned(),
 ];
 
+/// As in nginx, where it applies to the whole request line.
+pub const MAX_PATH_BYTES: usize = 8 << 10;
+
 pub struct Path {
     /// The form that the backend gets.
     pub normal: String,
@@ -21,14 +24,15 @@ pub struct Path {
 }
 
 impl Path {
-    /// `None` for a relative path, a broken escape, NUL, and a `..` that only some backends would see.
+    /// `None` for a relative path, a broken escape, NUL, and a `..` that leaves the root or that only some
+    /// backends would see.
     pub fn parse(raw: &str) -> Option<Self> {
         let is_sound = |rest: &str| escaped(rest).is_some_and(|byte| byte != 0);
         if !raw.starts_with('/') || !raw.split('%').skip(1).all(is_sound) {
             return None;
         }
         let is_unreserved = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-        let normal = without_dots(&decode(&raw.replace('\\', "%5C"), is_unreserved));
+        let normal = without_dots(&decode(&raw.replace('\\', "%5C"), is_unreserved))?;
         let mut readings = vec![comparable(&normal)];
         for liberty in LIBERTIES {
             let taken: Vec<_> = readings.iter().map(|one| merge_slashes(&liberty(one))).collect();
@@ -68,20 +72,20 @@ fn decode(path: &str, is_wanted: fn(u8) -> bool) -> String {
 }
 
 /// Resolves dot segments. Empty segments stay, because object keys and embedded URLs have them, but not at
-/// the start, where a backend could take the next segment for a host.
-fn without_dots(path: &str) -> String {
-    let mut kept = vec![];
+/// the start, where a backend could take the next segment for a host. As in nginx, `..` does not count them.
+fn without_dots(path: &str) -> Option<String> {
+    let mut kept: Vec<&str> = vec![];
     for segment in path.split('/') {
         match segment {
             "." => {}
-            ".." => kept.truncate(kept.len().saturating_sub(1)),
+            ".." => kept.truncate(kept.iter().rposition(|name| !name.is_empty())?),
             name => kept.push(name),
         }
     }
     if path.ends_with("/.") || path.ends_with("/..") {
         kept.push("");
     }
-    format!("/{}", kept.join("/").trim_start_matches('/'))
+    Some(format!("/{}", kept.join("/").trim_start_matches('/')))
 }
 
 /// Drops `.` and empty segments. A directory keeps the slash at its end.
@@ -111,7 +115,7 @@ mod tests {
             ("/a/..//b", "/b"),
             ("/a/./b/../c", "/a/c"),
             ("/a/b/%2E%2e", "/a/"),
-            ("/../../a", "/a"),
+            ("/a//../b", "/b"),
             ("/a/..b/...", "/a/..b/..."),
             ("/%61%7E%20%c3%a9%3F", "/a~%20%c3%a9%3F"),
             ("/a%2fb;c=d/100%25", "/a%2fb;c=d/100%25"),
@@ -125,7 +129,7 @@ mod tests {
 
     #[test]
     fn broken_escapes_and_hidden_dot_segments_are_refused() {
-        let all = "* /% /%2 /%+1 /%aé /%%32%65 /a%00 /a/..%2fb /a/..\\b /a/%2e%2e%5cb /a/..;x/b \
+        let all = "* /../a /% /%2 /%+1 /%aé /%%32%65 /a%00 /a/..%2fb /a/..\\b /a/%2e%2e%5cb /a/..;x/b \
             /a/..%3b/b /a/%252e%252e/b /a/..%252fb";
         for raw in all.split(' ') {
             assert!(Path::parse(raw).is_none(), "{raw}");

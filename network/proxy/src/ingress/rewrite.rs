@@ -1,5 +1,7 @@
 //! The target of a request as its backend gets it, or the place to which its client is sent instead.
 
+use std::sync::Arc;
+
 use http::StatusCode;
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode, utf8_percent_encode};
 
@@ -12,6 +14,11 @@ const NOT_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').
 /// Escaped in a captured part of a path. It has `%` only as the start of an escape.
 const NOT_IN_PATH: &AsciiSet =
     &NOT_IN_URL.add(b'?').add(b'#').add(b'{').add(b'}').add(b'|').add(b'^').add(b'[').add(b']');
+/// Escaped in a captured part that becomes a value in a query.
+const NOT_IN_QUERY: &AsciiSet = &NOT_IN_PATH.add(b'&').add(b'+').add(b';');
+const MAX_TEMPLATE_BYTES: usize = 4096;
+/// Of a template with its variables expanded, each of which may repeat the whole request.
+const MAX_EXPANDED_BYTES: usize = 64 << 10;
 
 /// The URL that a client has asked for.
 pub struct Asked {
@@ -31,14 +38,14 @@ pub enum Step {
 /// A path or URL with nginx's variables.
 #[derive(Clone)]
 pub struct Template {
-    pub text: String,
-    pieces: Vec<Piece>,
+    pub text: Arc<str>,
+    pieces: Arc<[Piece]>,
 }
 
-#[derive(Clone)]
 enum Piece {
     Text(String),
-    Group(usize),
+    /// With the characters to escape.
+    Group(usize, &'static AsciiSet),
     Host,
     RequestUri,
     Scheme,
@@ -54,17 +61,17 @@ impl Asked {
         format!("https://{}{port}{}", self.host.name, self.target())
     }
 
-    pub fn beside(&self, path: &Template) -> String {
-        format!("{}://{}{}", self.scheme, self.host.authority, path.expand(self, &[]))
+    pub fn beside(&self, path: &Template) -> Option<String> {
+        Some(format!("{}://{}{}", self.scheme, self.host.authority, path.expand(self, &[])?))
     }
 
-    /// `None` if the rewritten path would leave the directory that the annotation names.
+    /// `None` if the rewritten path would leave the directory that the annotation names, or is too long.
     pub fn step<B>(&self, rule: &Rule<B>) -> Option<Step> {
         let expand = |template: &Template| {
             // Bytes that are not UTF-8 are lost in a reading, but stay escaped in the normal form.
             let is_whole = |text: &&String| !text.contains(char::REPLACEMENT_CHARACTER);
             let path = self.path.readings.first().filter(is_whole).unwrap_or(&self.path.normal);
-            Some(template.expand(self, &rule.pattern.groups(path)?))
+            template.expand(self, &rule.pattern.groups(path)?)
         };
         if let Some((code, target)) = &rule.settings.redirect {
             return Some(Step::Redirect(*code, expand(target)?));
@@ -101,38 +108,46 @@ impl Template {
         if text.contains(char::is_control) {
             return Err(EXPECTED);
         }
+        if text.len() > MAX_TEMPLATE_BYTES {
+            return Err("at most 4096 bytes");
+        }
         let plain = |text: &str| Piece::Text(utf8_percent_encode(text, NOT_IN_URL).to_string());
         let mut parts = text.split('$');
-        let mut pieces = vec![plain(parts.next().unwrap_or_default())];
+        let start = parts.next().unwrap_or_default();
+        let (mut pieces, mut is_in_query) = (vec![plain(start)], start.contains('?'));
         for part in parts {
             let (name, rest) = variable(part).ok_or(EXPECTED)?;
+            let escaped = if is_in_query { NOT_IN_QUERY } else { NOT_IN_PATH };
             pieces.push(match name {
                 "host" => Piece::Host,
                 "request_uri" => Piece::RequestUri,
                 "scheme" => Piece::Scheme,
-                _ => Piece::Group(name.parse().map_err(|_| EXPECTED)?),
+                _ => Piece::Group(name.parse().map_err(|_| EXPECTED)?, escaped),
             });
             pieces.push(plain(rest));
+            is_in_query |= rest.contains('?');
         }
-        Ok(Self { text: text.to_owned(), pieces })
+        Ok(Self { text: text.into(), pieces: pieces.into() })
     }
 
     pub fn is_url(&self) -> bool {
         ["http://", "https://", "$scheme://"].iter().any(|start| self.text.starts_with(start))
     }
 
-    fn expand(&self, asked: &Asked, groups: &[&[u8]]) -> String {
+    fn expand(&self, asked: &Asked, groups: &[&[u8]]) -> Option<String> {
         let value = |piece: &Piece| match piece {
             Piece::Text(text) => text.clone(),
-            Piece::Group(number) => {
+            Piece::Group(number, escaped) => {
                 let group = groups.get(*number).copied().unwrap_or_default();
-                percent_encode(group, NOT_IN_PATH).to_string()
+                percent_encode(group, escaped).to_string()
             }
             Piece::Host => asked.host.name.clone(),
             Piece::RequestUri => asked.target(),
             Piece::Scheme => asked.scheme.to_owned(),
         };
-        self.pieces.iter().map(value).collect()
+        self.pieces.iter().map(value).try_fold(String::new(), |all, next| {
+            (all.len() + next.len() <= MAX_EXPANDED_BYTES).then(|| all + &next)
+        })
     }
 }
 
@@ -157,7 +172,11 @@ mod tests {
     #[test]
     fn targets_are_rewritten_as_by_nginx_but_never_climb() {
         let (strip, assets) = ("/app(/|$)(.*)", "rewrite-target=/static/$1");
+        let (repeats, long) = ("$0".repeat(1000), format!("/app/{}", "a".repeat(100)));
+        let repeats = format!("rewrite-target=/{repeats}");
         for (rule, annotation, target, expected) in [
+            (strip, repeats.as_str(), long.as_str(), "refused"),
+            (strip, "rewrite-target=/$2?t=$2", "/app/R%26D+a;b", "/R&D+a;b?t=R%26D%2Ba%3Bb"),
             (strip, "rewrite-target=/$2", "/app", "/"),
             (strip, "rewrite-target=/$2", "/APP//a/b?c=/d", "/a/b?c=/d"),
             (strip, "rewrite-target=/$2", "/app/a%2Fb%20%3F%25%C3%A9", "/a%2Fb%20%3F%25%C3%A9"),
@@ -177,7 +196,7 @@ mod tests {
             ("/", "temporal-redirect=$scheme://w.$host$request_uri", "/a?b", "302 http://w.h/a?b"),
         ] {
             let mut routes = Routes::default();
-            routes.insert(&ingress("n", annotation, spec(&format!("h{rule}"))), |_| None, |_| 0);
+            routes.add(&ingress("n", annotation, spec(&format!("h{rule}"))), |_| 0);
             let uri: http::Uri = target.parse().unwrap();
             let asked = Asked {
                 scheme: "http",

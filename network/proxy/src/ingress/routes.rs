@@ -1,16 +1,17 @@
 //! The rules of all Ingresses, and the choice among them as the Ingress API defines it.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
-use client::light::Secret;
-
 use super::access::Access;
+use super::budget::Expressions;
 use super::canary::{Canary, Split};
+use super::expression::Steps;
 use super::host::{for_host, wildcard};
+use super::passwords::UserSecret;
 use super::path::Path;
-use super::pattern::Pattern;
+use super::pattern::{Identity, Pattern, source};
 use super::rewrite::Template;
 use super::settings::{Https, Settings};
 use super::views::{self, Ingress, Target};
@@ -27,15 +28,18 @@ pub struct Routes<B> {
 
 #[derive(Default)]
 struct Site<B> {
-    /// The best match first.
-    rules: Vec<Arc<Rule<B>>>,
+    /// The longest first, then the oldest.
+    rules: BTreeMap<(Reverse<usize>, usize), Arc<Rule<B>>>,
+    patterns: HashSet<Identity>,
+    /// The type and path of each rule. Annotations can make different patterns of the same.
+    written: HashSet<(String, String)>,
+    /// For canaries: the rules by their pattern without the effects of annotations.
+    mains: HashMap<Identity, Arc<Rule<B>>>,
     app_root: Option<Template>,
 }
 
 pub struct Rule<B> {
     pub pattern: Pattern,
-    /// The pattern without the effects of annotations, by which a canary finds the rule.
-    plain: Pattern,
     pub backend: B,
     pub canary: OnceLock<Canary<B>>,
     pub settings: Arc<Settings>,
@@ -52,10 +56,14 @@ pub enum Miss {
     Closed,
     /// A backend could read the path as that of a rule with another backend or other restrictions.
     Ambiguous,
+    /// The path is too long for the expressions of its host.
+    TooCostly,
 }
 
 /// The reason and the message of an event.
 pub type Warning = (&'static str, String);
+/// About one Ingress. A further one says that there are more.
+pub const MAX_EVENTS: usize = 16;
 
 /// The reason of an event, and the end of its message.
 type CanaryRefusal = (&'static str, &'static str);
@@ -73,32 +81,33 @@ impl<B: Default + PartialEq> Routes<B> {
     pub fn insert(
         &mut self,
         ingress: &Ingress,
-        secret: impl Fn(&str) -> Option<Arc<Secret>>,
+        expressions: &Expressions,
+        secret: impl Fn(&str) -> Option<Arc<UserSecret>>,
         mut resolve: impl FnMut(&Target) -> B,
     ) -> Vec<Warning> {
-        let (settings, mut warnings) = Settings::read(ingress, secret);
+        let (settings, mut warnings) = Settings::read(ingress, expressions, secret);
         if let Some(split) = &settings.canary {
             if let Some(access) = &settings.access {
                 warnings.extend(self.insert_canary(ingress, access, split, resolve));
             }
             return warnings;
         }
-        let settings = Arc::new(settings);
-        let mut new_rule =
-            |(pattern, is_closed): (Pattern, bool), host: &str, path: &views::Path| {
-                let is_used = !is_closed && settings.redirect.is_none();
-                Arc::new(Rule {
-                    pattern,
-                    plain: Pattern::new(path),
-                    canary: OnceLock::new(),
-                    backend: if is_used { resolve(&path.backend) } else { B::default() },
-                    settings: settings.clone(),
-                    needs_https: needs_https(ingress, settings.https, host, &path.path),
-                    // As in ingress-nginx: many charts set `/` for both, and mean no change.
-                    is_rewritten: settings.rewrite.as_ref().is_some_and(|to| to.text != path.path),
-                    is_closed,
-                })
-            };
+        let (settings, secured) = (Arc::new(settings), SecuredHosts::of(ingress));
+        let mut new_rule = |(pattern, is_closed): (Pattern, bool),
+                            host: &str,
+                            path: &views::Path| {
+            let is_used = !is_closed && settings.redirect.is_none();
+            Arc::new(Rule {
+                pattern,
+                canary: OnceLock::new(),
+                backend: if is_used { resolve(&path.backend) } else { B::default() },
+                settings: settings.clone(),
+                needs_https: needs_https(&secured, settings.https, host, &path.path),
+                // As in ingress-nginx: many charts set `/` for both, and mean no change.
+                is_rewritten: settings.rewrite.as_ref().is_some_and(|to| *to.text != *path.path),
+                is_closed,
+            })
+        };
         if let Some(backend) = ingress.spec.default_backend.clone() {
             if self.default.is_none() {
                 let all = views::Path { path: "/".to_owned(), path_type: String::new(), backend };
@@ -116,8 +125,10 @@ impl<B: Default + PartialEq> Routes<B> {
                 site.app_root.clone_from(&settings.app_root);
             }
             for path in &rule.http.paths {
-                let Some(pattern) = pattern(path, &settings, &mut warnings) else { continue };
-                if site.rules.iter().any(|older| older.pattern.repeats(&pattern.0)) {
+                let Some(pattern) = pattern(path, &settings, expressions, &mut warnings) else {
+                    continue;
+                };
+                if site.has(path, &pattern.0) {
                     let message = format!(
                         "{}{} is not served: an older Ingress or an earlier rule has the same \
                          host, path and type; change or remove one of the two",
@@ -126,8 +137,7 @@ impl<B: Default + PartialEq> Routes<B> {
                     warnings.push(("Conflict", message));
                     continue;
                 }
-                site.rules.push(new_rule(pattern, &rule.host, path));
-                site.rules.sort_by_key(|one| Reverse(one.pattern.rank()));
+                site.push(path, new_rule(pattern, &rule.host, path));
             }
         }
         warnings
@@ -153,10 +163,9 @@ impl<B: Default + PartialEq> Routes<B> {
             attach(self.default.as_ref(), "spec.defaultBackend", target);
         }
         for rule in &ingress.spec.rules {
-            let mains = self.hosts.get(&rule.host).map_or(&[][..], |site| &site.rules);
+            let site = self.hosts.get(&rule.host);
             for path in &rule.http.paths {
-                let plain = Pattern::new(path);
-                let main = mains.iter().find(|main| main.plain.repeats(&plain));
+                let main = site.and_then(|site| site.mains.get(&Pattern::new(path).identity()));
                 attach(main, &format!("{}{}", rule.host, path.path), &path.backend);
             }
         }
@@ -164,7 +173,14 @@ impl<B: Default + PartialEq> Routes<B> {
     }
 
     pub fn find(&self, host: &str, path: &Path) -> Result<Arc<Rule<B>>, Miss> {
-        let mut rules = path.readings.iter().map(|reading| self.rule(host, reading));
+        let mut steps = Steps::default();
+        let rules: Vec<_> =
+            path.readings.iter().map(|reading| self.rule(host, reading, &mut steps)).collect();
+        // An expression that was not tried may be the one with the restriction.
+        if steps.are_spent() {
+            return Err(Miss::TooCostly);
+        }
+        let mut rules = rules.into_iter();
         let rule = rules.next().flatten().ok_or(Miss::NoRule)?;
         if rule.is_closed {
             return Err(Miss::Closed);
@@ -178,17 +194,34 @@ impl<B: Default + PartialEq> Routes<B> {
         for_host(&self.hosts, host).next()?.app_root.as_ref()
     }
 
-    fn rule(&self, host: &str, path: &str) -> Option<&Arc<Rule<B>>> {
-        for_host(&self.hosts, host).find_map(|site| site.rule(path)).or(self.default.as_ref())
+    fn rule(&self, host: &str, path: &str, steps: &mut Steps) -> Option<&Arc<Rule<B>>> {
+        for_host(&self.hosts, host)
+            .find_map(|site| site.rule(path, steps))
+            .or(self.default.as_ref())
     }
 }
 
 impl<B> Site<B> {
-    fn rule(&self, path: &str) -> Option<&Arc<Rule<B>>> {
-        let at = self.rules.iter().position(|rule| rule.pattern.covers(path))?;
-        let (best, mut rest) = (&self.rules[at], self.rules[at + 1..].iter());
-        let guard =
-            rest.find(|rule| best.pattern.yields_to(&rule.pattern) && rule.pattern.covers(path));
+    fn has(&self, path: &views::Path, pattern: &Pattern) -> bool {
+        self.patterns.contains(&pattern.identity())
+            || self.written.contains(&(path.path_type.clone(), path.path.clone()))
+    }
+
+    fn push(&mut self, path: &views::Path, rule: Arc<Rule<B>>) {
+        self.patterns.insert(rule.pattern.identity());
+        self.written.insert((path.path_type.clone(), path.path.clone()));
+        self.mains.entry(Pattern::new(path).identity()).or_insert_with(|| rule.clone());
+        self.rules.insert((Reverse(rule.pattern.length), self.rules.len()), rule);
+    }
+
+    fn rule(&self, path: &str, steps: &mut Steps) -> Option<&Arc<Rule<B>>> {
+        if let Some(exact) = self.rules.values().find(|rule| rule.pattern.is_exactly(path)) {
+            return Some(exact);
+        }
+        let mut rules = self.rules.values();
+        let best = rules.find(|rule| rule.pattern.covers(path, steps))?;
+        let guard = rules
+            .find(|rule| best.pattern.yields_to(&rule.pattern) && rule.pattern.covers(path, steps));
         guard.or(Some(best))
     }
 }
@@ -215,31 +248,49 @@ impl<B: PartialEq> Rule<B> {
 fn pattern(
     path: &views::Path,
     settings: &Settings,
+    expressions: &Expressions,
     warnings: &mut Vec<Warning>,
 ) -> Option<(Pattern, bool)> {
     let is_restricted = settings.access.as_ref().is_none_or(Access::is_restricted);
-    let plain = if is_restricted { Pattern::wide(path) } else { Pattern::new(path) };
-    if settings.access.is_none() || !settings.is_regex {
-        return Some((plain, settings.access.is_none()));
+    let plain =
+        if is_restricted { Pattern::wide(path, settings.is_regex) } else { Pattern::new(path) };
+    let source = source(&path.path).filter(|_| settings.access.is_some() && settings.is_regex);
+    let Some(source) = source else { return Some((plain, settings.access.is_none())) };
+    match expressions.get(&source) {
+        Ok(expression) => Some((plain.with_expression(&path.path, expression), false)),
+        Err(refusal) => {
+            let message = format!("{} is not served: {}", path.path, refusal.explain());
+            warnings.push(("InvalidPath", message));
+            is_restricted.then_some((plain, true))
+        }
     }
-    let pattern = plain.into_expression(&path.path).map(|pattern| (pattern, false));
-    pattern.or_else(|| {
-        let message = format!(
-            "{} is not served: it is no regular expression, or one with look-around or \
-             backreferences; use several paths instead",
-            path.path
-        );
-        warnings.push(("InvalidPath", message));
-        is_restricted.then(|| (Pattern::wide(path), true))
-    })
 }
 
-fn needs_https(ingress: &Ingress, https: Https, host: &str, path: &str) -> bool {
-    let is_named = |name: &String| name == host || Some(name) == wildcard(host).as_ref();
-    let covers = |tls: &views::Tls| tls.hosts.is_empty() || tls.hosts.iter().any(is_named);
+/// The hosts in `spec.tls`.
+struct SecuredHosts<'a> {
+    named: HashSet<&'a str>,
+    has_all: bool,
+}
+
+impl<'a> SecuredHosts<'a> {
+    fn of(ingress: &'a Ingress) -> Self {
+        let entries = &ingress.spec.tls;
+        Self {
+            named: entries.iter().flat_map(|tls| &tls.hosts).map(String::as_str).collect(),
+            has_all: entries.iter().any(|tls| tls.hosts.is_empty()),
+        }
+    }
+
+    fn has(&self, host: &str) -> bool {
+        let is_named = |name: &str| self.named.contains(name);
+        self.has_all || is_named(host) || wildcard(host).is_some_and(|name| is_named(&name))
+    }
+}
+
+fn needs_https(secured: &SecuredHosts<'_>, https: Https, host: &str, path: &str) -> bool {
     let is_asked_for = match https {
         Https::Optional => false,
-        Https::HostsWithTls => ingress.spec.tls.iter().any(covers),
+        Https::HostsWithTls => secured.has(host),
         Https::AllHosts => true,
     };
     is_asked_for && !path.starts_with(ACME_CHALLENGES)

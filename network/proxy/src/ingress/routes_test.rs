@@ -7,9 +7,11 @@ use k8s_openapi::ByteString;
 use serde_json::{Map, Value, json};
 
 use super::annotations::NGINX;
+use super::budget::Expressions;
+use super::passwords::UserSecret;
 use super::path::Path;
-use super::routes::{Miss, Routes};
-use super::views::Ingress;
+use super::routes::{Miss, Routes, Warning};
+use super::views::{Ingress, Target};
 
 /// A restriction that is not enforced.
 pub const PASSWORD: &str = "auth-url=https://login.test";
@@ -22,8 +24,9 @@ pub fn secret(key: &str, text: &str) -> Secret {
 }
 
 /// Has the user ann with the password `secret`.
-pub fn users(_name: &str) -> Option<Arc<Secret>> {
-    Some(Arc::new(secret("auth", "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=")))
+pub fn users(_name: &str) -> Option<Arc<UserSecret>> {
+    let secret = secret("auth", "ann:{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=");
+    Some(Arc::new(UserSecret::new(Arc::new(secret))))
 }
 
 /// `annotations` is empty or `key=value|key=value`. Keys without a prefix are those of ingress-nginx.
@@ -46,6 +49,26 @@ pub fn spec(rule: &str) -> Value {
     json!({"rules": [{"host": host, "http": {"paths": [path]}}]})
 }
 
+/// A spec with these paths of the host `h`.
+pub fn paths(all: impl IntoIterator<Item = String>) -> Value {
+    let path = |path| {
+        let backend = json!({"service": {"name": path}});
+        json!({"pathType": "ImplementationSpecific", "path": path, "backend": backend})
+    };
+    json!({"rules": [{"host": "h", "http": {"paths": Vec::from_iter(all.into_iter().map(path))}}]})
+}
+
+impl<B: Default + PartialEq> Routes<B> {
+    /// Inserts an Ingress with the Secret of [`users`].
+    pub fn add(
+        &mut self,
+        ingress: &Arc<Ingress>,
+        resolve: impl FnMut(&Target) -> B,
+    ) -> Vec<Warning> {
+        self.insert(ingress, &Expressions::of(ingress), users, resolve)
+    }
+}
+
 fn default_backend() -> Value {
     json!({"defaultBackend": {"service": {"name": "default"}}})
 }
@@ -57,8 +80,7 @@ impl Table {
     /// Returns the warnings.
     fn add(&mut self, namespace: &str, annotation: &str, spec: Value) -> String {
         let ingress = ingress(namespace, annotation, spec);
-        let warnings =
-            self.0.insert(&ingress, users, |target| target.service.clone().unwrap().name);
+        let warnings = self.0.add(&ingress, |target| target.service.clone().unwrap().name);
         warnings.into_iter().map(|(_, message)| message).collect()
     }
 
@@ -111,6 +133,9 @@ fn the_paths_of_a_restricted_ingress_do_not_fall_through() {
         ("a.test/admins?/.*", "/admin/x", "/x"),
         ("a.test/admin/*", "/admin /admin/x", "/x"),
         ("a.test/a|/b", "/a /b", ""),
+        (r"a.test/aa\(|/b", "/b", ""),
+        ("a.test/aa[(]|/b", "/b", ""),
+        ("a.test/aa[](]|/b", "/b", ""),
     ] {
         for wider in [spec("a.test/"), spec("*.test/"), spec("/"), default_backend()] {
             let mut table = Table::default();
@@ -133,7 +158,7 @@ fn the_paths_of_a_restricted_ingress_do_not_fall_through() {
 fn the_urls_of_applications_reach_their_backend_unchanged() {
     let mut table = Table::default();
     for rule in ["h/", "=h/login"] {
-        table.0.insert(&ingress("n", "", spec(rule)), users, |_| "app".to_owned());
+        table.0.add(&ingress("n", "", spec(rule)), |_| "app".to_owned());
     }
     table.add("n", PASSWORD, spec("h/admin"));
     for path in [
@@ -180,7 +205,7 @@ fn no_spelling_or_expression_leads_around_an_enforced_restriction() {
         // Both lead to one backend, so only the restriction tells them apart.
         let mut routes = Routes::default();
         for (annotations, rule) in [("use-regex=true", open), (guarded.as_str(), rule)] {
-            routes.insert(&ingress("n", annotations, spec(rule)), users, |_| 1);
+            routes.add(&ingress("n", annotations, spec(rule)), |_| 1);
         }
         let is_open = |path: &str| {
             let found = routes.find("h", &Path::parse(path).unwrap());
@@ -221,4 +246,30 @@ fn a_canary_joins_one_rule_and_is_never_a_rule_itself() {
         assert_eq!(canary(LOGIN), "");
         assert!(canary("").contains("older canary"));
     }
+}
+
+#[test]
+fn a_restricted_expression_past_a_limit_stays_closed() {
+    let large = (0..40).map(|number| format!("/{number}/([a-z]{{50}}){{50}}"));
+    let all = large.chain(["/a/(y)".to_owned(), "/plain".to_owned()]);
+    let mut table = Table::default();
+    for rule in ["h/", "h/a/(x)"] {
+        table.add("one", "use-regex=true", spec(rule));
+    }
+    let warnings = table.add("two", &format!("{LOGIN}|use-regex=true"), paths(all));
+    assert!(warnings.contains("/a/(y) is not served: the regular expressions of this Ingress"));
+    assert_eq!(table.find("h/a/y"), Err(Miss::Closed));
+    for (url, rule) in [("h/a/x", "h/a/(x)"), ("h/plain", "/plain"), ("h/b", "h/")] {
+        assert_eq!(table.find(url), Ok(rule.to_owned()), "{url}");
+    }
+}
+
+#[test]
+fn a_request_past_its_steps_is_refused_and_does_not_fall_through() {
+    let mut table = Table::default();
+    table.add("n", "", spec("h/"));
+    table.add("n", &format!("{LOGIN}|use-regex=true"), spec("h/costly/(.{500}){5}"));
+    let long = "a".repeat(8000);
+    assert_eq!(table.find(&format!("h/costly/{long}")), Err(Miss::TooCostly));
+    assert_eq!(table.find(&format!("h/other/{long}")), Ok("h/".to_owned()));
 }

@@ -1,5 +1,6 @@
 //! The controller: from Ingresses, Services and Secrets to routes, certificates and statuses.
 
+use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +14,13 @@ use tokio::net::TcpListener;
 use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::backend::{Backend, Backends};
+use super::backend::{Backend, Backends, Finder};
+use super::budget::{Compiler, Expressions};
 use super::canary::canaries_last;
 use super::certificates::{self, Certificates};
 use super::classes::{CLASS, CONTROLLER, is_ours};
 use super::forward::{Forwarder, handler, limits};
-use super::routes::Routes;
+use super::routes::{MAX_EVENTS, Routes, Warning};
 use super::secrets::NamedSecrets;
 use super::views::{Ingress, IngressClass, Target, Tls};
 use crate::Notices;
@@ -45,8 +47,10 @@ struct Controller {
     classes: Cache<IngressClass>,
     secrets: Cache<Secret>,
     sources: Sources,
+    /// Notified of all objects but EndpointSlices.
     wake: Arc<Notify>,
-    routes: watch::Sender<Routes<Backend>>,
+    endpoints_changed: Arc<Notify>,
+    routes: watch::Sender<Routes<Arc<Backend>>>,
     certificates: watch::Sender<Certificates>,
 }
 
@@ -61,16 +65,18 @@ pub async fn run(
     // Its caches end with this call, also after a panic.
     let stop = stop.child_token();
     let _caches = stop.clone().drop_guard();
-    let wake = Arc::default();
+    let (wake, endpoints_changed) = (Arc::default(), Arc::default());
     let controller = Controller {
         ingresses: objects::watch(&client, Selectors::default(), &wake, &stop),
         classes: objects::watch(&client, Selectors::default(), &wake, &stop),
         secrets: objects::watch(&client, Selectors::fields("type=kubernetes.io/tls"), &wake, &stop),
-        sources: Sources::start(&client, Selectors::default(), &wake, &stop),
+        sources: Sources::start(&client, Selectors::default(), &endpoints_changed, &stop),
         wake,
+        endpoints_changed,
         routes: watch::Sender::default(),
         certificates: watch::Sender::default(),
     };
+    objects::waking(controller.sources.services.clone(), &controller.wake);
     stop.run_until_cancelled(controller.prepare(&client)).await;
     let tls = Security::Tls(certificates::server(controller.certificates.subscribe()));
     let https_port = listeners.https.local_addr().map_or(443, |address| address.port());
@@ -102,59 +108,123 @@ impl Controller {
 
     async fn follow(&self, client: &kube::Client, notices: &Notices, address: IpAddr) {
         let (mut reported, mut users) = (Reported::default(), NamedSecrets::default());
+        let mut compiler = Compiler::default();
         loop {
             self.sources.take_changed();
             let mut ingresses = by_age(&self.ingresses);
             ingresses.retain(|ingress| is_ours(ingress, &self.classes));
+            let ingresses = canaries_last(&ingresses);
             users.follow(client, &ingresses, &self.wake).await;
-            reported.update(notices, self.build(&ingresses, &users));
-            let mut is_done = true;
-            // Each server of a cluster adds its own address, and removes those of servers that are gone.
-            let servers = self
-                .sources
-                .endpoints(&ObjectKey::new("default", "kubernetes"), &Locality::default());
-            for ingress in &ingresses {
-                let published = ingress.status.published();
-                let mut all = published.clone();
-                all.extend((!published.contains(&address)).then_some(address));
-                all.retain(|ip| {
-                    *ip == address || servers.iter().any(|one| one.address.ip() == *ip)
-                });
-                is_done &=
-                    all == published || patch_status(client, &**ingress, publication(&all)).await;
-            }
-            tokio::time::sleep(PASS_PAUSE).await;
+            let Some(expressions) = compile(&mut compiler, ingresses.clone()).await else { return };
+            let (backends, faults) = self.build(ingresses.iter().zip(expressions), &users);
+            reported.update(notices, faults);
+            let is_done = self.publish(client, &ingresses, address).await;
+            let next_pass = async {
+                tokio::time::sleep(PASS_PAUSE).await;
+                tokio::select! {
+                    () = self.wake.notified() => {}
+                    () = tokio::time::sleep(RETRY_PAUSE), if !is_done => {}
+                }
+            };
             tokio::select! {
-                () = self.wake.notified() => {}
-                () = tokio::time::sleep(RETRY_PAUSE), if !is_done => {}
+                () = next_pass => {}
+                () = self.follow_endpoints(&backends) => {}
             }
         }
     }
 
-    fn build(&self, ingresses: &[Arc<Ingress>], users: &NamedSecrets) -> Vec<Fault<Ingress>> {
+    /// Never returns.
+    async fn follow_endpoints(&self, backends: &Backends) {
+        loop {
+            self.endpoints_changed.notified().await;
+            let changed = self.sources.take_changed();
+            let updated = backends.update(&self.sources, &changed);
+            tracing::trace!(updated, "endpoints have changed");
+            if changed.contains(&api_service()) {
+                self.wake.notify_one(); // The statuses list the servers.
+            }
+            tokio::time::sleep(PASS_PAUSE).await;
+        }
+    }
+
+    /// Each server of a cluster adds its own address to the statuses, and removes those of servers that are
+    /// gone. False if that has to be tried again.
+    async fn publish(
+        &self,
+        client: &kube::Client,
+        ingresses: &[Arc<Ingress>],
+        address: IpAddr,
+    ) -> bool {
+        let servers = self.sources.endpoints(&api_service(), &Locality::default());
+        let mut is_done = true;
+        for ingress in ingresses {
+            let published = ingress.status.published();
+            let mut all = published.clone();
+            all.extend((!published.contains(&address)).then_some(address));
+            all.retain(|ip| *ip == address || servers.iter().any(|one| one.address.ip() == *ip));
+            is_done &=
+                all == published || patch_status(client, &**ingress, publication(&all)).await;
+        }
+        is_done
+    }
+
+    fn build<'a>(
+        &self,
+        ingresses: impl Iterator<Item = (&'a Arc<Ingress>, Expressions)>,
+        users: &NamedSecrets,
+    ) -> (Backends, Vec<Fault<Ingress>>) {
         let (mut routes, mut keys, mut faults) = (Routes::default(), Certificates::new(), vec![]);
-        let backends = Backends::new(&self.sources);
-        for ingress in canaries_last(ingresses) {
-            let namespace = namespace(&**ingress);
-            let mut fault =
-                |reason, message| faults.push(Fault { object: ingress.clone(), reason, message });
+        let (mut finder, users, mut loaded) =
+            (Finder::new(&self.sources), users.current(), HashMap::new());
+        for (ingress, expressions) in ingresses {
+            let (namespace, mut unresolved) = (namespace(&**ingress), vec![]);
             let resolve = |target: &Target| {
-                let backend = backends.find(namespace, target);
-                backend.map_err(|message| fault("InvalidBackend", message)).unwrap_or_default()
+                let backend = finder.find(namespace, target);
+                backend.map_err(|why| unresolved.push(("InvalidBackend", why))).unwrap_or_default()
             };
-            let mut warnings = routes.insert(ingress, |name| users.find(namespace, name), resolve);
+            let secret = |name: &str| users.get(&ObjectKey::new(namespace, name)).cloned();
+            let mut warnings = routes.insert(ingress, &expressions, secret, resolve);
             let load = |tls: &Tls| {
-                let secret = self.secrets.find(namespace, &tls.secret_name);
+                let key = ObjectKey::new(namespace, &tls.secret_name);
+                let secret = self.secrets.get(&key);
                 let secret = secret.ok_or("is missing, or not of the type kubernetes.io/tls")?;
-                certificates::read(&secret)
+                loaded.entry(key).or_insert_with(|| certificates::read(&secret)).clone()
             };
             warnings.extend(certificates::insert(&mut keys, ingress, load));
-            for (reason, message) in warnings {
-                fault(reason, message);
-            }
+            warnings.extend(unresolved);
+            let fault = |(reason, message)| Fault { object: ingress.clone(), reason, message };
+            faults.extend(first_of(warnings).into_iter().map(fault));
         }
+        let backends = finder.finish();
         self.routes.send_replace(routes);
         self.certificates.send_replace(keys);
-        faults
+        (backends, faults)
     }
+}
+
+fn api_service() -> ObjectKey {
+    ObjectKey::new("default", "kubernetes")
+}
+
+/// Works on another thread, because the caller's task also accepts connections. `None` if the runtime ends.
+async fn compile(compiler: &mut Compiler, all: Vec<Arc<Ingress>>) -> Option<Vec<Expressions>> {
+    let mut moved = std::mem::take(compiler);
+    match tokio::task::spawn_blocking(move || (moved.compile(&all), moved)).await {
+        Ok((expressions, moved)) => {
+            *compiler = moved;
+            Some(expressions)
+        }
+        Err(error) => std::panic::resume_unwind(error.try_into_panic().ok()?),
+    }
+}
+
+/// The warnings that become events.
+fn first_of(mut warnings: Vec<Warning>) -> Vec<Warning> {
+    warnings.dedup();
+    if warnings.len() > MAX_EVENTS {
+        warnings.truncate(MAX_EVENTS);
+        let message = "the Ingress has further faults; mend the others to see them";
+        warnings.push(("TooManyFaults", message.to_owned()));
+    }
+    warnings
 }

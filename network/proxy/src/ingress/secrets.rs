@@ -12,6 +12,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::access::secret_name;
 use super::annotations::Annotations;
+use super::passwords::UserSecret;
 use super::views::Ingress;
 use crate::objects::{namespace, watch};
 
@@ -53,8 +54,12 @@ impl NamedSecrets {
         }
     }
 
-    pub fn find(&self, namespace: &str, name: &str) -> Option<Arc<Secret>> {
-        self.0.get(&ObjectKey::new(namespace, name))?.0.find(namespace, name)
+    /// The Secrets that exist, as they are now.
+    pub fn current(&self) -> HashMap<ObjectKey, Arc<UserSecret>> {
+        let found = self.0.iter().filter_map(|(key, (cache, _))| {
+            Some((key.clone(), Arc::new(UserSecret::new(cache.get(key)?))))
+        });
+        found.collect()
     }
 }
 

@@ -5,13 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::light::Secret;
 use http::uri::Authority;
 use http::{HeaderValue, StatusCode};
 
 use super::access::Access;
 use super::annotations::{Annotations, NGINX};
+use super::budget::Expressions;
 use super::canary::Split;
+use super::passwords::UserSecret;
 use super::rewrite::Template;
 use super::routes::Warning;
 use super::transport::Scheme;
@@ -65,7 +66,8 @@ impl Settings {
     /// `secret` finds a Secret in the namespace of the Ingress.
     pub fn read(
         ingress: &Ingress,
-        secret: impl Fn(&str) -> Option<Arc<Secret>>,
+        expressions: &Expressions,
+        secret: impl Fn(&str) -> Option<Arc<UserSecret>>,
     ) -> (Self, Vec<Warning>) {
         let annotations = Annotations(ingress);
         let mut reader = Reader { annotations, warnings: vec![] };
@@ -82,7 +84,7 @@ impl Settings {
         let rewrite = reader.get("rewrite-target", Template::parse);
         let settings = Self {
             access: access.filter(|_| unenforced.is_empty()),
-            canary: Split::read(&mut reader).map(Arc::new),
+            canary: Split::read(&mut reader, expressions).map(Arc::new),
             https: reader.https(),
             is_regex: reader.get("use-regex", boolean) == Some(true) || rewrite.is_some(),
             rewrite,
@@ -230,8 +232,11 @@ mod tests {
             ("auth-secret=users", closed, "auth-type"),
             ("backend-protocol=HTTPS|proxy-ssl-verify=on", closed, "proxy-ssl-verify"),
         ] {
-            let (settings, warnings) =
-                Settings::read(&ingress("n", annotations, spec("h/")), |_| None);
+            let (settings, warnings) = Settings::read(
+                &ingress("n", annotations, spec("h/")),
+                &Expressions::default(),
+                |_| None,
+            );
             let (found, message) = warnings.into_iter().next().unwrap_or_default();
             assert!(found == reason && message.contains(named), "{annotations}: {found} {message}");
             assert_eq!(settings.access.is_none(), reason == closed, "{annotations}");

@@ -44,7 +44,11 @@ impl Endpoint {
         Self { address, port_name, protocol, ready: true, local: true, draining: false, hints }
     }
 
+    /// A slice of names has none. The API does not judge a name that looks like an address.
     pub fn of_slice(slice: &EndpointSlice, here: &Locality) -> Vec<Self> {
+        if &*slice.address_type == "FQDN" {
+            return Vec::new();
+        }
         let of_port =
             |port| slice.endpoints.iter().filter_map(move |one| Self::read(one, port, here));
         slice.ports.iter().flat_map(of_port).collect()
@@ -93,6 +97,19 @@ mod tests {
 
     use super::*;
     use crate::objects::of;
+
+    #[test]
+    fn names_are_no_addresses() {
+        for (kind, count) in [("IPv4", 1), ("FQDN", 0)] {
+            let slice = of(json!({
+                "metadata": {},
+                "addressType": kind,
+                "endpoints": [{"addresses": ["10.0.0.1"]}],
+                "ports": [{"port": 80}],
+            }));
+            assert_eq!(Endpoint::of_slice(&slice, &Locality::default()).len(), count, "{kind}");
+        }
+    }
 
     #[test]
     fn readiness_hints_and_policy_choose() {
