@@ -179,7 +179,7 @@ impl<'a> Evidence<'a> {
 }
 
 /// Every key-value in an answer.
-fn for_each_kv<'a>(body: &'a Body, visit: &mut impl FnMut(&'a KeyValue)) {
+pub(super) fn for_each_kv<'a>(body: &'a Body, visit: &mut impl FnMut(&'a KeyValue)) {
     match body {
         Body::Range { kvs, .. } => kvs.iter().for_each(visit),
         Body::Put { prev_kv } => prev_kv.iter().for_each(visit),

@@ -98,6 +98,23 @@ fn read(key: &str, revision: i64) -> Request {
     Request::Range(Range { key, revision, ..Range::default() })
 }
 
+#[test]
+fn many_unanswered_writes_are_told_apart_by_a_later_read() {
+    // Twelve of them were done, and the twelve that are tried first were not.
+    let keys: Vec<String> = (0..24).map(|number| format!("k{number}")).collect();
+    let mut history = HistoryBuilder::default();
+    for (key, revision) in keys.iter().zip(2..) {
+        history = history.put(key, key, 0, revision);
+    }
+    for key in &keys {
+        history = history.unanswered(delete(key));
+    }
+    for (key, revision) in keys[..12].iter().zip(2..) {
+        history = history.done(read(key, 0), 37, found(key, key, revision));
+    }
+    assert_eq!(history.kinds(), []);
+}
+
 fn nothing() -> Body {
     Body::Range { kvs: Vec::new(), count: 0, more: false }
 }

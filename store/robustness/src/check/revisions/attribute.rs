@@ -1,8 +1,9 @@
 //! Assigns an operation to every revision.
 
-use super::candidates::{Expiries, Pool};
+use super::candidates::{Pool, Strictness};
 use super::observations::Observations;
 use super::replay::{Context, Replay, State};
+use super::sightings::Sightings;
 use super::timeline::{Cause, Timeline};
 use crate::check::evidence::Evidence;
 use crate::check::facts::Facts;
@@ -28,6 +29,7 @@ pub(in crate::check) fn check(
         facts,
         evidence,
         observations: &Observations::of(facts),
+        sightings: &Sightings::of(facts),
         coverage,
         lifetimes,
         lease_times: options.lease_times,
@@ -82,7 +84,7 @@ fn explain(context: &Context<'_>, pool: &Pool) -> Result<Timeline, Failure> {
         if replay.next() > last {
             return Ok(replay.timeline);
         }
-        let candidates = replay.candidates(pool, Expiries::OnlyInTime);
+        let candidates = replay.candidates(pool, Strictness::Strict);
         let is_choice = candidates.len() > 1;
         let mut untried = candidates.into_iter();
         let first = untried.next();
@@ -130,7 +132,7 @@ fn collect(context: &Context<'_>, pool: &Pool, furthest: &[Cause]) -> (Timeline,
     replay.observe(1, &mut violations);
     while replay.next() <= context.facts.last_revision {
         let known = furthest.get(replay.next() as usize).copied();
-        let cause = known.or_else(|| replay.candidates(pool, Expiries::Any).first().copied());
+        let cause = known.or_else(|| replay.candidates(pool, Strictness::Lenient).first().copied());
         let cause = cause.unwrap_or(Cause::Unexplained);
         violations.extend(contradiction(&replay, cause));
         violations.extend(replay.advance(cause));

@@ -3,6 +3,7 @@
 use super::replay::Replay;
 use super::timeline::Cause;
 use crate::check::facts::{Answer, Facts, Operation, may_write};
+use crate::check::model::Change;
 use crate::history::Request;
 
 /// Operations that may have caused an unassigned revision, in order: unanswered writes whose values
@@ -23,20 +24,26 @@ impl Pool {
     }
 }
 
-/// Handling of leases that expire too early.
+/// Handling of leases that expire too early, and of changes that later answers contradict.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Expiries {
-    OnlyInTime,
-    Any,
+pub(super) enum Strictness {
+    Strict,
+    /// For the report of a history that nothing explains.
+    Lenient,
 }
 
 impl Replay<'_> {
     /// Candidates for the next revision, the likeliest first.
-    pub(super) fn candidates(&self, pool: &Pool, expiries: Expiries) -> Vec<Cause> {
+    pub(super) fn candidates(&self, pool: &Pool, strictness: Strictness) -> Vec<Cause> {
         let revision = self.next();
         if let Some(operation) = self.context.evidence.fixed[revision as usize] {
             return vec![Cause::Operation(operation)];
         }
+        let is_lenient = strictness == Strictness::Lenient;
+        let fits = |changes: &[Change]| {
+            let allowed = |change| self.context.sightings.allow(revision, change);
+            self.explains(revision, changes) && (is_lenient || changes.iter().all(allowed))
+        };
         let mut candidates = Vec::new();
         let mut requests: Vec<&Request> = Vec::new();
         for index in &pool.0 {
@@ -49,7 +56,7 @@ impl Replay<'_> {
                 continue;
             }
             let evaluated = self.state.space.evaluate(&self.state.past, operation.request);
-            if self.explains(revision, &evaluated.changes) {
+            if fits(&evaluated.changes) {
                 candidates.push(Cause::Operation(*index));
                 requests.push(operation.request);
             }
@@ -58,9 +65,7 @@ impl Replay<'_> {
         for lease in self.leases_concerned(revision) {
             let in_time = !self.context.lease_times
                 || self.context.lifetimes.may_expire(lease, line, self.context.facts);
-            if (in_time || expiries == Expiries::Any)
-                && self.explains(revision, &self.state.space.without_lease(lease).1)
-            {
+            if (in_time || is_lenient) && fits(&self.state.space.without_lease(lease).1) {
                 candidates.push(Cause::Expiry(lease));
             }
         }

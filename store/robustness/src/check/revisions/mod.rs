@@ -11,6 +11,7 @@ mod diagnosis;
 mod observations;
 mod real_time;
 mod replay;
+mod sightings;
 mod timeline;
 
 pub(super) use attribute::check;

@@ -31,7 +31,8 @@ impl Observations {
     }
 }
 
-fn looked_at(request: &Request, response: &Response) -> Option<i64> {
+/// The revision whose state an answer without changes shows.
+pub(super) fn looked_at(request: &Request, response: &Response) -> Option<i64> {
     match request {
         Request::Range(range) if range.revision > 0 => Some(range.revision),
         Request::Range(_) | Request::LeaseRevoke { .. } => Some(response.revision),

@@ -7,6 +7,7 @@ use imbl::OrdMap;
 
 use super::diagnosis;
 use super::observations::Observations;
+use super::sightings::Sightings;
 use super::timeline::{Cause, Timeline};
 use crate::check::evidence::Evidence;
 use crate::check::facts::Facts;
@@ -21,6 +22,7 @@ pub(super) struct Context<'a> {
     pub facts: &'a Facts<'a>,
     pub evidence: &'a Evidence<'a>,
     pub observations: &'a Observations,
+    pub sightings: &'a Sightings<'a>,
     pub coverage: &'a Coverage<'a>,
     pub lifetimes: &'a Lifetimes,
     pub lease_times: bool,
