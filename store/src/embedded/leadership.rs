@@ -205,6 +205,17 @@ impl Embedded {
         others.max_by_key(|(_, matched)| **matched).map(|(id, _)| *id)
     }
 
+    /// True if the [successor](Self::successor) has the entry `index`, and answers.
+    pub(crate) fn has_successor_with(&self, index: u64) -> bool {
+        let Some(id) = self.successor() else { return false };
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let matched = metrics.replication.as_ref().and_then(|replicas| *replicas.get(&id)?);
+        let answered = metrics.heartbeat.as_ref().and_then(|answers| *answers.get(&id)?);
+        matched.is_some_and(|matched| matched.index >= index)
+            && answered.is_some_and(|at| at.elapsed() < self.config.cluster.election_timeout)
+    }
+
     /// True if this member is a learner: it has the data, but no vote. It serves callers in this
     /// process as a follower does; only etcd's services refuse theirs.
     pub fn is_learner(&self) -> bool {

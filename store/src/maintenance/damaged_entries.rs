@@ -22,8 +22,10 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
             tracing::error!(error, index, "the log is damaged; sending a snapshot instead");
             if let Err(error) = store.replace_entry(index).await {
                 tracing::warn!(%error, "the damaged entry is not replaced yet");
-                // Another member may have it whole.
-                store.transfer_leadership().await;
+                // Another member may have it whole. A leader that has begun a transfer serves no more reads.
+                if store.has_successor_with(index) {
+                    store.transfer_leadership().await;
+                }
             }
             wanted.mark_unchanged();
         }

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::RaftMetrics;
+use tokio::time::Instant;
 
 use crate::Error;
 use crate::embedded::{Embedded, OnDisk};
@@ -27,6 +28,9 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(6);
 /// Time for the log to be purged. A leader first lets the entries on their way to others arrive.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Time for a snapshot that is arriving to be installed.
+const INSTALLATION_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Looks for compacted values that are still held, and the pause between two.
 const HOLDER_ATTEMPTS: usize = 5;
 const HOLDER_PAUSE: Duration = Duration::from_millis(100);
@@ -38,7 +42,8 @@ fn failed(error: impl std::fmt::Display) -> Error {
 impl Embedded {
     /// Frees compacted revisions and disk space at once, instead of when it is worthwhile. When this
     /// returns, no file of this member holds a value that was compacted away before the call.
-    /// Requests are served meanwhile. Times out if entries in the log cannot be committed.
+    /// Requests are served meanwhile. Times out if entries in the log cannot be committed, or a snapshot
+    /// from the leader takes long to arrive.
     pub async fn defragment(&self) -> Result<(), Error> {
         self.check_running()?;
         let stopping = self.stopping();
@@ -68,19 +73,23 @@ impl Embedded {
         applying.await.map_err(|_| Error::TimedOut)?;
         self.replace_log(target).await?;
         remove_replaced(disk, before.open, target).await.map_err(failed)?;
-        self.erase_values().await.map_err(failed)
+        self.erase_values().await
     }
 
     /// Leaves only the values of the state in the value file. A compacted one that a cache or a slow watcher
     /// holds for long moves to the heap.
-    async fn erase_values(&self) -> io::Result<()> {
+    async fn erase_values(&self) -> Result<(), Error> {
         let look = || {
             let published = Arc::clone(&self.published);
             work::blocking(move || published.values.strays(published.state.load_full().values()))
         };
-        let mut strays = look().await?;
+        let mut strays = look().await.map_err(failed)?;
         // The values of an arriving snapshot are in no published state yet.
+        let deadline = Instant::now() + INSTALLATION_TIMEOUT;
         while !strays.is_empty() && Arc::strong_count(&self.published.space.installations) > 1 {
+            if Instant::now() >= deadline {
+                return Err(Error::TimedOut);
+            }
             tokio::time::sleep(HOLDER_PAUSE).await;
         }
         for _ in 0..HOLDER_ATTEMPTS {
@@ -88,7 +97,7 @@ impl Embedded {
                 break;
             }
             tokio::time::sleep(HOLDER_PAUSE).await;
-            let now = look().await?;
+            let now = look().await.map_err(failed)?;
             strays.retain(|place| now.binary_search(place).is_ok());
         }
         let values = self.published.values.clone();
@@ -97,6 +106,7 @@ impl Embedded {
             values.erase_freed()
         })
         .await
+        .map_err(failed)
     }
 
     /// Checks that the disk has room for a snapshot and `more` bytes.
@@ -164,6 +174,23 @@ mod tests {
     use crate::testing::put;
     use crate::work::in_line::{self, InLine};
     use crate::{Config, Store};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_snapshot_that_never_arrives_is_not_awaited_for_ever() {
+        let (dir, _in_line) =
+            (crate::scratch::in_memory(), InLine::begin(Duration::from_millis(1)));
+        let config = Config { data_dir: Some(dir.path().to_owned()), ..Config::default() };
+        let store = Embedded::open(config).await.expect("the store opens");
+        store.put(put("a", &"v".repeat(8192))).await.expect("a put is accepted");
+        let _holder = store.published.state.load_full();
+        store.put(put("a", "new")).await.expect("a put is accepted");
+        store.compact(store.current_revision()).await.expect("the store compacts");
+        let arriving = Arc::clone(&store.published.space.installations);
+        assert_eq!(store.defragment().await, Err(Error::TimedOut));
+        drop(arriving);
+        assert_eq!(store.defragment().await, Ok(()));
+        store.shutdown().await;
+    }
 
     #[tokio::test(start_paused = true)]
     async fn an_older_snapshot_that_is_under_way_is_hurried_and_followed_at_once() {

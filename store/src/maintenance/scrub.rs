@@ -30,9 +30,10 @@ pub(super) const FIRST_PASS_AFTER: Duration = Duration::from_secs(5 * 60);
 const STEP_BYTES: usize = 1 << 20;
 const STEP_PAUSE: Duration = Duration::from_millis(50);
 
-/// Bounds of the rest after a pass, which doubles while passes fail or find a damaged file.
+/// Bounds of the rest after a pass, which doubles while passes fail or find a damaged file. The member
+/// cannot restart meanwhile, so a replacement follows soon after a peer's copy, a quorum or free space.
 const MIN_REST: Duration = Duration::from_secs(5);
-const MAX_REST: Duration = Duration::from_secs(3600);
+const MAX_REST: Duration = Duration::from_secs(60);
 
 /// Starts the scrub of a member on disk.
 pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &CancellationToken) {
@@ -40,6 +41,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
         return;
     }
     let (clock, published) = (Arc::clone(&store.config.clock), Arc::clone(&store.published));
+    let replacement = Arc::clone(&store.log.replacement);
     let interval = store.config.maintenance.scrub_interval;
     let store = Arc::downgrade(store);
     tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
@@ -48,6 +50,7 @@ pub(super) fn start(store: &Arc<Embedded>, tasks: &TaskTracker, stop: &Cancellat
             let was_damaged = tokio::select! {
                 biased;
                 () = published.space.scrub_due.notified() => true,
+                () = replacement.bypassed.notified() => true,
                 () = sleep(&*clock, wait), if !interval.is_zero() => false,
             };
             until_whole(&store, &*clock, was_damaged).await;
@@ -132,9 +135,7 @@ impl Embedded {
         if let Some(path) = disk.wal.missing_segment().await? {
             return Ok(Some(io::Error::other(format!("{} is missing", path.display()))));
         }
-        let (dir, mark) = (disk.dir.wal(), disk.dir.wal_mark());
-        let verifier = work::blocking_io(move || Verifier::new(dir, &mark)).await?;
-        let Some(verifier) = verifier else { return Ok(None) };
+        let verifier = Verifier::new(disk.dir.wal(), disk.wal.remove_purged().await?);
         damage_in(self.in_steps(verifier, |verifier: Verifier| verifier.step(STEP_BYTES)).await)
     }
 }

@@ -110,6 +110,18 @@ async fn a_damaged_log_is_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_damaged_log_is_replaced_without_fsync() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let config =
+        Config { data_dir: Some(dir.path().to_owned()), fsync: false, ..Config::default() };
+    let store = Embedded::open(config).await.expect("the store opens");
+    store.put(put("a", VALUE.len())).await.expect("a put is accepted");
+    damage_value(&only_segment(&store));
+    assert!(store.scrub().await.expect("the pass ends"));
+    assert_starts_again(&store).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_damaged_segment_without_entries_is_replaced() {
     let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
     let store = with_a_value(dir.path(), Settings::default()).await;
@@ -149,5 +161,43 @@ async fn a_member_that_lacks_a_damaged_entry_gets_a_snapshot() {
     cluster.open(behind).await.expect("the member starts");
     until("the member catches up", || cluster.store(behind).current_revision() == 3).await;
     assert!(has_good_snapshot(cluster.store(behind)) && leader.failed().borrow().is_none());
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn damage_beside_an_entry_that_is_sent_starts_a_scrub() {
+    let mut cluster = TestCluster::prepare(3, Transport::Memory(Default::default()), true).await;
+    for member in &mut cluster.members {
+        member.config.memory_budget = base::memory::Budget::from_bytes(0);
+        member.config.maintenance.scrub_interval = Duration::ZERO;
+    }
+    cluster.open_all().await;
+    let behind = cluster.follower().await;
+    let leader = Arc::clone(cluster.store(cluster.leader().await));
+    leader.put(put("a", VALUE.len())).await.expect("a put is accepted");
+    until("the member has the value", || cluster.store(behind).current_revision() == 2).await;
+    cluster.stop(behind).await;
+    for key in ["b", "c"] {
+        leader.put(put(key, 1)).await.expect("a put is accepted");
+    }
+    damage_value(&only_segment(&leader));
+    assert!(!has_good_snapshot(&leader));
+    cluster.open(behind).await.expect("the member starts");
+    until("the log is replaced", || has_good_snapshot(&leader)).await;
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_is_silent_or_lacks_the_entry_is_no_successor() {
+    let mut cluster = TestCluster::start(3, Transport::Memory(Default::default()), true).await;
+    let (number, behind) = (cluster.leader().await, cluster.follower().await);
+    let leader = Arc::clone(cluster.store(number));
+    cluster.stop(behind).await;
+    leader.put(put("a", 1)).await.expect("a put is accepted");
+    let index = leader.published.applied_index();
+    until("a successor", || leader.has_successor_with(index)).await;
+    assert!(!leader.has_successor_with(index + 1));
+    cluster.stop(3 - number - behind).await;
+    until("no successor", || !leader.has_successor_with(index)).await;
     cluster.stop_all().await;
 }

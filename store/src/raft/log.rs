@@ -43,6 +43,8 @@ pub struct Replacement {
     pub wanted: watch::Sender<(u64, String)>,
     /// Ends all streams of appends, since openraft purges no entry that one may send.
     pub interruption: Notify,
+    /// Notified when a read has got past a damaged record, which a start would still refuse.
+    pub bypassed: Notify,
 }
 
 /// The log of one member. Clones share it.
@@ -197,6 +199,7 @@ impl LogStore {
             Some(Err(error)) => {
                 let whole = self.before_damage(&runs[0]);
                 if !whole.is_empty() {
+                    self.replacement.bypassed.notify_one();
                     return Ok(whole);
                 }
                 error.to_string()

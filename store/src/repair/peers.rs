@@ -65,10 +65,10 @@ pub(crate) fn start(
 
 /// Returns when every damaged value is repaired or given up, and a loss has raised the alarm.
 async fn settle(store: &Weak<Embedded>, own: &Arc<dyn Copies>) {
-    let (began, mut behind_since, mut has_lost) = (Instant::now(), None, false);
+    let (began, mut stuck_since, mut has_lost) = (Instant::now(), None, false);
     while let Some(store) = store.upgrade() {
         // In every round: the alarm's entry may wait behind a compare of another damaged value.
-        let mut outcome = search(&store, Arc::clone(own), began, &mut behind_since)
+        let mut outcome = search(&store, Arc::clone(own), began, &mut stuck_since)
             .await
             .map(|is_lost| has_lost |= is_lost);
         if has_lost {
@@ -117,13 +117,13 @@ async fn search(
     store: &Embedded,
     own: Arc<dyn Copies>,
     began: Instant,
-    behind_since: &mut Option<Instant>,
+    stuck_since: &mut Option<Instant>,
 ) -> io::Result<bool> {
     let Round { mut wanted, silent, compacted } = ask_all(store).await?;
     if wanted.is_empty() {
         return Ok(false);
     }
-    let (published, was_behind) = (Arc::clone(&store.published), behind_since.take());
+    let (published, was_stuck) = (Arc::clone(&store.published), stuck_since.take());
     let membership = published.membership.load_full();
     let silent_voters = membership.voter_ids().filter(|id| silent.contains(id)).count();
     let has_quorum = 2 * silent_voters < membership.voter_ids().count();
@@ -135,8 +135,8 @@ async fn search(
         // The others may have lost nothing, so this is no reason to stop their writes.
         let reason = "this member has damaged values that the others may have compacted";
         let is_stuck = published.awaits_repair.load(Ordering::Relaxed);
-        let since = *behind_since.insert(was_behind.unwrap_or_else(Instant::now));
-        if is_stuck && since.elapsed() >= SILENCE_TIMEOUT {
+        *stuck_since = is_stuck.then(|| was_stuck.unwrap_or_else(Instant::now));
+        if stuck_since.is_some_and(|since| since.elapsed() >= SILENCE_TIMEOUT) {
             drop(store.fail(format!("{reason}, and cannot apply its log; replace it")));
         }
         return Err(io::Error::other(reason));

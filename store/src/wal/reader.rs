@@ -63,7 +63,7 @@ fn decode(run: &Run, bytes: &[u8], entries: &mut Vec<Entry>) -> Result<(), usize
 /// The entries in the span of `run` that match their checksums. Those depend on the offset, so each can be tried.
 pub(super) fn salvage(dir: &Path, run: &Run) -> Vec<Entry> {
     let mut bytes = vec![0; run.span.bytes()];
-    // What cannot be read stays zero.
+    // Unreadable bytes stay zero.
     let _ = File::open(segment::path(dir, run.span.sequence))
         .and_then(|file| file.read_exact_at(&mut bytes, run.span.start as u64));
     let entry_at = |at: usize| {

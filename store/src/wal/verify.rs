@@ -1,4 +1,4 @@
-//! The check of an open log's segments on the disk itself, up to the sync mark.
+//! The check of an open log's segments on the disk itself, up to a position of the writer.
 //!
 //! It covers what a start reads besides the live entries: headers, votes and purged entries.
 
@@ -7,29 +7,22 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use super::mark::{self, SyncedPosition};
 use super::record::{self, Place, Record};
-use super::{recovery, segment};
+use super::segment;
+use super::writer::Segments;
 
 /// The progress of a check.
 pub struct Verifier {
     dir: PathBuf,
     sequence: u64,
     offset: usize,
-    end: SyncedPosition,
+    end: (u64, usize),
 }
 
 impl Verifier {
-    /// `None` if nothing was synced. Blocks.
-    pub fn new(dir: PathBuf, mark: &Path) -> io::Result<Option<Self>> {
-        let end = mark::read(mark)?.map(|found| found.synced);
-        let oldest = recovery::list(&dir).map_err(io::Error::other)?.first().copied();
-        Ok(oldest.zip(end).map(|(sequence, end)| Self {
-            dir,
-            sequence,
-            offset: segment::HEADER,
-            end,
-        }))
+    pub fn new(dir: PathBuf, segments: Segments) -> Self {
+        let end = (segments.open, segments.written);
+        Self { dir, sequence: segments.oldest, offset: segment::HEADER, end }
     }
 
     /// Checks about `bytes`. Returns `None` at the end, and [`ErrorKind::InvalidData`] for damage. Blocks.
@@ -52,7 +45,7 @@ impl Verifier {
     }
 
     fn has_more(&self) -> bool {
-        (self.sequence, self.offset) < (self.end.sequence, self.end.offset)
+        (self.sequence, self.offset) < self.end
     }
 
     /// Checks the records that begin before `limit`. Returns true at the seal.

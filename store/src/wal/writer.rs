@@ -102,6 +102,8 @@ pub struct Segments {
     pub oldest: u64,
     /// Sequence of the segment that is being written.
     pub open: u64,
+    /// Offset of the end of the records in that segment.
+    pub written: usize,
     /// Greatest index in the segments before the open one, truncated entries included.
     pub sealed_index: Option<u64>,
 }
@@ -414,6 +416,7 @@ impl Writer {
         Segments {
             oldest: sealed.first().unwrap_or(open).sequence,
             open: open.sequence,
+            written: self.position.as_ref().expect("a write opens a segment").offset,
             sealed_index: sealed.iter().filter_map(|info| info.last_index).max(),
         }
     }

@@ -50,9 +50,9 @@ impl Database {
         let fits = |meta: &Meta| meta.identity() == self.identity && fits(meta);
         let read = match engine::is_complete(&self.dir) {
             true => engine::read(&self.dir, |tree| read_database(tree, &self.values, fits)),
-            false if engine::is_sealed(&self.dir) => {
-                Err(io::Error::other("its files have changed since the last checkpoint"))
-            }
+            false if engine::is_sealed(&self.dir) => Err(io::Error::other(
+                "its last checkpoint was interrupted, or its files have changed",
+            )),
             false => Ok(None),
         };
         let dir = self.dir.display();
