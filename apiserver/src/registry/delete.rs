@@ -6,7 +6,7 @@ use resources::status::{Details, ResourceName, Target};
 use serde_json::Value;
 
 use super::core::Registry;
-use super::deletion::{DeleteOptions, DeletePlan, plan};
+use super::deletion::{DeleteOptions, DeletePlan, may_go_unmarked, plan};
 use super::metadata::{is_deleting, mark_deleting, metadata_mut};
 use super::plugins::{Operation, Write};
 use super::scope::{Scope, Written};
@@ -17,6 +17,9 @@ use crate::cache::{Entry, read_value};
 /// Concurrent deletes of a collection: enough to fill a group commit, few enough to leave capacity
 /// to other clients.
 const COLLECTION_WORKERS: usize = 16;
+
+const GRACE_SKIPPED: &str =
+    "the store is full and cannot record a grace period, so the pod was removed as with --force";
 
 /// Result of a delete request.
 #[derive(Clone, Debug)]
@@ -39,6 +42,8 @@ impl Registry {
         }
         let key = scope.key();
         let mut current = self.storage.get(&key).await?;
+        // A full store takes removals, but no marks.
+        let mut is_store_full = false;
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
             let stored = read_value(&kv)?;
@@ -61,6 +66,11 @@ impl Registry {
             }
             let now = self.sources.now();
             let planned = plan(&scope.kind.row, &old, options, now);
+            let skips_grace = is_store_full
+                && matches!(planned, DeletePlan::Mark(_))
+                && scope.subresource.is_empty()
+                && may_go_unmarked(row, &old, options, now);
+            let planned = if skips_grace { DeletePlan::Remove } else { planned };
             let gone = matches!(planned, DeletePlan::Remove);
             let (action, value) = match planned {
                 DeletePlan::Wait => {
@@ -81,7 +91,7 @@ impl Registry {
                     mark_deleting(&mut last, now, 0);
                     metadata_mut(&mut last).remove("resourceVersion");
                     let value = scope.kind.encode(&last, &managed);
-                    match is_deleting(&old) {
+                    match is_deleting(&old) || is_store_full {
                         true => (Action::Delete, value),
                         // As upstream, watchers see a pod's `deletionTimestamp` before it goes.
                         false => (Action::Put { value: value.clone(), lease: kv.lease }, value),
@@ -109,11 +119,23 @@ impl Registry {
                 claims: Vec::new(),
                 releases,
             };
-            match self.commit(commit).await? {
+            let committed = match self.commit(commit).await {
+                Err(refusal)
+                    if refusal.code == 507 && !is_store_full && row.strategy.has_grace_period() =>
+                {
+                    (is_store_full, current) = (true, Some(kv));
+                    continue;
+                }
+                other => other?,
+            };
+            match committed {
                 Committed::At(marked) if gone && !removes => {
                     return self.remove_marked(scope, &old, marked).await.map(answer);
                 }
-                Committed::At(revision) => return Ok(answer(revision)),
+                Committed::At(revision) => {
+                    warnings.extend(skips_grace.then(|| GRACE_SKIPPED.to_owned()));
+                    return Ok(answer(revision));
+                }
                 Committed::Moved(newer) => current = newer,
                 Committed::Taken(_) => {
                     return Err(Status::internal("a delete claims nothing, yet a claim was taken"));

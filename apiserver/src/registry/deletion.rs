@@ -8,7 +8,7 @@
 //! ```
 
 use jiff::Timestamp;
-use objects::fields::{number, text};
+use objects::fields::{items, number, text};
 use resources::resource::{Deletion, Resource};
 use resources::status::{Status, Target};
 use serde_json::{Value, json};
@@ -109,6 +109,22 @@ pub fn plan(row: &Resource, object: &Value, options: &DeleteOptions, now: Timest
         return if next == *object { DeletePlan::Wait } else { DeletePlan::Mark(Box::new(next)) };
     }
     DeletePlan::Remove
+}
+
+/// True if a pod may lose its grace period when the store is too full to record one. A pod with a claim or
+/// of a StatefulSet may not: its data needs an orderly end, and its replacement must not run beside it.
+pub fn may_go_unmarked(
+    row: &Resource,
+    pod: &Value,
+    options: &DeleteOptions,
+    now: Timestamp,
+) -> bool {
+    let is_claim = |volume: &Value| volume["persistentVolumeClaim"].is_object();
+    let is_set = |owner: &Value| text(owner, "kind") == "StatefulSet";
+    let forced = DeleteOptions { grace_period_seconds: Some(0), ..options.clone() };
+    !items(pod, "spec.volumes").iter().any(is_claim)
+        && !items(pod, "metadata.ownerReferences").iter().any(is_set)
+        && plan(row, pod, &forced, now) == DeletePlan::Remove
 }
 
 fn is_held(object: &Value) -> bool {
@@ -305,5 +321,21 @@ mod tests {
         );
         let stale = check(None, Some("8")).unwrap_err();
         assert!(stale.contains("the ResourceVersion in the precondition (8)"), "{stale}");
+    }
+
+    #[test]
+    fn only_a_pod_without_state_or_finalizers_goes_unmarked() {
+        let with_volume =
+            |source: &str| json!({"metadata": {}, "spec": {"volumes": [{source: {}}]}});
+        for (pod, propagation, goes) in [
+            (with_volume("emptyDir"), None, true),
+            (with_volume("emptyDir"), Some(Propagation::Foreground), false),
+            (with_volume("persistentVolumeClaim"), None, false),
+            (json!({"metadata": {"finalizers": ["a/b"]}}), None, false),
+            (json!({"metadata": {"ownerReferences": [{"kind": "StatefulSet"}]}}), None, false),
+        ] {
+            let options = with(propagation, None);
+            assert_eq!(may_go_unmarked(&row(Graceful), &pod, &options, now()), goes, "{pod}");
+        }
     }
 }
