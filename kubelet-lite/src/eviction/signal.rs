@@ -73,12 +73,39 @@ impl Signal {
                 disk().map(|disk| (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))?
             }
             Self::Inodes => disk().map(|disk| (disk.f_ffree, disk.f_files))?,
-            Self::Pids => {
-                let max: u64 = read("/proc/sys/kernel/pid_max").trim().parse().ok()?;
-                let threads = read("/proc/loadavg").split([' ', '/']).nth(4)?.parse().ok()?;
-                (max.saturating_sub(threads), max)
-            }
+            Self::Pids => pids(&|path| read(path))?,
         };
         (capacity > 0).then_some(Reading { available, capacity })
+    }
+}
+
+/// Free and possible tasks. Each task needs a process id and counts as a thread, so the smaller limit holds.
+fn pids(read: &dyn Fn(&str) -> String) -> Option<(u64, u64)> {
+    let limits = ["/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"];
+    let max = limits.iter().filter_map(|path| read(path).trim().parse::<u64>().ok()).min()?;
+    let tasks = read("/proc/loadavg").split([' ', '/']).nth(4)?.parse().ok()?;
+    Some((max.saturating_sub(tasks), max))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_smaller_limit_of_tasks_counts() {
+        for (pid_max, threads_max, wanted) in [
+            ("4194304\n", "7683\n", Some((7583, 7683))),
+            ("300\n", "7683\n", Some((200, 300))),
+            ("300\n", "", Some((200, 300))),
+            ("300\n", "20\n", Some((0, 20))),
+            ("", "", None),
+        ] {
+            let read = |path: &str| match path {
+                "/proc/sys/kernel/pid_max" => pid_max.to_owned(),
+                "/proc/sys/kernel/threads-max" => threads_max.to_owned(),
+                _ => "0.10 0.20 0.30 2/100 4711\n".to_owned(),
+            };
+            assert_eq!(pids(&read), wanted);
+        }
     }
 }
