@@ -31,7 +31,8 @@ pub fn security(pod: &Pod, spec: &Spec, image: &Image, node: Node<'_>) -> Result
         None if node.seccomp_default => SeccompProfile::RuntimeDefault,
         _ => seccomp(profile, node.seccomp_profiles)?,
     };
-    if node.enforces_selinux && (own.se_linux_options.or(of_pod.se_linux_options)).is_some() {
+    let label = own.se_linux_options.as_ref().or(of_pod.se_linux_options.as_ref());
+    if node.enforces_selinux && label.is_some_and(|label| !label.is_empty()) {
         return Err("seLinuxOptions are not supported yet, and this node has SELinux".to_owned());
     }
     let app_armor = own.app_armor_profile.as_ref().or(of_pod.app_armor_profile.as_ref());
@@ -169,6 +170,10 @@ mod tests {
             assert!(error.contains(wanted), "{own}: {error}");
         }
         assert!(check(json!({"seccompProfile": {"type": "Unconfined"}}), json!({}), &root).is_ok());
+        let no_label = json!({"seLinuxOptions": {}});
+        assert!(check(no_label.clone(), json!({}), &root).is_ok());
+        assert!(check(json!({}), no_label, &root).is_ok());
+        assert!(check(json!({"seLinuxOptions": {"type": "spc_t"}}), json!({}), &root).is_err());
         assert!(check(json!({"runAsNonRoot": true}), json!({}), &image(Some(9), None)).is_ok());
     }
 

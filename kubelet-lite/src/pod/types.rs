@@ -246,9 +246,26 @@ pub struct PodSecurityContext {
     pub fs_group: Option<i64>,
     pub fs_group_change_policy: String,
     pub sysctls: Vec<Sysctl>,
-    pub se_linux_options: Option<IgnoredAny>,
+    pub se_linux_options: Option<Box<SeLinuxOptions>>,
     pub seccomp_profile: Option<Profile>,
     pub app_armor_profile: Option<Profile>,
+}
+
+#[view("core.v1.SELinuxOptions")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+pub struct SeLinuxOptions {
+    pub user: String,
+    pub role: String,
+    #[serde(rename = "type")]
+    pub kind: String,
+    pub level: String,
+}
+
+impl SeLinuxOptions {
+    /// True if no label is asked for, as with the `{}` of many charts.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 #[view("core.v1.Sysctl")]
@@ -277,7 +294,7 @@ pub struct SecurityContext {
     pub read_only_root_filesystem: Option<bool>,
     pub allow_privilege_escalation: Option<bool>,
     pub capabilities: Option<Capabilities>,
-    pub se_linux_options: Option<IgnoredAny>,
+    pub se_linux_options: Option<Box<SeLinuxOptions>>,
     pub seccomp_profile: Option<Profile>,
     pub app_armor_profile: Option<Profile>,
     pub proc_mount: Option<String>,
