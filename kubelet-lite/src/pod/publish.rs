@@ -31,6 +31,16 @@ pub fn patch(uid: &str, have: &PodStatus, want: &PodStatus) -> Value {
         ("message", have.message.is_some(), want.message.is_some()),
         ("reason", have.reason.is_some(), want.reason.is_some()),
         ("podIP", have.pod_ip.is_some(), want.pod_ip.is_some()),
+        (
+            "containerStatuses",
+            !have.container_statuses.is_empty(),
+            !want.container_statuses.is_empty(),
+        ),
+        (
+            "initContainerStatuses",
+            !have.init_container_statuses.is_empty(),
+            !want.init_container_statuses.is_empty(),
+        ),
     ] {
         if was && !is {
             status.insert(name.to_owned(), Value::Null);

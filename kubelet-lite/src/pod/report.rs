@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::actual::{self, Actual};
-use super::plan::{Plan, Stage, outcome};
+use super::plan::{DEADLINE_EXCEEDED, Plan, Stage, outcome};
 use super::status::{
     Address, Condition, ContainerStatus, Phase, PodStatus, Running, State, Terminated,
 };
@@ -71,7 +71,25 @@ pub fn report(input: Input<'_>) -> PodStatus {
     }
     set_addresses(input, &mut status);
     set_conditions(input, &mut status);
+    if is_refused(input) {
+        // As upstream. kubectl would show a container's reason in place of the pod's.
+        status.init_container_statuses.clear();
+        status.container_statuses.clear();
+    }
     status
+}
+
+/// True if the node has failed the pod before anything of it ran.
+fn is_refused(Input { pod, actual, plan, .. }: Input<'_>) -> bool {
+    let old = &pod.status;
+    let mut written = old.init_container_statuses.iter().chain(&old.container_statuses);
+    actual.is_empty()
+        && match &plan.failure {
+            Some(failure) => {
+                *failure != DEADLINE_EXCEEDED && written.all(|one| one.container_id.is_empty())
+            }
+            None => old.is_terminal() && written.next().is_none(),
+        }
 }
 
 fn set_addresses(input: Input<'_>, status: &mut PodStatus) {

@@ -280,3 +280,17 @@ fn a_deleted_pod_ends_failed_unless_all_went_well() {
         (&json!("ContainerStatusUnknown"), &json!(137))
     );
 }
+
+#[test]
+fn a_refused_pod_has_no_container_statuses() {
+    let spec = json!({"os": {"name": "windows"}, "initContainers": [{"name": "i"}], "containers": [{"name": "c"}]});
+    let waiting = json!({"containerStatuses": [{"name": "c", "state": {"waiting": {"reason": "PodInitializing"}}}]});
+    let report =
+        |old| World { actual: Actual::default(), ..world(spec.clone(), old, vec![]) }.report();
+    for old in [json!({}), waiting] {
+        let status = report(old);
+        assert_eq!(status["reason"], "PodOSNotSupported");
+        assert!(status["containerStatuses"].is_null() && status["initContainerStatuses"].is_null());
+        assert_eq!(report(status.clone()), status);
+    }
+}
