@@ -1,4 +1,4 @@
-//! Clusters whose disk another program fills. Needs root.
+//! Clusters whose disk a pod or another program fills. Needs root.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -18,8 +18,12 @@ fn fill(filler: &Path) {
 
 /// Returns the process, and whether it has announced a read-only cluster.
 fn start(role: &str, data_dir: &Path, port: u16) -> (Process, bool) {
+    start_with(role, "--runtime=hollow", data_dir, port)
+}
+
+fn start_with(role: &str, runtime: &str, data_dir: &Path, port: u16) -> (Process, bool) {
     let mut command = coracle();
-    command.args([role, "--runtime=hollow", "--secure-port"]).arg(port.to_string());
+    command.args([role, runtime, "--secure-port"]).arg(port.to_string());
     command.arg("--data-dir").arg(data_dir);
     let process = Process::start(command);
     let mut is_read_only = false;
@@ -64,6 +68,11 @@ fn outlasts_a_full_disk(role: &str) {
     for name in ["first", "second", "kept"] {
         ask(&format!("create configmap {name}")).ok();
     }
+    for name in ["graceful", "forced"] {
+        let create = format!("run {name} --image=coracle/hello:1");
+        eventually("a pod", || ask(&create).succeeded());
+        ask(&format!("wait --for=condition=Ready pod/{name} --timeout=80s")).ok();
+    }
     fill(&filler);
     let mut number = 0;
     assert_refused(until("a refusal", || {
@@ -72,6 +81,9 @@ fn outlasts_a_full_disk(role: &str) {
         if answer.succeeded() { Err(answer.stdout) } else { Ok(answer.stderr) }
     }));
     ask("delete configmap first").ok();
+    ask("delete pod graceful").ok();
+    ask("delete pod forced --force").ok();
+    assert_eq!(ask("get pods -o name").ok().trim(), "");
     stop(process, &data_dir);
 
     // Also what the cluster has freed. Another port changes the kubeconfig and a server's record.
@@ -110,4 +122,32 @@ fn up_is_read_only_on_a_full_disk_starts_there_and_goes_on() {
 #[test]
 fn a_server_is_read_only_on_a_full_disk_starts_there_and_goes_on() {
     outlasts_a_full_disk("server");
+}
+
+#[test]
+fn a_pod_that_fills_the_disk_is_evicted_alone_and_the_cluster_goes_on() {
+    isolate_network();
+    isolate_run();
+    let (disk, cache) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
+    let mount = ["-t", "tmpfs", "-o", "size=256m", "small"];
+    run(Command::new("mount").args(mount).arg(disk.path()), "").ok();
+    let data_dir = disk.path().join("data");
+    let ask = |args: &[&str]| {
+        run(&mut kubectl(&data_dir.join("admin.kubeconfig"), cache.path(), args), "")
+    };
+    let (process, _) = start_with("up", "--runtime=containers", &data_dir, 7001);
+    for name in ["bystander", "filler"] {
+        eventually("a pod", || ask(&["run", name, "--image=coracle/hello:1"]).succeeded());
+        ask(&["wait", "--for=condition=Ready", "pod", name, "--timeout=80s"]).ok();
+    }
+    assert!(!ask(&["exec", "filler", "--", "sh", "-c", "cat /dev/zero >/file"]).succeeded());
+    // The store notices the full disk at a write, unless the eviction has come first.
+    ask(&["create", "configmap", "meanwhile"]);
+    ask(&["wait", "--for=jsonpath={.status.reason}=Evicted", "pod/filler", "--timeout=80s"]).ok();
+    eventually("a write", || ask(&["create", "configmap", "later"]).succeeded());
+    let end = "-o=jsonpath={.status.containerStatuses[0].state.terminated.finishedAt}";
+    assert_ne!(ask(&["get", "pod", "filler", end]).ok(), "");
+    ask(&["exec", "bystander", "--", "sh", "-c", "echo alive >/file"]).ok();
+    stop(process, &data_dir);
+    run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
 }

@@ -7,7 +7,7 @@ use crate::checkpoint::blocking;
 use crate::layout::Layout;
 use crate::pod::types::Pod;
 use crate::runtime::host::disk::usage;
-use crate::runtime::{ContainerState, Runtime};
+use crate::runtime::{Container, ContainerState, Runtime};
 
 /// Bytes by name.
 #[derive(Default)]
@@ -18,6 +18,8 @@ pub struct PodUsage {
     pub containers: BTreeMap<String, u64>,
     /// The hosts file and the termination logs, which containers can write.
     pub files: u64,
+    /// Layers and logs of containers that have ended. They count against no limit, but an eviction frees them.
+    pub ended: u64,
 }
 
 impl PodUsage {
@@ -34,15 +36,25 @@ impl PodUsage {
             }
         }
         // Volumes count against their limits even while the runtime does not answer.
-        let (_, mut containers) = runtime.pod(pod.uid()).await.unwrap_or_else(|error| {
+        let (_, containers) = runtime.pod(pod.uid()).await.unwrap_or_else(|error| {
             tracing::warn!(pod = pod.key(), %error, "containers not measured");
             Default::default()
         });
-        containers.retain(|container| container.state == ContainerState::Running);
-        for container in containers {
-            let layer = runtime.writable_layer_bytes(&container.id).await.unwrap_or(0);
-            let logs = walk(layout.pod_logs(pod).join(&container.name)).await;
-            found.containers.insert(container.name, layer + logs);
+        // The attempts of a container share a directory of logs, which counts for the running one.
+        let mut logs = BTreeMap::new();
+        for Container { id, name, state, .. } in containers {
+            if !logs.contains_key(&name) {
+                logs.insert(name.clone(), walk(layout.pod_logs(pod).join(&name)).await);
+            }
+            let layer = runtime.writable_layer_bytes(&id).await.unwrap_or(0);
+            if state == ContainerState::Running {
+                found.containers.insert(name, layer);
+            } else {
+                found.ended += layer;
+            }
+        }
+        for (name, bytes) in logs {
+            *found.containers.get_mut(&name).unwrap_or(&mut found.ended) += bytes;
         }
         found
     }

@@ -84,6 +84,7 @@ mod tests {
                 volumes: [("v".into(), volume)].into(),
                 containers: [("b".into(), container)].into(),
                 files: 0,
+                ended: 4096,
             };
             let message = exceeded(&pod, &usage).map_or("none".to_owned(), |(_, message)| message);
             assert!(message.contains(wanted), "{message}");

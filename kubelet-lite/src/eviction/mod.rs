@@ -1,9 +1,10 @@
 //! Eviction of pods from a node that is short of memory, disk or process ids, and of pods that exceed
 //! their limits of local storage. Reasons and messages are upstream's.
 //!
-//! `monitor` measures and acts; `tracker`, `rank` and `limits` decide.
+//! `monitor` measures and acts; `tracker`, `leaving`, `rank` and `limits` decide.
 
 pub mod disk;
+mod leaving;
 mod limits;
 mod monitor;
 mod policy;

@@ -1,4 +1,5 @@
-//! The periodic check. It evicts one pod at a time for a shortage, and then measures again.
+//! The periodic check. It evicts one pod at a time for a shortage, and measures again once that has freed what
+//! it held. No step waits for the API, whose store may be on the full disk.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -6,19 +7,17 @@ use std::time::{Duration, Instant};
 use client::EventType::Warning;
 
 use super::disk::PodUsage;
+use super::leaving::Leaving;
 use super::tracker::{Shortage, Tracker};
 use super::{REASON, Signal, limits, rank};
 use crate::checkpoint::blocking;
 use crate::node::registration::reference;
-use crate::pod::disruption::{Disruption, ended};
+use crate::pod::disruption::Disruption;
 use crate::pod::handle::Handle;
 use crate::pod::image_gc;
 use crate::pod::shared::Shared;
 use crate::pod::types::Pod;
 use crate::runtime::Error;
-
-/// Time for an evicted pod to free what it holds before the next is chosen; as upstream.
-const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Never returns.
 pub async fn run(shared: &Shared) {
@@ -29,8 +28,11 @@ pub async fn run(shared: &Shared) {
 async fn relieve_pressure(shared: &Shared) {
     let (policy, mut tracker) = (&shared.config.eviction, Tracker::default());
     let measure = |signal: Signal| signal.measure(shared.layout.root());
+    let mut leaving = Leaving::default();
     loop {
-        let mut shortage = tracker.update(policy, &measure, Instant::now());
+        // Before the measurement, which must show the effect of each eviction that counts as done.
+        leaving.update(unfinished_evictions(shared).await, Instant::now());
+        let shortage = tracker.update(policy, &measure, Instant::now());
         let pressure = tracker.pressure();
         if shared.observe(|node| node.pressure = pressure) {
             tracing::warn!(
@@ -40,19 +42,40 @@ async fn relieve_pressure(shared: &Shared) {
                 "the node's resource pressure has changed"
             );
         }
-        if let Some(first) = shortage {
-            reclaim(shared, first).await;
-            shortage = tracker.update(policy, &measure, Instant::now());
-        }
-        if let Some(shortage) = shortage {
-            evict_one(shared, shortage).await;
+        if let Some(first) = shortage.filter(|first| !leaving.delays(*first, Instant::now()))
+            && !reclaim(shared, first).await
+            && let Some((handle, used)) = choose(shared, first.signal).await
+            // Images have gone meanwhile, and measuring the pods takes time.
+            && let Some(shortage) = tracker.update(policy, &measure, Instant::now())
+            && shortage.signal == first.signal
+        {
+            evict(shared, &handle, shortage, used);
         }
         tokio::time::sleep(policy.interval).await;
     }
 }
 
-/// Unused images go before any pod does.
-async fn reclaim(shared: &Shared, shortage: Shortage) {
+/// The uids and grace periods of evicted pods that still have containers or volumes.
+async fn unfinished_evictions(shared: &Shared) -> Vec<(String, Duration)> {
+    let mut found = Vec::new();
+    for handle in shared.pods.all() {
+        let Some(eviction) = handle.eviction() else { continue };
+        let pod = handle.pod();
+        if shared.layout.volumes(pod.uid()).exists() || has_containers(shared, &pod).await {
+            found.push((pod.uid().to_owned(), eviction.grace(&pod)));
+        }
+    }
+    found
+}
+
+/// Also true if the runtime does not answer.
+async fn has_containers(shared: &Shared, pod: &Pod) -> bool {
+    !shared.config.runtime.pod(pod.uid()).await.is_ok_and(|(_, containers)| containers.is_empty())
+}
+
+/// Unused images and the containers of ended pods go before any running pod does. True if workers have yet to
+/// remove such containers.
+async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
     let message = format!("Attempting to reclaim {}", shortage.signal.resource());
     shared.events.event_about(
         reference(&shared.config.node_name),
@@ -60,24 +83,44 @@ async fn reclaim(shared: &Shared, shortage: Shortage) {
         "EvictionThresholdMet",
         message,
     );
-    if matches!(shortage.signal, Signal::Disk | Signal::Inodes)
-        && let Err(error) = image_gc::free(shared, u64::MAX).await
-    {
+    if !matches!(shortage.signal, Signal::Disk | Signal::Inodes) {
+        return false;
+    }
+    if let Err(error) = image_gc::free(shared, u64::MAX).await {
         tracing::warn!(%error, "unused images not removed");
     }
+    let mut is_pending = false;
+    for handle in shared.pods.all() {
+        let pod = handle.pod();
+        if pod.status.is_terminal()
+            && !pod.is_static
+            && handle.eviction().is_none()
+            && has_containers(shared, &pod).await
+        {
+            // Its status stays as it is.
+            let message = "The containers of this ended pod are removed to free disk space.";
+            handle.disrupt(Disruption::at_once(REASON, message.to_owned()));
+            is_pending = true;
+        }
+    }
+    is_pending
 }
 
-async fn evict_one(shared: &Shared, shortage: Shortage) {
+/// The pod that goes first, and its use of the resource.
+async fn choose(shared: &Shared, signal: Signal) -> Option<(Arc<Handle>, u64)> {
     let mut ranked = Vec::new();
     for (handle, pod) in candidates(shared) {
         // A pod that cannot be measured is still a candidate, or the shortage would never end.
-        let used = usage(shared, &pod, shortage.signal).await.unwrap_or_else(|error| {
+        let used = usage(shared, &pod, signal).await.unwrap_or_else(|error| {
             tracing::warn!(pod = pod.key(), %error, "pod not measured");
             0
         });
-        ranked.push((rank::rank(&pod, shortage.signal, used), handle, used));
+        ranked.push((rank::rank(&pod, signal, used), handle, used));
     }
-    let Some((_, handle, used)) = ranked.into_iter().min_by_key(|(rank, ..)| *rank) else { return };
+    ranked.into_iter().min_by_key(|(rank, ..)| *rank).map(|(_, handle, used)| (handle, used))
+}
+
+fn evict(shared: &Shared, handle: &Handle, shortage: Shortage, used: u64) {
     let pod = handle.pod();
     let grace = match shared.config.eviction.max_pod_grace_seconds {
         _ if !shortage.is_soft => 0,
@@ -86,7 +129,6 @@ async fn evict_one(shared: &Shared, shortage: Shortage) {
     };
     shared.metrics.evicted(shortage.signal.name());
     handle.disrupt(Disruption::by_node(REASON, rank::message(&pod, shortage, used), grace));
-    ended(shared, &[handle], CLEANUP_TIMEOUT).await;
 }
 
 /// 0 for what is not measured by pod; then priority alone decides.
@@ -104,7 +146,10 @@ async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> Result<u64, Error>
             };
             blocking(read).await
         }
-        Signal::Disk => PodUsage::measure(&shared.layout, &*runtime, pod).await.total(),
+        Signal::Disk => {
+            let usage = PodUsage::measure(&shared.layout, &*runtime, pod).await;
+            usage.total() + usage.ended
+        }
         Signal::Inodes | Signal::Pids => 0,
     })
 }

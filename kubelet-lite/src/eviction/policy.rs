@@ -7,6 +7,14 @@ use objects::quantity::Quantity;
 
 use super::Signal;
 
+/// Most disk that a server keeps free by default.
+const SERVER_FREE_DISK_BYTES: u64 = 2 << 30;
+/// Free space that a store needs to accept writes again. With a lower threshold, a pod could keep the cluster
+/// read-only and never be evicted.
+const STORE_FREE_DISK_BYTES: u64 = 48 << 20;
+/// Upstream's default.
+const SERVER_TRANSITION_PERIOD: Duration = Duration::from_secs(300);
+
 #[derive(Clone, Debug)]
 pub struct Policy {
     pub thresholds: Vec<Threshold>,
@@ -35,12 +43,19 @@ pub enum Amount {
 }
 
 impl Policy {
+    /// The defaults of a host that exists to run pods, with a disk of this size.
+    pub fn of_server(disk_bytes: u64) -> Self {
+        let policy = Self::keeping_free(disk_bytes, SERVER_FREE_DISK_BYTES);
+        Self { transition_period: SERVER_TRANSITION_PERIOD, ..policy }
+    }
+
     /// Keeps 5 % of a disk of this size free, but no more than `most`. Upstream's 10 to 15 % would
     /// evict every pod from a large disk with tens of gigabytes to spare.
     pub fn keeping_free(disk_bytes: u64, most: u64) -> Self {
+        let least = STORE_FREE_DISK_BYTES.min(disk_bytes / 4);
         let thresholds = vec![
             Threshold::hard(Signal::Memory, Amount::Absolute(100 << 20)),
-            Threshold::hard(Signal::Disk, Amount::Absolute(most.min(disk_bytes / 20))),
+            Threshold::hard(Signal::Disk, Amount::Absolute(most.min(disk_bytes / 20).max(least))),
             Threshold::hard(Signal::Inodes, Amount::Percent(1.0)),
             Threshold::hard(Signal::Pids, Amount::Percent(5.0)),
         ];

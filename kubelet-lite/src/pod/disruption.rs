@@ -21,7 +21,7 @@ pub struct Disruption {
     pub(super) failure: Failure,
     max_grace_seconds: i64,
     /// True if the pod is not at fault, which Jobs learn from the condition `DisruptionTarget`.
-    is_blameless: bool,
+    pub(super) is_blameless: bool,
 }
 
 impl Disruption {
@@ -35,6 +35,16 @@ impl Disruption {
             max_grace_seconds,
             is_blameless: true,
         }
+    }
+
+    /// True if the pod also loses its containers' files and logs.
+    pub fn is_eviction(&self) -> bool {
+        self.failure.reason == eviction::REASON
+    }
+
+    /// The time that the pod has to end.
+    pub fn grace(&self, pod: &Pod) -> Duration {
+        base::time::seconds(self.max_grace_seconds.min(pod.grace_seconds()).max(MIN_GRACE_SECONDS))
     }
 
     /// The pod fails only once nothing of it runs: its replacement may need the same volumes.

@@ -141,6 +141,10 @@ impl Handle {
         self.slot().disruption.clone()
     }
 
+    pub fn eviction(&self) -> Option<Arc<Disruption>> {
+        self.disruption().filter(|disruption| disruption.is_eviction())
+    }
+
     pub fn references_changed(&self) {
         self.slot().references_changed = true;
         self.wake();

@@ -154,6 +154,26 @@ pub fn outcome(pod: &Pod, actual: &Actual) -> Option<Phase> {
     Some(phase)
 }
 
+/// The containers that the plan starts, if each of them gets another image, was ready and will be so at once.
+/// Otherwise none.
+pub fn replacements<'a>(pod: &'a Pod, actual: &Actual, plan: &Plan) -> Vec<&'a Spec> {
+    let replaced = |name: &str| {
+        let (spec, old) = (pod.spec.container(name)?, actual.current(name)?);
+        let has_probe = spec.readiness_probe.is_some() || spec.startup_probe.is_some();
+        let was_ready = pod.status.container(name)?.ready;
+        (was_ready && !has_probe && actual::is_outdated(old, spec)).then_some(spec)
+    };
+    let starts = plan.actions.iter().filter_map(|action| match action {
+        Action::StartContainer { name, .. } => Some(replaced(name)),
+        Action::CreateSandbox { .. }
+        | Action::StopContainer { .. }
+        | Action::StopSandbox { .. }
+        | Action::RemoveContainer { .. }
+        | Action::RemoveSandbox { .. } => None,
+    });
+    starts.collect::<Option<_>>().unwrap_or_default()
+}
+
 fn failed_init(pod: &Pod, actual: &Actual) -> bool {
     pod.spec.init_containers.iter().filter(|spec| !actual::is_sidecar(spec)).any(|spec| {
         actual.current(&spec.name).is_some_and(|container| {

@@ -7,7 +7,7 @@ use kubelet_lite::Nodes;
 use kubelet_lite::eviction::{Amount, Signal, Threshold};
 use serde_json::{Value, json};
 
-use crate::cluster::{Cluster, condition};
+use crate::cluster::{Cluster, condition, container};
 use crate::recorder::Recorder;
 
 async fn evicted(cluster: &Cluster, name: &str, part: &str) -> Value {
@@ -52,5 +52,51 @@ async fn a_limit_ends_its_pod_and_pressure_the_others() {
     let has_pressure = |node: &Value| condition(node, "DiskPressure")["status"] == "True";
     cluster.until("/api/v1/nodes/n1", "under pressure", has_pressure).await;
     cluster.pod("late", json!({}), json!({})).await;
-    evicted(&cluster, "late", "The node had condition: [DiskPressure]").await;
+    let pod = evicted(&cluster, "late", "The node had condition: [DiskPressure]").await;
+    assert!(container(&pod).is_null(), "kubectl would show the container's reason: {pod:#}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_empty_record_keeps_an_evicted_pod_from_running_on() {
+    let cluster = Cluster::with(Arc::new(Recorder::new())).await;
+    let kubelet = cluster.kubelet().await;
+    cluster.pod("p", json!({}), json!({})).await;
+    let pod = cluster.until_phase("p", "Running").await;
+    let record =
+        kubelet.node.layout.eviction_record(pod["metadata"]["uid"].as_str().expect("a uid"));
+    kubelet.stop().await;
+    std::fs::write(record, "").expect("written");
+    let _kubelet = cluster.kubelet().await;
+    evicted(&cluster, "p", "low on resource: ephemeral-storage").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_ended_pod_loses_its_containers_and_keeps_its_status() {
+    let cluster = Cluster::with(Arc::new(Recorder::new())).await;
+    let kubelet = cluster.kubelet().await;
+    cluster.pod("p", json!({}), json!({"restartPolicy": "Never"})).await;
+    cluster.until_phase("p", "Running").await;
+    let containers = async || cluster.runtime.list_containers(None).await.expect("a list");
+    cluster.runtime.stop_container(&containers().await[0].id, 0).await.expect("stopped");
+    kubelet.node.pods.find("default", "p").expect("known").wake();
+    let has_ended =
+        |pod: &Value| matches!(pod["status"]["phase"].as_str(), Some("Succeeded" | "Failed"));
+    let before = cluster.until_pod("p", "ended", has_ended).await;
+    kubelet.stop().await;
+    let _kubelet = cluster
+        .kubelet_with(|config| {
+            config.eviction.interval = Duration::from_millis(20);
+            config.eviction.thresholds =
+                vec![Threshold::hard(Signal::Disk, Amount::Absolute(1 << 60))];
+        })
+        .await;
+    let removed = async {
+        while !containers().await.is_empty() {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), removed).await.expect("the container is removed");
+    let after = cluster.until_pod("p", "ended", has_ended).await;
+    assert!(after["status"]["reason"].is_null(), "{after:#}");
+    assert_eq!(container(&after)["state"], container(&before)["state"]);
 }

@@ -117,3 +117,28 @@ async fn an_image_that_a_service_accounts_token_pulled_is_for_its_pods_alone() {
     assert!(message.contains("already present on machine"), "{message}");
     kubelet.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pod_stays_ready_when_it_gets_an_image_that_the_node_has() {
+    use kubelet_lite::rest::{PatchKind, patch_request};
+
+    use crate::cluster::{condition, container, pod_path};
+
+    let cluster = Cluster::with(Arc::new(Recorder::new())).await;
+    let _kubelet = cluster.kubelet().await;
+    let is_ready = |pod: &serde_json::Value| condition(pod, "Ready")["status"] == "True";
+    let spec = |image: &str| json!({"containers": [{"name": "c", "image": image}]});
+    cluster.pod("other", json!({}), spec("i:2")).await;
+    cluster.until_pod("other", "ready", is_ready).await;
+    cluster.pod("p", json!({}), spec("i:1")).await;
+    let ready = cluster.until_pod("p", "ready", is_ready).await;
+    let patch = patch_request(&pod_path("p"), PatchKind::Strategic, &json!({"spec": spec("i:2")}));
+    cluster.admin.request_text(patch.expect("a request")).await.expect("patched");
+    cluster.until_pod("p", "replaced", |pod| container(pod)["restartCount"] == 1).await;
+    let version = ready["metadata"]["resourceVersion"].as_str().expect("a version");
+    let watch = format!(
+        "/api/v1/namespaces/default/pods?watch=1&timeoutSeconds=1&resourceVersion={version}"
+    );
+    let events = cluster.text(&watch).await.expect("the changes");
+    assert!(!events.contains("ContainersNotReady"), "{events}");
+}

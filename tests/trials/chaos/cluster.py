@@ -14,8 +14,9 @@ from .schedule import AGENTS, LEADER, SERVERS
 from .workload import AGENT_LABEL
 
 CLOCK_SOURCE = Path(__file__).resolve().parents[2] / "harness/rust/shifted_clock.c"
-# An agent's pressure condition would outlast a full disk by five minutes.
-AGENT_FLAGS = (f"--node-labels={AGENT_LABEL}=yes", "--eviction-pressure-transition-period=30s")
+# A node's pressure condition would outlast a full disk by five minutes.
+SHORT_PRESSURE = "--eviction-pressure-transition-period=30s"
+AGENT_FLAGS = (f"--node-labels={AGENT_LABEL}=yes", SHORT_PRESSURE)
 SAVED = (
     "nodes",
     "pods",
@@ -37,7 +38,7 @@ class FaultyCluster(Cluster):
         hosts = enumerate(SERVERS + AGENTS, 2)
         self.nodes = {name: FaultyNode(lab, name, number, binary, clock) for number, name in hosts}
         for name in SERVERS:
-            self.join(self.nodes[name], "server", f"--vip={VIP}")
+            self.join(self.nodes[name], "server", f"--vip={VIP}", SHORT_PRESSURE)
         for name in AGENTS:
             self.join(self.nodes[name], "agent", *AGENT_FLAGS)
         self.tls = tls_of(self.kubeconfig)

@@ -6,7 +6,6 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::anyhow;
 use certs::PairFiles;
@@ -39,10 +38,6 @@ use crate::supervisor::{Stage, Supervisor};
 
 /// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
 const HOLLOW_NODES: u32 = 1 << 14;
-/// Most disk that a node keeps free by default.
-const MIN_FREE_DISK_BYTES: u64 = 2 << 30;
-/// Upstream's default.
-const PRESSURE_TRANSITION_PERIOD: Duration = Duration::from_secs(300);
 
 /// An agent's token, which stays in memory.
 #[derive(Default)]
@@ -118,9 +113,7 @@ impl Node<'_> {
         let port = listener.local_addr()?.port();
         let runs_containers = plan.is_real;
         let mut config = self.config(plan, client.clone(), port);
-        let disk = config.capacity.ephemeral_storage_bytes;
-        config.eviction = eviction::Policy::keeping_free(disk, MIN_FREE_DISK_BYTES);
-        config.eviction.transition_period = PRESSURE_TRANSITION_PERIOD;
+        config.eviction = eviction::Policy::of_server(config.capacity.ephemeral_storage_bytes);
         crate::assembly::kubelet(&self.options.common, &mut config);
         let logs = &self.options.containers.logs;
         if runs_containers {

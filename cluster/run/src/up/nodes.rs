@@ -174,6 +174,10 @@ impl Nodes {
             );
             config.cluster_dns =
                 super::cluster_dns::start(&self.kubelets, options, cluster, plan).await;
+            if options.host.is_server {
+                let disk = config.capacity.ephemeral_storage_bytes;
+                config.eviction = kubelet_lite::eviction::Policy::of_server(disk);
+            }
             crate::assembly::kubelet(&options.parts.kubelet, &mut config);
             config.local_volumes = options.local_volumes(data_dir.path()).map(|own| own.directory);
             if plan.is_real {

@@ -21,7 +21,7 @@ pub struct ResourceOptions {
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = reserved)]
     kube_reserved: Vec<Capacity>,
     /// Thresholds at which pods are evicted at once: memory.available<1Gi,nodefs.available<10% [default: 100Mi
-    /// of memory, 1% of inodes, 5% of process ids, and 5% of the disk up to 2Gi, or 100Mi within `up` and a server]
+    /// of memory, 1% of inodes, 5% of process ids, and 5% of the disk up to 2Gi, or 100Mi within `up`]
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = threshold)]
     eviction_hard: Vec<Threshold>,
     /// Thresholds at which pods are evicted after a grace period
@@ -36,7 +36,7 @@ pub struct ResourceOptions {
     /// Margins above the thresholds at which evictions end: nodefs.available=1Gi
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = margin)]
     eviction_minimum_reclaim: Vec<(Signal, Amount)>,
-    /// Time for which a pressure condition outlasts its cause [default: 5m, or 30s within `up` and a server]
+    /// Time for which a pressure condition outlasts its cause [default: 5m, or 30s within `up`]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     eviction_pressure_transition_period: Option<Duration>,
     /// Time by which a shutdown of the host is delayed to end the pods; needs systemd-logind

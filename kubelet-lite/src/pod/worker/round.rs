@@ -8,6 +8,7 @@ use client::backoff::{Backoff, Bounds};
 use futures::FutureExt;
 use tracing::Instrument;
 
+use super::evicted::Evicted;
 use super::resize::{Resize, Resized};
 use super::sandbox_starts::SandboxStarts;
 use super::scope::Scope;
@@ -46,6 +47,7 @@ struct Worker {
     starts: Starts,
     stops: Stops,
     resize: Resize,
+    evicted: Evicted,
     probers: Probers,
     status: StatusWriter,
     progress: PodProgress,
@@ -95,6 +97,7 @@ impl Worker {
             starts: Starts::default(),
             stops: Stops::default(),
             resize: Resize::default(),
+            evicted: Evicted::default(),
             probers: Probers::new(scope.shared.clone(), scope.handle.clone()),
             status: StatusWriter::default(),
             progress: PodProgress::new(&scope.handle.unpack()),
@@ -178,6 +181,10 @@ impl Worker {
                 return self.pause(RETRY_SECONDS);
             }
         };
+        if let Err(error) = self.evicted.follow(&self.scope, &pod).await {
+            tracing::warn!(%error, "cannot tell whether the pod was evicted");
+            return self.pause(RETRY_SECONDS);
+        }
         self.follow_clock();
         if references_changed {
             self.retry_now(); // Containers may have waited for an object.
@@ -221,9 +228,13 @@ impl Worker {
         }
         self.status.send_events(&self.scope, &pod, &plan);
         let reports = self.scope.shared.provider.profile().reports_steps || self.waits(&plan);
+        let reports = reports && !self.replaces_at_once(&pod, &actual, &plan).await;
         let published = gone
             || reports && {
-                let want = self.report(&pod, &actual, &plan, probe_results, start_time);
+                let mut want = self.report(&pod, &actual, &plan, probe_results, start_time);
+                if plan.failure.as_ref().is_some_and(|failure| failure.reason == eviction::REASON) {
+                    want = self.evicted.status(want);
+                }
                 self.progress.reported(&self.scope.shared.metrics, &want);
                 self.status.publish(&self.scope, &pod, want)
             };
@@ -258,6 +269,20 @@ impl Worker {
             | Action::RemoveSandbox { .. } => false,
         };
         plan.actions.is_empty() || plan.actions.iter().any(is_held_up)
+    }
+
+    /// True if a ready container has ended for another image that the node has, and no probe stands between
+    /// its start and its readiness. As upstream, no status shows that gap.
+    async fn replaces_at_once(&mut self, pod: &Pod, actual: &Actual, plan: &Plan) -> bool {
+        let replacements = plan::replacements(pod, actual, plan);
+        for spec in &replacements {
+            if self.starts.is_held_up(&spec.name)
+                || !matches!(self.scope.runtime().image_status(&spec.image).await, Ok(Some(_)))
+            {
+                return false;
+            }
+        }
+        !replacements.is_empty()
     }
 
     fn pause(&self, seconds: i64) -> Next {
@@ -361,8 +386,10 @@ impl Worker {
         {
             plan.actions = plan::stop_all(actual);
         }
-        if plan.stage == Stage::Stopped && pod.status.reason.as_deref() == Some(eviction::REASON) {
-            // Their files and logs may be what fills the disk.
+        let is_evicted = self.scope.handle.eviction().is_some()
+            || pod.status.reason.as_deref() == Some(eviction::REASON);
+        if plan.stage == Stage::Stopped && is_evicted {
+            // Their files and logs may be what fills the disk, and keeps the store from taking the status.
             let ids = actual.containers.iter().map(|container| container.id.clone());
             plan.actions.extend(ids.map(|id| Action::RemoveContainer { id }));
         }

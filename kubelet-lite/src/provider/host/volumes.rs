@@ -192,7 +192,8 @@ impl Volumes {
         }
         self.is_ready = false;
         csi::tear_down(&scope.shared, pod.uid()).await?;
-        if pod.is_deleted() || scope.handle.is_gone() {
+        // An eviction cannot wait for the status that a deletion writes first.
+        if pod.is_deleted() && scope.handle.eviction().is_none() || scope.handle.is_gone() {
             return Ok(()); // The pod's whole directory goes next.
         }
         Ok(blocking(move || remove_directory(&volumes).map_err(failed(&volumes))).await?)
