@@ -61,7 +61,7 @@ fn bind(
     };
     let (host_path, image) = match volume.image.as_ref().filter(|_| features.image_mounts) {
         Some(source) => {
-            sub_path::check(&place)?;
+            sub_path::check(&place).map_err(|why| about_place(mount, &why))?;
             let image = ImageMount { reference: source.reference.clone(), sub_path: place.clone() };
             (PathBuf::new(), Some(image))
         }
@@ -93,14 +93,23 @@ fn bind(
     if place.is_empty() || bound.image.is_some() {
         return Ok(bound);
     }
-    sub_path::check(&place)?;
+    sub_path::check(&place).map_err(|why| about_place(mount, &why))?;
     // The visible entry may be the mount point of another container.
     let data = format!("{DATA}/{place}");
     let is_whole = Path::new(&place).components().all(|part| part == Component::CurDir);
     let is_data = volume.is_atomic() && !is_whole && bound.host_path.join(&data).exists();
     let place = if is_data { data } else { place };
-    sub_path::bind(&bound.host_path, &place, &target, bound.propagation)?;
+    sub_path::bind(&bound.host_path, &place, &target, bound.propagation)
+        .map_err(|why| about_place(mount, &why))?;
     Ok(Mount { host_path: target, ..bound })
+}
+
+/// Names the place as the pod's spec does. Expanded, it would carry a Secret into events, logs and bundles.
+fn about_place(mount: &VolumeMount, why: &str) -> String {
+    match mount.sub_path_expr.as_str() {
+        "" => format!("subPath {:?}: {why}", mount.sub_path),
+        expression => format!("subPathExpr {expression:?}: {why}"),
+    }
 }
 
 /// A variable without a value is an error: the path would be shared by accident.
@@ -124,6 +133,19 @@ fn expand_sub_path(expression: &str, env: &[(String, String)]) -> Result<String,
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refusal_quotes_no_expanded_value() {
+        let mount = serde_json::json!({"name": "v", "mountPath": "/v", "subPathExpr": "$(KEY)"});
+        let mount: VolumeMount = serde_json::from_value(mount).expect("a mount");
+        let missing = Path::new("/nonexistent");
+        for place in ["/MARK", "MARK"] {
+            let why =
+                sub_path::bind(missing, place, missing, Propagation::None).expect_err("refused");
+            let message = about_place(&mount, &why);
+            assert!(message.contains("$(KEY)") && !message.contains("MARK"), "{message}");
+        }
+    }
 
     #[test]
     fn a_sub_path_expression_needs_values() {

@@ -2,6 +2,8 @@
 //!
 //! The place is opened beneath the volume, and that descriptor is mounted in the pod's directory. The runtime gets
 //! the name of this mount, which no container can change. Blocking.
+//!
+//! Errors do not quote the place, which may have the value of a Secret.
 
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
@@ -21,7 +23,7 @@ pub fn check(sub_path: &str) -> Result<(), String> {
     let is_plain = |part| matches!(part, Component::Normal(_) | Component::CurDir);
     match Path::new(sub_path).components().all(is_plain) {
         true => Ok(()),
-        false => Err(format!("subPath {sub_path:?} must be relative and not contain '..'")),
+        false => Err("it must be relative and not contain '..'".to_owned()),
     }
 }
 
@@ -35,7 +37,7 @@ pub fn bind(
     check(sub_path)?;
     open(volume, Path::new(sub_path))
         .and_then(|place| attach(&place, target, propagation))
-        .map_err(|error| format!("subPath {sub_path:?}: {error}"))
+        .map_err(|error| error.to_string())
 }
 
 /// Removes all mounts of a pod, which are at `<directory>/<volume>/<container>/<index>`. Idempotent.
