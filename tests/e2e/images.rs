@@ -119,6 +119,41 @@ fn an_imported_image_runs_until_it_is_removed() {
 }
 
 #[test]
+fn builds_go_once_no_workload_names_them() {
+    let cluster = unpacked();
+    let archive = cluster.data_dir.with_file_name("greeter.tar");
+    let build = |greeting: &str| {
+        greeter(&cluster, &archive, greeting);
+        image(&cluster, &["import", archive.to_str().expect("UTF-8")]).ok();
+    };
+    let builds = || {
+        let mut all =
+            image(&cluster, &["ls", "-o", "json"]).json().as_array().expect("a list").clone();
+        all.retain(|image| {
+            image["digests"][0].as_str().is_some_and(|name| name.contains("greeter"))
+        });
+        all
+    };
+    build("pinned");
+    let pinned = builds().remove(0);
+    let by_digest = format!("--image={}", pinned["digests"][0].as_str().expect("a name"));
+    cluster.kubectl(&["create", "deployment", "idle", "--replicas=0", &by_digest]).ok();
+    for greeting in ["1", "2", "3"] {
+        build(greeting);
+        assert_eq!(builds().len(), 2, "the pinned build and the newest");
+    }
+    assert_eq!(image(&cluster, &["prune"]).ok(), "freed 0 kB\n");
+
+    cluster.kubectl(&["delete", "deployment", "idle", "--cascade=foreground"]).ok();
+    let pruned = image(&cluster, &["prune"]).ok();
+    let id = pinned["id"].as_str().expect("an id");
+    assert!(pruned.starts_with(&format!("removed {id}\nfreed ")), "{pruned}");
+    let pruned = image(&cluster, &["prune", "--all"]).ok();
+    assert!(pruned.starts_with(&format!("removed {NAME}\nfreed ")), "{pruned}");
+    assert_eq!(references(&cluster), ["docker.io/coracle/hello:1"]);
+}
+
+#[test]
 fn invalid_archives_change_nothing() {
     let cluster = unpacked();
     let before = references(&cluster);

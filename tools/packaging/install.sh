@@ -122,9 +122,15 @@ put_in_place() {
         fail "cannot write to $directory; use sudo, or choose another with --dir"
     fi
     tar -xzOf "$scratch/$archive" coracle >"$stage/coracle" || fail "cannot unpack $archive into $directory"
+    # A link or a directory unpacks to nothing, and the shell would run an empty file with success.
+    [ -s "$stage/coracle" ] || fail "the coracle in $archive is not a program; nothing is installed"
     chmod 755 "$stage/coracle"
     version=$("$stage/coracle" --version </dev/null) ||
         fail "the program of $archive does not run in $directory; nothing is installed"
+    case $version in
+    "coracle "*) ;;
+    *) fail "the program of $archive does not report a version of coracle; nothing is installed" ;;
+    esac
     sync "$stage/coracle"
     mv -f "$stage/coracle" "$target"
 }

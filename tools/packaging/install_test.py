@@ -1,5 +1,7 @@
 """Tests of a release's files: `build` packs a small program, and `install.sh` gets it from a server on loopback."""
 
+import hashlib
+import io
 import os
 import platform
 import shutil
@@ -114,6 +116,21 @@ class Release(unittest.TestCase):
     def test_an_archive_with_another_checksum_is_refused(self) -> None:
         self.files[self.archive] = next(self.dynamic[name] for name in self.dynamic if name.endswith(".tar.gz"))
         self.assert_refused("has the checksum", self.base)
+
+    def test_an_archive_without_the_program_is_refused(self) -> None:
+        for kind, content, reason in [
+            (tarfile.SYMTYPE, b"", "is not a program"),
+            (tarfile.REGTYPE, b"", "is not a program"),
+            (tarfile.REGTYPE, b"#!/bin/sh\n", "does not report a version"),
+        ]:
+            packed, member = io.BytesIO(), tarfile.TarInfo("coracle")
+            member.type, member.size = kind, len(content)
+            member.linkname = "other" if member.issym() else ""
+            with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+                archive.addfile(member, io.BytesIO(content))
+            self.files[self.archive] = packed.getvalue()
+            self.files["SHA256SUMS"] = f"{hashlib.sha256(packed.getvalue()).hexdigest()}  {self.archive}\n".encode()
+            self.assert_refused(reason, self.base)
 
     def test_a_download_that_is_cut_or_missing_is_refused(self) -> None:
         self.cut.add(self.archive)

@@ -56,6 +56,11 @@ pub fn printable(text: &str) -> String {
     replaced.collect()
 }
 
+/// An error with its causes (the alternate form), for a terminal. A cause may quote a server or a file, so only its line breaks stay.
+pub fn error_text(error: &impl std::fmt::Display) -> String {
+    format!("{error:#}").lines().map(printable).collect::<Vec<_>>().join("\n")
+}
+
 /// The first `chars` characters, with an ellipsis if there are more.
 pub fn cut(text: &str, chars: usize) -> String {
     match text.char_indices().nth(chars) {
@@ -87,4 +92,15 @@ pub fn confirm_deletion(what: &str) -> anyhow::Result<()> {
     let is_agreed = ask(&format!("This deletes {what}. Proceed?"))?;
     anyhow::ensure!(is_agreed, "nothing was changed; --force does not ask");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_keeps_its_lines_and_steers_no_terminal() {
+        let error = anyhow::anyhow!("a \x1b[35mb\rc\u{9b}\n  d").context("pull");
+        assert_eq!(error_text(&error), "pull: a \u{fffd}[35mb\u{fffd}c\u{fffd}\n  d");
+    }
 }

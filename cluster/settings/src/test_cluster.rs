@@ -14,6 +14,7 @@ use crate::{OfRole, Record, Role};
 /// Settings that mean nothing to hollow pods, on loopback, with a store in memory.
 const MOOT: &str = "advertise-address bgp-password-file bind-address ca-lifetime cert-lifetime cgroup-driver \
     client-port cluster-cidr cluster-dns cluster-domain cni-bin-dir cni-conf-dir container-logs-dir \
+    container-log-max-files container-log-max-size \
     container-runtime-endpoint controller-manager-bind-address cri-cni-bin-dir cri-cni-conf-dir data-dir \
     disable-default-registry-endpoint enable-system-log-handler encrypt-secrets encryption-provider-config \
     encryption-provider-config-automatic-reload ephemeral event-burst event-qps fail-swap-on image \

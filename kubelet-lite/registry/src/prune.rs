@@ -23,22 +23,28 @@ pub const USERS: [&str; 9] = [
     "/apis/batch/v1/jobs",
 ];
 
-/// Adds every string of `value` that names an image on `localhost`, by any of its addresses and ports. Operators
-/// have such names in variables and arguments too.
-pub fn find_images(value: &Value, found: &mut BTreeSet<Reference>) {
+/// Visits every string of `value` as the name of an image that it may be. Operators have such names in variables and
+/// arguments too.
+pub fn visit_names(value: &Value, visit: &mut impl FnMut(&str)) {
     match value {
-        Value::Object(fields) => fields.values().for_each(|field| find_images(field, found)),
-        Value::Array(items) => items.iter().for_each(|item| find_images(item, found)),
+        Value::Object(fields) => fields.values().for_each(|field| visit_names(field, visit)),
+        Value::Array(items) => items.iter().for_each(|item| visit_names(item, visit)),
         Value::String(text) => {
             let name = text.rsplit('=').next().unwrap_or_default();
-            let name = name.rsplit("://").next().unwrap_or_default();
-            found.extend(Reference::parse(name).ok().filter(|image| {
-                let host = image.registry().rsplit_once(':');
-                host.is_some_and(|(host, _)| http_client::is_loopback(host))
-            }));
+            visit(name.rsplit("://").next().unwrap_or_default());
         }
         _ => {}
     }
+}
+
+/// Adds every string of `value` that names an image on `localhost`, by any of its addresses and ports.
+pub fn find_images(value: &Value, found: &mut BTreeSet<Reference>) {
+    visit_names(value, &mut |name| {
+        found.extend(Reference::parse(name).ok().filter(|image| {
+            let host = image.registry().rsplit_once(':');
+            host.is_some_and(|(host, _)| http_client::is_loopback(host))
+        }));
+    });
 }
 
 pub struct Pruned {

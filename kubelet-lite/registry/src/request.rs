@@ -12,7 +12,8 @@ use crate::names::{Digest, Repository, UploadId, Version};
 /// Headers that only a browser sends, for a page.
 const OF_PAGES: [&str; 2] = ["origin", "sec-fetch-site"];
 /// Headers that a proxy such as an Ingress adds, for a client that may be anywhere.
-const OF_PROXIES: [&str; 2] = ["forwarded", "x-forwarded-for"];
+const OF_PROXIES: [&str; 6] =
+    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
 
 /// The text of a header; empty if there is none.
 pub fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
@@ -22,12 +23,12 @@ pub fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
 /// Admits the programs of this host. A page can reach loopback too, even by a name that its owner points there.
 pub fn admit(head: &Parts) -> Result<(), Error> {
     let host = head.uri.authority().map_or(header(&head.headers, "host"), Authority::as_str);
-    let has_any = |names: [&str; 2]| names.into_iter().any(|name| head.headers.contains_key(name));
+    let has_any = |names: &[&str]| names.iter().any(|name| head.headers.contains_key(*name));
     if !host.parse::<Authority>().is_ok_and(|host| http_client::is_loopback(host.host())) {
         Err(Error::Denied("this registry answers only as localhost or a loopback address"))
-    } else if has_any(OF_PAGES) {
+    } else if has_any(&OF_PAGES) {
         Err(Error::Denied("this registry has no authentication, so it rejects browsers"))
-    } else if has_any(OF_PROXIES) {
+    } else if has_any(&OF_PROXIES) {
         Err(Error::Denied(
             "this registry has no authentication, so it rejects requests through a proxy",
         ))

@@ -12,7 +12,7 @@
 //! that of its last push. The directory is locked while manifests and tags change, or blobs are removed. There is no
 //! other state, so `coracle registry prune` works beside the server.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -208,7 +208,8 @@ impl Storage {
         }
         let path = self.manifest_path(repository, digest);
         file::remove(&path, Survives::PowerLoss)?;
-        if file::list(file::parent(&path))?.is_empty() {
+        // One entry tells; a whole list after each removal would make a prune quadratic.
+        if fs::read_dir(file::parent(&path))?.next().is_none() {
             fs::remove_dir_all(self.directory(repository))?;
         }
         Ok(())
@@ -238,17 +239,16 @@ impl Storage {
     }
 
     fn list_repository(&self, repository: &Repository) -> Result<Vec<Listed>, Error> {
-        let mut tagged = Vec::new();
+        let mut tagged: BTreeMap<Digest, Vec<Tag>> = BTreeMap::new();
         for tag in self.tags(repository)? {
-            tagged.push((self.resolve(repository, &tag)?, tag));
+            tagged.entry(self.resolve(repository, &tag)?).or_default().push(tag);
         }
         let mut all = Vec::new();
         for digest in names(&self.directory(repository).join("manifests"), Digest::of_hex)? {
             let (digest, manifest) = self.manifest(repository, &Version::Digest(digest))?;
-            let own = tagged.iter().filter(|(target, _)| *target == digest);
             all.push(Listed {
                 repository: repository.clone(),
-                tags: own.map(|(_, tag)| tag.clone()).collect(),
+                tags: tagged.remove(&digest).unwrap_or_default(),
                 children: manifest.children,
                 blobs: manifest.blobs.into_iter().map(|(blob, _)| blob).collect(),
                 pushed: fs::metadata(self.manifest_path(repository, &digest))?.modified()?,

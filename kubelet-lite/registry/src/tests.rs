@@ -213,6 +213,8 @@ async fn pages_and_proxies_are_refused() {
         ("origin", "http://localhost:3000", 403),
         ("sec-fetch-site", "cross-site", 403),
         ("x-forwarded-for", "192.0.2.1", 403),
+        ("x-real-ip", "192.0.2.1", 403),
+        ("via", "1.1 proxy", 403),
     ] {
         let answer = registry.send("POST /v2/app/blobs/uploads/", &[(name, value)], b"").await;
         assert_eq!(answer.status, status, "{name}: {value}");

@@ -9,6 +9,7 @@ use super::image_gc::ImageGc;
 use super::qos;
 use super::types::{Container, Pod};
 use crate::runtime::Resources;
+use crate::runtime::host::rotation::LogLimits;
 
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
@@ -23,6 +24,7 @@ pub struct Policy {
     /// Time without traffic after which exec, attach and port forwarding end.
     pub stream_idle_timeout: Option<Duration>,
     pub event_rate: Option<EventRate>,
+    pub log_limits: LogLimits,
     /// The directory that `/logs/` serves.
     pub system_logs: Option<std::path::PathBuf>,
 }

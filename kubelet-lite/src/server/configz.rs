@@ -3,11 +3,11 @@
 use axum::Json;
 use axum::extract::State;
 use http::HeaderMap;
+use objects::quantity::{Format, Quantity};
 use serde_json::{Value, json};
 
 use super::{Nodes, Refusal};
 use crate::node::object::LEASE_SECONDS;
-use crate::runtime::host::rotation::{MAX_FILE_BYTES, MAX_FILES};
 
 pub(super) async fn configz(
     State(nodes): State<Nodes>,
@@ -16,6 +16,7 @@ pub(super) async fn configz(
     let node = nodes.addressed(&headers)?;
     let policy = &node.policy;
     let idle_timeout = base::duration::format(policy.stream_idle_timeout.unwrap_or_default());
+    let log_bytes = i64::try_from(policy.log_limits.file_bytes).unwrap_or(-1);
     let mut config = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -26,8 +27,8 @@ pub(super) async fn configz(
         "authorization": {"mode": "Webhook"},
         "cgroupDriver": "cgroupfs",
         "configMapAndSecretChangeDetectionStrategy": "Watch",
-        "containerLogMaxSize": format!("{}Mi", MAX_FILE_BYTES >> 20),
-        "containerLogMaxFiles": MAX_FILES,
+        "containerLogMaxSize": Quantity::new(log_bytes, Format::BinarySi).to_string(),
+        "containerLogMaxFiles": policy.log_limits.files,
         "eventRecordQPS": policy.event_rate.map_or(0, |rate| rate.per_second.get()),
         "failSwapOn": false,
         "maxPods": node.capacity.pods,

@@ -23,7 +23,7 @@ pub fn run(arguments: &Arguments) -> ExitCode {
     let Err(error) = call.and_then(|call| call.run(&arguments.command)) else {
         return ExitCode::SUCCESS;
     };
-    eprintln!("ERROR: {error:#}");
+    eprintln!("ERROR: {}", local::output::error_text(&error));
     ExitCode::FAILURE
 }
 
@@ -105,7 +105,11 @@ impl Call {
                     found.push((name, cluster))
                 }
                 (_, Ok(_)) => {}
-                (_, Err(error)) => eprintln!("warning: {} is left out: {error:#}", cluster.local),
+                (_, Err(error)) => eprintln!(
+                    "warning: {} is left out: {}",
+                    cluster.local,
+                    local::output::error_text(&error)
+                ),
             }
         }
         Ok(found)

@@ -107,7 +107,10 @@ fn clean(host: &Host) -> anyhow::Result<()> {
         && !data_dir::is_copy(&host.data_dir)
         && let Err(error) = servers::agent::release_name(&host.data_dir)
     {
-        eprintln!("note: the node's name stays bound until its Node is deleted: {error:#}");
+        eprintln!(
+            "note: the node's name stays bound until its Node is deleted: {}",
+            local::output::error_text(&error)
+        );
     }
     cluster(host)?.reset()
 }

@@ -91,7 +91,10 @@ impl Backup {
         let mut unpacked = Unpacked::new(manifest, scratch.path())?;
         let owner = match Progress::during("checking the backup", || unpacked.check()) {
             Err(error) if extras.allow_incomplete => {
-                eprintln!("warning: the backup is incomplete: {error:#}");
+                eprintln!(
+                    "warning: the backup is incomplete: {}",
+                    local::output::error_text(&error)
+                );
                 unpacked.manifest.inputs.gaps = vec![format!("{error:#}")];
                 unpacked.open()?.0
             }

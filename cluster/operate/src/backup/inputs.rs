@@ -100,7 +100,11 @@ impl Collector<'_> {
                     record.values.set(setting, Kind::Input, self.data_dir.join(copy).display());
                 }
                 Ok(copy) => self.found.of_host.push((copy, path)),
-                Err(error) => eprintln!("note: the backup lacks {}: {error:#}", path.display()),
+                Err(error) => eprintln!(
+                    "note: the backup lacks {}: {}",
+                    path.display(),
+                    local::output::error_text(&error)
+                ),
             }
         }
     }

@@ -143,7 +143,10 @@ fn of_earlier_release(manifest: &Manifest, data: &Path) -> anyhow::Result<Record
         match cluster_file::resolve(record.role, record.values.clone(), here) {
             Ok(resolved) => record = resolved.record,
             Err(error) => {
-                eprintln!("warning: the backup's settings need files that it lacks: {error}")
+                eprintln!(
+                    "warning: the backup's settings need files that it lacks: {}",
+                    local::output::error_text(&error)
+                )
             }
         }
     }

@@ -74,8 +74,9 @@ fn describe(local: LocalCluster, current: Option<&LocalCluster>) -> Row {
         (None, true) => ("starting", expect(&cluster)),
         (None, false) => ("stopped", expect(&cluster)),
     };
-    let facts =
-        facts.inspect_err(|error| eprintln!("warning: cluster {}: {error:#}", cluster.title()));
+    let facts = facts.inspect_err(|error| {
+        eprintln!("warning: cluster {}: {}", cluster.title(), local::output::error_text(&error))
+    });
     let (nodes, runtime) = facts.ok().flatten().unzip();
     let current = current == Some(&cluster.local);
     let LocalCluster { name, data_dir, .. } = cluster.local;

@@ -16,6 +16,7 @@ use settings::node::registries::RegistryOptions;
 use super::archive::{Archive, Engine};
 use super::import;
 use super::list::list;
+use super::prune::{self, Scope};
 use super::pull::Pulls;
 
 /// Flags of `coracle image`. The command's help text is in `cli.rs`.
@@ -69,6 +70,14 @@ enum Command {
         #[arg(required = true, value_name = "IMAGE")]
         images: Vec<String>,
     },
+    /// Remove the images without a tag that no container, pod or workload uses, and free their space
+    ///
+    /// The earlier revisions of a workload count as well, so that `kubectl rollout undo` keeps working.
+    Prune {
+        /// Remove unused images that have a tag too, including imported ones
+        #[arg(long)]
+        all: bool,
+    },
 }
 
 #[derive(Debug, clap::Args)]
@@ -90,7 +99,10 @@ pub fn run(Arguments { choice, command }: Arguments) -> anyhow::Result<()> {
                 return import::into_cri(&socket, open()?);
             }
             let (data_dir, archives) = (choose_to_fill(&choice)?, open()?);
-            import::into_store(&open_to_change(&data_dir)?, archives)
+            let store = open_to_change(&data_dir)?;
+            import::into_store(&store, archives)?;
+            prune::after_import(&store, &data_dir);
+            Ok(())
         }
         Command::Pull { images, registries, target } => {
             let data_dir = match target.container_runtime_endpoint {
@@ -121,6 +133,12 @@ pub fn run(Arguments { choice, command }: Arguments) -> anyhow::Result<()> {
             let data_dir = choose(&choice, Intent::Destroy)?.data_dir;
             ensure!(has_images(&data_dir)?, "{} has no images", data_dir.display());
             remove(&open_to_change(&data_dir)?, &images)
+        }
+        Command::Prune { all } => {
+            let data_dir = choose(&choice, Intent::Destroy)?.data_dir;
+            ensure!(has_images(&data_dir)?, "{} has no images", data_dir.display());
+            let scope = if all { Scope::All } else { Scope::Nameless };
+            prune::run(&open_to_change(&data_dir)?, &data_dir, scope)
         }
     }
 }

@@ -4,6 +4,7 @@ mod archive;
 mod command;
 mod import;
 mod list;
+mod prune;
 mod pull;
 
 pub use self::command::{Arguments, run};

@@ -67,7 +67,7 @@ pub fn run(arguments: &BundleArguments) -> anyhow::Result<()> {
     })
     .with_context(|| format!("cannot write {}", path.display()))?;
     for error in files.get("errors.txt").into_iter().flat_map(|errors| errors.lines()) {
-        eprintln!("warning: {error}");
+        eprintln!("warning: {}", local::output::error_text(&error));
     }
     println!("wrote {}", path.display());
     eprintln!(

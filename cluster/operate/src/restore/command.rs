@@ -144,7 +144,7 @@ fn restore_backup(
         staging.unpack(&mut progress.count(stream))
     })?;
     if let Some(error) = check(&unpacked)? {
-        eprintln!("warning: the backup is incomplete: {error:#}");
+        eprintln!("warning: the backup is incomplete: {}", local::output::error_text(&error));
     }
     let record = prepare(&staging, &unpacked, cluster)?;
     if has_pods {

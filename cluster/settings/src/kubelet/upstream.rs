@@ -246,10 +246,10 @@ mod tests {
     #[test]
     fn tuning_is_one_warning_and_refusals_come_at_once() {
         let tuning =
-            "containerLogMaxFiles: 3\nfileCheckFrequency: 40s\nkubeReserved: {cpu: 1, pid: 9}";
+            "containerLogMaxWorkers: 3\nfileCheckFrequency: 40s\nkubeReserved: {cpu: 1, pid: 9}";
         let (words, warning) = outcome(tuning).expect("accepted");
         assert_eq!(words, ["--kube-reserved=cpu=1"]);
-        let list = "containerLogMaxFiles, fileCheckFrequency, kubeReserved.pid";
+        let list = "containerLogMaxWorkers, fileCheckFrequency, kubeReserved.pid";
         assert!(warning.as_ref().is_some_and(|text| text.ends_with(list)), "{warning:?}");
         let Usage(refusals) =
             outcome("MaxPods: 1\ncgroupDriver: x\ncpuManagerPolicy: static").expect_err("refused");

@@ -1,9 +1,11 @@
-//! Flags for the place of pods' logs, and the end of a node's entries there.
+//! Flags for the place and size of pods' logs, and the end of a node's entries there.
 
 use std::path::{Path, PathBuf};
 
-use clap::ArgAction;
+use clap::{ArgAction, value_parser};
+use kubelet_lite::runtime::host::rotation::{LogLimits, MAX_FILES, MIN_FILES};
 use local::exit::Usage;
+use objects::quantity::Quantity;
 use rustix::fs::{Access, access};
 
 use crate::kinds::Output;
@@ -22,6 +24,13 @@ pub struct PodLogOptions {
     /// Directory of the links to these files, or `none` [default: /var/log/containers for root, else none]
     #[arg(long, value_name = "DIR", value_parser = directory)]
     container_logs_dir: Option<Output>,
+    /// Size at which a container's log file is rotated
+    #[arg(long, value_name = "SIZE", default_value = "10Mi", value_parser = file_bytes)]
+    container_log_max_size: u64,
+    /// Number of log files that a container keeps, at least 2
+    #[arg(long, value_name = "N", default_value_t = LogLimits::default().files,
+        value_parser = value_parser!(u16).range(i64::from(MIN_FILES)..=i64::from(MAX_FILES)))]
+    container_log_max_files: u16,
     /// Serve the files of /var/log at the kubelet's /logs/
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true,
         default_value_t = true, default_missing_value = "true", action = ArgAction::Set)]
@@ -35,7 +44,17 @@ pub fn directory(text: &str) -> Result<Output, String> {
     }
 }
 
+/// As upstream, a negative size turns rotation off.
+fn file_bytes(text: &str) -> Result<u64, &'static str> {
+    let size = Quantity::parse(text).or(Err("a size such as 10Mi is expected"))?;
+    Ok(u64::try_from(size.value()).unwrap_or(u64::MAX))
+}
+
 impl PodLogOptions {
+    pub fn limits(&self) -> LogLimits {
+        LogLimits { file_bytes: self.container_log_max_size, files: self.container_log_max_files }
+    }
+
     /// Refuses a directory that is named and cannot be used.
     pub fn check(&self) -> Result<(), Usage> {
         for (flag, given) in
@@ -92,6 +111,22 @@ pub fn fault(directory: &Path) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_limits_of_logs_are_read() {
+        let limits = |file_bytes, files| Some(LogLimits { file_bytes, files });
+        for (flags, expected) in [
+            (&[][..], Some(LogLimits::default())),
+            (&["--container-log-max-size=1Mi", "--container-log-max-files=2"], limits(1 << 20, 2)),
+            (&["--container-log-max-size=-1"], limits(u64::MAX, 5)),
+            (&["--container-log-max-size=large"], None),
+            (&["--container-log-max-files=1"], None),
+            (&["--container-log-max-files=1001"], None),
+        ] {
+            let options = crate::flags::parse::<PodLogOptions>(flags).ok();
+            assert_eq!(options.map(|options| options.limits()), expected, "{flags:?}");
+        }
+    }
 
     #[test]
     fn a_named_directory_must_be_usable() {

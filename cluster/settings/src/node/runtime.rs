@@ -129,6 +129,7 @@ impl RuntimeOptions {
             credentials: self.registries.credentials(),
             swap_bytes: if self.swap_behavior == LIMITED_SWAP { swap_bytes() } else { 0 },
             seccomp_default: self.seccomp_default == Some(true),
+            log_limits: self.logs.limits(),
             system_logs: self.logs.system_logs(),
             ..self.hardening.policy()
         }

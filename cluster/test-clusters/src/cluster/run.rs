@@ -141,7 +141,7 @@ impl TestCluster {
         let mut child = match Guarded::foreground(self.command(program)?.args(arguments)) {
             Ok(child) => child,
             Err(error) => {
-                eprintln!("error: {error:#}");
+                eprintln!("error: {}", local::output::error_text(&error));
                 let kind = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
                 return Ok(if kind == Some(ErrorKind::NotFound) { 127 } else { 126 });
             }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
+use crate::host::rotation::LogLimits;
 use crate::{
     AppArmorProfile, Connection, Device, Dial, Features, HostPort, IdRange, Mount, Process,
     RuntimeKind, Stdio,
@@ -147,6 +148,7 @@ pub struct ContainerConfig {
     pub labels: BTreeMap<String, String>,
     /// CRI-format log file, inside the sandbox's log directory.
     pub log_path: PathBuf,
+    pub log_limits: LogLimits,
     pub tty: bool,
     /// Standard input stays open without data; otherwise it is empty.
     pub stdin: bool,
@@ -268,6 +270,8 @@ pub struct PullAuth {
 impl PullAuth {
     /// The user name by which Docker marks a password as an OAuth refresh token.
     pub const TOKEN_USER: &str = "<token>";
+    /// The user name that marks a password as a bearer token for the registry itself: Docker's `registrytoken`.
+    pub const BEARER_USER: &str = "<bearer>";
 }
 
 impl std::fmt::Debug for PullAuth {

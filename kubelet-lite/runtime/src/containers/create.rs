@@ -57,6 +57,7 @@ impl Containers {
                 image_ref: image.digests.first().unwrap_or(&image.id).clone(),
                 created_at: now(),
                 log_path: config.log_path.clone(),
+                log_limits: config.log_limits,
                 tty: config.tty,
                 stdin: config.stdin,
                 pid_target: pid_target(&pod, &config.pid_target)?,
@@ -194,7 +195,7 @@ impl Containers {
 
     pub(crate) async fn find_image(&self, name: &str) -> Result<Option<ImageRecord>, Error> {
         let (store, image) = (self.store.clone(), name.to_owned());
-        blocking("look up image", move || match store.find(&image) {
+        blocking("look up image", move || match store.find_for_pod(&image) {
             Err(crate::image::Error::Reference(error)) => {
                 Err(Error::InvalidImageName { image, reason: error.to_string() })
             }
@@ -239,6 +240,7 @@ fn start_request(pod: &Pod, sandbox: &SandboxRecord, record: &ContainerRecord) -
         container: record.id.clone(),
         bundle: pod.directory.container(&record.id).path().to_owned(),
         log_path: record.log_path.clone(),
+        log_limits: record.log_limits,
         tty: record.tty,
         stdin: record.stdin,
         oom_score_adj: record.oom_score_adj,

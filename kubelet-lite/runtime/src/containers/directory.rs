@@ -23,6 +23,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use base::file::{self, Survives};
+use runtime_contract::host::rotation::LogLimits;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -89,6 +90,8 @@ pub(crate) struct ContainerRecord {
     pub image_ref: String,
     pub created_at: i64,
     pub log_path: PathBuf,
+    #[serde(default)]
+    pub log_limits: LogLimits,
     pub tty: bool,
     #[serde(default)]
     pub stdin: bool,

@@ -8,6 +8,7 @@
 
 use std::path::PathBuf;
 
+use runtime_contract::host::rotation::LogLimits;
 use serde::{Deserialize, Serialize};
 
 /// Version of the shim, recorded with each sandbox. A shim hangs up on a request that it does not know.
@@ -81,6 +82,9 @@ pub(crate) struct StartContainer {
     /// Directory with `config.json`; the status is kept there too.
     pub bundle: PathBuf,
     pub log_path: PathBuf,
+    /// The shim of an earlier release skips this field, and keeps the default.
+    #[serde(default)]
+    pub log_limits: LogLimits,
     pub tty: bool,
     /// True if standard input stays open.
     pub stdin: bool,
@@ -263,6 +267,14 @@ mod tests {
             }
             assert_eq!(decoded, frames(), "in pieces of {step}");
         }
+    }
+
+    #[test]
+    fn a_start_may_lack_newer_fields_and_have_unknown_ones() {
+        let start = r#"{"container": "c", "bundle": "b", "log_path": "l", "tty": false,
+            "stdin": false, "cgroup": "g", "shares_pids": false, "of_a_later_release": 1}"#;
+        let start: StartContainer = serde_json::from_str(start).expect("accepted");
+        assert_eq!(start.log_limits, LogLimits::default());
     }
 
     #[test]

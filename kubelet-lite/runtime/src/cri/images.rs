@@ -85,9 +85,10 @@ async fn pull(service: &Client, name: &str, auth: Option<PullAuth>) -> Result<St
 pub(super) fn request(name: &str, auth: Option<PullAuth>) -> m::ImageRequest {
     m::ImageRequest {
         image: m::ImageSpec { image: name.to_owned(), user_specified_image: name.to_owned() },
-        auth: auth.map(|PullAuth { username, password }| match username == PullAuth::TOKEN_USER {
-            true => m::Auth { identity_token: password, ..m::Auth::default() },
-            false => m::Auth { username, password, ..m::Auth::default() },
+        auth: auth.map(|PullAuth { username, password }| match username.as_str() {
+            PullAuth::BEARER_USER => m::Auth { registry_token: password, ..m::Auth::default() },
+            PullAuth::TOKEN_USER => m::Auth { identity_token: password, ..m::Auth::default() },
+            _ => m::Auth { username, password, ..m::Auth::default() },
         }),
     }
 }

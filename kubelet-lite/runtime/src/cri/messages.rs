@@ -272,6 +272,7 @@ messages! {
         1 username: String [string],
         2 password: String [string],
         5 identity_token: String [string],
+        6 registry_token: String [string],
     }
     Images { 1 items: Vec<Image> [message, repeated] }
     Image {

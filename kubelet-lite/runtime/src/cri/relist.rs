@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use super::connection::Cri;
 use super::messages as m;
-use super::requests::{LOG, UID_LABEL};
+use super::requests::{LOG, LOG_LIMITS, UID_LABEL};
 use crate::metrics::{RELIST, RELIST_INTERVAL, Timer};
 use runtime_contract::grpc::Status;
-use runtime_contract::host::rotation;
+use runtime_contract::host::rotation::{self, LogLimits};
 
 /// That of upstream's kubelet.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -54,6 +54,12 @@ fn changed<'a>(before: &'a States, now: &'a States) -> impl Iterator<Item = &'a 
     all.filter(|(id, _)| before.get(*id) != now.get(*id)).map(|(_, (uid, _))| uid)
 }
 
+/// The default for a container that an earlier release has created.
+fn log_limits(annotations: &BTreeMap<String, String>) -> LogLimits {
+    let text = annotations.get(LOG_LIMITS);
+    text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+}
+
 impl Cri {
     async fn relist(&self) -> Result<States, Status> {
         let _timer = Timer::start(&RELIST);
@@ -64,7 +70,8 @@ impl Cri {
         for mut one in self.list(None, "").await? {
             if let Some(log) =
                 one.annotations.get(LOG).filter(|_| one.state == m::CONTAINER_RUNNING)
-                && let Err(error) = self.rotate(&one.id, Path::new(log)).await
+                && let Err(error) =
+                    self.rotate(&one.id, Path::new(log), log_limits(&one.annotations)).await
             {
                 tracing::warn!(log, %error, "log not rotated");
             }
@@ -82,17 +89,17 @@ impl Cri {
         is_listed
     }
 
-    /// A link, as to Docker's own logs, is never large. A missing file is of an interrupted rotation.
-    async fn rotate(&self, id: &str, log: &Path) -> std::io::Result<()> {
+    /// A link, as to Docker's own logs, is not rotated. A missing file is of an interrupted rotation.
+    async fn rotate(&self, id: &str, log: &Path, limits: LogLimits) -> std::io::Result<()> {
         match log.symlink_metadata() {
-            Ok(file) if file.len() <= rotation::MAX_FILE_BYTES => return Ok(()),
-            Ok(_) => rotation::shift(log)?,
+            Ok(file) if file.is_symlink() || file.len() <= limits.file_bytes => return Ok(()),
+            Ok(_) => rotation::shift(log, limits.files)?,
             Err(_) => {}
         }
         let reopened = self.call::<()>("ReopenContainerLog", &id.to_owned()).await;
         if reopened.is_err() && !log.exists() {
             // It may have exited meanwhile, and its last lines belong in `kubectl logs`.
-            match std::fs::rename(&rotation::generations(log)[1], log) {
+            match std::fs::rename(rotation::generation(log, 1), log) {
                 // Nothing was rotated: cri-dockerd makes its link after the start.
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
                 renamed => renamed?,

@@ -15,6 +15,7 @@ pub const UID_LABEL: &str = "io.kubernetes.pod.uid";
 /// Annotations of a container: its image as the pod names it, and its log file.
 pub const IMAGE: &str = "dev.coracle.image";
 pub const LOG: &str = "dev.coracle.log";
+pub const LOG_LIMITS: &str = "dev.coracle.log-limits";
 
 /// The host's cgroups, as far as limits depend on them.
 #[derive(Clone, Copy, Default)]
@@ -111,6 +112,8 @@ pub fn container(
     let users = namespaces.users.clone().unwrap_or_default();
     config.annotations.insert(IMAGE.to_owned(), config.image.clone());
     config.annotations.insert(LOG.to_owned(), text(&config.log_path));
+    let limits = serde_json::to_string(&config.log_limits).expect("numbers always encode");
+    config.annotations.insert(LOG_LIMITS.to_owned(), limits);
     let log = config.log_path.strip_prefix(&sandbox.log_directory).unwrap_or(&config.log_path);
     let devices = config.devices.into_iter().map(|device| m::Device {
         container_path: text(&device.container_path),

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use runtime_contract::Reference;
 
-use super::digest;
 use super::error::Error;
 use super::store::Store;
 
@@ -47,9 +46,12 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    pub(super) async fn take(store: &Store, image: &Reference) -> Result<Self, Error> {
-        let name = digest::of_bytes(image.to_string().as_bytes());
-        let path = store.download_path(&name)?.with_extension("turn");
+    pub(super) async fn take(
+        store: &Store,
+        image: &Reference,
+        digest: &str,
+    ) -> Result<Self, Error> {
+        let path = store.download_path(image, digest)?.with_extension("turn");
         Ok(Self { _file: claim(&path).await?, path })
     }
 }

@@ -19,6 +19,24 @@ pub struct ImageRecord {
     pub(super) manifest: String,
     /// Compressed layers from the bottom up, with their diffIDs.
     pub(super) layers: Vec<Layer>,
+    /// True if nobody has asked for it by its digest, so that it may go once its tags have moved on. False for
+    /// what an earlier release has stored, which kept no account of that.
+    #[serde(default)]
+    pub(super) is_replaceable: bool,
+    /// True if it has only ever come from registries.
+    #[serde(default)]
+    pub(super) is_pulled: bool,
+}
+
+impl ImageRecord {
+    /// True for a build whose tags have moved to later ones, and that nobody has asked for by its digest.
+    pub fn is_replaced(&self) -> bool {
+        self.is_replaceable && self.references.is_empty()
+    }
+
+    pub(super) fn has_blob(&self, digest: &str) -> bool {
+        self.id == digest || self.layers.iter().any(|layer| layer.blob == digest)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +65,8 @@ impl ImageIndex {
                 ImageRecord {
                     references: union(old.references, &record.references),
                     digests: union(old.digests, &record.digests),
+                    is_replaceable: old.is_replaceable && record.is_replaceable,
+                    is_pulled: old.is_pulled && record.is_pulled,
                     ..record
                 }
             }
@@ -113,6 +133,14 @@ impl Query {
                 }
                 None => image.references.contains(&reference.to_string()),
             },
+        }
+    }
+
+    /// True if it names the content, whatever the tags do.
+    pub(super) fn is_exact(&self) -> bool {
+        match self {
+            Self::Id(_) => true,
+            Self::Name(reference) => reference.digest().is_some(),
         }
     }
 

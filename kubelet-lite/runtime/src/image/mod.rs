@@ -9,7 +9,7 @@
 //! layers/<hex>/synced    the mark that `fs` is on disk; without it `fs` is checked before its use
 //! layers/<hex>/replaced  a damaged `fs`, until no container uses the layer
 //! layers/<hex>/users/    one empty file per root file system that is mounted over it
-//! downloads/<hex>        a blob of a pull that is not complete; `.part` while it is fetched
+//! downloads/<hex>        a blob of a pull that is not complete, by repository and digest; `.part` while fetched
 //! downloads/<hex>.turn   held by the one pull of an image that goes ahead
 //! tmp/<pid>.<n>/         other content that is not complete
 //! lock                   held while the index changes or content is removed
@@ -17,6 +17,9 @@
 //!
 //! Nothing appears under its final name before it is complete, verified and on disk. What a crash
 //! leaves in `tmp/` the next change removes.
+//!
+//! Digests are no secret, so they open no stored content. A pull uses a stored blob only if its registry has
+//! delivered that blob before, and an unpacked layer only if it has a blob with that content.
 //!
 //! A layer is unpacked once for all images that have it over the same layers. The alternative, a flat
 //! copy per image, needs no whiteouts but costs each image its base again.
@@ -39,6 +42,7 @@ mod settings;
 mod staging;
 mod store;
 mod tree;
+mod unused;
 
 pub use archive::Progress;
 pub use builtin::{HELLO, HELLO_REFERENCE};

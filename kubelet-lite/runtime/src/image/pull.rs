@@ -34,8 +34,8 @@ pub async fn pull(
     let hosts = Hosts::new(registries, reference, credentials)?;
     let name = reference.digest().or(reference.tag()).expect("a reference has a tag or a digest");
     let (digest, document) = hosts.resolve(name).await?;
-    let _turn = Turn::take(store, &reference.at(&digest)).await?;
-    let pull = Pull { store, reference, hosts, staging: Staging::begin(store)? };
+    let _turn = Turn::take(store, reference, &digest).await?;
+    let pull = Pull { store, reference, hosts, staging: Staging::begin_pull(store, reference)? };
     let (manifest, digest) = match (pull.stored(&digest)?, document) {
         (Some(manifest), _) => (manifest, digest),
         (None, Some(document)) => (pull.manifest(&document, &digest).await?, digest),
@@ -73,7 +73,7 @@ impl Pull<'_> {
             .await;
         let store = self.store;
         if downloaded.as_ref().is_err_and(Error::is_disk_full) {
-            discard_downloads(store, &manifest);
+            discard_downloads(store, self.reference, &manifest);
         }
         downloaded?;
         // With a digest the tag beside it is for humans: the registry may have moved it since.
@@ -84,12 +84,16 @@ impl Pull<'_> {
         let digests = vec![self.reference.at(named_digest).to_string()];
         let staged = [Staged { manifest: descriptor, names, digests }];
         let installed = self.staging.install(&staged, |_, _| ());
-        let mut images = installed.inspect_err(|_| discard_downloads(store, &manifest))?;
+        let mut images =
+            installed.inspect_err(|_| discard_downloads(store, self.reference, &manifest))?;
+        if let Err(error) = store.remove_replaced_pulls() {
+            tracing::warn!(%error, "replaced builds stay");
+        }
         Ok(images.pop().expect("one image was committed"))
     }
 
     async fn blob(&self, blob: &Descriptor) -> Result<(), Error> {
-        download(&self.hosts, self.store, &self.staging, blob).await
+        download(&self.hosts, self.store, self.reference, blob).await
     }
 
     /// Stages the manifest of an image that the store has at this digest. It has to be of the same
@@ -187,9 +191,9 @@ impl Pull<'_> {
 }
 
 /// Gives the room back at once. Best effort: old downloads are removed anyway.
-fn discard_downloads(store: &Store, manifest: &Manifest) {
+fn discard_downloads(store: &Store, source: &Reference, manifest: &Manifest) {
     let blobs = manifest.layers.iter().chain([&manifest.config]);
-    for path in blobs.filter_map(|blob| store.download_path(&blob.digest).ok()) {
+    for path in blobs.filter_map(|blob| store.download_path(source, &blob.digest).ok()) {
         let _ = std::fs::remove_file(path.with_extension("part"));
         let _ = std::fs::remove_file(path);
     }

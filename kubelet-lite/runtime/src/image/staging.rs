@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::file;
+use runtime_contract::Reference;
 use serde::Serialize;
 
-use super::config::{ConfigFile, Descriptor, Manifest, parse};
+use super::config::{ConfigFile, Descriptor, Manifest, OCI_LAYER, parse};
 use super::digest;
 use super::error::Error;
 use super::index::{ImageRecord, Layer};
@@ -27,6 +28,8 @@ pub(super) struct Staged {
 pub(super) struct Staging<'store> {
     store: &'store Store,
     path: PathBuf,
+    /// The repository of a pull, whose downloads count as staged.
+    source: Option<&'store Reference>,
 }
 
 static COUNT: AtomicU64 = AtomicU64::new(0);
@@ -39,7 +42,20 @@ impl<'store> Staging<'store> {
         let _ = fs::remove_dir_all(&path); // Of an earlier process with this number.
         let blobs = path.join("blobs");
         fs::create_dir_all(&blobs).map_err(Error::io("create", blobs))?;
-        Ok(Self { store, path })
+        Ok(Self { store, path, source: None })
+    }
+
+    pub(super) fn begin_pull(
+        store: &'store Store,
+        source: &'store Reference,
+    ) -> Result<Self, Error> {
+        let mut staging = Self::begin(store)?;
+        staging.source = Some(source);
+        Ok(staging)
+    }
+
+    fn download_path(&self, digest: &str) -> Result<Option<PathBuf>, Error> {
+        self.source.map(|source| self.store.download_path(source, digest)).transpose()
     }
 
     /// A directory for temporary files.
@@ -62,10 +78,27 @@ impl<'store> Staging<'store> {
         Ok(descriptor(media_type, digest, size))
     }
 
+    /// Links a layer of the store here, where no removal of its images takes it away. `None` if it is gone, has
+    /// another size or cannot be linked.
+    pub(super) fn add_stored_layer(&self, digest: String, size: u64) -> Option<Descriptor> {
+        let stored = self.store.blob_path(&digest).ok()?;
+        let target = self.path.join("blobs").join(stored.file_name()?);
+        let is_linked =
+            stored.metadata().ok()?.len() == size && fs::hard_link(stored, target).is_ok();
+        is_linked.then(|| descriptor(OCI_LAYER, digest, size))
+    }
+
+    pub(super) fn store(&self) -> &Store {
+        self.store
+    }
+
     pub(super) fn add_bytes(&self, bytes: &[u8], media_type: &str) -> Result<Descriptor, Error> {
         let digest = digest::of_bytes(bytes);
         let target = self.path.join("blobs").join(digest::hex_of(&digest)?);
-        fs::write(&target, bytes).map_err(Error::io("write", &target))?;
+        // One that is there may be a link to the store's, which must not be truncated.
+        if !target.exists() {
+            fs::write(&target, bytes).map_err(Error::io("write", &target))?;
+        }
         Ok(descriptor(media_type, digest, bytes.len() as u64))
     }
 
@@ -90,7 +123,7 @@ impl<'store> Staging<'store> {
     /// Looks in the order in which content moves, so that another pull's commit hides nothing.
     pub(super) fn open(&self, digest: &str) -> Result<File, Error> {
         let staged = self.path.join("blobs").join(digest::hex_of(digest)?);
-        for path in [staged, self.store.download_path(digest)?] {
+        for path in std::iter::once(staged).chain(self.download_path(digest)?) {
             let opened = file::optional(File::open(&path)).map_err(Error::io("open", &path))?;
             if let Some(opened) = opened {
                 return Ok(opened);
@@ -101,12 +134,8 @@ impl<'store> Staging<'store> {
 
     fn locate(&self, digest: &str) -> Result<PathBuf, Error> {
         let staged = self.path.join("blobs").join(digest::hex_of(digest)?);
-        let downloaded = self.store.download_path(digest)?;
-        Ok(match (staged.exists(), downloaded.exists()) {
-            (true, _) => staged,
-            (false, true) => downloaded,
-            (false, false) => self.store.blob_path(digest)?,
-        })
+        let mut own = std::iter::once(staged).chain(self.download_path(digest)?);
+        own.find(|path| path.exists()).map_or_else(|| self.store.blob_path(digest), Ok)
     }
 
     /// Unpacks the images and then commits them, so that an image whose layers are refused or do not
@@ -170,8 +199,7 @@ impl<'store> Staging<'store> {
     fn take_downloads(&self, image: &ImageRecord) -> Result<(), Error> {
         let layers = image.layers.iter().map(|layer| &layer.blob);
         for digest in layers.chain([&image.id, &image.manifest]) {
-            let downloaded = self.store.download_path(digest)?;
-            if downloaded.exists() {
+            if let Some(downloaded) = self.download_path(digest)?.filter(|path| path.exists()) {
                 fs::rename(&downloaded, self.store.blob_path(digest)?)
                     .map_err(Error::io("move", &downloaded))?;
             }
@@ -215,6 +243,8 @@ impl<'store> Staging<'store> {
             size_bytes,
             manifest: descriptor.digest.clone(),
             layers,
+            is_replaceable: !image.names.is_empty(),
+            is_pulled: self.source.is_some(),
         })
     }
 }

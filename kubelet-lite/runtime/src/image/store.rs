@@ -8,10 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base::file::{self, Survives};
+use runtime_contract::Reference;
 
 use super::archive::{self, Progress};
 use super::config::{ConfigFile, ImageConfig, parse};
-use super::digest::{chain_ids, hex_of};
+use super::digest::{chain_ids, hex_of, of_bytes};
 use super::error::Error;
 use super::index::{ImageIndex, ImageRecord, Layer, Query};
 use super::staging::Staging;
@@ -25,6 +26,9 @@ const REPLACED: &str = "replaced";
 
 /// Opens a blob by its digest.
 type Blobs<'a> = &'a dyn Fn(&str) -> Result<File, Error>;
+
+/// True for a layer whose blob is known to have the content of its diffID.
+type Verified<'a> = &'a dyn Fn(&Layer) -> bool;
 
 /// A directory of images. Cheap to clone; all work is blocking file IO.
 #[derive(Clone, Debug)]
@@ -116,10 +120,11 @@ impl Store {
     /// the image ([`Store::copy_tree`]).
     pub fn acquire(&self, image: &ImageRecord, user: &str) -> Result<Vec<PathBuf>, Error> {
         self.hold(image, user)?;
-        let error = match self.unpack_layers(image, &|digest| self.open_blob(digest), |_| ()) {
-            Ok(unpacked) => return Ok(unpacked),
-            Err(error) => error,
-        };
+        let error =
+            match self.unpack_layers(image, &|digest| self.open_blob(digest), &|_| true, |_| ()) {
+                Ok(unpacked) => return Ok(unpacked),
+                Err(error) => error,
+            };
         let mut trees = vec![];
         for chain_id in chain_of(image).iter().rev() {
             trees.push(self.layer_dir(chain_id)?.join("fs"));
@@ -148,6 +153,26 @@ impl Store {
             File::create(&mark).map_err(Error::io("create", &mark))?;
         }
         Ok(())
+    }
+
+    /// The digests of the layers that are unpacked and on disk.
+    pub(super) fn unpacked_blobs(&self) -> Result<BTreeSet<String>, Error> {
+        let mut blobs = BTreeSet::new();
+        for image in self.read_index()?.images {
+            for (layer, chain_id) in image.layers.iter().zip(chain_of(&image)) {
+                let dir = self.layer_dir(&chain_id)?;
+                if dir.join(SYNCED).exists() && dir.join("fs").exists() {
+                    blobs.insert(layer.blob.clone());
+                }
+            }
+        }
+        Ok(blobs)
+    }
+
+    /// True if a container or an import holds all layers of the image.
+    pub(super) fn is_held(&self, image: &ImageRecord) -> Result<bool, Error> {
+        let Some(top) = chain_of(image).pop() else { return Ok(false) };
+        Ok(!children(&self.layer_dir(&top)?.join("users"))?.is_empty())
     }
 
     /// Releases the layers that `user` holds. Idempotent.
@@ -180,7 +205,9 @@ impl Store {
         blobs: Blobs<'_>,
         progress: impl FnMut(usize),
     ) -> Result<(), Error> {
-        match self.unpack_layers(image, blobs, progress) {
+        let images = self.read_index()?.images;
+        let verified = |layer: &Layer| images.iter().any(|image| image.layers.contains(layer));
+        match self.unpack_layers(image, blobs, &verified, progress) {
             Err(Error::OverlayRefused(_)) => image
                 .layers
                 .iter()
@@ -203,12 +230,13 @@ impl Store {
         &self,
         image: &ImageRecord,
         blobs: Blobs<'_>,
+        verified: Verified<'_>,
         mut progress: impl FnMut(usize),
     ) -> Result<Vec<PathBuf>, Error> {
         let mut unpacked = vec![];
         for (done, (layer, chain_id)) in image.layers.iter().zip(chain_of(image)).enumerate() {
             progress(done);
-            unpacked.insert(0, self.unpack_layer(layer, blobs, &chain_id, &unpacked)?);
+            unpacked.insert(0, self.unpack_layer(layer, blobs, verified, &chain_id, &unpacked)?);
         }
         progress(image.layers.len());
         Ok(unpacked)
@@ -222,20 +250,28 @@ impl Store {
         &self,
         layer: &Layer,
         blobs: Blobs<'_>,
+        verified: Verified<'_>,
         chain_id: &str,
         below: &[PathBuf],
     ) -> Result<PathBuf, Error> {
         let dir = self.layer_dir(chain_id)?;
         let target = dir.join("fs");
         let is_complete = || dir.join(SYNCED).exists() && target.exists();
+        // Any image can claim the diffID of another's private layer.
+        let reuse = || match verified(layer) {
+            true => Ok(target.clone()),
+            false => {
+                check_diff_id(layer, &layer::diff_id(blobs(&layer.blob)?)?).map(|()| target.clone())
+            }
+        };
         if is_complete() {
-            return Ok(target);
+            return reuse();
         }
         fs::create_dir_all(&dir).map_err(Error::io("create", &dir))?;
         let turn = File::open(&dir).map_err(Error::io("open", &dir))?;
         turn.lock().map_err(Error::io("lock", &dir))?;
         if is_complete() {
-            return Ok(target);
+            return reuse();
         }
         let staging = Staging::begin(self)?;
         let upper = staging.path().join("fs");
@@ -279,9 +315,10 @@ impl Store {
         Ok(self.root.join("blobs/sha256").join(hex_of(digest)?))
     }
 
-    /// A blob that was downloaded and verified, but that no image has yet.
-    pub(super) fn download_path(&self, digest: &str) -> Result<PathBuf, Error> {
-        Ok(self.root.join("downloads").join(hex_of(digest)?))
+    /// A blob that was downloaded from a repository and verified, but that no image has yet.
+    pub(super) fn download_path(&self, source: &Reference, digest: &str) -> Result<PathBuf, Error> {
+        let name = of_bytes(format!("{}@{}", source.name(), hex_of(digest)?).as_bytes());
+        Ok(self.root.join("downloads").join(hex_of(&name)?))
     }
 
     fn layer_dir(&self, chain_id: &str) -> Result<PathBuf, Error> {

@@ -113,7 +113,7 @@ async fn ask(helper: &str, server: &str) -> Result<Option<PullAuth>, String> {
     let message = [output.stdout.as_slice(), output.stderr.as_slice()].concat();
     match String::from_utf8_lossy(&message).contains(NOT_FOUND) {
         true => Ok(None),
-        false => Err(program::failure(helper, &output, &message)),
+        false => Err(program::failure(helper, &output)),
     }
 }
 

@@ -54,6 +54,7 @@ pub(super) struct Account {
     password: String,
     auth: String,
     identitytoken: String,
+    registrytoken: String,
 }
 
 /// The credentials that match one image.
@@ -161,6 +162,10 @@ pub(crate) fn matches_glob(pattern: &str, text: &str) -> bool {
 
 /// `auth` wins over `username` and `password`, as upstream, and a token over all, as in Docker.
 fn auth(account: Account) -> Result<PullAuth, &'static str> {
+    if !account.registrytoken.is_empty() {
+        let username = PullAuth::BEARER_USER.to_owned();
+        return Ok(PullAuth { username, password: account.registrytoken });
+    }
     if !account.identitytoken.is_empty() {
         let username = PullAuth::TOKEN_USER.to_owned();
         return Ok(PullAuth { username, password: account.identitytoken });
@@ -201,6 +206,13 @@ mod tests {
         ] {
             assert!(matches_glob(pattern, matching) && !matches_glob(pattern, other), "{pattern}");
         }
+    }
+
+    #[test]
+    fn a_registry_token_wins_over_other_logins() {
+        let account = r#"{"auth": "YTpi", "identitytoken": "refresh", "registrytoken": "bearer"}"#;
+        let auth = auth(serde_json::from_str(account).unwrap()).unwrap();
+        assert_eq!((&*auth.username, &*auth.password), (PullAuth::BEARER_USER, "bearer"));
     }
 
     #[test]

@@ -172,7 +172,7 @@ impl Plugin {
         }
         let output = program::run(command, (request + "\n").as_bytes()).await?;
         if !output.status.success() {
-            return Err(program::failure(&self.config.name, &output, &output.stderr));
+            return Err(program::failure(&self.config.name, &output));
         }
         let response: Response = serde_json::from_slice(&output.stdout)
             .map_err(|error| keyring::malformed("its answer", &error))?;

@@ -15,3 +15,5 @@ listed
 run 'image rm'
 printed app
 absent
+run 'image prune'
+printed freed

@@ -4,22 +4,52 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use serde::{Deserialize, Serialize};
 use tokio::fs::File;
 
-/// Upstream's defaults of `containerLogMaxSize` and `containerLogMaxFiles`.
-pub const MAX_FILE_BYTES: u64 = 10 << 20;
-pub const MAX_FILES: usize = 5;
+/// Fewest files of a log, as upstream: the one that is written and the one before it.
+pub const MIN_FILES: u16 = 2;
+/// Most files of a log. A rotation renames each of them.
+pub const MAX_FILES: u16 = 1000;
 
-/// All files that a log may have, the newest first.
-pub fn generations(log: &Path) -> Vec<PathBuf> {
-    let older = (1..MAX_FILES).map(|age| log.with_extension(format!("log.{age}")));
-    std::iter::once(log.to_owned()).chain(older).collect()
+/// `containerLogMaxSize` and `containerLogMaxFiles`. A container keeps those that it was created with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogLimits {
+    pub file_bytes: u64,
+    pub files: u16,
 }
 
-/// Makes each file one older, and drops the oldest.
-pub fn shift(log: &Path) -> io::Result<()> {
-    for pair in generations(log).windows(2).rev() {
-        match std::fs::rename(&pair[0], &pair[1]) {
+impl Default for LogLimits {
+    /// Upstream's defaults.
+    fn default() -> Self {
+        Self { file_bytes: 10 << 20, files: 5 }
+    }
+}
+
+/// The name of a log's file after so many rotations.
+pub fn generation(log: &Path, age: u16) -> PathBuf {
+    match age {
+        0 => log.to_owned(),
+        age => log.with_extension(format!("log.{age}")),
+    }
+}
+
+/// All files that a log may have, the newest first. The directory tells how many, since the writer's limits
+/// need not be the node's present ones. One more allows for a rotation meanwhile.
+pub fn generations(log: &Path) -> Vec<PathBuf> {
+    let entries = log.parent().and_then(|parent| parent.read_dir().ok());
+    let ages = entries.into_iter().flatten().flatten().filter_map(|entry| {
+        let path = entry.path();
+        let age: u16 = path.extension()?.to_str()?.parse().ok()?;
+        (age < MAX_FILES && path == generation(log, age)).then_some(age)
+    });
+    (0..=ages.max().unwrap_or(0) + 1).map(|age| generation(log, age)).collect()
+}
+
+/// Makes each file one older, and drops the oldest of `files`.
+pub fn shift(log: &Path, files: u16) -> io::Result<()> {
+    for age in (1..files.clamp(MIN_FILES, MAX_FILES)).rev() {
+        match std::fs::rename(generation(log, age - 1), generation(log, age)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
@@ -30,6 +60,9 @@ pub fn shift(log: &Path) -> io::Result<()> {
 /// The file that was begun after `file`, or the oldest if that is gone; `None` while `file` is written.
 pub async fn successor(log: &Path, file: &File) -> io::Result<Option<File>> {
     let inode = file.metadata().await?.ino();
+    if tokio::fs::metadata(log).await.is_ok_and(|newest| newest.ino() == inode) {
+        return Ok(None);
+    }
     let mut newer = None;
     for path in generations(log) {
         let Ok(candidate) = File::open(path).await else { continue };

@@ -291,7 +291,7 @@ impl Server {
             (false, false) => Output::pipes(Stdin::Empty),
         };
         let output = output.map_err(|error| format!("output: {error}"))?;
-        let log = LogFile::open(&start.log_path)
+        let log = LogFile::open(&start.log_path, start.log_limits)
             .map_err(|error| format!("log {}: {error}", start.log_path.display()))?;
         let state = &self.state_directory()?;
         let StartContainer { container: id, bundle, .. } = start;

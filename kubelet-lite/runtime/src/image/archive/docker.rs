@@ -55,7 +55,7 @@ impl Archive {
             };
             for layer in &image.layers {
                 let path = self.follow(Path::new(layer))?;
-                let descriptor = match layers.get(&path) {
+                let descriptor = match layers.get(&path).or(self.skipped.get(&path)) {
                     Some(known) => known.clone(),
                     None => self.add(staging, &self.file(&path)?, None, OCI_LAYER)?,
                 };

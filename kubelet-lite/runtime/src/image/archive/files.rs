@@ -1,11 +1,12 @@
 //! An archive's files, extracted or in their own directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use super::Progress;
+use super::skipping::{Skip, Skipping};
 use crate::image::config::{Descriptor, parse};
 use crate::image::digest::{self, hex_of};
 use crate::image::error::Error;
@@ -28,15 +29,18 @@ pub(in crate::image) fn read(
     progress: &mut impl FnMut(Progress),
 ) -> Result<Vec<Staged>, Error> {
     let metadata = file.metadata().map_err(Error::io("open", path))?;
+    let unpacked = staging.store().unpacked_blobs()?;
     let archive = if metadata.is_dir() {
         Archive {
             origin: path.to_owned(),
             directory: path.to_owned(),
             links: BTreeMap::new(),
             is_temporary: false,
+            unpacked,
+            skipped: BTreeMap::new(),
         }
     } else {
-        extract(staging, file, path, metadata.len(), progress)?
+        extract(staging, file, path, metadata.len(), unpacked, progress)?
     };
     if archive.directory.join("index.json").exists() {
         archive.read_layout(staging)
@@ -56,6 +60,10 @@ pub(super) struct Archive {
     links: BTreeMap<PathBuf, PathBuf>,
     /// True if its files may be moved away.
     is_temporary: bool,
+    /// Digests of the layers that the store has.
+    unpacked: BTreeSet<String>,
+    /// Files that were not extracted, with the store's blobs that take their places.
+    pub(super) skipped: BTreeMap<PathBuf, Descriptor>,
 }
 
 fn extract(
@@ -63,17 +71,25 @@ fn extract(
     file: File,
     path: &Path,
     total: u64,
+    unpacked: BTreeSet<String>,
     progress: &mut impl FnMut(Progress),
 ) -> Result<Archive, Error> {
     let directory = staging.path().join("archive");
     fs::create_dir(&directory).map_err(Error::io("create", &directory))?;
-    let mut archive =
-        Archive { origin: path.to_owned(), directory, links: BTreeMap::new(), is_temporary: true };
+    let mut archive = Archive {
+        origin: path.to_owned(),
+        directory,
+        links: BTreeMap::new(),
+        is_temporary: true,
+        unpacked,
+        skipped: BTreeMap::new(),
+    };
     let position = file.try_clone().map_err(Error::io("open", path))?;
+    let (file, skip) = Skipping::new(file, total);
     let reader = decompress(file).map_err(Error::io("read", path))?;
     let not_tar = |reason: String| Error::NotAnArchive { path: path.to_owned(), reason };
     let rest = walk(reader, &not_tar, |entry, _| {
-        archive.extract_entry(entry)?;
+        archive.extract_entry(staging, entry, &skip)?;
         let done = io::Seek::stream_position(&mut &position).unwrap_or(total);
         progress(Progress::Reading { done, total });
         Ok(())
@@ -86,7 +102,12 @@ fn extract(
 impl Archive {
     /// Writes a file of the archive below the directory. Links are kept in a table and never made, so
     /// that no path leads out of it.
-    fn extract_entry<R: Read>(&mut self, entry: &mut tar::Entry<'_, R>) -> Result<(), Error> {
+    fn extract_entry<R: Read>(
+        &mut self,
+        staging: &Staging<'_>,
+        entry: &mut tar::Entry<'_, R>,
+        skip: &Skip,
+    ) -> Result<(), Error> {
         let bad = |reason: String| Error::NotAnArchive { path: self.origin.clone(), reason };
         let raw = entry.path().map_err(|error| bad(error.to_string()))?.into_owned();
         let path = relative(&raw).ok_or_else(|| bad(format!("{raw:?} leads out of it")))?;
@@ -104,6 +125,11 @@ impl Archive {
             }
             self.links.insert(path, target);
         } else if kind.is_file() {
+            if let Some(stored) = self.reuse(staging, &path, entry.size()) {
+                skip.to(entry.raw_file_position().saturating_add(entry.size()));
+                self.skipped.insert(path, stored);
+                return Ok(());
+            }
             let target = self.directory.join(&path);
             let parent = base::file::parent(&target);
             fs::create_dir_all(parent).map_err(Error::io("create", parent))?;
@@ -111,6 +137,12 @@ impl Archive {
             io::copy(entry, &mut file).map_err(Error::io("write", &target))?;
         }
         Ok(())
+    }
+
+    /// Stages the store's copy of a layer: `blobs/sha256/<hex>`, or Podman's `<hex>.tar`.
+    fn reuse(&self, staging: &Staging<'_>, path: &Path, size: u64) -> Option<Descriptor> {
+        let digest = format!("sha256:{}", path.file_stem()?.to_str()?);
+        self.unpacked.contains(&digest).then(|| staging.add_stored_layer(digest, size))?
     }
 
     pub(super) fn add_blob(
@@ -121,6 +153,9 @@ impl Archive {
         let path = Path::new("blobs/sha256").join(hex_of(&descriptor.digest)?);
         if !self.directory.join(&path).exists() && staging.has(&descriptor.digest)? {
             return Ok(()); // Taken already, or the store has it from another image.
+        }
+        if self.reuse(staging, &path, descriptor.size).is_some() {
+            return Ok(());
         }
         let file = self.file(&path).map_err(|_| Error::MissingBlob {
             what: self.origin.display().to_string(),

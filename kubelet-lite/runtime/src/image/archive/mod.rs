@@ -1,11 +1,13 @@
 //! Archives of images: OCI layouts and the output of `docker save`.
 //!
 //! An archive is first extracted into the staging directory, since its documents refer to each other
-//! in any order. Layers are moved from there, not copied.
+//! in any order. Layers are moved from there, not copied. A layer that the store has under the digest
+//! in its file name is not extracted, and from an uncompressed file it is not even read.
 
 mod docker;
 mod files;
 mod layout;
+mod skipping;
 
 pub(super) use files::read;
 pub(super) use layout::INDEX_DEPTH;

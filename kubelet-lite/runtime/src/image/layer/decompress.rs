@@ -1,6 +1,5 @@
 //! Decompression of layers and archives: gzip, zstd or none.
 
-use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read};
 
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
@@ -15,20 +14,28 @@ const ZSTD_SKIPPABLE: [u8; 3] = [0x2a, 0x4d, 0x18];
 
 /// Recognises the compression by the first bytes, since media types are often wrong. The file may be
 /// a pipe.
-pub fn decompress(mut file: File) -> io::Result<Box<dyn Read>> {
+pub fn decompress(mut file: impl Read + 'static) -> io::Result<Box<dyn Read>> {
     let mut magic = vec![];
     (&mut file).take(4).read_to_end(&mut magic)?;
     let reader = BufReader::with_capacity(64 * 1024, io::Cursor::new(magic.clone()).chain(file));
-    let is_zstd = magic == ZSTD || magic.get(1..) == Some(&ZSTD_SKIPPABLE);
     Ok(match magic.starts_with(&GZIP) {
         true => Box::new(flate2::bufread::MultiGzDecoder::new(reader)),
-        false if is_zstd => {
+        false if is_zstd(&magic) => {
             let mut frame = FrameDecoder::new();
             frame.set_max_window_size(MAX_ZSTD_WINDOW);
             Box::new(Zstd { source: reader, frame })
         }
         false => Box::new(reader),
     })
+}
+
+/// True if [`decompress`] changes a stream that begins with these four bytes.
+pub(in crate::image) fn is_compressed(magic: &[u8]) -> bool {
+    magic.starts_with(&GZIP) || is_zstd(magic)
+}
+
+fn is_zstd(magic: &[u8]) -> bool {
+    magic == ZSTD || magic.get(1..) == Some(&ZSTD_SKIPPABLE)
 }
 
 /// All frames of a zstd stream, one after the other. `zstd:chunked` layers have many, and skippable

@@ -9,6 +9,7 @@ mod walk;
 mod writer;
 
 pub use decompress::decompress;
+pub(super) use decompress::is_compressed;
 pub(super) use entry::relative;
 pub(super) use overlay::with_merged;
 pub(super) use walk::walk;

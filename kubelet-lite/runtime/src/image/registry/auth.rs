@@ -27,6 +27,11 @@ impl Credentials {
         sensitive(&format!("Basic {}", STANDARD.encode(plain))).expect("base64 fits into a header")
     }
 
+    /// The token that the registry itself takes. `None` for credentials that go to its token server.
+    pub(super) fn registry_token(&self) -> Option<&str> {
+        (self.username == PullAuth::BEARER_USER).then_some(&self.password)
+    }
+
     /// The form that trades an identity token for a token of `query`. `None` for a password.
     pub(super) fn refresh_form(&self, query: &str) -> Option<String> {
         (self.username == PullAuth::TOKEN_USER).then(|| {

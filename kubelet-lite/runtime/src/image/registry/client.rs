@@ -99,6 +99,12 @@ impl<'a> Registry<'a> {
         Ok(told.filter(fits).filter(|_| response.status().is_success()).map(str::to_owned))
     }
 
+    pub(super) async fn has_blob(&self, digest: &str) -> bool {
+        let answer =
+            self.request(&Method::HEAD, &format!("blobs/{digest}"), &HeaderMap::new()).await;
+        answer.is_ok_and(|(_, response)| response.status().is_success())
+    }
+
     /// The manifest or index behind a tag or digest, with its own digest.
     pub(super) async fn manifest(&self, name: &str) -> Result<(Bytes, String), Failure> {
         let mut response = self.get(&format!("manifests/{name}"), &accept()).await?;
@@ -203,6 +209,10 @@ impl<'a> Registry<'a> {
     ) -> Result<Option<HeaderValue>, Failure> {
         let is_own = self.is_own(target);
         let credentials = self.credentials.as_ref().filter(|_| is_own);
+        if let Some(token) = credentials.and_then(Credentials::registry_token) {
+            let unfit = || self.denied("the registrytoken does not fit into a header".to_owned());
+            return Ok(Some(auth::sensitive(&format!("Bearer {token}")).ok_or_else(unfit)?));
+        }
         let configured = self.endpoint.headers.get(AUTHORIZATION).filter(|_| is_own);
         let basic = credentials.map(Credentials::basic).or_else(|| configured.cloned());
         let Challenge::Bearer { realm, service, scope } = challenge else {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use http::header::{CONTENT_RANGE, HeaderMap, HeaderValue, RANGE};
 use http::{Response, StatusCode};
 use hyper::body::Incoming;
+use runtime_contract::Reference;
 use sha2::{Digest, Sha256};
 
 use super::client::Registry;
@@ -20,27 +21,58 @@ use crate::image::claim::claim;
 use crate::image::config::Descriptor;
 use crate::image::digest;
 use crate::image::error::Error;
-use crate::image::staging::Staging;
 use crate::image::store::Store;
 
-/// Makes a blob present, verified and on disk.
+/// Makes a blob of the repository `source` present, verified and on disk.
 pub(in crate::image) async fn download(
     hosts: &Hosts<'_>,
     store: &Store,
-    staging: &Staging<'_>,
+    source: &Reference,
     blob: &Descriptor,
 ) -> Result<(), Error> {
-    let complete = store.download_path(&blob.digest)?;
-    if staging.has(&blob.digest)? {
+    let complete = store.download_path(source, &blob.digest)?;
+    if complete.exists() {
         return Ok(());
     }
+    match stored(store, source, &blob.digest)? {
+        Stored::FromRepository => return Ok(()),
+        Stored::FromRegistry if hosts.has_blob(&blob.digest).await => return Ok(()),
+        Stored::FromRegistry | Stored::Unproven => {}
+    }
     let mut part = Part::open(&complete.with_extension("part")).await?;
-    if staging.has(&blob.digest)? {
+    if complete.exists() || stored(store, source, &blob.digest)? == Stored::FromRepository {
         // It was completed before the lock was free.
         return fs::remove_file(&part.path).map_err(Error::io("remove", &part.path));
     }
     hosts.ask(Need::Pull, async |registry| part.fetch(registry, blob).await).await?;
     part.complete(&complete)
+}
+
+/// The right of a repository to the store's copy of a blob, which may be of a private image.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Stored {
+    /// There is no copy, or the registry has yet to show that it knows the content.
+    Unproven,
+    /// The registry knows the content, so its word that this repository has it too is enough.
+    FromRegistry,
+    FromRepository,
+}
+
+fn stored(store: &Store, source: &Reference, digest: &str) -> Result<Stored, Error> {
+    if !store.blob_path(digest)?.exists() {
+        return Ok(Stored::Unproven);
+    }
+    let images = store.read_index()?.images;
+    let names =
+        images.iter().filter(|image| image.has_blob(digest)).flat_map(|image| &image.digests);
+    let rights = names.filter_map(|name| Reference::parse(name).ok()).map(|origin| {
+        match (origin.registry() == source.registry(), origin.repository() == source.repository()) {
+            (true, true) => Stored::FromRepository,
+            (true, false) => Stored::FromRegistry,
+            (false, _) => Stored::Unproven,
+        }
+    });
+    Ok(rights.max().unwrap_or(Stored::Unproven))
 }
 
 /// The beginning of a blob.

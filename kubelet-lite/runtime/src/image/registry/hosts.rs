@@ -56,6 +56,16 @@ impl<'a> Hosts<'a> {
         self.ask(need(name), async |registry| registry.manifest(name).await).await
     }
 
+    /// True if a host confirms that the repository has a blob. After a failure the download tells the reason.
+    pub(super) async fn has_blob(&self, digest: &str) -> bool {
+        for registry in &self.all {
+            if registry.has_blob(digest).await {
+                return true;
+            }
+        }
+        false
+    }
+
     /// The first answer of any host. Pauses come between rounds, so that a mirror in trouble does not
     /// delay the next host.
     pub(super) async fn ask<T>(

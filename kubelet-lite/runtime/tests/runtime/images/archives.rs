@@ -171,3 +171,44 @@ fn an_image_from_a_pipe_is_found_by_the_digest_of_its_index() {
     let pinned = format!("example.test/app:1@{}", digest(&made.manifest));
     assert_eq!(test.store.find(&pinned).unwrap().unwrap().id, digest(&made.config));
 }
+
+#[test]
+fn an_import_reads_and_writes_only_the_layers_that_it_lacks() {
+    const BASE_BYTES: usize = 8 << 20;
+    tests::require_root();
+    let moved = || {
+        let counters = fs::read_to_string("/proc/thread-self/io").unwrap();
+        ["rchar: ", "wchar: "].map(|name| {
+            let count = counters.lines().find_map(|line| line.strip_prefix(name));
+            count.unwrap().parse::<usize>().unwrap()
+        })
+    };
+    let test = TestStore::new();
+    let base = tar(&[("large", Some(&vec![7; BASE_BYTES]))]);
+    for (build, format) in ["first", "layout", "gzip", "podman"].into_iter().enumerate() {
+        let layers = [base.clone(), tar(&[("version", Some(format.as_bytes()))])];
+        let made = image(ARCHITECTURE, &layers, &layers);
+        let names = layers.each_ref().map(|layer| format!("{}.tar", &digest(layer)[7..]));
+        let listing = json!([{"Config": "c.json", "RepoTags": ["app:dev"], "Layers": names}]);
+        let archive = match format {
+            "gzip" => gzip(&layout(&[(&made, named("app:dev"))])),
+            "podman" => tar(&[
+                (&names[0], Some(&layers[0])),
+                (&names[1], Some(&layers[1])),
+                ("c.json", Some(&made.config)),
+                ("manifest.json", Some(listing.to_string().as_bytes())),
+            ]),
+            _ => layout(&[(&made, named("app:dev"))]),
+        };
+        let archive = test.file("app.tar", &archive);
+        let before = moved();
+        let imported = test.store.import(&archive, |_| ()).unwrap().remove(0);
+        for (before, after) in before.into_iter().zip(moved()) {
+            assert!(build == 0 || after - before < BASE_BYTES / 8, "{format}: {}", after - before);
+        }
+        let copy = test.directory.path().join(format);
+        fs::create_dir(&copy).unwrap();
+        test.store.copy_tree(&imported, &copy).expect("its blobs are whole");
+        assert_eq!(fs::read_to_string(copy.join("version")).unwrap(), format);
+    }
+}

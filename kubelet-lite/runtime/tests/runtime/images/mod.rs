@@ -8,3 +8,4 @@ mod mirrors;
 mod pulls;
 mod registry;
 pub mod support;
+mod unused;

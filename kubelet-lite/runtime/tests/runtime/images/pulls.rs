@@ -235,7 +235,8 @@ async fn content_is_verified_whoever_fetched_it() {
     setup.registry.add("1", &made.manifest, &[&made]);
     let part = setup.test.directory.path().join("images/downloads");
     std::fs::create_dir_all(&part).unwrap();
-    let part = part.join(format!("{}.part", &digest(blob)[7..]));
+    let name = digest(setup.name(&format!("@{}", &digest(blob)[7..])).as_bytes());
+    let part = part.join(format!("{}.part", &name[7..]));
     std::fs::write(&part, vec![b'?'; 100]).unwrap();
     setup.pull(":1").await.unwrap();
     assert_eq!(
@@ -292,6 +293,65 @@ async fn a_digest_from_another_registry_opens_no_stored_image() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_manifest_from_another_registry_opens_no_stored_layer() {
+    let private = Setup::new(Access::Open).await;
+    let (made, unfinished) = (version("private"), version("unfinished"));
+    private.registry.add("1", &made.manifest, &[&made]);
+    private.pull(":1").await.unwrap();
+    // This pull leaves its layer among the downloads.
+    private.registry.add("2", &unfinished.manifest, &[&unfinished]);
+    let refusals = [Fault::Refuse(429, "1"), Fault::Refuse(404, "0")];
+    private.registry.fail(&unfinished.config, &refusals);
+    private.pull(":2").await.unwrap_err();
+
+    let other = Setup { test: private.test, registry: Registry::start(Access::Open).await };
+    for (wanted, text) in [(&made, "private"), (&unfinished, "unfinished")] {
+        let documents = TestImage { blobs: wanted.blobs[1..].to_vec(), ..version(text) };
+        other.registry.add("1", &wanted.manifest, &[&documents]);
+        let refused = other.pull(":1").await.unwrap_err().to_string();
+        assert!(refused.contains("404"), "{refused}");
+    }
+    let claimed = image(ARCHITECTURE, &made.blobs[..1], &version("other").blobs[..1]);
+    other.registry.add("1", &claimed.manifest, &[&claimed]);
+    let refused = other.pull(":1").await.unwrap_err();
+    assert!(matches!(refused, Error::DigestMismatch { .. }), "{refused}");
+
+    other.registry.add("1", &made.manifest, &[&made]);
+    other.pull(":1").await.expect("it has the content");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_layer_of_another_repository_of_the_registry_is_confirmed_and_not_fetched() {
+    let setup = Setup::new(Access::Open).await;
+    let made = version("1");
+    let name = format!("{}/other:1", setup.registry.address);
+    let archive = setup.test.file("other.tar", &layout(&[(&made, named(&name))]));
+    setup.test.store.import(&archive, |_| ()).unwrap();
+    setup.registry.add("1", &made.manifest, &[&made]);
+    setup.registry.fail(&made.blobs[0], &[Fault::Refuse(404, "0"); 2]);
+    setup.pull(":1").await.unwrap_err();
+    assert_eq!(setup.registry.requests(&made.blobs[0]), ["404 HEAD", "404"]);
+    setup.pull(":1").await.unwrap();
+    assert_eq!(setup.registry.requests(&made.blobs[0]), ["200 HEAD"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pulls_under_one_tag_keep_one_build_and_those_pulled_by_digest() {
+    let setup = Setup::new(Access::Open).await;
+    let pinned = version("pinned");
+    setup.registry.add("1", &pinned.manifest, &[&pinned]);
+    setup.pull(&format!("@{}", digest(&pinned.manifest))).await.unwrap();
+    setup.pull(":1").await.unwrap();
+    let one_image = setup.test.content();
+    for build in ["1", "2", "3"].map(version) {
+        setup.registry.add("1", &build.manifest, &[&build]);
+        setup.pull(":1").await.unwrap();
+        assert_eq!(setup.test.content(), 2 * one_image);
+    }
+    assert!(setup.test.store.find(&digest(&pinned.config)).unwrap().is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_identity_token_is_traded_for_a_token() {
     let setup = Setup::new(Access::Bearer).await;
     let made = version("1");
@@ -300,6 +360,20 @@ async fn an_identity_token_is_traded_for_a_token() {
         |token: &str| Some(Credentials { username: "<token>".into(), password: token.into() });
     setup.pull_as(":1", token("old")).await.unwrap_err();
     setup.pull_as(":1", token("a+b")).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_registry_token_is_sent_as_it_is() {
+    let setup = Setup::new(Access::Bearer).await;
+    let made = version("1");
+    setup.registry.add("1", &made.manifest, &[&made]);
+    let token =
+        |token: &str| Some(Credentials { username: "<bearer>".into(), password: token.into() });
+    for wrong in ["old", "two\nlines"] {
+        assert!(setup.pull_as(":1", token(wrong)).await.unwrap_err().depends_on_credentials());
+    }
+    setup.pull_as(":1", token("good")).await.unwrap();
+    assert_eq!(setup.registry.strays(), Vec::<String>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]

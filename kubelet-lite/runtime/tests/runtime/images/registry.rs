@@ -219,7 +219,8 @@ impl Registry {
             (_, 0) => 200,
             _ => 206,
         };
-        content.log.push(format!("{name} {status} {range}"));
+        let detail = if request.method() == "HEAD" { "HEAD" } else { &range };
+        content.log.push(format!("{name} {status} {detail}"));
         let body = match fault {
             Some(Fault::Refuse(status, after)) => {
                 let mut response = plain(status, r#"{"errors":[{"message":"slow down"}]}"#);

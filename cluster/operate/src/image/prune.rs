@@ -1,0 +1,81 @@
+//! Removal of unused images: of replaced builds after an import, and of the rest by `coracle image prune`.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use anyhow::{Context, ensure};
+use container_runtime::image::{ImageRecord, Store};
+use image_registry::prune::{USERS, visit_names};
+use kubelet_lite::runtime::host::disk;
+use local::data_dir::{self, images_path};
+use local::kubernetes::Api;
+use local::output;
+
+use super::list::names;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    Nameless,
+    All,
+}
+
+/// Removes the builds that have lost their tags. A failure is a note, since the import has succeeded.
+pub(super) fn after_import(store: &Store, data_dir: &Path) {
+    let remove = || -> anyhow::Result<()> {
+        let mut images = store.list()?;
+        images.retain(ImageRecord::is_replaced);
+        if !images.is_empty() {
+            store.remove_unless_used(&images, &used(data_dir, api(data_dir)?.as_ref())?)?;
+        }
+        Ok(())
+    };
+    if let Err(error) = remove() {
+        let error = output::error_text(&error);
+        eprintln!(
+            "note: earlier builds stay until the next import or `coracle image prune`: {error}"
+        );
+    }
+}
+
+pub(super) fn run(store: &Store, data_dir: &Path, scope: Scope) -> anyhow::Result<()> {
+    const UNKNOWN: &str =
+        "only a running cluster or server can tell which images its workloads name";
+    let api = api(data_dir)?;
+    ensure!(
+        api.is_some() || scope == Scope::Nameless,
+        "{UNKNOWN}; start it, or use `coracle image rm`"
+    );
+    let mut images = store.list()?;
+    images.retain(|image| scope == Scope::All || image.references.is_empty());
+    if api.is_none() && !images.iter().all(ImageRecord::is_replaced) {
+        eprintln!("note: images that pods may name by digest stay, because {UNKNOWN}");
+        images.retain(ImageRecord::is_replaced);
+    }
+    let used = used(data_dir, api.as_ref())?;
+    let before = disk::usage(&images_path(data_dir));
+    for image in store.remove_unless_used(&images, &used)? {
+        println!("removed {}", names(&image));
+    }
+    println!("freed {}", output::size(before.saturating_sub(disk::usage(&images_path(data_dir)))));
+    Ok(())
+}
+
+/// `None` if the cluster is stopped or starting, and on an agent, whose node may not list workloads.
+fn api(data_dir: &Path) -> anyhow::Result<Option<Api>> {
+    let is_served = data_dir::running(data_dir).is_some() && !data_dir::is_agent(data_dir);
+    is_served.then(|| Api::of_server(data_dir)).transpose()
+}
+
+/// The names in `--pinned-images`, and in pods and workloads with their earlier revisions.
+fn used(data_dir: &Path, api: Option<&Api>) -> anyhow::Result<BTreeSet<String>> {
+    let mut record = settings::Record::of_directory(data_dir)?.unwrap_or_default();
+    let mut used = BTreeSet::from_iter(record.values.take("pinned-images").unwrap_or_default());
+    let Some(api) = api else { return Ok(used) };
+    for path in USERS {
+        let list = api.get(path).with_context(|| format!("cannot list {path}"))?;
+        visit_names(&list, &mut |name| {
+            used.insert(name.to_owned());
+        });
+    }
+    Ok(used)
+}
