@@ -32,6 +32,8 @@ fn main() -> ExitCode {
     if let Some(code) = node::run_helper(&arguments) {
         return code;
     }
+    // SAFETY: no thread has been started yet.
+    unsafe { local::service::notify::take_socket() };
     broken_pipe::install();
     shell::raise_open_files();
     program::run(arguments)

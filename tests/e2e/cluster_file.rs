@@ -86,12 +86,18 @@ fn manifests_are_applied_at_each_start_and_parts_take_their_settings() {
 
     cluster.stop();
     fs::write(&manifests, MANIFESTS.replace("size: 1}", "size: 3}")).expect("written");
-    let refusal = run(&mut up.command(&cluster.data_dir), "").err();
+    cluster.restart();
+    assert_eq!(cluster.field(&thing, "{.size}"), "2");
+    let log = cluster.log();
     assert!(
-        refusal.contains("shop.yaml: Thing shop/one: ") && refusal.contains("small"),
-        "{refusal}"
+        log.contains("shop.yaml: Thing shop/one is not in effect") && log.contains("small"),
+        "{log}"
     );
-    assert!(!cluster.data_dir.join("run.json").exists());
+
+    cluster.stop();
+    fs::remove_file(&manifests).expect("removed");
+    cluster.restart();
+    assert!(cluster.log().contains("shop.yaml is not in effect"));
 }
 
 /// Needs root.

@@ -60,6 +60,7 @@ mod services;
 mod settings;
 mod several_nodes;
 mod small_machines;
+mod starts;
 mod streams;
 mod survival;
 mod test_clock;

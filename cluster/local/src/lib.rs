@@ -14,6 +14,7 @@ pub mod output;
 pub mod process;
 pub mod progress;
 pub mod reserve;
+pub mod service;
 pub mod sudo;
 pub mod systemd;
 pub mod wait;

@@ -13,7 +13,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, setsid};
 
 use crate::files::{self, cannot};
-use crate::{choice, data_dir, wait};
+use crate::{choice, data_dir, systemd, wait};
 
 /// Time for a cluster to stop, the grace periods of its pods included.
 const STOP_TIMEOUT: Duration = Duration::from_secs(180);
@@ -114,6 +114,10 @@ pub fn find(data_dir: &Path) -> anyhow::Result<Option<u32>> {
 /// Stops the process of a data directory in order, if there is one.
 pub fn stop(data_dir: &Path) -> anyhow::Result<()> {
     let Some(pid) = find(data_dir)? else { return Ok(()) };
+    if let Some(unit) = systemd::unit_of(pid) {
+        // After a signal, systemd would start it again.
+        return systemd::systemctl(&["stop", "--", &unit]).map(drop);
+    }
     kill(Pid::from_raw(pid.try_into()?), Signal::SIGTERM)
         .with_context(|| format!("cannot stop process {pid}"))?;
     wait::until(&format!("the end of process {pid}"), STOP_TIMEOUT, &mut || {

@@ -28,6 +28,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         "{} belongs to a server, which is a node already; choose another --data-dir",
         path.display()
     );
+    local::service::data_disk::check(&path)?;
     let _lock = data_dir::claim(&path)?;
     if preset.hardened {
         preset::close(&path)?;
@@ -76,6 +77,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     (options.kubeconfig, options.bootstrap_kubeconfig, options.root_dir) =
         (kubeconfig, Some(bootstrap), path.clone());
     options.check()?;
+    local::service::data_disk::remember(&path);
     // A node has to start on a full disk too.
     if let Err(error) = record.write(&path) {
         tracing::warn!("the settings are not recorded: {error:#}");

@@ -13,6 +13,7 @@ use run::host::runtime;
 use run::supervisor::Supervisor;
 use run::up::directory::DataDir;
 use run::up::life;
+use run::up::preload::Preload;
 use serde_json::{Value, json};
 use settings::server::ServerSettings;
 
@@ -32,10 +33,10 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     options.harden_in(data_dir.path())?;
     settings::cluster::service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = crate::life::name(options.node_name.as_deref(), data_dir.path())?;
-    run::up::preload::load_images(&options, data_dir.path())?;
+    let preload = Preload::prepare(&options, &data_dir)?;
     let supervisor = Supervisor::default();
     let server = Server::new(flags, &options, &data_dir, &supervisor)?;
-    let result = life::run(&server, &supervisor, &options, &data_dir, started);
+    let result = life::run(&server, &supervisor, &options, &data_dir, preload, started);
     if server.is_outvoted() {
         return witness::join_again(data_dir.path());
     }

@@ -1,4 +1,4 @@
-//! The objects in the files of `--apply`, read before anything starts.
+//! The objects in the files of `--apply`.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
@@ -27,14 +27,17 @@ pub struct Manifests {
 impl Manifests {
     /// The objects of all files, in the order in which they are applied.
     pub fn read(&self) -> Result<Vec<Manifest>, Usage> {
-        read(&Vec::from_iter(self.apply.iter().map(|path| path.to_path_buf())))
-            .map_err(|refusals| Usage(format!("--apply: {refusals}")))
+        read(&self.paths()).map_err(|refusals| Usage(format!("--apply: {refusals}")))
+    }
+
+    pub fn paths(&self) -> Vec<PathBuf> {
+        self.apply.iter().map(|path| path.to_path_buf()).collect()
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Manifest {
-    file: PathBuf,
+    pub file: PathBuf,
     pub object: Value,
 }
 
@@ -58,16 +61,25 @@ impl fmt::Display for Manifest {
 pub fn read(paths: &[PathBuf]) -> Result<Vec<Manifest>, Refusals> {
     let (mut all, mut findings) = (Vec::new(), Findings::default());
     for path in paths {
-        let files = findings.check(path.display(), files(path)).unwrap_or_default();
+        let Some(files) = findings.check(path.display(), files(path)) else { continue };
+        if files.is_empty() {
+            findings.refuse(path.display(), "it has no file that ends in .yaml, .yml or .json");
+        }
         for file in files {
             all.extend(read_file(&file, &mut findings));
         }
     }
-    all.sort_by_key(|one| !FIRST.contains(&text(&one.object, "kind")));
+    sort(&mut all);
     findings.finish().map(|_| all)
 }
 
-fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
+/// Puts definitions and namespaces first, and keeps the order otherwise.
+pub fn sort(all: &mut [Manifest]) {
+    all.sort_by_key(|one| !FIRST.contains(&text(&one.object, "kind")));
+}
+
+/// The files that a value of `--apply` stands for.
+pub fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     anyhow::ensure!(
         !path.to_string_lossy().contains("://"),
         "addresses are not fetched; download the file, and give its path"
@@ -75,9 +87,7 @@ fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     if !std::fs::metadata(path)?.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    let found = files_below(path, MAX_DEPTH)?;
-    anyhow::ensure!(!found.is_empty(), "it has no file that ends in .yaml, .yml or .json");
-    Ok(found)
+    Ok(files_below(path, MAX_DEPTH)?)
 }
 
 fn files_below(directory: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
@@ -94,7 +104,8 @@ fn files_below(directory: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
     for path in entries {
         if path.is_dir() {
             found.extend(files_below(&path, depth - 1)?);
-        } else if is_manifest(&path) {
+        } else if is_manifest(&path) && (path.is_file() || !path.exists()) {
+            // A pipe would block its reader, and a broken link is reported when it is read.
             found.push(path);
         }
     }

@@ -18,8 +18,8 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::bind::{self, Bound, SocketFile};
+use super::data_dir;
 use super::tls::MemberTls;
-use super::{data_dir, notify};
 
 /// Greatest number of worker threads; more do not increase throughput.
 const MAX_THREADS: usize = 8;
@@ -69,7 +69,7 @@ async fn serve(settings: &Settings, program: ProgramName) -> anyhow::Result<Ende
     let serving = async {
         joined(&store).await;
         running.serve_clients(&store, sockets, &tls, settings);
-        notify::ready();
+        local::service::notify::ready();
         std::future::pending::<()>().await;
     };
     let outcome = tokio::select! {

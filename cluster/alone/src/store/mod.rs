@@ -3,7 +3,6 @@
 mod bind;
 mod data_dir;
 mod member;
-mod notify;
 mod peer_address;
 mod run;
 mod tls;

@@ -188,6 +188,11 @@ impl Survey<'_, '_> {
             let reason = if part.running { "Restarted" } else { "Down" };
             self.add(&format!("part {}", part.name), reason, &message, &self.logs(&part.name));
         }
+        for (part, faults) in &state.faults {
+            for fault in faults {
+                self.add(&fault.subject, &fault.reason, &fault.message, &self.logs(part));
+            }
+        }
         for alarm in &state.alarms {
             let (reason, message) = match alarm {
                 AlarmKind::NoSpace => (

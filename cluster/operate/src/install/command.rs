@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use local::files::{self, cannot};
+use local::service::data_disk;
+use local::service::unit::{DIRECTORY, name, role_of};
 use local::systemd::{self, systemctl};
 use local::{data_dir, process};
 use settings::Role;
@@ -50,16 +52,19 @@ struct Service {
     /// The link that enables it.
     link: PathBuf,
     token: PathBuf,
+    /// See [`data_disk`].
+    data_record: PathBuf,
 }
 
 impl Service {
     fn new(root: Option<&Path>, role: &str) -> Self {
-        let name = format!("coracle-{role}.service");
-        let units = under(root, "/etc/systemd/system");
+        let name = name(role);
+        let units = under(root, DIRECTORY);
         Self {
             unit: units.join(&name),
             link: units.join("multi-user.target.wants").join(&name),
             token: under(root, &format!("/etc/coracle/{role}.token")),
+            data_record: under(root, &data_disk::record(role).to_string_lossy()),
             name,
         }
     }
@@ -143,17 +148,9 @@ impl Install {
     }
 }
 
-/// The role of the installed service that runs a data directory, at the latest after a reboot.
-pub fn role_of(data_dir: &Path) -> Option<&'static str> {
-    Role::WITH_DIRECTORY.map(Role::name).into_iter().find(|role| {
-        base::textfile::read(&Service::new(None, role).unit)
-            .is_ok_and(|text| unit::runs(&text, data_dir))
-    })
-}
-
-/// The name of that service, if systemd runs here.
+/// The name of the installed service that runs a data directory, if systemd runs here.
 pub fn unit_of(data_dir: &Path) -> Option<String> {
-    role_of(data_dir).filter(|_| systemd::is_running()).map(|role| Service::new(None, role).name)
+    role_of(data_dir).filter(|_| systemd::is_running()).map(name)
 }
 
 fn start(unit: &str, role: &str, path: &Path) -> anyhow::Result<()> {
@@ -185,12 +182,14 @@ impl Uninstall {
             return Ok(());
         }
         let is_live = self.root.is_none() && systemd::is_running();
-        for Service { name, unit, link, token } in &services {
+        for Service { name, unit, link, token, data_record } in &services {
             if is_live {
                 require_root()?;
                 systemctl(&["stop", name])?;
             }
-            [link, token, unit].into_iter().try_for_each(|path| files::remove(path))?;
+            [link, token, data_record, unit]
+                .into_iter()
+                .try_for_each(|path| files::remove(path))?;
             println!("removed {}", unit.display());
         }
         if is_live {

@@ -4,4 +4,6 @@ mod command;
 mod job;
 mod unit;
 
-pub use self::command::{Install, Uninstall, role_of, unit_of};
+pub use local::service::unit::role_of;
+
+pub use self::command::{Install, Uninstall, unit_of};

@@ -37,6 +37,8 @@ pub fn check(is_root: bool) -> Vec<Finding> {
 pub fn of_root() -> Option<Finding> {
     let reason = containers::check().and_then(|()| detect::overlayfs()).err()?;
     let fix = match () {
+        () if !nix::unistd::geteuid().is_root() => "sudo -i  # and run the command there",
+        () if reason.contains("does not list memory:") => ENABLE_MEMORY,
         () if is_in_container() => PRIVILEGED,
         () if reason.contains("overlay") => "sudo modprobe overlay",
         () => {
@@ -46,6 +48,8 @@ pub fn of_root() -> Option<Finding> {
     Some(Finding::problem(NAMESPACES, format!("containers cannot run here: {reason}"), fix))
 }
 
+const ENABLE_MEMORY: &str = "sudoedit /boot/firmware/cmdline.txt  # or GRUB_CMDLINE_LINUX in /etc/default/grub: \
+    add cgroup_enable=memory to the kernel's command line, and reboot";
 const PRIVILEGED: &str = "docker run --privileged …  # for the container that this runs in";
 
 pub fn refused(reason: &str) -> Finding {

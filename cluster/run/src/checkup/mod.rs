@@ -13,4 +13,4 @@ pub mod ports;
 pub mod proxies;
 pub mod routes;
 
-pub use self::notes::{follow_routes, notes, simulation_note};
+pub use self::notes::{follow_routes, notes, obstacle, simulation_note};

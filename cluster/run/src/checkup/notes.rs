@@ -24,10 +24,14 @@ pub fn notes(data_dir: &Path) -> Vec<String> {
 
 /// Note and node event if pods are simulated because this host cannot run containers.
 pub fn simulation_note() -> String {
+    format!("pods are only simulated, so nothing answers at their addresses; {}", obstacle())
+}
+
+/// The reason for which this process cannot run containers, with its fix.
+pub fn obstacle() -> String {
     let cause = rootless::refusal().map(containers::refused).or_else(containers::of_root);
     let cause = cause.and_then(|cause| cause.note());
-    let cause = cause.unwrap_or_else(|| "`coracle doctor` tells why".to_owned());
-    format!("pods are only simulated, so nothing answers at their addresses; {cause}")
+    cause.unwrap_or_else(|| "`coracle doctor` tells why containers cannot run here".to_owned())
 }
 
 /// Calls `warn` for each overlap that a new route of the host brings. Does not end.

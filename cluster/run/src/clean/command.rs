@@ -34,7 +34,7 @@ pub fn run(Arguments { cluster, data_dir }: Arguments) -> anyhow::Result<()> {
 
 /// Removes what all dead clusters have left.
 async fn clean_host() -> anyhow::Result<()> {
-    let _lock = crate::node::pod_network::lock_host()?;
+    let _lock = crate::host::lock::HostLock::take()?;
     let (mut removed, mut result) = (0, Ok(()));
     for cluster in survey(None) {
         if !matches!(cluster.verdict, Verdict::Dead | Verdict::Unclaimed) {

@@ -5,7 +5,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -125,7 +125,13 @@ pub async fn hold(tag: &str, record: &Record) -> anyhow::Result<()> {
 
 fn open(tag: &str) -> std::io::Result<File> {
     fs::create_dir_all(DIRECTORY)?;
-    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path(tag))
+    let mut options = OpenOptions::new();
+    // A user who could open it could lock it, and so keep its cluster from starting.
+    options.read(true).write(true).create(true).truncate(false).mode(base::file::PRIVATE);
+    let file = options.open(path(tag))?;
+    // An earlier release has left it readable.
+    file.set_permissions(fs::Permissions::from_mode(base::file::PRIVATE))?;
+    Ok(file)
 }
 
 /// Inode of this process's network namespace; 0 if it cannot be read.

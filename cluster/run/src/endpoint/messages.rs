@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use local::output::{cut, printable};
 use serde::{Deserialize, Serialize};
 use store::AlarmKind;
 
@@ -11,6 +12,8 @@ pub const LOG: &str = "/process/log";
 pub const NODES: &str = "/process/nodes";
 pub const NO_NODES: &str = "`coracle node` is for real nodes of `coracle up --runtime containers`, and this cluster \
     simulates its pods, is a server, or has CNI plugins or a CRI runtime; `kubectl get nodes` lists its nodes";
+/// A refusal may quote a whole object.
+const MAX_FAULT_CHARS: usize = 2000;
 
 #[derive(Deserialize)]
 pub struct LogQuery {
@@ -40,6 +43,32 @@ pub struct State {
     /// The reason why the alarms are not known.
     pub store_fault: Option<String>,
     pub memory_budget_bytes: Option<usize>,
+    /// By the part that tries to overcome them.
+    pub faults: BTreeMap<String, Vec<Fault>>,
+}
+
+/// An input that the cluster runs without.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default)]
+pub struct Fault {
+    pub subject: String,
+    /// One word, which is also the reason of its event.
+    pub reason: String,
+    pub message: String,
+}
+
+impl Fault {
+    pub fn new(subject: &str, reason: &str, message: &str) -> Self {
+        let [subject, message] =
+            [subject, message].map(|text| printable(&cut(text, MAX_FAULT_CHARS)));
+        Self { subject, reason: reason.to_owned(), message }
+    }
+}
+
+impl std::fmt::Display for Fault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} is not in effect: {}", self.subject, self.message)
+    }
 }
 
 #[derive(Debug, Default, Deserialize, Serialize)]

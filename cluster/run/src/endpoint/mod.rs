@@ -7,5 +7,5 @@ mod messages;
 mod server;
 
 pub use self::client::{NodeClient, log, state};
-pub use self::messages::{Address, NodeRequest, PartState, SOCKET, State};
+pub use self::messages::{Address, Fault, NodeRequest, PartState, SOCKET, State};
 pub use self::server::{Endpoint, Facts};

@@ -24,6 +24,7 @@ use crate::built_in::recent::RECENT;
 use crate::control::{Refusal, mount};
 use crate::supervisor::Supervisor;
 use crate::up::neighbours::NodeControl;
+use crate::up::preload::Faults;
 
 /// For the store, which needs a quorum to tell its alarms.
 const ALARM_TIMEOUT: Duration = Duration::from_secs(3);
@@ -36,6 +37,7 @@ pub struct Facts {
     pub store: Weak<Embedded>,
     pub memory_budget: Option<Budget>,
     pub nodes: Option<NodeControl>,
+    pub faults: Faults,
 }
 
 /// Serves until it is dropped. It is no part, so that it answers before the first and after the last.
@@ -120,13 +122,14 @@ impl Server {
     }
 
     async fn state(&self) -> State {
-        let Facts { addresses, store, memory_budget, .. } = self.facts.borrow().clone();
+        let Facts { addresses, store, memory_budget, faults, .. } = self.facts.borrow().clone();
         let mut state = State {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: self.started.as_second(),
             parts: self.parts(),
             addresses,
             memory_budget_bytes: memory_budget.map(Budget::bytes),
+            faults: faults.by_part(),
             ..State::default()
         };
         if let Some(store) = store.upgrade() {

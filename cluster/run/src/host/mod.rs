@@ -1,5 +1,7 @@
 //! The host and this process: addresses, signals, inherited settings and namespaces.
 
+#[cfg(feature = "node")]
+pub mod lock;
 pub mod parent;
 #[cfg(feature = "node")]
 pub mod rootless;

@@ -32,7 +32,9 @@ use crate::endpoint::Endpoint;
 use crate::host::signals::Signals;
 use crate::host::watch::{Addressing, HostWatch, rerun};
 use crate::node::overlay::Overlay;
-use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
+use crate::node::plan::{
+    HOLLOW_NETWORK, NodePlan, Owner, check_runtime, containers_node, runtime_kind,
+};
 use crate::node::pod_network::PodNetwork;
 use crate::supervisor::{Stage, Supervisor};
 
@@ -53,6 +55,7 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
 
 pub fn run_joining(options: &Options, joining: Joining) -> anyhow::Result<()> {
     options.check()?;
+    check_runtime(options.containers.kind(options.runtime), &options.root_dir.join("runtime"))?;
     crate::host::runtime::serve(serve(options, joining))
 }
 
@@ -193,6 +196,7 @@ impl Node<'_> {
                     let mut output = std::io::stdout().lock();
                     let _ = writeln!(output, "node {name} is registered, port {port}");
                     let _ = output.flush();
+                    local::service::notify::ready();
                 }
             },
         );
@@ -221,9 +225,9 @@ impl Node<'_> {
 
     async fn plan(&self, client: &Client) -> anyhow::Result<NodePlan> {
         let Options { containers, network, .. } = self.options;
-        match runtime_kind(containers.kind(self.options.runtime))? {
+        let runtime_dir = self.options.root_dir.join("runtime");
+        match runtime_kind(containers.kind(self.options.runtime), Owner::Host, &runtime_dir)? {
             kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
-                let runtime_dir = self.options.root_dir.join("runtime");
                 let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
                 let assigned = super::network::ranges(
                     client,

@@ -1,8 +1,9 @@
-//! Server-side apply of the manifests of a start.
+//! Server-side apply of manifests.
 //!
 //! An object may need another one to take effect first: a definition to be served, a namespace to get its account,
-//! a webhook's pod to run. Such objects are tried again in rounds, and any other refusal ends the start.
+//! a webhook's pod to run. Such objects are tried again in rounds.
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use anyhow::bail;
@@ -46,12 +47,47 @@ impl From<kube::Error> for Failure {
     }
 }
 
-/// `timeout` is for objects that wait for others, and begins anew whenever one is applied.
+/// Fails at the first refusal. `timeout` is for objects that wait for others, and begins anew whenever one is
+/// applied.
 pub async fn apply(
     connector: &Connector,
     all: &[Manifest],
     timeout: Duration,
 ) -> anyhow::Result<()> {
+    let give_up = |manifest: &Manifest, failure| match failure {
+        Failure::Final(reason) => bail!("cannot apply {manifest}: {reason}"),
+        Failure::Passing(reason) => bail!("cannot apply {manifest} within {timeout:?}: {reason}"),
+    };
+    in_rounds(connector, all, timeout, give_up).await?;
+    tracing::info!("applied {} objects", all.len());
+    Ok(())
+}
+
+/// As [`apply`], but goes on after a refusal. Returns the refused objects with the reasons.
+pub async fn apply_each(
+    connector: &Connector,
+    all: &[Manifest],
+    timeout: Duration,
+) -> Vec<(Manifest, String)> {
+    let mut refused = Vec::new();
+    let collect = |manifest: &Manifest, failure: Failure| {
+        refused.push((manifest.clone(), failure.to_string()));
+        Ok::<(), Infallible>(())
+    };
+    let Ok(()) = in_rounds(connector, all, timeout, collect).await;
+    if refused.len() < all.len() {
+        tracing::info!("applied {} objects", all.len() - refused.len());
+    }
+    refused
+}
+
+/// Calls `refuse` for each object that it gives up.
+async fn in_rounds<E>(
+    connector: &Connector,
+    all: &[Manifest],
+    timeout: Duration,
+    mut refuse: impl FnMut(&Manifest, Failure) -> Result<(), E>,
+) -> Result<(), E> {
     let client = &connector(Identity::new(USER, &["system:masters", "system:authenticated"]));
     let mut progressed = Instant::now();
     let (mut pending, mut noticed) = (Vec::from_iter(all), progressed);
@@ -61,15 +97,13 @@ pub async fn apply(
             match apply_one(client, &manifest.object, all).await {
                 Ok(()) => progressed = Instant::now(),
                 Err(Failure::Passing(reason)) => waiting.push((manifest, reason)),
-                Err(Failure::Final(reason)) => bail!("cannot apply {manifest}: {reason}"),
+                Err(failure @ Failure::Final(_)) => refuse(manifest, failure)?,
             }
         }
-        let Some((first, reason)) = waiting.first() else {
-            tracing::info!("applied {} objects", all.len());
-            return Ok(());
-        };
-        if progressed.elapsed() > timeout {
-            bail!("cannot apply {first} within {timeout:?}: {reason}");
+        let Some((first, reason)) = waiting.first() else { return Ok(()) };
+        if progressed.elapsed() >= timeout {
+            let mut waiting = waiting.into_iter();
+            return waiting.try_for_each(|(one, reason)| refuse(one, Failure::Passing(reason)));
         }
         if noticed.elapsed() > NOTICE_INTERVAL {
             tracing::info!("waiting to apply {first}: {reason}");

@@ -3,5 +3,5 @@
 mod apply;
 mod definitions;
 
-pub use self::apply::apply;
+pub use self::apply::{apply, apply_each};
 pub use self::definitions::until_served;

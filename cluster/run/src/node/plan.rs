@@ -17,6 +17,7 @@ use settings::node::network::{AssignedRanges, NetworkOptions};
 use settings::node::runtime::RuntimeOptions;
 
 use super::pod_network::{self, PodNetwork};
+use crate::checkup;
 use crate::host::rootless;
 use crate::host::watch::HostWatch;
 
@@ -60,17 +61,59 @@ impl NodePlan {
     }
 }
 
-/// Resolves `auto` to a runtime that works on this host.
-pub fn runtime_kind(requested: RuntimeKind) -> anyhow::Result<RuntimeKind> {
+/// The kind of process that a node belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Owner {
+    /// `coracle up`, which shows a new user a cluster on any host.
+    Up,
+    /// A server, an agent or a kubelet.
+    Host,
+}
+
+/// Resolves `auto` to a runtime that works on this host. Its refusals are no usage errors, so that a service is
+/// started again: a module or a mount may come later.
+pub fn runtime_kind(
+    requested: RuntimeKind,
+    owner: Owner,
+    runtime_dir: &Path,
+) -> anyhow::Result<RuntimeKind> {
+    let choice = choose(requested, owner, runtime_dir)?;
+    tracing::info!("{}", choice.line);
+    Ok(choice.kind)
+}
+
+/// As [`runtime_kind`], for a check before other hosts hear of this one.
+pub fn check_runtime(requested: RuntimeKind, runtime_dir: &Path) -> anyhow::Result<()> {
+    choose(requested, Owner::Host, runtime_dir).map(drop)
+}
+
+fn choose(
+    requested: RuntimeKind,
+    owner: Owner,
+    runtime_dir: &Path,
+) -> anyhow::Result<detect::Choice> {
     let namespaces = || match rootless::refusal() {
         Some(reason) => Err(format!("rootless: {reason}")),
         None => containers::check(),
     };
     let name = if rootless::is_entered() { "user namespaces" } else { "namespaces and cgroups" };
     let checks: [detect::Check<'_>; 2] = [(name, &namespaces), ("overlayfs", &detect::overlayfs)];
-    let choice = detect::choose(requested, &checks)?;
-    tracing::info!("{}", choice.line);
-    Ok(choice.kind)
+    let choice = detect::choose(requested, &checks)
+        .map_err(|error| anyhow::anyhow!("{error}\n{}", checkup::obstacle()))?;
+    if requested == RuntimeKind::Auto && choice.kind == RuntimeKind::Hollow {
+        let reason = match owner {
+            _ if has_run_pods(runtime_dir) => "this directory has had real pods, so they",
+            Owner::Host => "the pods of a server or an agent",
+            Owner::Up => return Ok(choice),
+        };
+        anyhow::bail!("{}; {reason} are simulated only with --runtime hollow", checkup::obstacle());
+    }
+    Ok(choice)
+}
+
+/// True if the node of this runtime directory has run containers.
+pub fn has_run_pods(runtime_dir: &Path) -> bool {
+    pod_network::has_pod_network(runtime_dir) || runtime_dir.join("sandboxes").exists()
 }
 
 /// A node that runs real containers, with images and sandboxes in `runtime_dir`.

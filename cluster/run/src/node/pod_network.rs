@@ -5,7 +5,6 @@
 //! created at the start, not with the first pod, and choosing a range and creating the bridge happen under
 //! a lock shared by all clusters of the host.
 
-use std::fs::File;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -14,15 +13,12 @@ use controller_manager::PodRanges;
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use network::cidr::{clashes, overlaps};
 use network::{Names, forwarding, ipv6, node_netns};
-use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use settings::node::network::{AssignedRanges, NetworkOptions};
 
 use crate::clean;
+use crate::host::lock::HostLock;
 
-/// File of the network namespace, used as the lock: it is shared by exactly the processes that share
-/// routes, is released with the process, and leaves no file behind.
-const NAMESPACE: &str = "/proc/self/ns/net";
 pub const FILE: &str = "network.json";
 
 /// Chosen at the first start and persisted, so that pods that survive a crash keep their addresses.
@@ -61,7 +57,7 @@ impl PodNetwork {
         let kept = Self::read(runtime_dir)?;
         let own = kept.as_ref().map(|kept| kept.names().tag().to_owned());
         let locked = tokio::task::spawn_blocking(move || {
-            let lock = lock_host()?;
+            let lock = HostLock::take()?;
             // Without root, the traces of other clusters are out of reach.
             let others = match node_netns::is_separate() {
                 true => vec![],
@@ -228,14 +224,6 @@ pub async fn forget(runtime_dir: &Path) {
     if let Ok(Some(network)) = PodNetwork::read(runtime_dir) {
         clean::forget(&network.names(), runtime_dir).await;
     }
-}
-
-/// Waits for other clusters that are starting; each holds the lock for some milliseconds.
-pub fn lock_host() -> anyhow::Result<File> {
-    let file = File::open(NAMESPACE).with_context(|| format!("cannot open {NAMESPACE}"))?;
-    flock(&file, FlockOperation::LockExclusive)
-        .with_context(|| format!("cannot lock {NAMESPACE}"))?;
-    Ok(file)
 }
 
 async fn routes() -> anyhow::Result<Vec<Ipv4Net>> {

@@ -15,6 +15,7 @@ use super::life::{self, StoppedAtOnce};
 use super::listeners::Listeners;
 use super::nodes::Nodes;
 use super::pki::{Pki, PkiConfig};
+use super::preload::Preload;
 use super::role::Role;
 use super::tls::Tls;
 use super::workloads::{install_class, simulate_add_ons};
@@ -30,7 +31,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     options.harden_in(data_dir.path())?;
     service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = node_name::choose(data_dir.path(), options.node_name.as_deref())?;
-    super::preload::load_images(&options, data_dir.path())?;
+    let preload = Preload::prepare(&options, &data_dir)?;
     if !rootless::is_root() && !options.is_simulated() && options.runtime != RuntimeKind::Cri {
         // Now, because processes in other users' namespaces cannot be looked at from inside of one.
         let killed = clean::remove_dead_rootless(&clean::find_rootless()).len();
@@ -40,7 +41,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         rootless::enter(&data_dir.runtime());
     }
     let role = Alone { options: &options, data_dir: &data_dir };
-    let result = life::run(&role, &Supervisor::default(), &options, &data_dir, started);
+    let result = life::run(&role, &Supervisor::default(), &options, &data_dir, preload, started);
     if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
         data_dir.close_at_exit();
         return result;

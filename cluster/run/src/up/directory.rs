@@ -38,6 +38,7 @@ impl DataDir {
         if path.join(BOOTSTRAP_KUBECONFIG).exists() && !store_path(&path).exists() {
             bail!("{} belongs to `coracle agent`; choose another --data-dir", path.display());
         }
+        local::service::data_disk::check(&path)?;
         let lock = claim(&path)?;
         let marker = Entry::Temporary.at(&path);
         let reaper = match temporary {

@@ -1,4 +1,6 @@
 //! A cluster's identity: the UID of its namespace `kube-system`, which all servers share and a restore keeps.
+//!
+//! Its file is empty until the first start is complete.
 
 use std::path::Path;
 
@@ -6,6 +8,26 @@ use anyhow::Context;
 use local::data_dir::{self, Entry};
 use local::reserve;
 use serde_json::Value;
+
+/// True if the directory's cluster has been ready before, or was restored.
+pub fn has_run(path: &Path) -> bool {
+    match Entry::Identity.at(path).exists() {
+        true => data_dir::identity(path).is_some(),
+        // An earlier release has no such file, nor has a restored snapshot.
+        false => {
+            store::Embedded::exists_in(&data_dir::store_path(path))
+                || data_dir::node_name(path).is_some()
+        }
+    }
+}
+
+/// Comes before the store is opened, so that a first start that fails is not taken for one of an earlier release.
+pub fn note_first_start(path: &Path) -> anyhow::Result<()> {
+    match has_run(path) || Entry::Identity.at(path).exists() {
+        true => Ok(()),
+        false => Ok(certs::write_public(&Entry::Identity.at(path), b"")?),
+    }
+}
 
 /// Copies it into the data directory, for commands that do not open the store.
 pub async fn record(admin: &kube::Client, path: &Path) -> anyhow::Result<()> {
@@ -19,4 +41,23 @@ pub async fn record(admin: &kube::Client, path: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     reserve::spend_on(path, || Ok(certs::write_public(&Entry::Identity.at(path), uid.as_bytes())?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_first_start_that_has_failed_is_no_run_and_one_of_an_earlier_release_is() {
+        let [new, earlier] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+        let (new, earlier) = (new.path(), earlier.path());
+        note_first_start(new).expect("written");
+        for path in [new, earlier] {
+            std::fs::write(Entry::NodeName.at(path), "n").expect("written");
+            note_first_start(path).expect("nothing to do");
+        }
+        assert_eq!((has_run(new), has_run(earlier)), (false, true));
+        std::fs::write(Entry::Identity.at(new), "uid").expect("written");
+        assert!(has_run(new));
+    }
 }

@@ -5,9 +5,9 @@
 use std::time::Instant;
 
 use axum::Router;
+use local::service::{data_disk, notify};
 use local::{node_name, reserve};
 use settings::cluster::Settings;
-use settings::manifests::Manifest;
 
 use super::announce::Announcement;
 use super::control_plane::{ControlPlane, Sockets};
@@ -17,10 +17,11 @@ use super::maintenance::Maintenance;
 use super::nodes::Nodes;
 use super::part_ports::PartPorts;
 use super::pki::Pki;
+use super::preload::{Faults, Preload};
 use super::role::Role;
 use super::run_file::RunFile;
 use super::services::Services;
-use super::{preload, ready, relocation, space};
+use super::{identity, ready, relocation, space};
 use crate::built_in::ports::Exposure;
 use crate::endpoint::{Address, Endpoint, Facts};
 use crate::host::runtime;
@@ -42,11 +43,12 @@ pub fn run(
     supervisor: &Supervisor,
     options: &Settings,
     data_dir: &DataDir,
+    preload: Preload,
     started: Instant,
 ) -> anyhow::Result<()> {
     let life = Life { role, supervisor, options, data_dir, started };
     runtime::serve(async {
-        let result = life.run().await;
+        let result = life.run(preload).await;
         role.close().await;
         result
     })
@@ -72,6 +74,7 @@ struct Running {
     put_off: Stage,
     urls: Urls,
     notes: Vec<String>,
+    faults: Faults,
     kubeconfig_copy: Option<KubeconfigCopy>,
 }
 
@@ -92,21 +95,21 @@ impl Running {
             addresses,
             store: self.cluster.store.member(),
             nodes: self.nodes.control.clone(),
+            faults: self.faults.clone(),
             memory_budget: Some(options.api.budget.get()),
         }
     }
 }
 
 impl Life<'_> {
-    async fn run(&self) -> anyhow::Result<()> {
+    async fn run(&self, preload: Preload) -> anyhow::Result<()> {
         // Installed first: Ctrl-C during the start must also stop in order.
         let mut signals = Signals::install()?.with_hangup()?;
         let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
-        let manifests = self.options.preload.manifests.read()?;
         let mut running = self.start(endpoint.routes.clone(), &mut signals).await?;
         endpoint.tell(running.facts(self.options));
         let outcome = tokio::select! {
-            outcome = self.serve(&mut running, manifests, &mut signals) => outcome,
+            outcome = self.serve(&mut running, preload, &mut signals) => outcome,
             failure = self.supervisor.failed() => Err(failure),
         };
         tokio::select! {
@@ -127,6 +130,7 @@ impl Life<'_> {
         let store_pages =
             listeners.etcd.as_ref().map(|etcd| etcd.pages.clone()).unwrap_or_default();
         let kubeconfig_copy = pki.kubeconfig_copy.clone();
+        identity::note_first_start(data_dir.path())?;
         let (Pki { rotation, status, tls }, store) =
             role.open(pki, &mut listeners, signals).await?;
         node_name::remember(data_dir.path(), &options.host.name)?;
@@ -166,6 +170,7 @@ impl Life<'_> {
             put_off,
             urls,
             notes,
+            faults: Faults::default(),
             kubeconfig_copy,
         })
     }
@@ -174,7 +179,7 @@ impl Life<'_> {
     async fn serve(
         &self,
         running: &mut Running,
-        manifests: Vec<Manifest>,
+        preload: Preload,
         signals: &mut Signals,
     ) -> anyhow::Result<()> {
         let Self { role, options, data_dir, .. } = *self;
@@ -188,17 +193,20 @@ impl Life<'_> {
             put_off,
             urls,
             notes,
+            faults,
             kubeconfig_copy,
         } = running;
         signals.or_stop(ready::wait(options, cluster, nodes)).await?;
         notes.extend(registry.announce(cluster.admin()).await);
         services.start(cluster, &ports.exposure);
-        notes.extend(signals.or_stop(preload::apply(cluster, manifests)).await?);
+        let applied =
+            preload.apply(cluster, &maintenance.stage, maintenance.events.clone(), faults.clone());
+        notes.extend(signals.or_stop(applied).await?);
         // Only now, so that a start with wrong settings does not replace those that have worked.
         let with = (options.record.clone(), cluster.admin(), data_dir.path().to_owned());
         space::now_or_later(put_off, "settings", with, |(record, admin, path)| async move {
             record.write(&path)?;
-            super::identity::record(&admin, &path).await
+            identity::record(&admin, &path).await
         })
         .await?;
         let kubeconfig = data_dir.kubeconfig();
@@ -231,7 +239,9 @@ impl Life<'_> {
             persistent: options.etcd.is_external() || !self.is_temporary(),
             invitation: role.invitation(cluster),
         };
+        data_disk::remember(data_dir.path());
         announcement.print();
+        notify::ready();
         cluster.ready.cancel();
         if nodes.run_containers() {
             ports.start(&maintenance.stage, cluster);

@@ -18,7 +18,7 @@ use crate::supervisor::Stage;
 pub struct Maintenance {
     pub stage: Stage,
     /// For events of the cluster as a whole.
-    events: EventRecorder,
+    pub events: EventRecorder,
 }
 
 impl Maintenance {

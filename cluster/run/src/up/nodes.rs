@@ -27,7 +27,9 @@ use super::neighbours::{Neighbourhood, Neighbours, NodeControl};
 use super::published::PublishedPorts;
 use super::tls::Tls;
 use crate::host::rootless;
-use crate::node::plan::{HOLLOW_NETWORK, NodePlan, containers_node, runtime_kind};
+use crate::node::plan::{
+    HOLLOW_NETWORK, NodePlan, Owner, containers_node, has_run_pods, runtime_kind,
+};
 use crate::node::pod_network::PodNetwork;
 use crate::supervisor::Stage;
 
@@ -286,6 +288,12 @@ fn serve_pods(cluster: &ControlPlane, tls: &Tls) -> anyhow::Result<()> {
 
 async fn plan(options: &Settings, data_dir: &DataDir) -> anyhow::Result<Vec<NodePlan>> {
     let requested = match options.containers.kind(options.runtime) {
+        RuntimeKind::Auto if options.nodes > 1 && has_run_pods(&data_dir.runtime()) => {
+            anyhow::bail!(
+                "this cluster has had real pods, and --nodes alone would simulate them: add --runtime containers, \
+             or --runtime hollow"
+            )
+        }
         // Scripts rely on that; several real nodes have to be asked for.
         RuntimeKind::Auto if options.nodes > 1 => RuntimeKind::Hollow,
         kind => kind,
@@ -296,7 +304,8 @@ async fn plan(options: &Settings, data_dir: &DataDir) -> anyhow::Result<Vec<Node
         apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
     }
     let name = options.host.name.clone();
-    match runtime_kind(requested)? {
+    let owner = if options.host.is_server { Owner::Host } else { Owner::Up };
+    match runtime_kind(requested, owner, &data_dir.runtime())? {
         RuntimeKind::None => Ok(Vec::new()),
         kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
             // The first node of its cluster has no others to respect.

@@ -14,10 +14,12 @@ use crate::token::{SERVER_FILE, Token};
 
 pub fn name(given: Option<&str>, data_dir: &Path) -> anyhow::Result<String> {
     let (state, path) = (State::read(data_dir)?, data_dir.display());
-    ensure!(
-        !state.is_removed,
-        "the server of {path} was removed from its cluster; join again with another --data-dir"
-    );
+    if state.is_removed {
+        // A usage error, so that its service is not started again and again.
+        bail!(Usage(format!(
+            "the server of {path} was removed from its cluster; join again with another --data-dir"
+        )));
+    }
     match (given, state.name.as_str()) {
         (None, "") => node_name::recall(data_dir),
         (Some(name), "") => Ok(name.to_owned()),

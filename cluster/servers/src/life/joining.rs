@@ -5,8 +5,7 @@
 use std::sync::Arc;
 
 use anyhow::ensure;
-use kubelet_lite::RuntimeKind;
-use run::node::plan::runtime_kind;
+use run::node::plan::check_runtime;
 use store::Embedded;
 
 use super::Server;
@@ -17,16 +16,14 @@ use crate::state::State;
 impl Server<'_> {
     /// Tries the flags and their files, before the cluster hears of a new server.
     pub(super) fn check_flags(&self) -> anyhow::Result<()> {
+        let options = self.options;
+        check_runtime(options.containers.kind(options.runtime), &self.data_dir.runtime())?;
         let is_member = Embedded::exists_in(&self.data_dir.store()) && !self.state.has_no_vote;
         if is_member || self.contacts().is_empty() {
             return Ok(());
         }
-        let options = self.options;
         options.api.admission.chosen()?;
         options.api.access.open(&options.etcd.etcd_prefix)?;
-        if options.containers.kind(options.runtime) == RuntimeKind::Containers {
-            runtime_kind(RuntimeKind::Containers)?;
-        }
         Ok(())
     }
 

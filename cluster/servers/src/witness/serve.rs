@@ -68,6 +68,7 @@ impl Witness {
         let listener = listener
             .with_context(|| format!("cannot listen on {address}; choose with --listen"))?;
         println!("witness listens on {}", listener.local_addr()?);
+        local::service::notify::ready();
         let mut exchanges = FuturesUnordered::new();
         loop {
             tokio::select! {

@@ -142,6 +142,7 @@ fn restart() -> anyhow::Error {
     let error = std::process::Command::new(program.unwrap_or_else(|| (&name).into()))
         .arg0(name)
         .args(arguments)
+        .envs(local::service::notify::variable())
         .exec();
     anyhow::Error::from(error).context("cannot start this program again; start the server by hand")
 }

@@ -27,6 +27,16 @@ impl PreloadOptions {
         }
         Ok(())
     }
+
+    /// Refuses an archive that is missing.
+    pub fn require_archives(&self) -> Result<(), Usage> {
+        self.image.iter().try_for_each(|image| match image {
+            Image::Archive(path) => std::fs::metadata(path)
+                .map(drop)
+                .map_err(|error| Usage(format!("--image {}: {error}", path.display()))),
+            Image::Name(_) => Ok(()),
+        })
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -42,6 +52,6 @@ pub fn image(text: &str) -> Result<Image, String> {
             .map(|_| Image::Name(text.to_owned()))
             .map_err(|error| format!("it is neither a file nor an image name: {error}"));
     }
-    let path = std::fs::metadata(text).and_then(|_| std::path::absolute(text));
-    path.map(Image::Archive).map_err(|error| error.to_string())
+    // It may be missing: a cluster that has run starts without it.
+    std::path::absolute(text).map(Image::Archive).map_err(|error| error.to_string())
 }

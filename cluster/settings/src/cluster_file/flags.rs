@@ -158,9 +158,11 @@ impl Flags {
     }
 
     fn fault(&mut self, flag: &Arg, new: &Values) -> Option<String> {
-        let input = new
-            .get(flag.get_long()?)
-            .filter(|_| self.needs_inputs && Kind::of(flag) == Kind::Input);
+        let name = flag.get_long()?;
+        // A cluster that has run starts without its manifests.
+        let is_needed =
+            Kind::of(flag) == Kind::Input && (name != "apply" || self.role == Role::Test);
+        let input = new.get(name).filter(|_| self.needs_inputs && is_needed);
         if let Some(path) = input.filter(|path| !path.contains("://") && !Path::new(path).exists())
         {
             return Some(format!("{path} does not exist"));

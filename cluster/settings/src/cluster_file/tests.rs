@@ -109,7 +109,7 @@ fn an_agent_takes_what_concerns_a_node_from_the_servers_file() {
 #[test]
 fn all_mistakes_of_a_file_come_at_once() {
     let file = "kind: Cluster\nname: Dev\nnodes: [{lables: {}, labels: {v: 1.10}}]\nports: [80]\n\
-                manifests: [none.yaml]\naddons: {ingres: true}\nregistries: true\nimages: []\nimages: []\n\
+                manifests: [none.yaml]\nscheduler: {configFile: none.yaml}\naddons: {ingres: true}\nregistries: true\nimages: []\nimages: []\n\
                 kubelet: {args: {max-pods: many, root-dir: /k}}\nflags: {sideways: 1, config: f}";
     assert_has(
         &outcome("up --config DIR/f", file),
@@ -120,7 +120,7 @@ fn all_mistakes_of_a_file_come_at_once() {
             "nodes[0].lables: unknown field",
             "nodes[0].labels.v: put a number with a point in quotes",
             "ports[0]: invalid value",
-            "manifests[0]: DIR/none.yaml does not exist",
+            "scheduler.configFile: DIR/none.yaml does not exist",
             "addons.ingres: unknown field; write addons.ingress",
             "registries: a map is expected",
             "images: it is given twice",

@@ -150,6 +150,7 @@ pub fn validate(source: &str, path: &Path) -> anyhow::Result<()> {
     let check = || {
         let settings = Settings::of(&record)?;
         settings.parts.scheduler()?;
+        settings.preload.require_archives()?;
         anyhow::Ok(settings.preload.manifests.read()?)
     };
     check().map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;

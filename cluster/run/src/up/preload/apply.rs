@@ -1,27 +1,55 @@
-//! The step of a start that applies the manifests of `--apply`.
+//! The part that applies new and changed manifests while the cluster runs.
 
 use std::time::Duration;
 
-use settings::manifests::Manifest;
+use client::Connector;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
-use crate::manifests;
-use crate::up::control_plane::ControlPlane;
+use super::faults::Reporter;
+use super::stamp::SCAN_INTERVAL;
+use super::tracker::Tracker;
+use crate::manifests::apply_each;
 
-/// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for an idle start.
-const TIMEOUT: Duration = Duration::from_secs(150);
+pub const PART: &str = "manifests";
+/// Time for which an object may wait for another one, before that is a fault.
+const DEPENDENCY_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Returns a note if the objects have to wait for the next start.
-pub async fn apply(cluster: &ControlPlane, all: Vec<Manifest>) -> anyhow::Result<Option<String>> {
-    if all.is_empty() {
-        return Ok(None);
+#[derive(Clone)]
+pub struct Follower {
+    pub connector: Connector,
+    pub reporter: Reporter,
+    /// Cancelled once each file has been tried.
+    pub tried: CancellationToken,
+}
+
+impl Follower {
+    pub async fn run(self, mut tracker: Tracker) -> anyhow::Result<()> {
+        let mut retried = Instant::now();
+        loop {
+            let is_retry_due = retried.elapsed() >= RETRY_INTERVAL;
+            if is_retry_due {
+                tracker.forget_unreadable();
+            }
+            let changed;
+            (changed, tracker) =
+                tokio::task::spawn_blocking(move || (tracker.read_changed(), tracker)).await?;
+            if !changed.is_empty() {
+                tracker
+                    .keep_refused(apply_each(&self.connector, &changed, DEPENDENCY_TIMEOUT).await);
+            }
+            drop(changed);
+            if is_retry_due {
+                let again = tracker.take_refused();
+                if !again.is_empty() {
+                    tracker.keep_refused(apply_each(&self.connector, &again, Duration::ZERO).await);
+                }
+                retried = Instant::now();
+            }
+            self.reporter.report(PART, tracker.faults());
+            self.tried.cancel();
+            tokio::time::sleep(SCAN_INTERVAL).await;
+        }
     }
-    // A full cluster has to start, or nobody could make room in it.
-    if cluster.store.is_read_only() {
-        return Ok(Some(
-            "the manifests of --apply wait for a start with room in the store".to_owned(),
-        ));
-    }
-    // The pods of webhooks may need DNS.
-    cluster.ready.cancel();
-    manifests::apply(&cluster.connector, &all, TIMEOUT).await.map(|()| None)
 }

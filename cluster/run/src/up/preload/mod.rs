@@ -1,7 +1,14 @@
-//! The images and manifests that a cluster gets at each start, before it is ready.
+//! The images of `--image` and the manifests of `--apply`.
+//!
+//! A first start fails on any of them. A cluster that has run starts all the same, because its pods and its API are
+//! needed more than ever: it reports the fault, and tries again until the fault is mended.
 
 mod apply;
+mod faults;
 pub mod images;
+mod stamp;
+mod start;
+mod tracker;
 
-pub use self::apply::apply;
-pub use self::images::load_images;
+pub use self::faults::Faults;
+pub use self::start::Preload;

@@ -1,0 +1,92 @@
+//! The steps of a start that load images and apply manifests.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use client::EventRecorder;
+use settings::cluster::Settings;
+use settings::manifests::Manifest;
+use tokio_util::sync::CancellationToken;
+
+use super::apply::Follower;
+use super::faults::{Faults, Reporter};
+use super::images::{self, Failed};
+use super::tracker::Tracker;
+use crate::manifests;
+use crate::supervisor::Stage;
+use crate::up::announce::node_reference;
+use crate::up::control_plane::ControlPlane;
+use crate::up::directory::DataDir;
+use crate::up::identity;
+
+/// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for an idle start.
+const FIRST_START_TIMEOUT: Duration = Duration::from_secs(150);
+/// Time after which a later start goes on, while its manifests are still being applied.
+const LATER_START_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub struct Preload {
+    data_dir: PathBuf,
+    tracker: Tracker,
+    /// The objects without which the start fails. `None` if the cluster has run.
+    required: Option<Vec<Manifest>>,
+    failed_images: Vec<Failed>,
+}
+
+impl Preload {
+    /// Loads the images. It has to come before this process enters a user namespace, in which Docker and Podman
+    /// would take the user for root.
+    pub fn prepare(options: &Settings, data_dir: &DataDir) -> anyhow::Result<Self> {
+        let (flags, data_dir) = (&options.preload, data_dir.path().to_owned());
+        let (mut tracker, mut required) = (Tracker::new(flags.manifests.paths()), None);
+        let is_first = options.memory || !identity::has_run(&data_dir);
+        if is_first {
+            flags.require_archives()?;
+            // Before they are read, so that a change in between is seen.
+            tracker.take_changed();
+            required = Some(flags.manifests.read()?);
+        }
+        let mut failed_images = Vec::new();
+        for failed in images::load(options, &data_dir) {
+            anyhow::ensure!(!is_first, "{failed}");
+            failed_images.push(failed);
+        }
+        Ok(Self { data_dir, tracker, required, failed_images })
+    }
+
+    /// Applies the manifests, and starts the parts that follow them and the images. Returns notes about the faults.
+    pub async fn apply(
+        self,
+        cluster: &ControlPlane,
+        stage: &Stage,
+        events: EventRecorder,
+        faults: Faults,
+    ) -> anyhow::Result<Vec<String>> {
+        let Self { data_dir, mut tracker, required, failed_images } = self;
+        let reporter =
+            Reporter { faults: faults.clone(), events, node: node_reference(&cluster.name) };
+        images::follow(stage, failed_images, data_dir, reporter.clone());
+        if !tracker.has_paths() {
+            return Ok(faults.notes());
+        }
+        // The pods of webhooks may need DNS.
+        cluster.ready.cancel();
+        match required {
+            // A full cluster has to start, or nobody could make room in it.
+            Some(all) if cluster.store.is_read_only() => {
+                let reason = "it waits for room in the store";
+                tracker.keep_refused(all.into_iter().map(|one| (one, reason.to_owned())).collect());
+            }
+            Some(all) => manifests::apply(&cluster.connector, &all, FIRST_START_TIMEOUT).await?,
+            None => {}
+        }
+        let tried = CancellationToken::new();
+        let follower =
+            Follower { connector: cluster.connector.clone(), reporter, tried: tried.clone() };
+        stage.part(super::apply::PART, (follower, tracker), |(follower, tracker), stop| {
+            stop.run_until_cancelled_owned(follower.run(tracker))
+        });
+        let is_late = tokio::time::timeout(LATER_START_TIMEOUT, tried.cancelled()).await.is_err();
+        let late = is_late.then(|| "the manifests of --apply are still being applied".to_owned());
+        Ok(faults.notes().into_iter().chain(late).collect())
+    }
+}

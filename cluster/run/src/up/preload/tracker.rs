@@ -1,0 +1,156 @@
+//! The state of the files of `--apply`: their versions, their faults, and their objects that were refused.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use settings::manifests::{self, Manifest};
+
+use super::stamp::{Stamp, Versions};
+use crate::endpoint::Fault;
+
+const UNREADABLE: &str = "ManifestUnreadable";
+const REFUSED: &str = "ManifestRefused";
+
+#[derive(Clone, Default)]
+pub struct Tracker {
+    paths: Vec<PathBuf>,
+    has_scanned: bool,
+    /// The paths whose files cannot be listed, with the reasons.
+    unlisted: Vec<(PathBuf, String)>,
+    files: BTreeMap<PathBuf, File>,
+    /// Only these are tried again, so that a bad object does not keep undoing changes to its neighbours.
+    refused: Vec<(Manifest, String)>,
+}
+
+#[derive(Clone, Default)]
+struct File {
+    versions: Versions,
+    fault: Option<String>,
+}
+
+impl Tracker {
+    pub fn new(paths: Vec<PathBuf>) -> Self {
+        Self { paths, ..Self::default() }
+    }
+
+    pub fn has_paths(&self) -> bool {
+        !self.paths.is_empty()
+    }
+
+    /// Scans the paths. Returns the files that are new or changed, which count as read from now on.
+    pub fn take_changed(&mut self) -> Vec<PathBuf> {
+        let (mut former, mut changed) = (std::mem::take(&mut self.files), Vec::new());
+        self.unlisted.clear();
+        for path in &self.paths {
+            let listed = manifests::files(path)
+                .inspect_err(|error| self.unlisted.push((path.clone(), format!("{error:#}"))));
+            for name in listed.unwrap_or_default() {
+                if self.files.contains_key(&name) {
+                    continue;
+                }
+                let (mut file, stamp) =
+                    (former.remove(&name).unwrap_or_default(), Stamp::of(&name));
+                if !self.has_scanned {
+                    file.versions = Versions::settled(stamp);
+                }
+                if file.versions.is_due(stamp) {
+                    changed.push(name.clone());
+                }
+                self.files.insert(name, file);
+            }
+        }
+        self.has_scanned = true;
+        self.refused
+            .retain(|(one, _)| self.files.contains_key(&one.file) && !changed.contains(&one.file));
+        changed
+    }
+
+    /// The objects of the files that are new or changed. A file with a fault gives none.
+    pub fn read_changed(&mut self) -> Vec<Manifest> {
+        let mut all = Vec::new();
+        for name in self.take_changed() {
+            let read = manifests::read(std::slice::from_ref(&name));
+            self.files.entry(name).or_default().fault =
+                read.as_ref().err().map(ToString::to_string);
+            all.extend(read.unwrap_or_default());
+        }
+        manifests::sort(&mut all);
+        all
+    }
+
+    /// Has the files with faults read again: an error of their disk passes without a change to them.
+    pub fn forget_unreadable(&mut self) {
+        let unreadable = self.files.values_mut().filter(|file| file.fault.is_some());
+        unreadable.for_each(|file| file.versions.forget());
+    }
+
+    pub fn keep_refused(&mut self, refused: Vec<(Manifest, String)>) {
+        self.refused.extend(refused);
+    }
+
+    pub fn take_refused(&mut self) -> Vec<Manifest> {
+        let mut all = Vec::from_iter(self.refused.drain(..).map(|(one, _)| one));
+        manifests::sort(&mut all);
+        all
+    }
+
+    pub fn faults(&self) -> impl Iterator<Item = Fault> {
+        let unlisted = self.unlisted.iter().map(|(path, reason)| (path, reason));
+        let unread =
+            self.files.iter().filter_map(|(path, file)| Some((path, file.fault.as_ref()?)));
+        let files = unlisted.chain(unread).map(|(path, reason)| {
+            let reason = reason.strip_prefix(&format!("{}: ", path.display())).unwrap_or(reason);
+            Fault::new(&format!("manifest {}", path.display()), UNREADABLE, reason)
+        });
+        let objects = self.refused.iter();
+        files.chain(
+            objects.map(|(one, reason)| Fault::new(&format!("manifest {one}"), REFUSED, reason)),
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    fn object(name: &str) -> String {
+        format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}}}\n")
+    }
+
+    /// The names of the objects that a scan gives, then the reasons of the faults.
+    fn scan(tracker: &mut Tracker) -> String {
+        let changed = tracker.read_changed();
+        let names = changed
+            .iter()
+            .map(|one| objects::fields::text(&one.object, "metadata.name").to_owned());
+        names.chain(tracker.faults().map(|fault| fault.reason)).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn a_change_is_read_once_it_has_settled_and_a_fault_lasts_until_it_is_mended() {
+        let root = tempfile::tempdir().expect("a directory");
+        let folder = root.path().join("folder");
+        let mut tracker = Tracker::new(vec![folder.clone(), folder.clone()]);
+        assert!(scan(&mut tracker).starts_with(UNREADABLE));
+        fs::create_dir(&folder).expect("made");
+        for (name, content, expected) in [
+            ("a.yaml", object("a"), ["", "a", ""]),
+            ("b.yaml", object("b") + "---\na:\n\tb: [", ["", UNREADABLE, UNREADABLE]),
+            ("b.yaml", object("b"), [UNREADABLE, "b", ""]),
+            ("a.yaml", object("other"), ["", "other", ""]),
+        ] {
+            fs::write(folder.join(name), content).expect("written");
+            assert_eq!([(); 3].map(|()| scan(&mut tracker)), expected, "{name}");
+        }
+
+        let mut tracker = Tracker::new(vec![folder.clone()]);
+        let all = tracker.read_changed();
+        tracker.keep_refused(all.into_iter().map(|one| (one, "no".to_owned())).collect());
+        assert_eq!(tracker.faults().count(), 2, "a start does not wait for its files");
+        fs::remove_file(folder.join("a.yaml")).expect("removed");
+        fs::write(folder.join("b.yaml"), object("mended")).expect("written");
+        assert_eq!([(); 2].map(|()| scan(&mut tracker)), [REFUSED, "mended"]);
+    }
+}

@@ -1,0 +1,172 @@
+//! Starts on a host that has changed: a cluster that has run starts without its inputs, and never pretends.
+
+use std::fs;
+use std::os::unix::net::UnixDatagram;
+use std::path::Path;
+
+use serde_json::{Value, json};
+use tests::{Cluster, Content, Shell, Up, eventually, run, until, write_oci};
+
+/// The reasons of the problems of `coracle status` that are about manifests and images.
+fn faults(cluster: &Cluster) -> Vec<String> {
+    let mut status = tests::coracle();
+    let told = run(status.args(["status", "-o", "json", "--data-dir"]).arg(&cluster.data_dir), "");
+    let report: Value = serde_json::from_str(&told.stdout).expect("JSON");
+    let problems = report["problems"].as_array().expect("a list").iter();
+    let reasons = problems.filter_map(|problem| problem["reason"].as_str().map(str::to_owned));
+    reasons.filter(|reason| reason.starts_with("Manifest") || reason == "ImageNotLoaded").collect()
+}
+
+fn await_faults(cluster: &Cluster, expected: &[&str]) {
+    until("the faults", || match faults(cluster) {
+        found if found == expected => Ok(()),
+        found => Err(found),
+    });
+}
+
+fn write_map(folder: &Path, name: &str, value: &str) {
+    let map = json!({
+        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name},
+        "immutable": name == "fixed", "data": {"k": value},
+    });
+    fs::write(folder.join(format!("{name}.yaml")), map.to_string()).expect("written");
+}
+
+#[test]
+fn only_a_first_start_fails_on_a_manifest_and_later_ones_follow_the_files() {
+    let [folder, home] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
+    let (folder, data_dir) = (folder.path(), home.path().join("data"));
+    let up = Up::bare().arg(format!("--apply={}", folder.display()));
+    write_map(folder, "Capital", "1");
+    for _ in 0..2 {
+        assert!(run(&mut up.command(&data_dir), "").err().contains("cannot apply"));
+    }
+    fs::remove_file(folder.join("Capital.yaml")).expect("removed");
+    write_map(folder, "fixed", "1");
+    let mut cluster = up.start_in(&data_dir);
+    let has = |cluster: &Cluster, name: &str, value: &str| {
+        cluster.field(&["--ignore-not-found", "configmap", name], "{.data.k}") == value
+    };
+    write_map(folder, "new", "1");
+    eventually("a new file is applied", || has(&cluster, "new", "1"));
+
+    cluster.stop();
+    write_map(folder, "fixed", "2");
+    fs::write(folder.join("tab.yaml"), "a:\n\tb: [").expect("written");
+    write_map(folder, "new", "2");
+    cluster.restart();
+    assert!(has(&cluster, "new", "2"));
+    assert_eq!(faults(&cluster), ["ManifestUnreadable", "ManifestRefused"]);
+    eventually("the events", || {
+        let events = cluster.field(&["events"], "{.items[*].message}");
+        events.contains("tab.yaml") && events.contains("fixed.yaml: ConfigMap fixed")
+    });
+
+    fs::remove_file(folder.join("new.yaml")).expect("removed");
+    write_map(folder, "tab", "1");
+    cluster.kubectl(&["delete", "configmap", "fixed", "--wait=false"]).ok();
+    await_faults(&cluster, &[]);
+    assert!(has(&cluster, "fixed", "2") && has(&cluster, "tab", "1") && has(&cluster, "new", "2"));
+}
+
+/// Needs root.
+#[test]
+fn a_missing_or_damaged_archive_is_loaded_once_it_is_mended() {
+    let folder = tempfile::tempdir().expect("a directory");
+    let archive = folder.path().join("app.tar");
+    let write = |name| {
+        let files = [Content { path: "marker", mode: 0o644, bytes: b"" }];
+        write_oci(&archive, name, &json!({}), &files).expect("writable");
+    };
+    let up = Up::containers().arg(format!("--image={}", archive.display()));
+    assert!(run(&mut up.command(&folder.path().join("data")), "").err().contains("app.tar"));
+    write("app:1");
+    let mut cluster = up.start();
+    cluster.stop();
+    fs::remove_file(&archive).expect("removed");
+    cluster.restart();
+    assert_eq!(faults(&cluster), ["ImageNotLoaded"]);
+    cluster.stop();
+    fs::write(&archive, "damaged").expect("written");
+    cluster.restart();
+    assert_eq!(faults(&cluster), ["ImageNotLoaded"]);
+    write("app:2");
+    await_faults(&cluster, &[]);
+    let mut list = tests::coracle();
+    let images = run(list.args(["image", "ls", "--data-dir"]).arg(&cluster.data_dir), "").ok();
+    assert!(images.contains("app:2"), "{images}");
+}
+
+/// Needs root.
+#[test]
+fn pods_are_not_simulated_unasked_on_a_server_or_where_they_were_real() {
+    let shell = Shell::new();
+    shell.ok("coracle up -d; coracle down");
+    let without_memory =
+        "mount -t tmpfs none /sys/fs/cgroup; echo cpu io pids >/sys/fs/cgroup/cgroup.controllers";
+    let refusal = |line: &str| {
+        shell.ok(&format!(
+            "unshare -m sh -c '{without_memory}; timeout 60 coracle {line}' 2>&1 || echo status $?"
+        ))
+    };
+    shell.ok("mkdir agent; cp /var/lib/coracle/format agent; touch agent/bootstrap.kubeconfig");
+    for line in ["up", "server --data-dir new", "agent --data-dir agent"] {
+        let told = refusal(line);
+        assert!(
+            told.contains("cgroup_enable=memory") && told.ends_with("status 1"),
+            "{line}: {told}"
+        );
+    }
+    shell.refuses("timeout 60 coracle up --nodes 2", "has had real pods");
+}
+
+/// Needs root.
+#[test]
+fn a_service_that_has_had_data_does_not_begin_anew_without_it() {
+    let shell = Shell::new().with_data_dir("disk/data");
+    shell.ok("mkdir /var/lib/{upper,work}
+        mount -t overlay -o lowerdir=/etc,upperdir=/var/lib/upper,workdir=/var/lib/work none /etc
+        mkdir -p /etc/systemd/system
+        coracle install --print up --runtime none >/etc/systemd/system/coracle-up.service");
+    let unit = shell.ok("cat /etc/systemd/system/coracle-up.service");
+    for line in ["Type=notify", "TimeoutStartSec=infinity", "Restart=always"] {
+        assert!(unit.lines().any(|own| own == line), "{line}: {unit}");
+    }
+    let data_dir = shell.home().join("disk/data");
+    Up::bare().start_in(&data_dir).stop();
+    shell.ok("mv disk away");
+    let told = shell.ok("timeout 60 coracle up --runtime none 2>&1 || echo status $?");
+    assert!(told.contains("mount its disk") && told.ends_with("status 1"), "{told}");
+    shell.ok("test ! -e disk; mv away disk");
+    Up::bare().start_in(&data_dir).stop();
+    shell.ok("rm -r disk /etc/coracle/up.data-dir");
+    Up::bare().start_in(&data_dir).stop();
+    shell.ok("rm /etc/systemd/system/coracle-up.service");
+}
+
+#[test]
+fn the_service_manager_hears_of_a_ready_cluster() {
+    let folder = tempfile::tempdir().expect("a directory");
+    let path = folder.path().join("notify");
+    let socket = UnixDatagram::bind(&path).expect("a new name");
+    socket.set_nonblocking(true).expect("a socket");
+    let _cluster = Up::bare().env("NOTIFY_SOCKET", path).start();
+    let mut message = [0; 64];
+    let length = until("the notification", || socket.recv(&mut message));
+    assert_eq!(&message[..length], b"READY=1");
+}
+
+/// Needs root.
+#[test]
+fn no_lock_of_another_user_keeps_a_cluster_from_starting() {
+    let up = Up::containers();
+    // Any user can open this file.
+    let namespace = fs::File::open("/proc/thread-self/ns/net").expect("readable");
+    namespace.lock().expect("a new namespace");
+    let cluster = up.start();
+    let tag = tests::tag(&cluster.data_dir).expect("a network");
+    for name in ["host.lock".to_owned(), format!("clusters/{tag}.json")] {
+        let file = fs::metadata(Path::new("/run/coracle").join(&name)).expect(&name);
+        assert_eq!(std::os::unix::fs::MetadataExt::mode(&file) & 0o077, 0, "{name}");
+    }
+}
