@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::io::ErrorKind::{AlreadyExists, NotFound};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
@@ -67,11 +68,17 @@ pub fn power_loss(
     let names = journal.join("names");
     let unsynced = super::journal::unsynced_names(&names)?;
     let kept = (share(loss_mode, rng) * unsynced.len() as f64).round() as usize;
-    (lost.names, lost.names_kept) = (unsynced.len() - kept, kept);
     let saved = root.join(SAVED);
     for name in unsynced[kept..].iter().rev() {
-        undo(name, &saved).map_err(io_error("undo names in", root))?;
+        match undo(name, &saved) {
+            Ok(()) => lost.names += 1,
+            // A later change stands in its way, and so has made it durable too: the synced removal of its
+            // directory, or a call that the kill has kept out of the journal.
+            Err(error) if matches!(error.kind(), NotFound | AlreadyExists) => {}
+            Err(error) => return Err(io_error("undo names in", root)(error)),
+        }
     }
+    lost.names_kept = unsynced.len() - lost.names;
     // The saved files are no longer needed.
     fs::remove_dir_all(&saved).map_err(io_error("remove", &saved))?;
     fs::create_dir(&saved).map_err(io_error("create directory", &saved))?;
@@ -158,11 +165,11 @@ fn undo(name: &Name, saved: &Path) -> io::Result<()> {
         Name::MakeDirectory { path } => optional(fs::remove_dir_all(path)).map(drop),
         Name::RemoveDirectory { path } => fs::create_dir(path),
         Name::Rename { from, to, saved: replaced } => {
+            // Checked first: half an undo would leave no file under a name that always had one.
+            let replaced =
+                replaced.as_ref().map(|name| saved.join(name).canonicalize()).transpose()?;
             fs::rename(to, from)?;
-            match replaced {
-                Some(name) => fs::hard_link(saved.join(name), to),
-                None => Ok(()),
-            }
+            replaced.map_or(Ok(()), |file| fs::hard_link(file, to))
         }
         Name::Remove { path, saved: Some(name) } => fs::hard_link(saved.join(name), path),
         // There was no file to save.

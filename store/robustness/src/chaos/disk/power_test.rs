@@ -120,6 +120,13 @@ fn unsynced_names_are_lost_from_the_last() {
 }
 
 #[test]
+fn a_removal_below_a_directory_that_is_gone_for_good_is_kept() {
+    let script = "mkdir d; : >d/x; sync d .; rm d/x; rmdir d; sync .";
+    let outcomes = Bench::new().outcomes(script, |root| root.join("d").exists().to_string());
+    assert_eq!(outcomes, set(&["false"]));
+}
+
+#[test]
 fn faults_come_on_command() {
     let bench = Bench::new();
     bench.begin();
