@@ -24,7 +24,7 @@ use rustix::fs::FlockOperation;
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
-use crate::disk::{Disk, OsDisk, is_out_of_space, sync_above};
+use crate::disk::{Disk, OsDisk, is_out_of_space, lacks_resources, sync_above};
 use crate::mvcc::Identity;
 use crate::open_error::OpenError;
 
@@ -101,7 +101,7 @@ impl DataDir {
         }
         let member = path.join(MEMBER);
         let identity = match std::fs::read(&member) {
-            Ok(bytes) => parse(&member, &bytes)?,
+            Ok(bytes) => parse(&member, &bytes).map_err(|error| unless_ours(path, error))?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 // Otherwise a power loss could remove the directory with all its content.
                 sync_above(path).map_err(io_error("sync the directories above", path))?;
@@ -203,6 +203,25 @@ pub fn write_member(path: &Path, identity: Identity) -> Result<(), OpenError> {
     write_member_on(&OsDisk, path, identity)
 }
 
+/// Writes the identity file of the running member in `path` again if the next start would refuse it. Blocks.
+pub(crate) fn repair_member(path: &Path, identity: Identity) {
+    let file = path.join(MEMBER);
+    let is_whole = match std::fs::read(&file) {
+        Ok(bytes) => parse(&file, &bytes).is_ok(),
+        Err(error) => lacks_resources(&error),
+    };
+    if is_whole {
+        return;
+    }
+    let file = file.display();
+    match write_member(path, identity) {
+        Ok(()) => tracing::warn!(%file, "the identity file was damaged, and is replaced"),
+        Err(error) => {
+            tracing::error!(%file, %error, "the identity file is damaged; do not restart")
+        }
+    }
+}
+
 fn write_member_on(disk: &dyn Disk, path: &Path, identity: Identity) -> Result<(), OpenError> {
     let content = MemberFile::of(identity);
     let mut bytes = serde_json::to_vec_pretty(&content).expect("plain strings are valid JSON");
@@ -299,7 +318,21 @@ fn refuse_foreign(path: &Path) -> Result<(), OpenError> {
     if unfinished {
         return Err(OpenError::Unfinished { dir: path.to_owned() });
     }
-    stranger.map_or(Ok(()), |path| Err(OpenError::Foreign { path }))
+    stranger
+        .map_or(Ok(()), |stranger| Err(unless_ours(path, OpenError::Foreign { path: stranger })))
+}
+
+/// Turns the verdict that `dir` is foreign into damage if a member has run there.
+fn unless_ours(dir: &Path, error: OpenError) -> OpenError {
+    let has_run = || dir.join(ETCD_GUARD).is_file() && dir.join(WAL).is_dir();
+    match error {
+        OpenError::Foreign { .. } if has_run() => OpenError::DamagedMember {
+            path: dir.join(MEMBER),
+            offset: 0,
+            reason: "it is missing, or names no member".to_owned(),
+        },
+        error => error,
+    }
 }
 
 fn lock(dir: &Path) -> Result<File, OpenError> {
@@ -401,6 +434,17 @@ mod tests {
             let outcome = parsed(other);
             assert!(matches!(outcome, Err(OpenError::Foreign { .. })), "{outcome:?}");
         }
+    }
+
+    #[test]
+    fn a_wiped_or_missing_identity_is_damage_where_a_member_has_run() {
+        let dir = crate::scratch::in_memory();
+        let open = || DataDir::open(&OsDisk, dir.path(), None, || IDENTITY);
+        drop(open().expect("it is created"));
+        std::fs::write(dir.path().join(MEMBER), [0; 100]).expect("the file is wiped");
+        assert!(matches!(open(), Err(OpenError::DamagedMember { .. })));
+        std::fs::remove_file(dir.path().join(MEMBER)).expect("the file is removed");
+        assert!(matches!(open(), Err(OpenError::DamagedMember { .. })));
     }
 
     /// etcd creates `member/snap` and `member/wal`, which fails where `member` is a file.

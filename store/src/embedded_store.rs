@@ -9,8 +9,8 @@ use crate::command::Command;
 use crate::embedded::Embedded;
 use crate::lease::min_ttl;
 use crate::mvcc::{
-    State, check_compared_values, check_delete, check_put, check_txn, is_read_only, read_only_txn,
-    read_range,
+    State, check_delete, check_delete_values, check_put, check_put_values, check_txn,
+    check_txn_values, is_read_only, read_only_txn, read_range,
 };
 use crate::reply::{Reply, reply};
 use crate::types::*;
@@ -42,17 +42,27 @@ impl Embedded {
 
     /// Checks and proposes a write of keys. The caller keeps it, for another attempt.
     pub(crate) async fn write_keys(&self, command: &Command) -> Result<Reply, Error> {
+        self.check_write(command)?;
+        self.propose(command).await
+    }
+
+    fn check_write(&self, command: &Command) -> Result<(), Error> {
+        let state = self.published.state.load();
         match command {
-            Command::Put(request) => check_put(request)?,
-            Command::DeleteRange(request) => check_delete(request)?,
+            Command::Put(request) => {
+                check_put(request)?;
+                Ok(check_put_values(&state, request)?)
+            }
+            Command::DeleteRange(request) => {
+                check_delete(request)?;
+                Ok(check_delete_values(&state, request)?)
+            }
             Command::Txn(txn) => {
                 check_txn(txn, self.config.max_txn_ops)?;
-                // In the log, a compare with a lost value would stop the member.
-                check_compared_values(&self.published.state.load(), txn)?;
+                Ok(check_txn_values(&state, txn)?)
             }
             other => unreachable!("a {} writes no keys", other.name()),
         }
-        self.propose(command).await
     }
 
     /// A random lease id; positive, as etcd's are.

@@ -58,6 +58,7 @@ impl Embedded {
         while self.sweep_step().await? {
             tokio::task::yield_now().await;
         }
+        self.check_nothing_lost().await?;
         let applied = self.published.applied_index();
         let Some(disk) = &self.disk else { return self.replace_log(applied).await };
         let segment = self.config.wal_segment_bytes as u64;
@@ -149,6 +150,7 @@ impl Embedded {
             if newest >= Some(index) {
                 return Ok(());
             }
+            self.check_nothing_lost().await?;
         }
         Err(Error::TimedOut)
     }

@@ -21,7 +21,7 @@ use crate::command::Command;
 use crate::embedded::{Embedded, OnDisk};
 use crate::snapshot::{self, SnapshotError};
 use crate::wal::Verifier;
-use crate::work;
+use crate::{data_dir, work};
 
 /// Time from the start to the first pass, unless the interval is shorter.
 pub(super) const FIRST_PASS_AFTER: Duration = Duration::from_secs(5 * 60);
@@ -81,7 +81,14 @@ impl Embedded {
     pub(super) async fn scrub(&self) -> io::Result<bool> {
         let Some(disk) = &self.disk else { return Ok(false) };
         let values = self.published.values.clone();
-        self.in_steps(0, move |from| Ok(values.scrub(from, STEP_BYTES as u64))).await?;
+        let (dir, identity) = (disk.dir.path().to_owned(), disk.dir.identity);
+        let step = move |from| {
+            if from == 0 {
+                data_dir::repair_member(&dir, identity);
+            }
+            Ok(values.scrub(from, STEP_BYTES as u64))
+        };
+        self.in_steps(0, step).await?;
         let in_snapshot = self.snapshot_damage(disk).await?;
         if let Some(error) = &in_snapshot {
             tracing::error!(%error, "the snapshot is damaged; writing a new one");

@@ -95,6 +95,15 @@ async fn a_missing_snapshot_is_replaced() {
     assert_starts_again(&store).await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_member_starts_again_after_its_identity_was_damaged_and_its_value_file_deleted() {
+    let (dir, _in_line) = (crate::scratch::in_memory(), InLine::begin(WORK_TAKES));
+    let store = with_a_value(dir.path(), Settings::default()).await;
+    overwrite(&dir.path().join("member.json"), 0);
+    std::fs::remove_file(disk(&store).dir.values()).expect("the file is removed");
+    assert_starts_again(&store).await;
+}
+
 fn only_segment(store: &Embedded) -> PathBuf {
     let mut segments = std::fs::read_dir(disk(store).dir.wal()).expect("it is listed").flatten();
     segments.next().expect("the log has a segment").path()

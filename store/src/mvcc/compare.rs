@@ -26,23 +26,10 @@ pub(super) fn path(state: &State, txn: &Txn, taken: &mut Vec<bool>) -> Result<()
     Ok(())
 }
 
-/// Fails if a value that `txn` may compare cannot be read.
-pub fn check_compared_values(state: &State, txn: &Txn) -> Result<(), Damaged> {
-    for compare in &txn.compare {
-        if matches!(compare.target, CompareTarget::Value(_)) {
-            holds(state, compare)?;
-        }
-    }
-    txn.success.iter().chain(&txn.failure).try_for_each(|op| match op {
-        RequestOp::Txn(nested) => check_compared_values(state, nested),
-        RequestOp::Range(_) | RequestOp::Put(_) | RequestOp::DeleteRange(_) => Ok(()),
-    })
-}
-
 /// True if `compare` holds for its key, or for every key of its range.
 ///
 /// On a missing key a value comparison is false, any other compares with 0.
-fn holds(state: &State, compare: &Compare) -> Result<bool, Damaged> {
+pub(super) fn holds(state: &State, compare: &Compare) -> Result<bool, Damaged> {
     let mut found = false;
     for kv in state.live(&compare.range) {
         found = true;

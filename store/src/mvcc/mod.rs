@@ -27,14 +27,15 @@ mod compare;
 mod hash;
 mod machine;
 mod range;
+mod readable;
 mod rebuild;
 mod sort;
 mod state;
 
 pub use check::{check_delete, check_put, check_txn, is_read_only};
-pub use compare::check_compared_values;
 pub use machine::{Applied, Decision, Identity, Machine};
 pub use range::{read_only_txn, read_range};
+pub use readable::{check_delete_values, check_put_values, check_txn_values};
 pub use rebuild::Rebuild;
 pub use state::{Changes, Side, State};
 

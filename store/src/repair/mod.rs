@@ -9,6 +9,7 @@
 //! No source is trusted or indexed: each offers what it has, and [`crate::values::Wanted`] recognizes copies.
 
 mod local;
+mod lost;
 mod peers;
 
 pub(crate) use local::attach;

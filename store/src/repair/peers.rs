@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use crate::alarm::{Alarm, AlarmKind};
+use super::lost::{self, Reminder};
 use crate::embedded::Embedded;
 use crate::peer::wire::expect_answer;
 use crate::values::{Copies, Digest, Source, Wanted, copies_of};
@@ -32,9 +32,6 @@ const LOST_PAUSE: Duration = Duration::from_secs(30);
 /// A silent member may have the only copy, so a quorum's answer is final only after this time.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Lost values that one verdict names in the log.
-const NAMED_VALUES: usize = 100;
-
 /// Starts the task that looks for the values of which `own` has no copy.
 pub(crate) fn start(
     store: &Arc<Embedded>,
@@ -45,7 +42,7 @@ pub(crate) fn start(
     let requests = store.published.values.requests_for_copies();
     let store = Arc::downgrade(store);
     let serving = async move {
-        let mut may_lack = false;
+        let (mut may_lack, mut reminder) = (false, Reminder::default());
         loop {
             may_lack = tokio::select! {
                 biased;
@@ -55,7 +52,9 @@ pub(crate) fn start(
                 }
                 () = tokio::time::sleep(LOST_PAUSE), if may_lack => {
                     let Some(store) = store.upgrade() else { return };
-                    !ask_all(&store).await.is_ok_and(|round| round.wanted.is_empty())
+                    let is_whole = ask_all(&store).await.is_ok_and(|round| round.wanted.is_empty());
+                    reminder.look(&store).await;
+                    !is_whole
                 }
             };
         }
@@ -72,9 +71,7 @@ async fn settle(store: &Weak<Embedded>, own: &Arc<dyn Copies>) {
             .await
             .map(|is_lost| has_lost |= is_lost);
         if has_lost {
-            let alarm =
-                Alarm { kind: AlarmKind::Corrupt, member_id: store.published.identity.member_id };
-            let raised = store.raise_alarm(alarm).await.map(drop).map_err(io::Error::other);
+            let raised = lost::raise_alarm(&store).await;
             has_lost = raised.is_err();
             outcome = outcome.and(raised);
         }
@@ -119,11 +116,12 @@ async fn search(
     began: Instant,
     stuck_since: &mut Option<Instant>,
 ) -> io::Result<bool> {
+    let was_stuck = stuck_since.take();
     let Round { mut wanted, silent, compacted } = ask_all(store).await?;
     if wanted.is_empty() {
         return Ok(false);
     }
-    let (published, was_stuck) = (Arc::clone(&store.published), stuck_since.take());
+    let published = Arc::clone(&store.published);
     let membership = published.membership.load_full();
     let silent_voters = membership.voter_ids().filter(|id| silent.contains(id)).count();
     let has_quorum = 2 * silent_voters < membership.voter_ids().count();
@@ -146,10 +144,7 @@ async fn search(
         own.offer(&mut wanted)?;
         let state = published.state.load_full();
         let lost = wanted.give_up(state.records());
-        for kv in lost.iter().take(NAMED_VALUES) {
-            let (key, revision, total) = (kv.key.escape_ascii(), kv.mod_revision, lost.len());
-            tracing::error!(%key, revision, total, "a damaged value has no good copy");
-        }
+        lost::log(&lost);
         Ok(!lost.is_empty())
     })
     .await

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::lost::DISARMED_FOR;
 use crate::peer::testing::{TestCluster, Transport, until};
 use crate::values::testing::*;
 use crate::*;
@@ -88,8 +89,7 @@ async fn a_lost_value_fails_its_requests_and_raises_the_alarm_until_it_is_replac
     let mut backup = store.snapshot().await.expect("a backup begins");
     while backup.next().await.expect("it ends with an error").is_ok() {}
 
-    let member_id = store.published.identity.member_id;
-    store.disarm(Alarm { kind: AlarmKind::Corrupt, member_id }).await.expect("it is disarmed");
+    disarm(&store).await;
     put(&store, "a", 3).await;
     store.compact(store.current_revision()).await.expect("the store compacts");
     store.defragment().await.expect("a whole snapshot is written");
@@ -99,6 +99,72 @@ async fn a_lost_value_fails_its_requests_and_raises_the_alarm_until_it_is_replac
     assert_eq!(get(&store, "a", 0).await, value(3, 1000));
     assert!(!has_alarm(&store));
     store.shutdown().await;
+}
+
+/// A member that has lost the value of `a`, and whose alarm is disarmed.
+async fn with_a_loss() -> TestCluster {
+    let cluster = TestCluster::start(1, Transport::Memory(Default::default()), true).await;
+    let store = cluster.store(0);
+    put(store, "a", 1).await;
+    destroy_copies(store).await;
+    assert!(handle(store, "a").read().is_err());
+    until("the alarm", || has_alarm(store)).await;
+    disarm(store).await;
+    cluster
+}
+
+async fn disarm(store: &Embedded) {
+    let member_id = store.published.identity.member_id;
+    store.disarm(Alarm { kind: AlarmKind::Corrupt, member_id }).await.expect("it is disarmed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_needs_a_lost_value_changes_nothing() {
+    let mut cluster = with_a_loss().await;
+    let store = cluster.store(0);
+    let (lost, revision) = (Some(Error::Damaged(Damaged::Lost)), store.current_revision());
+    let of = |key: &'static str| PutRequest { key: key.into(), ..PutRequest::default() };
+    let keeping = PutRequest { ignore_value: true, ..of("a") };
+    let returning = PutRequest { prev_kv: true, ..of("a") };
+    let delete = DeleteRangeRequest { range: KeyRange::prefix("a"), prev_kv: true };
+    let read = RangeRequest { range: KeyRange::single("a"), ..RangeRequest::default() };
+    assert_eq!(store.put(keeping.clone()).await.err(), lost);
+    assert_eq!(store.put(returning.clone()).await.err(), lost);
+    assert_eq!(store.delete_range(delete.clone()).await.err(), lost);
+    let beside = |op| Txn {
+        compare: Vec::new(),
+        success: vec![RequestOp::Put(of("b")), op],
+        failure: Vec::new(),
+    };
+    for op in [
+        RequestOp::Put(keeping),
+        RequestOp::Put(returning),
+        RequestOp::DeleteRange(delete),
+        RequestOp::Range(read.clone()),
+    ] {
+        assert_eq!(store.txn(beside(op)).await.err(), lost);
+    }
+    assert_eq!(store.defragment().await.err(), lost);
+    assert_eq!(store.current_revision(), revision);
+    let keys = RangeRequest { keys_only: true, ..read };
+    store.txn(beside(RequestOp::Range(keys))).await.expect("it needs no value");
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_alarm_returns_for_as_long_as_the_history_has_a_lost_value() {
+    let mut cluster = with_a_loss().await;
+    let store = cluster.store(0);
+    put(store, "a", 2).await;
+    tokio::time::sleep(DISARMED_FOR / 2).await;
+    assert!(!has_alarm(store));
+    tokio::time::sleep(DISARMED_FOR).await;
+    assert!(has_alarm(store));
+    disarm(store).await;
+    store.compact(store.current_revision()).await.expect("the store compacts");
+    tokio::time::sleep(2 * DISARMED_FOR).await;
+    assert!(!has_alarm(store));
+    cluster.stop_all().await;
 }
 
 #[tokio::test]

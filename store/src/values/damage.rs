@@ -157,6 +157,11 @@ impl Values {
         asking.inspect(|asking| asking.notify_one()).is_some()
     }
 
+    /// True if any value was given up since the start.
+    pub fn has_given_up(&self) -> bool {
+        self.file.as_ref().is_some_and(|file| file.repairs.lost.load(Ordering::Relaxed) > 0)
+    }
+
     /// The damaged values of which this member has no copy. Blocks.
     pub fn unrepaired(&self) -> Wanted {
         let mut wanted = Wanted::default();
@@ -171,6 +176,10 @@ impl Values {
     /// offset. At the end it tries once more to repair what was given up. Blocks.
     pub fn scrub(&self, from: u64, bytes: u64) -> Option<u64> {
         let file = self.file.as_ref()?;
+        if from == 0 && !file.is_linked() {
+            let file = file.path.display();
+            tracing::error!(%file, "the value file was deleted; it stays in use, and the next start rebuilds it");
+        }
         let mut slots = file.slots(from).peekable();
         let Some(start) = slots.peek().map(|first| first.place.offset) else {
             if file.repairs.damaged.load(Ordering::Relaxed) > 0 && !self.unrepaired().is_empty() {

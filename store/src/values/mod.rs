@@ -26,7 +26,7 @@ pub use damage::Copies;
 pub use home::{Usage, Values};
 pub use keeper::Keeper;
 pub use reader::Reader;
-pub use slot::{Place, place_of};
+pub use slot::{Place, is_lost, place_of};
 pub use sums::{Digest, append_to_checksum};
 pub use wanted::{Source, Wanted, copies_of};
 

@@ -37,6 +37,11 @@ pub fn place_of(value: &Value) -> Option<Place> {
     value.handle::<Slot>().filter(|slot| slot.content().is_in_file()).map(|slot| slot.place)
 }
 
+/// True if a value is damaged, and the search for a copy was given up.
+pub fn is_lost(value: &Value) -> bool {
+    value.handle::<Slot>().is_some_and(|slot| slot.damage() == Some(Damage::Lost))
+}
+
 /// The whereabouts of a value's bytes.
 pub(super) enum Content {
     /// Its batch is about to be written.
@@ -143,14 +148,19 @@ impl Slot {
         }
     }
 
-    /// Writes a good copy to the value's place, or keeps it in memory if the disk does not take it.
-    pub(super) fn restore(&self, copy: &[u8]) {
+    /// Writes a good copy to the value's place. Returns false if the disk does not take it; it then stays in memory.
+    pub(super) fn restore(&self, copy: &[u8]) -> bool {
+        let mut is_written = true;
         self.update(|content| {
-            content.is_in_file().then(|| match self.file.rewrite(self.place, copy) {
-                true => Content::COLD,
-                false => Content::Detached(Ok(Bytes::copy_from_slice(copy))),
+            content.is_in_file().then(|| {
+                is_written = self.file.rewrite(self.place, copy);
+                match is_written {
+                    true => Content::COLD,
+                    false => Content::Detached(Ok(Bytes::copy_from_slice(copy))),
+                }
             })
         });
+        is_written
     }
 
     /// Moves the value to the heap, and frees its place.

@@ -29,6 +29,8 @@ impl Source {
 pub struct Wanted {
     slots: BTreeMap<Digest, Vec<Arc<Slot>>>,
     repaired: [u64; Source::NAMES.len()],
+    /// Repaired values that the disk has refused.
+    unwritten: u64,
 }
 
 impl Wanted {
@@ -52,7 +54,7 @@ impl Wanted {
         for slot in slots.extract_if(.., |slot| slot.fingerprint() == offered) {
             slot.file.repairs.repaired[source as usize].fetch_add(1, Ordering::Relaxed);
             self.repaired[source as usize] += 1;
-            slot.restore(bytes);
+            self.unwritten += u64::from(!slot.restore(bytes));
         }
         if slots.is_empty() {
             self.slots.remove(&digest);
@@ -91,6 +93,10 @@ impl Drop for Wanted {
             if count > 0 {
                 tracing::warn!(count, from, "damaged values repaired");
             }
+        }
+        if self.unwritten > 0 {
+            let count = self.unwritten;
+            tracing::error!(count, "the disk refuses repaired values; they stay in memory");
         }
     }
 }

@@ -59,7 +59,7 @@ impl InUse {
     }
 }
 
-/// What a Service or an IPAddress holds. The claims of a lost Service still have their keys in the store.
+/// The claims of a Service or an IPAddress. Those of a lost Service still have their keys in the store.
 fn claims(cache: &ResourceCache, entry: &Entry) -> BTreeSet<Claim> {
     let address = |text: &str| text.parse().map(Claim::Address).into_iter().collect();
     if cache.row.plural == ADDRESSES {
