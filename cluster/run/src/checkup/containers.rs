@@ -4,6 +4,7 @@ use container_runtime::containers::{self, delegation};
 use container_runtime::detect;
 
 use super::finding::{Finding, quoted};
+use super::packages::Package;
 use crate::host::rootless::{self, Abilities, NoIds};
 
 const NAMESPACES: &str = "namespaces";
@@ -113,7 +114,7 @@ fn users(ids: &Result<(), NoIds>) -> Finding {
                 (format!("{first}-{}", first + RANGE_IDS - 1), quoted(rootless::user_name()));
             format!("sudo usermod --add-subuids {range} --add-subgids {range} {user}")
         }
-        NoIds::NoProgram => "sudo apt-get install uidmap".to_owned(),
+        NoIds::NoProgram => Package::IdMaps.command(),
         NoIds::Refused(_) => {
             "grep \"^$USER:\" /etc/subuid /etc/subgid  # the ranges must not overlap".to_owned()
         }

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use super::finding::Finding;
+use super::packages::Package;
 
 const CHECK: &str = "kernel";
 /// `openat2` came with the first, overlayfs in user namespaces with the second.
@@ -79,7 +80,7 @@ impl Modules {
             Vec::from_iter(MODULES.into_iter().filter(|name| self.has(name) == Some(false)));
         (!missing.is_empty()).then(|| {
             let cause = format!("the kernel lacks the modules {}", missing.join(", "));
-            Finding::problem(CHECK, cause, "sudo apt-get install linux-modules-extra-$(uname -r)")
+            Finding::problem(CHECK, cause, Package::Modules.command())
         })
     }
 }

@@ -9,6 +9,7 @@ pub mod finding;
 pub mod firewall;
 pub mod kernel;
 mod notes;
+mod packages;
 pub mod ports;
 pub mod proxies;
 pub mod routes;
