@@ -11,6 +11,7 @@
 //! (docs/adr/0072-a-process-tells-its-state-on-a-socket.md).
 
 pub mod bundle;
+mod disk;
 mod log_source;
 pub mod logs;
 mod objects;

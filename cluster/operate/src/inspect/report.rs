@@ -16,6 +16,7 @@ use serde_json::Value;
 use store::AlarmKind;
 use time::OffsetDateTime;
 
+use super::disk::{self, Disk};
 use super::objects::{self, condition, full_name, since};
 use super::pods::{Case, Verdict, tells_cause};
 use super::problem::{Commands, Problem, excerpt, roughly};
@@ -48,6 +49,7 @@ pub struct Report {
     pub version: Option<String>,
     pub uptime_seconds: Option<u64>,
     pub memory_budget_bytes: Option<usize>,
+    pub disk: Disk,
     pub addresses: Vec<Address>,
     pub parts: Vec<PartState>,
     pub nodes: Vec<NodeRow>,
@@ -85,6 +87,7 @@ pub fn gather(cluster: &LocalCluster, filter: &mut dyn FnMut(&mut Value)) -> Rep
             () if path.join(data_dir::SERVER).exists() => "server",
             () => "cluster",
         },
+        disk: disk::measure(cluster, disk::TIMEOUT),
         pid: data_dir::holder(path),
         ..Report::default()
     };

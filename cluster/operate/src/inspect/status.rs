@@ -43,6 +43,7 @@ pub(super) fn text(report: &Report) -> String {
     if let Some(budget) = report.memory_budget_bytes.map(Budget::from_bytes) {
         lines.extend(labelled("Memory", vec![format!("a budget of {budget} for caches")], 1));
     }
+    lines.extend(labelled("Disk", report.disk.rows(), MAX_ROWS));
     lines.extend(labelled("Nodes", nodes(&report.nodes), MAX_ROWS));
     if let Some(PodCounts { ready, starting, finished, broken }) = report.pods {
         let counts = format!(

@@ -37,14 +37,29 @@ struct Level {
 }
 
 /// Visits all that is below `root`, a directory after its content. Blocking.
-pub fn walk(root: &Path, mut visit: impl FnMut(Entry<'_>) -> io::Result<()>) -> io::Result<()> {
+pub fn walk(root: &Path, visit: impl FnMut(Entry<'_>) -> io::Result<()>) -> io::Result<()> {
+    walk_or_skip(root, |_| false, visit)
+}
+
+/// As [`walk`], but a directory that this user may not read counts as empty if `skip` says so.
+pub fn walk_or_skip(
+    root: &Path,
+    mut skip: impl FnMut(&File) -> bool,
+    mut visit: impl FnMut(Entry<'_>) -> io::Result<()>,
+) -> io::Result<()> {
+    let mut enter = |directory: &File, visit: &mut Visit<'_>| match visit_files(directory, visit) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied && skip(directory) => {
+            Ok(Vec::new())
+        }
+        listed => listed,
+    };
     let mut current = look(CWD, root, OFlags::empty())?;
-    let mut pending = visit_files(&current, &mut visit)?;
+    let mut pending = enter(&current, &mut visit)?;
     let mut above: Vec<Level> = Vec::new();
     loop {
         if let Some(entered) = pending.pop() {
             let Some(child) = look_at(&current, &entered)? else { continue };
-            let pending = mem::replace(&mut pending, visit_files(&child, &mut visit)?);
+            let pending = mem::replace(&mut pending, enter(&child, &mut visit)?);
             let parent = mem::replace(&mut current, child);
             let identity = identity(&parent)?;
             let open = (above.len() < OPEN_LEVELS).then_some(parent);
