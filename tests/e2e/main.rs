@@ -59,6 +59,7 @@ mod servers;
 mod services;
 mod settings;
 mod several_nodes;
+mod shutdown;
 mod small_machines;
 mod starts;
 mod streams;

@@ -116,3 +116,29 @@ fn services_are_written_without_their_tokens_and_removed() {
     shell.ok(uninstall);
     assert_eq!(shell.ok("find host/etc ! -type d"), "");
 }
+
+#[test]
+fn a_users_service_owns_its_directory_until_it_is_uninstalled() {
+    let shell = Shell::new();
+    let [install, uninstall] = &commands("Install a service without root")[..] else {
+        panic!("two commands are expected")
+    };
+    shell.ok("mkdir -p /run/systemd/system; echo '#!/bin/sh
+        echo \"$@\" >>$HOME/calls' >systemctl; chmod +x systemctl
+        coracle up -d --runtime none --data-dir data; coracle down --data-dir data");
+    let told = shell.ok(&format!("{} --data-dir data 2>&1", install.replace("up", "--no-start up")));
+    assert!(told.contains("loginctl enable-linger"), "{told}");
+    let unit = shell.ok("cat .config/systemd/user/default.target.wants/coracle-up.service");
+    let clusters = format!("Environment=CORACLE_CLUSTERS_DIR={}/clusters", shell.home().display());
+    assert!(unit.contains(&clusters) && !unit.contains("/usr/local/bin"), "{unit}");
+    shell.refuses("coracle rm --data-dir data", "`coracle uninstall --user up`");
+    shell.refuses("coracle start --data-dir data", "`systemctl --user start coracle-up.service`");
+    shell.refuses("coracle install --user server", "for `up` alone");
+
+    shell.ok("sed -i s/Type=notify/Type=exec/ .config/systemd/user/coracle-up.service");
+    assert!(shell.run("coracle doctor --data-dir data").stdout.contains("from an earlier release"));
+
+    shell.ok(uninstall);
+    assert_eq!(shell.ok("find .config ! -type d; grep -v '^--user ' calls || true"), "");
+    shell.ok("grep 'stop -- coracle-up.service' calls; coracle rm --data-dir data");
+}

@@ -106,11 +106,16 @@ fn pods_are_not_simulated_unasked_on_a_server_or_where_they_were_real() {
         "mount -t tmpfs none /sys/fs/cgroup; echo cpu io pids >/sys/fs/cgroup/cgroup.controllers";
     let refusal = |line: &str| {
         shell.ok(&format!(
-            "unshare -m sh -c '{without_memory}; timeout 60 coracle {line}' 2>&1 || echo status $?"
+            "unshare -m sh -c '{without_memory}; timeout 60 env {line}' 2>&1 || echo status $?"
         ))
     };
     shell.ok("mkdir agent; cp /var/lib/coracle/format agent; touch agent/bootstrap.kubeconfig");
-    for line in ["up", "server --data-dir new", "agent --data-dir agent"] {
+    for line in [
+        "coracle up",
+        "coracle server --data-dir new",
+        "coracle agent --data-dir agent",
+        "NOTIFY_SOCKET=/run/none coracle up --data-dir service",
+    ] {
         let told = refusal(line);
         assert!(
             told.contains("cgroup_enable=memory") && told.ends_with("status 1"),

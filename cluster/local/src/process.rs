@@ -114,9 +114,9 @@ pub fn find(data_dir: &Path) -> anyhow::Result<Option<u32>> {
 /// Stops the process of a data directory in order, if there is one.
 pub fn stop(data_dir: &Path) -> anyhow::Result<()> {
     let Some(pid) = find(data_dir)? else { return Ok(()) };
-    if let Some(unit) = systemd::unit_of(pid) {
+    if let Some(unit) = systemd::Unit::of_process(pid) {
         // After a signal, systemd would start it again.
-        return systemd::systemctl(&["stop", "--", &unit]).map(drop);
+        return unit.stop();
     }
     kill(Pid::from_raw(pid.try_into()?), Signal::SIGTERM)
         .with_context(|| format!("cannot stop process {pid}"))?;

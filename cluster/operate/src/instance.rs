@@ -10,7 +10,8 @@ use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
 use local::files::cannot;
 use local::kubernetes::Api;
-use local::{data_dir, process, systemd};
+use local::systemd::Unit;
+use local::{data_dir, process};
 use serde::{Deserialize, Serialize};
 use settings::{Record, Role};
 
@@ -25,7 +26,7 @@ pub struct Instance {
 
 #[derive(Deserialize, Serialize)]
 enum Launcher {
-    Systemd { unit: String },
+    Systemd(Unit),
     Background { directory: PathBuf, environment: Vec<u8>, log: PathBuf },
 }
 
@@ -58,8 +59,8 @@ impl Instance {
         );
         ensure!(pid != 1, "a restart would end this container; replace the container instead");
         let binary = link(pid, "exe")?.to_string_lossy().trim_end_matches(" (deleted)").into();
-        let mut launcher = match systemd::unit_of(pid) {
-            Some(unit) => Launcher::Systemd { unit },
+        let mut launcher = match Unit::of_process(pid) {
+            Some(unit) => Launcher::Systemd(unit),
             None => background(pid, data_dir)?,
         };
         // An upgrade saves all this, and a host that has joined starts without its token.
@@ -74,7 +75,7 @@ impl Instance {
 
     pub fn stop(&self) -> anyhow::Result<()> {
         match &self.launcher {
-            Launcher::Systemd { unit } => systemd::systemctl(&["stop", "--", unit]).map(drop),
+            Launcher::Systemd(unit) => unit.stop(),
             Launcher::Background { .. } => process::stop(&self.data_dir),
         }
     }
@@ -83,7 +84,7 @@ impl Instance {
     pub fn start(&self) -> anyhow::Result<()> {
         let is_ready = readiness(&self.data_dir);
         match &self.launcher {
-            Launcher::Systemd { unit } => systemd::restart(unit, &is_ready),
+            Launcher::Systemd(unit) => unit.restart(&is_ready),
             Launcher::Background { directory, environment, log } => {
                 let variables = environment.split(|byte| *byte == 0).filter_map(|entry| {
                     let mut parts = entry.splitn(2, |byte| *byte == b'=').map(OsStr::from_bytes);

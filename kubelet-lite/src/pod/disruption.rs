@@ -49,12 +49,7 @@ impl Disruption {
 
     /// The pod fails only once nothing of it runs: its replacement may need the same volumes.
     pub(super) fn plan(&self, input: plan::Input<'_>) -> Plan {
-        let mut plan = plan::stop(input);
-        for action in &mut plan.actions {
-            if let Action::StopContainer { grace_seconds, .. } = action {
-                *grace_seconds = self.max_grace_seconds.min(*grace_seconds).max(MIN_GRACE_SECONDS);
-            }
-        }
+        let plan = shorten(plan::stop(input), self.max_grace_seconds);
         let fails = plan.stage == Stage::Stopped && !input.pod.status.is_terminal();
         Plan { failure: fails.then(|| self.failure.clone()), ..plan }
     }
@@ -69,6 +64,25 @@ impl Disruption {
             message: Some(self.failure.message.to_string()),
         })
     }
+}
+
+/// The plan of a [halted](Handle::halt) pod, in place of `usual`. Unless the pod ends anyway, it never counts as
+/// stopped, and so keeps its phase and its volumes.
+pub(super) fn halted(usual: Plan, input: plan::Input<'_>, max_grace_seconds: i64) -> Plan {
+    let plan = match usual.stage {
+        Stage::Run => Plan { stage: Stage::Stopping, ..plan::stop(input) },
+        Stage::Stopping | Stage::Stopped | Stage::Erased => usual,
+    };
+    shorten(plan, max_grace_seconds)
+}
+
+fn shorten(mut plan: Plan, max_grace_seconds: i64) -> Plan {
+    for action in &mut plan.actions {
+        if let Action::StopContainer { grace_seconds, .. } = action {
+            *grace_seconds = max_grace_seconds.min(*grace_seconds).max(MIN_GRACE_SECONDS);
+        }
+    }
+    plan
 }
 
 /// The refusal of a new pod by a node in this state.

@@ -27,6 +27,8 @@ struct Slot {
     references_changed: bool,
     reported: Option<Arc<PodStatus>>,
     disruption: Option<Arc<Disruption>>,
+    /// The longest grace period in seconds, once the pod is halted.
+    halt: Option<u16>,
 }
 
 enum Form {
@@ -82,6 +84,7 @@ impl Handle {
             references_changed: false,
             reported: None,
             disruption: None,
+            halt: None,
         };
         Self {
             slot: Mutex::new(slot),
@@ -135,6 +138,19 @@ impl Handle {
         tracing::info!(pod = self.pod().key(), reason = failure.reason, "{}", failure.message);
         self.slot().disruption = Some(Arc::new(disruption));
         self.wake();
+    }
+
+    /// Makes the pod stop until the next start of the kubelet. Only the first call counts.
+    pub fn halt(&self, max_grace_seconds: u16) {
+        let mut slot = self.slot();
+        if slot.halt.is_none() {
+            slot.halt = Some(max_grace_seconds);
+            self.wake();
+        }
+    }
+
+    pub(super) fn halt_grace_seconds(&self) -> Option<u16> {
+        self.slot().halt
     }
 
     pub fn disruption(&self) -> Option<Arc<Disruption>> {
@@ -230,7 +246,7 @@ impl Handle {
     pub fn is_ending(&self) -> bool {
         let slot = self.slot();
         let is_deleted = matches!(&slot.form, Form::Parsed(pod) if pod.is_deleted());
-        slot.gone || is_deleted || slot.disruption.is_some()
+        slot.gone || is_deleted || slot.disruption.is_some() || slot.halt.is_some()
     }
 
     pub fn is_gone(&self) -> bool {

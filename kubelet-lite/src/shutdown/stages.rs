@@ -12,7 +12,7 @@ use crate::pod::disruption::{Disruption, ended};
 use crate::pod::shared::Shared;
 
 const RETRY: Bounds = Bounds { base: Duration::from_secs(1), max: Duration::from_secs(300) };
-const MESSAGE: &str = "Pod was terminated in response to imminent node shutdown.";
+pub(super) const MESSAGE: &str = "Pod was terminated in response to imminent node shutdown.";
 /// Part of a stage that is left after SIGKILL, to unmount volumes and write statuses.
 const CLEANUP_SECONDS: i64 = 1;
 

@@ -9,32 +9,32 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
-use super::unit;
+use super::unit::Service;
 use crate::data_dir::Entry;
 use crate::files::{self, cannot};
 
 /// A directory that has been ready has one of these. A refused start or an import of images makes none.
 const SIGNS_OF_DATA: [Entry; 3] = [Entry::Store, Entry::Pki, Entry::Bootstrap];
 
-/// The file with the path of the directory in which the service of a role has had data.
-pub fn record(role: &str) -> PathBuf {
-    format!("/etc/coracle/{role}.data-dir").into()
+/// The file with the path of the directory in which a service has had data.
+pub fn record(service: &Service) -> PathBuf {
+    service.file("data-dir")
 }
 
 /// Refuses the empty directory of a service that has had data there. It is no usage error, because the disk may
 /// still come.
 pub fn check(data_dir: &Path) -> anyhow::Result<()> {
-    let Some(role) = unit::role_of(data_dir) else { return Ok(()) };
+    let Some(service) = Service::of_directory(data_dir) else { return Ok(()) };
     if SIGNS_OF_DATA.iter().any(|entry| entry.at(data_dir).exists()) {
         return Ok(());
     }
-    let record = record(role);
+    let record = record(&service);
     ensure!(
         !names(&record, data_dir)?,
         "{} has had the data of {}, and has none now: mount its disk, or restore a backup. To begin anew \
          there, remove {}",
         data_dir.display(),
-        unit::name(role),
+        service.unit.name,
         record.display()
     );
     Ok(())
@@ -42,7 +42,7 @@ pub fn check(data_dir: &Path) -> anyhow::Result<()> {
 
 /// Records the directory if a service runs it. A start goes on if that fails, as on a read-only `/etc`.
 pub fn remember(data_dir: &Path) {
-    let Some(record) = unit::role_of(data_dir).map(record) else { return };
+    let Some(record) = Service::of_directory(data_dir).as_ref().map(record) else { return };
     let write = || {
         if names(&record, data_dir)? {
             return Ok(());

@@ -7,6 +7,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use local::service::unit::Service;
 use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
 use serde::{Deserialize, Serialize};
@@ -89,9 +90,8 @@ impl Collector<'_> {
         let registries = (!record.values.has("private-registry"))
             .then(|| ("private-registry", DEFAULT_REGISTRIES.into()));
         let usual = (self.data_dir == Path::new(data_dir::OF_ROOT)).then(|| record.role.name());
-        let service = crate::install::role_of(self.data_dir).or(usual);
-        let variables =
-            service.map(|role| ("service", PathBuf::from(format!("/etc/coracle/{role}.env"))));
+        let service = Service::of_directory(self.data_dir).or(usual.map(Service::of_system));
+        let variables = service.map(|service| ("service", service.file("env")));
         for (setting, path) in
             registries.into_iter().chain(variables).filter(|(_, path)| path.exists())
         {

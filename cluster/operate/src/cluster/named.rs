@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use local::choice::{DEFAULT_NAME, LocalCluster, Places};
 use local::data_dir::Entry;
-use local::{data_dir, files, process, quote, sudo, systemd};
+use local::{data_dir, files, process, sudo, systemd};
 
 use super::saved::Saved;
 
@@ -143,11 +143,11 @@ impl Cluster {
     }
 
     pub(super) fn refuse_service(&self, pid: u32) -> anyhow::Result<()> {
-        let Some(unit) = systemd::unit_of(pid) else { return Ok(()) };
+        let Some(unit) = systemd::Unit::of_process(pid) else { return Ok(()) };
         bail!(
-            "cluster {} is a systemd service; `systemctl stop {}` stops it",
+            "cluster {} is a systemd service; `{}` stops it",
             self.title(),
-            quote(&unit)
+            unit.command("stop")
         )
     }
 

@@ -4,6 +4,7 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
+use local::service::unit::Service;
 use local::choice::{ClusterChoice, Intent, Reason, parse_name};
 use local::data_dir::Entry;
 use local::kubernetes::elements;
@@ -16,7 +17,6 @@ use settings::Record;
 
 use super::named::Cluster;
 use super::saved::Merge;
-use crate::install;
 
 /// Hidden command that deletes a data directory. It is a process of its own because it enters the user
 /// namespace of the cluster, which cannot be left again.
@@ -94,10 +94,11 @@ impl Cluster {
             "{} belongs to a cluster of several hosts; {reset} takes this host out of it",
             path.display()
         );
-        if let Some(role) = install::role_of(path) {
+        if let Some(service) = Service::of_directory(path) {
             bail!(
-                "{} belongs to a systemd service; run `coracle uninstall {role}` first",
-                path.display()
+                "{} belongs to a systemd service; run `{}` first",
+                path.display(),
+                service.command("uninstall")
             );
         }
         process::find(path)?.map_or(Ok(()), |pid| self.refuse_service(pid))

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, anyhow, ensure};
 use local::progress::Progress;
+use local::systemd::logout_note_for;
 use local::{data_dir, files, process};
 use settings::Values;
 
@@ -132,7 +133,7 @@ impl Cluster {
             ready: line(READY).filter(|_| !was_running),
             export: line(EXPORT)
                 .unwrap_or_else(|| format!("{EXPORT}{}", self.local.kubeconfig().display())),
-            notes: lines.iter().skip(2).cloned().collect(),
+            notes: lines.iter().skip(2).cloned().chain(logout_note_for(running.pid)).collect(),
             context,
             merged: settings.kubeconfigs().cloned().collect(),
         })

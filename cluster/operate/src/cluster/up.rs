@@ -196,8 +196,9 @@ impl Start {
         let path = &cluster.local.data_dir;
         if let Some(unit) = crate::install::unit_of(path) {
             anyhow::bail!(
-                "cluster {} is a systemd service; `systemctl start {unit}` starts it",
-                cluster.title()
+                "cluster {} is a systemd service; `{}` starts it",
+                cluster.title(),
+                unit.command("start")
             );
         }
         let last = Record::of_directory(path)?;

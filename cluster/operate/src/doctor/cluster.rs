@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use container_runtime::image::HELLO_REFERENCE;
+use local::service::unit::Service;
 use local::data_dir;
 use local::kubernetes::{Api, elements, text};
 use run::checkup::finding::{Finding, quoted};
@@ -27,6 +28,12 @@ struct Probe {
 
 /// True if a pod has run.
 pub fn check(path: &Path, report: &mut dyn FnMut(Finding)) -> bool {
+    if let Some(service) = Service::of_directory(path)
+        && let Some(lack) = service.lack()
+    {
+        let fix = format!("{}  # with the flags of its ExecStart", service.command("install"));
+        report(Finding::warning("service", lack, fix));
+    }
     let unchecked = match () {
         () if data_dir::is_agent(path) => {
             Some("this is an agent; run the command on a server".to_owned())

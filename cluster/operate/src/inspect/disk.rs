@@ -6,7 +6,7 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
 
 use kubelet_lite::runtime::host::disk;
@@ -124,14 +124,19 @@ pub fn measure(cluster: &LocalCluster, timeout: Duration) -> Disk {
         });
         (name, tally)
     });
-    drop(running);
+    let (path, room) = (cluster.data_dir.clone(), Arc::new(OnceLock::new()));
+    let found = room.clone();
+    let _ = std::thread::Builder::new().spawn(move || {
+        found.get_or_init(|| nix::sys::statfs::statfs(&path).ok());
+        drop(running);
+    });
     let _ = ended.recv_timeout(timeout);
     let mut uses = Vec::from(tallies.map(|(name, tally)| {
         let complete = tally.is_complete.load(Ordering::SeqCst);
         Use { name, bytes: tally.bytes.load(Ordering::SeqCst), complete }
     }));
     uses.sort_by_key(|one| std::cmp::Reverse(one.bytes));
-    let room = nix::sys::statfs::statfs(&cluster.data_dir).ok();
+    let room = room.get().copied().flatten();
     let bytes = |blocks: u64| room.map(|room| blocks.saturating_mul(room.block_size() as u64));
     let (total, free) = room.map(|room| (room.blocks(), room.blocks_available())).unwrap_or_default();
     Disk { total_bytes: bytes(total), free_bytes: bytes(free), uses }

@@ -20,7 +20,7 @@ const CURSOR: &str = "-- cursor: ";
 /// Each remembers how far it has been read.
 pub enum Source {
     File { path: PathBuf, offset: u64 },
-    Journal { unit: String, cursor: Option<String> },
+    Journal { unit: systemd::Unit, cursor: Option<String> },
     Memory { data_dir: PathBuf, next: usize },
 }
 
@@ -38,7 +38,7 @@ impl Source {
         let written = identity(Path::new(&format!("/proc/{pid}/fd/2")));
         match written.is_some() && written == identity(&cluster.log) {
             true => Some(file),
-            false => systemd::unit_of(pid).map(journal),
+            false => systemd::Unit::of_process(pid).map(journal),
         }
     }
 
@@ -54,7 +54,7 @@ impl Source {
             Self::File { path, offset } => read_file(path, offset, emit)
                 .with_context(|| format!("cannot read {}", path.display())),
             Self::Journal { unit, cursor } => read_journal(unit, cursor, emit)
-                .with_context(|| format!("cannot read the journal of {unit} with journalctl")),
+                .with_context(|| format!("cannot read the journal with `{}`", unit.journal())),
             Self::Memory { data_dir, next } => {
                 let excerpt = endpoint::log(data_dir, *next)?;
                 *next = excerpt.next;
@@ -91,7 +91,7 @@ fn read_file(path: &Path, offset: &mut u64, emit: &mut dyn FnMut(Line)) -> std::
 }
 
 fn read_journal(
-    unit: &str,
+    unit: &systemd::Unit,
     cursor: &mut Option<String>,
     emit: &mut dyn FnMut(Line),
 ) -> anyhow::Result<()> {
@@ -103,8 +103,8 @@ fn read_journal(
             "--no-pager",
             "--quiet",
             "--show-cursor",
-            "--unit",
-            unit,
+            unit.journal_flag(),
+            &unit.name,
             from.as_str(),
         ])
         .stdin(Stdio::null())

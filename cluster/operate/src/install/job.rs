@@ -5,13 +5,16 @@ use std::path::{Path, PathBuf};
 use anyhow::ensure;
 use local::choice::{ClusterChoice, Intent, Places, Reason};
 use local::command_line::{CommandLine, flag_name};
-use local::{data_dir, systemd};
+use local::systemd::{self, Manager};
 use settings::kinds::Kind;
 use settings::kubelet::upstream;
 use settings::{Role, Values, cluster_file};
 
 use super::Install;
 use crate::Host;
+
+/// The variables by which a user's clusters have their places.
+const PLACE_VARIABLES: [&str; 2] = ["XDG_DATA_HOME", "CORACLE_CLUSTERS_DIR"];
 
 pub struct Job {
     pub line: CommandLine,
@@ -20,6 +23,8 @@ pub struct Job {
     pub data_dir: PathBuf,
     /// The directory of its backups.
     pub repository: Option<PathBuf>,
+    /// Assignments of variables.
+    pub environment: Vec<String>,
 }
 
 impl Job {
@@ -65,21 +70,39 @@ impl Job {
         if token.is_some() {
             values.set("token-file", Kind::Input, systemd::installed_token(role).display());
         }
-        let default = if role == "kubelet" { "/var/lib/kubelet" } else { data_dir::OF_ROOT };
+        let default = match role {
+            "kubelet" => "/var/lib/kubelet".into(),
+            _ => places(install)?.default_data_dir,
+        };
         Ok(Self {
             line: CommandLine([vec![role.to_owned()], values.words()].concat()),
             token,
             data_dir: resolved
                 .get("data-dir")
                 .or(resolved.get("root-dir"))
-                .unwrap_or(default)
-                .into(),
+                .map_or(default, PathBuf::from),
+            environment: match install.manager() {
+                Manager::System => Vec::new(),
+                Manager::User => PLACE_VARIABLES.into_iter().filter_map(assignment).collect(),
+            },
             repository: resolved
                 .get("repository")
                 .filter(|place| place.starts_with('/'))
                 .map(PathBuf::from),
         })
     }
+}
+
+fn places(install: &Install) -> anyhow::Result<Places> {
+    match install.manager() {
+        Manager::System => Ok(Places::of_root()),
+        Manager::User => Places::of_user(),
+    }
+}
+
+/// `NAME=PATH` for a variable that has a path.
+fn assignment(name: &str) -> Option<String> {
+    Some(format!("{name}={}", std::path::absolute(std::env::var_os(name)?).ok()?.display()))
 }
 
 /// Leaves in `values` what the unit keeps, and returns all settings that follow from that.
@@ -103,7 +126,7 @@ fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result
         record.values.set(
             "data-dir",
             Kind::Directory,
-            Places::of_root().named(&name).data_dir.display(),
+            places(install)?.named(&name).data_dir.display(),
         );
         values.set("cluster", Kind::Plain, name);
     }

@@ -4,6 +4,4 @@ mod command;
 mod job;
 mod unit;
 
-pub use local::service::unit::role_of;
-
 pub use self::command::{Install, Uninstall, unit_of};

@@ -1,11 +1,21 @@
 //! The text of a systemd unit.
 
-use local::service::unit::{mount, quote};
+use std::path::Path;
+
+use local::service::unit::{MARK, Service, mount, quote, setting};
+use local::systemd::Manager;
 
 use super::job::Job;
 
-/// First line of our units; files without it are left alone.
-pub const MARK: &str = "# Written by `coracle install`. Put changes into a drop-in: systemctl edit";
+const NETWORK: &str = "\
+Wants=network-online.target
+After=network-online.target
+";
+
+const RUNTIMES: &str = "\
+# At a shutdown, the runtime of --container-runtime-endpoint has to stay until the pods have stopped.
+After=containerd.service crio.service cri-docker.service
+";
 
 const NOTIFY: &str = "\
 Type=notify
@@ -14,7 +24,7 @@ TimeoutStartSec=infinity
 ";
 
 const NODE: &str = "\
-# Pods outlive a restart, and have cgroups of their own.
+# Pods outlive a restart, and have cgroups of their own. At a shutdown the process stops them.
 KillMode=process
 Delegate=yes
 TasksMax=infinity
@@ -22,27 +32,42 @@ LimitNOFILE=1048576
 TimeoutStopSec=180
 ";
 
-pub fn render(role: &str, binary: &str, job: &Job) -> String {
+const NODE_OF_USER: &str = "\
+# The pods are in this unit's cgroup, which systemd cannot use again while they run.
+KillMode=mixed
+OOMPolicy=continue
+Delegate=yes
+TasksMax=infinity
+TimeoutStopSec=110
+";
+
+pub fn render(service: &Service, binary: &Path, job: &Job) -> String {
+    let (role, target) = (service.role.as_str(), service.target());
+    let binary = quote(&binary.to_string_lossy()).replace("$$", "$");
     let words = job.line.0.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
     let mounts: String =
         [&job.data_dir].into_iter().chain(&job.repository).map(|path| mount(path)).collect();
-    let special = match role {
-        "backup" => "Nice=10\n",
-        "witness" => "",
-        _ => NODE,
+    let variables: String = job.environment.iter().map(|one| setting("Environment=", one)).collect();
+    let (network, config) = match service.unit.manager {
+        Manager::System => (NETWORK, "/etc"),
+        Manager::User => ("", "%h/.config"),
+    };
+    let (runtimes, special) = match (role, service.unit.manager) {
+        ("backup", _) => ("", "Nice=10\n"),
+        ("witness", _) => ("", ""),
+        (_, Manager::System) => (RUNTIMES, NODE),
+        (_, Manager::User) => ("", NODE_OF_USER),
     };
     let start = if role == "backup" { "Type=exec\n" } else { NOTIFY };
     format!(
         "{MARK}
 [Unit]
 Description=Coracle {role}
-Wants=network-online.target
-After=network-online.target
-# Without its disk, the service would begin anew on the one below.
+{network}{runtimes}# Without its disk, the service would begin anew on the one below.
 {mounts}StartLimitIntervalSec=0
 
 [Service]
-{start}EnvironmentFile=-/etc/coracle/{role}.env
+{start}{variables}EnvironmentFile=-{config}/coracle/{role}.env
 ExecStart={binary} {words}
 Restart=always
 RestartSec=5
@@ -50,14 +75,14 @@ RestartSec=5
 RestartPreventExitStatus=2
 {special}
 [Install]
-WantedBy=multi-user.target
+WantedBy={target}
 "
     )
 }
 
 #[cfg(test)]
 mod tests {
-    use local::service::unit::runs;
+    use local::service::unit::{Service, runs};
 
     #[test]
     fn a_unit_runs_its_own_directory_alone() {
@@ -77,8 +102,9 @@ mod tests {
                 token: None,
                 data_dir: own.into(),
                 repository: None,
+                environment: Vec::new(),
             };
-            let text = super::render("up", "/bin/coracle", &job);
+            let text = super::render(&Service::of_system("up"), "/bin/coracle".as_ref(), &job);
             assert_eq!(runs(&text, directory.as_ref()), expected, "{line} {directory}");
         }
     }

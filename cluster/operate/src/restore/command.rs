@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
+use local::service::unit::Service;
 use local::choice::{ClusterChoice, Intent, Places};
 use local::data_dir::{self, Entry};
 use local::progress::Progress;
@@ -71,9 +72,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         }
     };
     cluster.enlist()?;
-    if let Some(role) = crate::install::role_of(path) {
+    if let Some(service) = Service::of_directory(path) {
         eprintln!(
-            "note: the service coracle-{role} keeps its own flags; `coracle install` with those below replaces them"
+            "note: the service {} keeps its own flags; `{}` with those below replaces them",
+            service.unit.name,
+            service.command("install")
         );
     }
     println!("start it with: coracle {}", record.command_line(path));

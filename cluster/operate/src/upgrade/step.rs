@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use local::service::unit::Service;
 use local::files::{self, EXECUTABLE, PRIVATE};
 use local::kubernetes::Api;
 use local::{data_dir, process};
@@ -60,7 +61,7 @@ impl Step {
             Self::Drain { node, seconds } => {
                 drain::drain(&Api::of_server(path)?, node, Duration::from_secs(*seconds))
             }
-            Self::Switch => switch(&instance(path)?, binary),
+            Self::Switch => switch(&instance(path)?, binary).map(|()| note_outdated_unit(path)),
             Self::Uncordon { node } => drain::uncordon(&Api::of_server(path)?, node),
             Self::Stop => instance(path)?.stop(),
             Self::RestoreStore | Self::DropStore => {
@@ -120,6 +121,14 @@ fn switch(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
         Err(also) => bail!(
             "{error:#}\nthe previous binary fails too; see `coracle upgrade rollback --data`: {also:#}"
         ),
+    }
+}
+
+fn note_outdated_unit(path: &Path) {
+    let Some(service) = Service::of_directory(path) else { return };
+    if let Some(lack) = service.lack() {
+        let install = service.command("install");
+        println!("note: {lack}; `{install}` with the flags of its ExecStart renews it");
     }
 }
 

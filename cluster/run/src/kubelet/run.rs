@@ -36,6 +36,7 @@ use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, check_runtime, containers_node, runtime_kind,
 };
 use crate::node::pod_network::PodNetwork;
+use crate::node::shutdown::RealNodes;
 use crate::supervisor::{Stage, Supervisor};
 
 /// Number of nodes in [`HOLLOW_NETWORK`], with 256 addresses each.
@@ -87,12 +88,19 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had joined")),
     };
     let board = Board::new(&supervisor);
-    let node = Node { options, name, host, paths, board, on_bound: joining.on_bound };
+    let real = RealNodes::default();
+    let node = Node { options, name, host, paths, board, real, on_bound: joining.on_bound };
     tokio::select! {
         started = node.start(&tasks, listener, joined) => started?,
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
     }
-    supervisor.run(&mut signals, "pods keep running", tasks.stop()).await
+    let stop = async {
+        if node.real.are_shutting_down().await {
+            node.real.halt().await;
+        }
+        tasks.stop().await;
+    };
+    supervisor.run(&mut signals, "pods keep running unless the host goes down", stop).await
 }
 
 struct Node<'a> {
@@ -101,6 +109,7 @@ struct Node<'a> {
     host: HostWatch,
     paths: Paths,
     board: Board,
+    real: RealNodes,
     on_bound: Option<Arc<dyn Fn() + Send + Sync>>,
 }
 
@@ -154,6 +163,9 @@ impl Node<'_> {
             tracing::info!("other machines reach {}", crate::node::exposure::workloads());
         }
         let kubelet = Kubelet::new(config);
+        if runs_containers {
+            self.real.add(kubelet.handle());
+        }
         let nodes = Nodes::new(vec![kubelet.handle()]);
         let registered = kubelet.registered();
         tasks.part("kubelet", kubelet, Kubelet::run);

@@ -10,3 +10,4 @@ pub mod overlay;
 pub mod plan;
 pub mod pod_network;
 pub mod services;
+pub mod shutdown;

@@ -66,7 +66,7 @@ impl NodePlan {
 pub enum Owner {
     /// `coracle up`, which shows a new user a cluster on any host.
     Up,
-    /// A server, an agent or a kubelet.
+    /// A server, an agent, a kubelet, or a service, whose notes nobody reads.
     Host,
 }
 
@@ -103,7 +103,7 @@ fn choose(
     if requested == RuntimeKind::Auto && choice.kind == RuntimeKind::Hollow {
         let reason = match owner {
             _ if has_run_pods(runtime_dir) => "this directory has had real pods, so they",
-            Owner::Host => "the pods of a server or an agent",
+            Owner::Host => "the pods of a server, an agent or a service",
             Owner::Up => return Ok(choice),
         };
         anyhow::bail!("{}; {reason} are simulated only with --runtime hollow", checkup::obstacle());

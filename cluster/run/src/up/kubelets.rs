@@ -13,6 +13,7 @@ use settings::cluster::node_marks::NodeMarks;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
+use crate::node::shutdown::RealNodes;
 use crate::supervisor::Stage;
 
 /// Kubelets that register at a time. Thousands at once would all hold their requests and lists in memory.
@@ -28,6 +29,8 @@ pub struct Launcher {
     pub volumes_claimed: CancellationToken,
     /// Has [`MAX_STARTING`] permits.
     pub turns: Arc<Semaphore>,
+    /// Gets each node, unless they are simulated.
+    pub real: Option<RealNodes>,
 }
 
 impl Launcher {
@@ -53,6 +56,7 @@ impl Launcher {
         let is_awaited = config.is_neighbour || !labels.is_empty();
         let kubelet = Kubelet::new(config);
         let (handle, settled) = (kubelet.handle(), CancellationToken::new());
+        self.real.iter().for_each(|real| real.add(handle.clone()));
         if is_awaited {
             let labelling = Labelling {
                 admin: self.admin.clone(),

@@ -257,14 +257,24 @@ impl Life<'_> {
     async fn stop(&self, running: Running) {
         let Running { cluster, nodes, services, maintenance, put_off, kubeconfig_copy, .. } =
             running;
+        let keeps_pods = self.role.keeps_pods();
+        // Ctrl-C and `down` do not wait for grace periods.
+        let halts =
+            !keeps_pods && notify::variable().is_some() || nodes.real.are_shutting_down().await;
+        if halts {
+            nodes.real.halt().await;
+        }
         put_off.stop().await;
         maintenance.stage.stop().await;
         self.role.withdraw().await;
-        if self.role.keeps_pods() {
+        if keeps_pods && !halts {
             services.detach().await;
-            nodes.detach().await;
         } else {
             services.stop().await;
+        }
+        if keeps_pods {
+            nodes.detach().await;
+        } else {
             nodes.stop().await;
             pod_network::forget(&self.data_dir.runtime()).await;
         }

@@ -31,6 +31,7 @@ use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, containers_node, has_run_pods, runtime_kind,
 };
 use crate::node::pod_network::PodNetwork;
+use crate::node::shutdown::RealNodes;
 use crate::supervisor::Stage;
 
 const SIMULATED: &str = "pods are only simulated: no image is pulled and no container runs; `--runtime \
@@ -40,6 +41,7 @@ const SIMULATED: &str = "pods are only simulated: no image is pulled and no cont
 pub struct Nodes {
     /// `None` unless further nodes can be added.
     pub control: Option<NodeControl>,
+    pub real: RealNodes,
     /// Those of the start.
     names: Vec<String>,
     /// One for each name, see [`Launcher::start`].
@@ -80,14 +82,15 @@ impl Nodes {
                 neighbourhood = Some(opened.await?);
             }
         }
+        let mut nodes = Self::new(options, cluster, &plans);
         let launcher = Launcher {
             admin: cluster.admin(),
             flags: options.per_node.clone(),
             marks: options.parts.marks.clone(),
             volumes_claimed: volumes_claimed.clone(),
             turns: Arc::new(Semaphore::new(MAX_STARTING)),
+            real: nodes.are_real.then(|| nodes.real.clone()),
         };
-        let mut nodes = Self::new(options, cluster, &plans);
         let first =
             nodes.launch(options, data_dir, cluster, &plans, &launcher, (listener, tls)).await?;
         if nodes.are_real
@@ -130,6 +133,7 @@ impl Nodes {
             names: plans.iter().map(|plan| plan.name.clone()).collect(),
             settled: Vec::new(),
             control: None,
+            real: RealNodes::default(),
             layouts: Vec::new(),
             kubelets: cluster.supervisor.stage(),
             server: cluster.supervisor.stage(),
@@ -304,7 +308,8 @@ async fn plan(options: &Settings, data_dir: &DataDir) -> anyhow::Result<Vec<Node
         apiserver::set_dialer(|host, port| Box::pin(node_netns::connect(host, port)));
     }
     let name = options.host.name.clone();
-    let owner = if options.host.is_server { Owner::Host } else { Owner::Up };
+    let is_service = local::service::notify::variable().is_some();
+    let owner = if options.host.is_server || is_service { Owner::Host } else { Owner::Up };
     match runtime_kind(requested, owner, &data_dir.runtime())? {
         RuntimeKind::None => Ok(Vec::new()),
         kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {

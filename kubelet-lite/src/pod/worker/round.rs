@@ -374,6 +374,9 @@ impl Worker {
             Some(disruption) => disruption.plan(input),
             None => plan::plan(input),
         };
+        if let Some(seconds) = self.scope.handle.halt_grace_seconds() {
+            plan = disruption::halted(plan, input, seconds.into());
+        }
         if plan.stage == Stage::Run
             && actual.is_empty()
             && let Some(failure) = self.port_conflict(pod).or_else(|| self.lack_of_room(pod))

@@ -1,4 +1,4 @@
-//! Main loop of the shim: polls its socket, its clients, the containers' output and SIGCHLD.
+//! Main loop of the shim: polls its socket, its clients, the containers' output, SIGCHLD and SIGTERM.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -50,6 +50,9 @@ pub(super) struct Server {
     execs: BTreeMap<i32, u64>,
     captures: Captures,
     quitting: bool,
+    /// After a SIGTERM the shim ends with its last container. It does not pass the signal on: systemd sends it to
+    /// the containers too, and `pkill coracle` is not meant for them.
+    is_terminating: bool,
 }
 
 struct Client {
@@ -73,11 +76,12 @@ impl Server {
         let directory = directory.canonicalize()?;
         nix::sys::prctl::set_child_subreaper(true)?;
         inherited::new_session_keyring();
-        // Ctrl-C on the terminal is for the cluster, which then stops its pods in order.
         let mut ours = SigSet::empty();
         ours.add(Signal::SIGCHLD);
+        ours.add(Signal::SIGTERM);
         ours.thread_block()?;
-        for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGPIPE] {
+        // Ctrl-C on the terminal is for the cluster, which then stops its pods in order.
+        for signal in [Signal::SIGINT, Signal::SIGHUP, Signal::SIGPIPE] {
             // SAFETY: SIG_IGN installs no handler.
             unsafe { nix::sys::signal::signal(signal, nix::sys::signal::SigHandler::SigIgn) }?;
         }
@@ -100,6 +104,7 @@ impl Server {
             execs: BTreeMap::new(),
             captures: Captures::default(),
             quitting: false,
+            is_terminating: false,
         };
         server.add_client(first)?;
         Ok(server)
@@ -122,8 +127,15 @@ impl Server {
                 }
             }
             self.clients.retain(|client| !client.gone);
+            if self.is_terminating && !self.runs_containers() {
+                self.quit();
+            }
         }
         Ok(())
+    }
+
+    fn runs_containers(&self) -> bool {
+        self.containers.values().any(|container| container.status.phase == Phase::Running)
     }
 
     /// True if nobody is connected and nothing has been started: the runtime has ended, or given the pod up,
@@ -363,9 +375,11 @@ impl Server {
         }
     }
 
-    /// Waits for all children that have exited.
+    /// Takes the signals, and waits for all children that have exited.
     fn reap(&mut self) {
-        while let Ok(Some(_)) = self.signals.read_signal() {}
+        while let Ok(Some(signal)) = self.signals.read_signal() {
+            self.is_terminating |= signal.ssi_signo == Signal::SIGTERM as u32;
+        }
         // rustix's wait, because nix's fails for a process that a real-time signal has killed.
         while let Ok(Some((pid, status))) = rustix::process::wait(WaitOptions::NOHANG) {
             let pid = pid.as_raw_nonzero().get();
@@ -436,7 +450,7 @@ impl Server {
                 cgroup::kill_all(&container.cgroup);
             }
         }
-        while self.containers.values().any(|c| c.status.phase == Phase::Running) {
+        while self.runs_containers() {
             if !self.wait_for_child() {
                 return;
             }

@@ -91,6 +91,23 @@ async fn a_pod_whose_shim_dies_is_reported_as_exited() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_shim_ends_with_its_containers_on_sigterm() {
+    let node = Node::start().await;
+    let sandbox = node.sandbox("terminated").await;
+    let id = node.run(&sandbox, node.container_config("main", &[])).await;
+    let address = format!("{}:8080", sandbox.ips[0]);
+    eventually("it handles signals", || async { get(&address).await.ok() }).await;
+    kill(shim_of(&node, &sandbox), Signal::SIGTERM).unwrap();
+    get(&address).await.expect("the signal is not for the container");
+    kill(pid_of(&node, &sandbox, &id), Signal::SIGTERM).unwrap();
+    assert_eq!(node.ended(&id).await.exit_code, 0);
+    eventually("the shim ends", || async { processes_with(&sandbox.id).is_empty().then_some(()) })
+        .await;
+    node.runtime.remove_pod_sandbox(&sandbox.id).await.unwrap();
+    node.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_dead_pod_is_found_at_the_next_start() {
     let mut node = Node::start().await;
     let sandbox = node.sandbox("dead").await;
