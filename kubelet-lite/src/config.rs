@@ -10,7 +10,8 @@ use client::Connector;
 
 use crate::node::host::HostState;
 use crate::node::machine::Capacity;
-use crate::runtime::{DnsConfig, Runtime};
+use crate::node::{allocatable, huge_pages};
+use crate::runtime::{DnsConfig, Runtime, RuntimeKind};
 use crate::{StaticPods, eviction, shutdown};
 
 /// Free disk below which pods are evicted by default. On a developer's machine others fill the disk,
@@ -52,8 +53,10 @@ pub struct KubeletConfig {
     pub static_pods: Option<StaticPods>,
     /// The other parts of this process, which get mirror pods.
     pub built_in: Option<Arc<dyn crate::built_in::Parts>>,
-    /// The part of the capacity that pods cannot request.
+    /// The part of the capacity that pods can neither request nor use.
     pub reserved: Capacity,
+    /// The further part that they cannot request, because they would be evicted for it.
+    pub eviction_margin: Capacity,
     /// False if `pod_cidr` is not known to be free, so that a new Node must not have it.
     pub registers_pod_cidr: bool,
     pub eviction: eviction::Policy,
@@ -109,6 +112,18 @@ impl KubeletConfig {
         host.map_or(self.node_ip, |host| host.borrow().address)
     }
 
+    pub fn is_simulated(&self) -> bool {
+        self.runtime.kind() == RuntimeKind::Hollow
+    }
+
+    /// Reserves the default memory of a server or agent.
+    pub fn reserve_memory(&mut self) {
+        if !self.is_simulated() {
+            self.reserved.memory_bytes =
+                allocatable::default_reserved_memory(self.capacity.memory_bytes);
+        }
+    }
+
     /// A node of this machine with upstream's defaults.
     pub fn new(
         node_name: impl Into<String>,
@@ -119,7 +134,11 @@ impl KubeletConfig {
         kubelet_port: u16,
     ) -> Self {
         let root_dir = root_dir.into();
-        let capacity = Capacity::of_machine(&root_dir);
+        let (mut capacity, mut reserved) = (Capacity::of_machine(&root_dir), Capacity::default());
+        if runtime.kind() != RuntimeKind::Hollow {
+            capacity.huge_pages = huge_pages::read(huge_pages::DIRECTORY.as_ref());
+            reserved.pids = allocatable::default_reserved_pids(capacity.pids);
+        }
         Self {
             node_name: node_name.into(),
             connector,
@@ -140,7 +159,8 @@ impl KubeletConfig {
             resolv_conf: None,
             static_pods: None,
             built_in: None,
-            reserved: Capacity::default(),
+            reserved,
+            eviction_margin: Capacity::default(),
             registers_pod_cidr: true,
             eviction: eviction::Policy::keeping_free(
                 capacity.ephemeral_storage_bytes,

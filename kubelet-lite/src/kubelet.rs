@@ -189,7 +189,7 @@ impl Kubelet {
             services: ServiceCache::new(client.clone(), cancel.clone()),
             layout: Layout::new(&config.root_dir),
             node_ips: Mutex::new(config.node_ips()),
-            allocatable: config.capacity.without(&config.reserved).list(),
+            allocatable: config.allocatable().list(),
             pods: registry.clone(),
             pod_model: Model::default(),
             mirrors: watch::Sender::default(),

@@ -108,3 +108,34 @@ fn a_running_pod_is_debugged_resized_and_measured() {
         eventually("it is measured", || cluster.kubectl(&["top", what]).stdout.contains("Mi"));
     }
 }
+
+#[test]
+fn a_node_keeps_its_share_and_allows_the_sysctls_of_its_flag() {
+    let flags = ["--kube-reserved=memory=64Mi", "--kubelet-arg=allowed-unsafe-sysctls=net.core.so*"];
+    let cluster = Up::containers().arg(flags[0]).arg(flags[1]).start();
+    let sysctls = json!([{"name": "net.core.somaxconn", "value": "777"}]);
+    let containers = json!([{"name": "c", "image": IMAGE}]);
+    create_pod(&cluster, &json!({"securityContext": {"sysctls": sysctls}, "containers": containers}));
+    assert_eq!(sh(&cluster, "p", "cat /proc/sys/net/core/somaxconn").ok().trim(), "777");
+
+    let bytes = |list: &str| {
+        let text = cluster.field(&["nodes"], &format!("{{.items[0].status.{list}.memory}}"));
+        objects::quantity::Quantity::parse(&text).expect("a quantity").value()
+    };
+    // More on a host with huge pages.
+    assert!(bytes("capacity") - bytes("allocatable") >= (64 + 100) << 20);
+}
+
+#[test]
+fn a_missing_program_does_not_show_a_secret() {
+    let cluster = Up::containers().start();
+    cluster.kubectl(&["create", "secret", "generic", "s", "--from-literal=P=hunter2"]).ok();
+    let container = json!({"name": "c", "image": IMAGE, "command": ["psql --password $(P)"],
+        "envFrom": [{"secretRef": {"name": "s"}}]});
+    create(&cluster, "Pod", &json!({"restartPolicy": "Never", "containers": [container]}));
+    for kind in ["pods", "events"] {
+        let shown = || cluster.kubectl(&["get", kind, "-o", "json"]).ok();
+        eventually("the cause is shown", || shown().contains("executable file not found"));
+        assert!(!shown().contains("hunter2"), "{}", shown());
+    }
+}

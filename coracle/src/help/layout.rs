@@ -72,7 +72,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
         "nodes mount apply kubelet-arg kubelet-config node-name node-label* node-taint* register-with-taints max-pods pod-max-pids pod-manifest-path \
          event-* streaming-* shutdown-* protect-kernel-defaults pod-logs-dir container-log* \
          enable-system-log-handler no-local-volumes system-reserved kube-reserved eviction-* fail-swap-on \
-         swap-behavior",
+         swap-behavior allowed-unsafe-sysctls",
     ),
     (
         "Container runtime",

@@ -9,10 +9,12 @@ use objects::fields::{at, items, text, text_or};
 use serde_json::Value;
 
 use crate::checkpoint::entries;
-use crate::runtime::{ContainerConfig, Device, Mount};
+use crate::runtime::{ContainerConfig, Device, Hook, HookStage, Mount};
 
 /// Prefix of annotations that list devices, as older plug-ins set them.
 const ANNOTATION: &str = "cdi.k8s.io/";
+/// Longest time of a hook. Meanwhile the pod's shim serves nobody, and the runtime waits a minute for a start.
+const HOOK_TIMEOUT_SECONDS: u32 = 30;
 
 /// Replaces the container's CDI devices by their edits. Later directories win. Blocking.
 pub fn inject(directories: &[PathBuf], config: &mut ContainerConfig) -> Result<(), String> {
@@ -34,7 +36,7 @@ pub fn inject(directories: &[PathBuf], config: &mut ContainerConfig) -> Result<(
             || format!("unresolvable CDI device {name}: no file in {directories:?} has it");
         for part in find(&specs, &name).ok_or_else(missing)? {
             edit(&part["containerEdits"], config).map_err(|what| {
-                format!("CDI device {name} needs {what}, which only a CRI runtime applies")
+                format!("CDI device {name} has {what}, which this runtime does not apply")
             })?;
         }
     }
@@ -65,7 +67,7 @@ fn edit(edits: &Value, config: &mut ContainerConfig) -> Result<(), &'static str>
     let is_set = |field: &&str| {
         at(edits, field).is_some_and(Value::is_object) || !items(edits, field).is_empty()
     };
-    ["hooks", "intelRdt", "netDevices"].into_iter().find(is_set).map_or(Ok(()), Err)?;
+    ["intelRdt", "netDevices"].into_iter().find(is_set).map_or(Ok(()), Err)?;
     for (name, value) in
         items(edits, "env").iter().filter_map(|entry| entry.as_str()?.split_once('='))
     {
@@ -92,6 +94,12 @@ fn edit(edits: &Value, config: &mut ContainerConfig) -> Result<(), &'static str>
         let bound = Mount::bind(text(mount, "hostPath"), container_path);
         config.mounts.push(Mount { readonly, ..bound });
     }
+    for entry in items(edits, "hooks") {
+        let hook = hook(entry)?;
+        if !config.hooks.contains(&hook) {
+            config.hooks.push(hook);
+        }
+    }
     let groups = &mut config.security.supplemental_groups;
     for group in items(edits, "additionalGids").iter().filter_map(Value::as_i64) {
         if group > 0 && !groups.contains(&group) {
@@ -101,17 +109,40 @@ fn edit(edits: &Value, config: &mut ContainerConfig) -> Result<(), &'static str>
     Ok(())
 }
 
+fn hook(entry: &Value) -> Result<Hook, &'static str> {
+    let stage = HookStage::ALL.into_iter().find(|stage| entry["hookName"] == stage.name());
+    let path = Some(Path::new(text(entry, "path"))).filter(|path| path.is_absolute());
+    let words = |field| items(entry, field).iter().map(word).collect();
+    let timeout = entry["timeout"].as_u64().and_then(|seconds| u32::try_from(seconds).ok());
+    Ok(Hook {
+        stage: stage.ok_or("a hook at startContainer or at an unknown stage")?,
+        path: path.ok_or("a hook without an absolute path")?.to_owned(),
+        args: words("args"),
+        env: words("env"),
+        timeout_seconds: timeout.filter(|seconds| (1..HOOK_TIMEOUT_SECONDS).contains(seconds)).unwrap_or(HOOK_TIMEOUT_SECONDS),
+    })
+}
+
+/// YAML reads an unquoted `755` as a number.
+fn word(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     const SPEC: &str = "
 kind: example.com/gpu
-containerEdits: {env: [A=all], mounts: [{hostPath: /h, containerPath: /c, options: [ro]}]}
+containerEdits:
+  env: [A=all]
+  mounts: [{hostPath: /h, containerPath: /c, options: [ro]}]
+  hooks: [{hookName: createContainer, path: /hook, args: [hook, 755]}]
 devices:
 - {name: a, containerEdits: {deviceNodes: [{path: /dev/a}]}}
 - {name: b, containerEdits: {env: [A=b=1], additionalGids: [0, 44]}}
-- {name: c, containerEdits: {hooks: [{path: /hook}]}}";
+- {name: c, containerEdits: {hooks: [{hookName: startContainer, path: /hook}]}}
+- {name: d, containerEdits: {hooks: [{hookName: poststop, path: hook}]}}";
 
     #[test]
     fn edits_are_applied_once_or_refused() {
@@ -128,7 +159,13 @@ devices:
         assert!(matches!(config.mounts[..], [Mount { readonly: true, .. }]));
         assert_eq!(config.devices[0].host_path, Path::new("/dev/a"));
         assert_eq!(config.security.supplemental_groups, [44]);
-        assert!(injected("c").is_err_and(|error| error.contains("needs hooks")));
+        let [hook] = &config.hooks[..] else { panic!("{:?}", config.hooks) };
+        assert_eq!(
+            (hook.stage, hook.args.join(" ")),
+            (HookStage::CreateContainer, "hook 755".into())
+        );
+        assert!(injected("c").is_err_and(|error| error.contains("startContainer")));
+        assert!(injected("d").is_err_and(|error| error.contains("absolute path")));
         assert!(injected("x").is_err_and(|error| error.contains("unresolvable")));
     }
 }

@@ -104,7 +104,15 @@ pub fn configure(shared: &Shared, uid: &str, config: &mut ContainerConfig) -> Re
     if shared.config.runtime.applies_cdi() {
         return Ok(());
     }
-    cdi::inject(&shared.config.cdi_directories, config)
+    cdi::inject(&shared.config.cdi_directories, config)?;
+    if !config.hooks.is_empty() && shared.config.runtime.kind() == crate::runtime::RuntimeKind::Cri
+    {
+        let way_out = "use containerd 2, CRI-O or the built-in runtime";
+        return Err(format!(
+            "a CDI device has hooks, which this runtime does not apply: {way_out}"
+        ));
+    }
+    Ok(())
 }
 
 /// As upstream, the pod's own variables win.

@@ -14,6 +14,7 @@ mod tracker;
 
 pub use monitor::run;
 pub use policy::{Amount, Policy, Threshold};
+pub(crate) use rank::quantity;
 pub use signal::Signal;
 
 /// `status.reason` of an evicted pod.

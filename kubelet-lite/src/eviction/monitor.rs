@@ -27,7 +27,9 @@ pub async fn run(shared: &Shared) {
 
 async fn relieve_pressure(shared: &Shared) {
     let (policy, mut tracker) = (&shared.config.eviction, Tracker::default());
-    let measure = |signal: Signal| signal.measure(shared.layout.root());
+    let (limit, pods) = (shared.config.of_pods(), || shared.config.runtime.pods_usage());
+    let measure =
+        |signal: Signal| signal.tightest(signal.measure(shared.layout.root()), &limit, &pods);
     let mut leaving = Leaving::default();
     loop {
         // Before the measurement, which must show the effect of each eviction that counts as done.
@@ -150,7 +152,14 @@ async fn usage(shared: &Shared, pod: &Pod, signal: Signal) -> Result<u64, Error>
             let usage = PodUsage::measure(&shared.layout, &*runtime, pod).await;
             usage.total() + usage.ended
         }
-        Signal::Inodes | Signal::Pids => 0,
+        Signal::Pids => {
+            let (sandboxes, _) = runtime.pod(pod.uid()).await?;
+            let read = move || {
+                sandboxes.iter().filter_map(|one| runtime.statistics(&one.id)?.threads).sum()
+            };
+            blocking(read).await
+        }
+        Signal::Inodes => 0,
     })
 }
 

@@ -5,7 +5,8 @@ use std::str::FromStr;
 
 use base::memory::meminfo;
 
-use crate::node::machine::read;
+use crate::node::machine::{Capacity, read};
+use crate::runtime::PodsUsage;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Signal {
@@ -77,6 +78,23 @@ impl Signal {
         };
         (capacity > 0).then_some(Reading { available, capacity })
     }
+
+    /// The host's reading, or that of the cgroup of all pods if less is left there. `limit` is that cgroup's.
+    pub(super) fn tightest(
+        self,
+        host: Option<Reading>,
+        limit: &Capacity,
+        pods: &dyn Fn() -> Option<PodsUsage>,
+    ) -> Option<Reading> {
+        let (capacity, used) = match self {
+            Self::Memory => (limit.memory_bytes, pods().map(|pods| pods.memory_bytes)),
+            Self::Pids => (limit.pids, pods().map(|pods| pods.tasks)),
+            Self::Disk | Self::Inodes => return host,
+        };
+        let reading = |used| Reading { available: capacity.saturating_sub(used), capacity };
+        let of_pods = used.filter(|_| capacity > 0).map(reading);
+        host.into_iter().chain(of_pods).min_by_key(|reading| reading.available)
+    }
 }
 
 /// Free and possible tasks. Each task needs a process id and counts as a thread, so the smaller limit holds.
@@ -90,6 +108,24 @@ fn pids(read: &dyn Fn(&str) -> String) -> Option<(u64, u64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_cgroup_of_all_pods_counts_if_it_has_less_left() {
+        let host = Some(Reading { available: 300, capacity: 1000 });
+        let limit = Capacity { memory_bytes: 700, pids: 900, ..Capacity::default() };
+        for (signal, limit, used, wanted) in [
+            (Signal::Memory, &limit, Some(650), 50),
+            (Signal::Memory, &limit, Some(100), 300),
+            (Signal::Memory, &limit, None, 300),
+            (Signal::Memory, &Capacity::default(), Some(650), 300),
+            (Signal::Pids, &limit, Some(950), 0),
+            (Signal::Disk, &limit, Some(950), 300),
+        ] {
+            let pods = || used.map(|used| PodsUsage { memory_bytes: used, tasks: used });
+            let found = signal.tightest(host, limit, &pods).expect("a reading");
+            assert_eq!(found.available, wanted, "{signal:?} {used:?}");
+        }
+    }
 
     #[test]
     fn the_smaller_limit_of_tasks_counts() {

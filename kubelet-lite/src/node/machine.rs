@@ -6,6 +6,9 @@ use std::path::Path;
 
 use base::memory::meminfo;
 
+use super::huge_pages;
+use crate::eviction::{Signal, quantity};
+
 /// Default number of pods per node, as upstream.
 pub const MAX_PODS: u32 = 110;
 
@@ -16,6 +19,9 @@ pub struct Capacity {
     pub memory_bytes: u64,
     pub ephemeral_storage_bytes: u64,
     pub pods: u32,
+    /// Processes and threads; 0 if the host does not tell. The Node does not list them.
+    pub pids: u64,
+    pub huge_pages: huge_pages::Pools,
 }
 
 impl Capacity {
@@ -33,6 +39,8 @@ impl Capacity {
             memory_bytes,
             ephemeral_storage_bytes,
             pods: MAX_PODS,
+            pids: Signal::Pids.measure(root).map_or(0, |reading| reading.capacity),
+            huge_pages: huge_pages::Pools::new(),
         }
     }
 
@@ -44,6 +52,8 @@ impl Capacity {
                 .ephemeral_storage_bytes
                 .saturating_sub(reserved.ephemeral_storage_bytes),
             pods: self.pods,
+            pids: self.pids.saturating_sub(reserved.pids),
+            huge_pages: self.huge_pages.clone(),
         }
     }
 
@@ -55,12 +65,16 @@ impl Capacity {
             format!("{}m", self.milli_cpu)
         };
         let kibibytes = |bytes: u64| format!("{}Ki", bytes / 1024);
-        BTreeMap::from([
+        let mut list = BTreeMap::from([
             ("cpu".to_owned(), cpu),
             ("memory".to_owned(), kibibytes(self.memory_bytes)),
             ("ephemeral-storage".to_owned(), kibibytes(self.ephemeral_storage_bytes)),
             ("pods".to_owned(), self.pods.to_string()),
-        ])
+        ]);
+        for (page, bytes) in &self.huge_pages {
+            list.insert(huge_pages::resource(*page), quantity(*bytes).to_string());
+        }
+        list
     }
 }
 
@@ -139,9 +153,15 @@ mod tests {
 
     #[test]
     fn capacity_is_written_as_quantities() {
-        let capacity =
-            Capacity { milli_cpu: 1500, memory_bytes: 4096, ephemeral_storage_bytes: 0, pods: 7 };
+        let capacity = Capacity {
+            milli_cpu: 1500,
+            memory_bytes: 4096,
+            pods: 7,
+            huge_pages: [(2 << 20, 4 << 20)].into(),
+            ..Capacity::default()
+        };
         let list = capacity.list();
+        assert_eq!(list["hugepages-2Mi"], "4Mi");
         assert_eq!((list["cpu"].as_str(), list["memory"].as_str()), ("1500m", "4Ki"));
         assert_eq!((list["pods"].as_str(), list["ephemeral-storage"].as_str()), ("7", "0Ki"));
     }

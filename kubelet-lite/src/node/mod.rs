@@ -1,8 +1,10 @@
 //! The Node object: facts of the machine (`machine`), its JSON (`object`), and the task that
 //! registers and updates it (`registration`).
 
+pub mod allocatable;
 pub(crate) mod features;
 pub mod host;
+pub mod huge_pages;
 pub mod machine;
 pub mod object;
 pub mod observed;

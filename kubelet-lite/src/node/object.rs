@@ -23,7 +23,7 @@ pub struct Facts<'a> {
     pub labels: &'a BTreeMap<String, String>,
     pub taints: &'a [Value],
     pub capacity: &'a Capacity,
-    pub reserved: &'a Capacity,
+    pub allocatable: Capacity,
     pub machine: &'a Machine,
     pub runtime_version: String,
 }
@@ -81,7 +81,7 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
     json!({
         "addresses": Value::from_iter(internal.chain([json!({"type": "Hostname", "address": facts.name})])),
         "capacity": list,
-        "allocatable": facts.capacity.without(facts.reserved).list(),
+        "allocatable": facts.allocatable.list(),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},
         "nodeInfo": info,
         "features": {"supplementalGroupsPolicy": true},

@@ -254,7 +254,7 @@ impl Registration {
             labels: &config.labels,
             taints: &config.taints,
             capacity: &config.capacity,
-            reserved: &config.reserved,
+            allocatable: config.allocatable(),
             machine: &self.machine,
             runtime_version: config.runtime.version(),
         }

@@ -16,6 +16,7 @@ use super::shared::Shared;
 use super::types::{Container as Spec, Pod};
 use crate::device::holdings;
 use crate::layout::Layout;
+use crate::node::huge_pages;
 use crate::runtime::{ContainerConfig, Image, Mount, Sandbox};
 use crate::volume::{bind, external};
 
@@ -93,6 +94,9 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         devices: external::devices(&shared.layout, pod, spec)?,
         ..ContainerConfig::default()
     };
+    let limit = |name: &str| super::qos::container_limit(pod, spec, name);
+    config.resources.huge_page_limits =
+        huge_pages::limits(&shared.config.capacity.huge_pages, limit);
     holdings::configure(shared, pod.uid(), &mut config)?;
     crate::volume::nested::prepare(&shared.layout, pod, &config.mounts)?;
     Ok(config)

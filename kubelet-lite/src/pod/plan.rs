@@ -101,6 +101,8 @@ pub struct Input<'a> {
     pub actual: &'a Actual,
     pub crashes: &'a BackOffs,
     pub probe_results: &'a ProbeResults,
+    /// Those that the node allows.
+    pub unsafe_sysctls: &'a [super::sysctl::Pattern],
     pub now: i64,
 }
 
@@ -122,7 +124,7 @@ pub fn plan(input: Input<'_>) -> Plan {
     if pod.status.is_terminal() || outcome(pod, actual).is_some() {
         return stop(input);
     }
-    if let Some(failure) = rejection(pod).filter(|_| actual.is_empty()) {
+    if let Some(failure) = rejection(pod, input.unsafe_sysctls).filter(|_| actual.is_empty()) {
         return Plan { failure: Some(failure), ..stop(input) };
     }
     let mut plan = run(input);

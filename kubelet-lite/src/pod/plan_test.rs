@@ -76,7 +76,16 @@ struct History {
 impl History {
     fn plan_at(&self, pod: &Pod, gone: bool, actual: &Actual, now: i64) -> Plan {
         let Self { crashes, probe_results } = self;
-        plan(Input { pod, gone, start_time: Time(0), actual, crashes, probe_results, now })
+        plan(Input {
+            pod,
+            gone,
+            start_time: Time(0),
+            actual,
+            crashes,
+            probe_results,
+            unsafe_sysctls: &[],
+            now,
+        })
     }
 }
 

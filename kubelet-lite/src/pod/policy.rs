@@ -21,6 +21,8 @@ pub struct Policy {
     pub seccomp_default: bool,
     /// Most processes and threads in one pod.
     pub pod_pids_limit: Option<u64>,
+    /// Sysctls that pods may set beyond the safe ones.
+    pub unsafe_sysctls: Vec<super::sysctl::Pattern>,
     /// Time without traffic after which exec, attach and port forwarding end.
     pub stream_idle_timeout: Option<Duration>,
     pub event_rate: Option<EventRate>,

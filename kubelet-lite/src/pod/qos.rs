@@ -176,7 +176,7 @@ fn overhead(pod: &Pod, name: &str) -> i64 {
     listed(&pod.spec.overhead, name)
 }
 
-fn cpu_shares(milli_cpu: i64) -> u64 {
+pub(crate) fn cpu_shares(milli_cpu: i64) -> u64 {
     let shares = milli_cpu.saturating_mul(1024) / 1000;
     u64::try_from(shares.clamp(MIN_CPU_SHARES, MAX_CPU_SHARES)).unwrap_or(2)
 }
@@ -200,7 +200,11 @@ fn oom_score(pod: &Pod, container: &Container, memory_capacity: i64) -> i32 {
     let count = i64::try_from(pod.spec.all_containers().count()).unwrap_or(1).max(1);
     let claimed: i64 = pod.spec.all_containers().map(own).fold(0, i64::saturating_add);
     let spare = pod_request(pod, "memory").map_or(0, |whole| (whole - claimed).max(0) / count);
-    let requested = own(container).saturating_add(spare);
+    // As upstream, a sidecar is not killed before the containers that it serves.
+    let is_own = |one: &&Container| one.name == container.name;
+    let is_sidecar = pod.spec.init_containers.iter().filter(is_own).any(super::actual::is_sidecar);
+    let served = pod.spec.containers.iter().map(own).min().filter(|_| is_sidecar);
+    let requested = own(container).max(served.unwrap_or(0)).saturating_add(spare);
     let score = 1000 - 1000 * i128::from(requested) / i128::from(memory_capacity.max(1));
     let score = i32::try_from(score).unwrap_or(0);
     // Always above a guaranteed container and below a best-effort one.
@@ -272,6 +276,17 @@ mod tests {
             let resources = container_resources(&pod, &pod.spec.containers[0], 4 << 30);
             assert_eq!(resources.oom_score_adj, Some(score), "{containers}");
         }
+    }
+
+    #[test]
+    fn a_sidecar_is_not_killed_first() {
+        let spec = json!({
+            "initContainers": [{"name": "init"}, {"name": "side", "restartPolicy": "Always"}],
+            "containers": [{"name": "a", "resources": {"requests": {"memory": "1Gi"}}}],
+        });
+        let pod: Pod = serde_json::from_value(json!({"spec": spec})).expect("a pod");
+        let scores = [0, 1].map(|at| oom_score(&pod, &pod.spec.init_containers[at], 4 << 30));
+        assert_eq!(scores, [999, 750]);
     }
 
     #[test]

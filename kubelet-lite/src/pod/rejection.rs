@@ -6,47 +6,17 @@ use std::collections::BTreeMap;
 
 use super::actual::is_sidecar;
 use super::plan::Failure;
-use super::qos;
 use super::types::{ContainerPort, Pod};
-
-/// Sysctls that have no effect outside of the pod. All others are refused: they could change the node.
-const SAFE_SYSCTLS: [&str; 12] = [
-    "kernel.shm_rmid_forced",
-    "net.ipv4.ip_local_port_range",
-    "net.ipv4.ip_local_reserved_ports",
-    "net.ipv4.ip_unprivileged_port_start",
-    "net.ipv4.ping_group_range",
-    "net.ipv4.tcp_fin_timeout",
-    "net.ipv4.tcp_keepalive_intvl",
-    "net.ipv4.tcp_keepalive_probes",
-    "net.ipv4.tcp_keepalive_time",
-    "net.ipv4.tcp_rmem",
-    "net.ipv4.tcp_syncookies",
-    "net.ipv4.tcp_wmem",
-];
+use super::{qos, sysctl};
 
 /// Reason for which the pod is rejected, if it is.
-pub fn rejection(pod: &Pod) -> Option<Failure> {
+pub fn rejection(pod: &Pod, unsafe_sysctls: &[sysctl::Pattern]) -> Option<Failure> {
     let spec = &pod.spec;
     if spec.os.as_ref().is_some_and(|os| !matches!(os.name.as_str(), "" | "linux")) {
         let message = "Failed to admit pod as the OS field doesn't match node OS";
         return Some(rejected("PodOSNotSupported", message));
     }
-    let sysctls = spec.security_context.iter().flat_map(|context| &context.sysctls);
-    for name in sysctls.map(|sysctl| sysctl.name.replace('/', ".")) {
-        let problem = if !SAFE_SYSCTLS.contains(&name.as_str()) {
-            "not allowlisted"
-        } else if spec.host_network && name.starts_with("net.") {
-            "not allowed with host net enabled"
-        } else if spec.host_ipc && name.starts_with("kernel.shm") {
-            "not allowed with host ipc enabled"
-        } else {
-            continue;
-        };
-        let message = format!("forbidden sysctl: {name:?} {problem}");
-        return Some(rejected("SysctlForbidden", &message));
-    }
-    None
+    sysctl::forbidden(pod, unsafe_sysctls).map(|message| rejected("SysctlForbidden", &message))
 }
 
 /// The host ports of containers and sidecars.
@@ -160,7 +130,7 @@ mod tests {
         ];
         for (spec, wanted) in cases {
             let pod: Pod = serde_json::from_value(json!({"spec": spec})).expect("a pod");
-            let message = rejection(&pod).map(|failure| failure.message);
+            let message = rejection(&pod, &[]).map(|failure| failure.message);
             match wanted {
                 None => assert_eq!(message, None, "{spec}"),
                 Some(text) => assert!(message.is_some_and(|m| m.contains(text)), "{spec}"),

@@ -59,6 +59,7 @@ impl World {
             actual: &self.actual,
             crashes: &self.crashes,
             probe_results: &self.probe_results,
+            unsafe_sysctls: &[],
             now,
         });
         let status = report(Input {

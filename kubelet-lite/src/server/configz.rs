@@ -39,6 +39,10 @@ pub(super) async fn configz(
         "serializeImagePulls": false,
         "streamingConnectionIdleTimeout": idle_timeout,
     });
+    if !policy.unsafe_sysctls.is_empty() {
+        config["allowedUnsafeSysctls"] =
+            policy.unsafe_sysctls.iter().map(|one| one.as_str()).collect();
+    }
     if let Some(dns) = &node.cluster_dns {
         config["clusterDNS"] = json!([dns.address]);
         config["clusterDomain"] = json!(dns.domain);

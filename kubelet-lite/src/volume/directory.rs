@@ -32,13 +32,32 @@ pub fn empty_dir(
     if fresh {
         // Upstream leaves a tmpfs with the kernel's default, which is sticky.
         let mode = source.mode.unwrap_or(if is_mount_point(path)? { 0o1777 } else { 0o777 });
-        let mode = if group.is_some() { mode | 0o2770 } else { mode };
-        if let Some(gid) = group {
-            std::os::unix::fs::chown(path, None, Some(gid))?;
-        }
-        fs::set_permissions(path, Permissions::from_mode(mode))?;
+        open_to(path, mode, group)?;
     }
     Ok(honoured)
+}
+
+/// Mounts the hugetlbfs of an emptyDir, once. The cgroups limit its size.
+pub fn huge_pages(
+    path: &Path,
+    source: &EmptyDir,
+    page_bytes: u64,
+    group: Option<u32>,
+) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o755).create(path)?;
+    if is_mount_point(path)? {
+        return Ok(());
+    }
+    mount(path, Mounting::HugePages { page_bytes })?;
+    open_to(path, source.mode.unwrap_or(0o777), group)
+}
+
+fn open_to(path: &Path, mode: u32, group: Option<u32>) -> io::Result<()> {
+    let mode = if group.is_some() { mode | 0o2770 } else { mode };
+    if let Some(gid) = group {
+        std::os::unix::fs::chown(path, None, Some(gid))?;
+    }
+    fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
 fn mount_tmpfs(path: &Path, size: Option<i64>) -> io::Result<bool> {
@@ -155,8 +174,8 @@ mod tests {
     fn an_empty_dir_is_open_to_all_and_kept() {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("kubernetes.io~empty-dir/cache");
-        let huge = EmptyDir { medium: "HugePages".into(), ..EmptyDir::default() };
-        assert!(empty_dir(&path, &huge, None, None).is_err() && !path.exists());
+        let other = EmptyDir { medium: "Tape".into(), ..EmptyDir::default() };
+        assert!(empty_dir(&path, &other, None, None).is_err() && !path.exists());
         assert!(empty_dir(&path, &EmptyDir::default(), None, None).expect("made"));
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o7777, 0o777);
         fs::write(path.join("x"), "1").expect("written");

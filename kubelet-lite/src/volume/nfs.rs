@@ -35,6 +35,7 @@ pub async fn mount(export: &Export, options: Vec<String>, target: &Path) -> Resu
     std::fs::create_dir_all(target).map_err(failed(target))?;
     let mut command = Command::new("mount");
     command.args(&arguments).arg(target).stdin(Stdio::null()).stdout(Stdio::null());
+    base::oom::unprotect(command.as_std_mut());
     let child = command.stderr(Stdio::piped()).process_group(0).spawn();
     let child = child.map_err(|error| Fault::Refused(format!("cannot run mount: {error}")))?;
     let group = child.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));

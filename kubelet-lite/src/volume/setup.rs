@@ -13,6 +13,7 @@ use super::spec::Volume;
 use super::{csi, directory, memory, ownership, sub_path};
 use crate::checkpoint::blocking;
 use crate::layout::Layout;
+use crate::node::huge_pages;
 use crate::pod::qos;
 use crate::runtime::host::user_namespace::Ids;
 
@@ -74,6 +75,11 @@ fn set_up_one(
     }
     // A volume without any source is an emptyDir, as upstream's defaulting has it.
     let source = volume.empty_dir.clone().unwrap_or_default();
+    if source.medium.starts_with(huge_pages::MEDIUM) {
+        let page_bytes = huge_pages::page_bytes(pod, &source.medium)?;
+        let made = directory::huge_pages(&path, &source, page_bytes, group);
+        return made.map_err(|error| format!("emptyDir with huge pages: {error}"));
+    }
     let limit = source.size_limit.as_deref().and_then(|text| Quantity::parse(text).ok());
     // As upstream, a tmpfs is no larger than the pod's memory.
     let sizes = [limit.map(|limit| limit.value()), qos::pod_resources(pod).memory_limit_bytes];

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use kubelet_lite::Nodes;
 use kubelet_lite::eviction::{Amount, Signal, Threshold};
+use kubelet_lite::runtime::PodsUsage;
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, condition, container};
@@ -99,4 +100,30 @@ async fn an_ended_pod_loses_its_containers_and_keeps_its_status() {
     let after = cluster.until_pod("p", "ended", has_ended).await;
     assert!(after["status"]["reason"].is_null(), "{after:#}");
     assert_eq!(container(&after)["state"], container(&before)["state"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pods_that_fill_their_cgroup_are_evicted_on_a_host_with_room() {
+    for resource in ["memory", "pids"] {
+        let runtime = Arc::new(Recorder::new());
+        let cluster = Cluster::with(runtime.clone()).await;
+        let start = cluster.kubelet_with(|config| {
+            config.eviction.interval = Duration::from_millis(20);
+            let hard = |signal| Threshold::hard(signal, Amount::Absolute(10));
+            config.eviction.thresholds = vec![hard(Signal::Memory), hard(Signal::Pids)];
+            config.reserved.memory_bytes = config.capacity.memory_bytes - 1000;
+            config.reserved.pids = config.capacity.pids - 100;
+            config.capacity.huge_pages.clear();
+        });
+        let _kubelet = start.await;
+        cluster.pod("p", json!({}), json!({})).await;
+        cluster.until_phase("p", "Running").await;
+        let bounds = || runtime.bounds.lock().expect("not poisoned").clone();
+        cluster.until_pod("p", "bounded", |_| bounds().is_some()).await;
+        let limits = bounds().map(|limits| (limits.memory_limit_bytes, limits.pids_limit));
+        assert_eq!(limits, Some((Some(1000), Some(100))));
+        let (memory_bytes, tasks) = if resource == "memory" { (995, 1) } else { (1, 95) };
+        *runtime.pods_usage.lock().expect("not poisoned") = Some(PodsUsage { memory_bytes, tasks });
+        evicted(&cluster, "p", &format!("low on resource: {resource}")).await;
+    }
 }

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use kubelet_lite::hollow::Hollow;
 use kubelet_lite::pod::plan::MIN_GRACE_SECONDS;
 use kubelet_lite::runtime::{
-    Container, ContainerConfig, DnsConfig, Error, Image, PullAuth, Runtime, RuntimeEvent,
+    Container, ContainerConfig, DnsConfig, Error, Image, PodsUsage, PullAuth, Resources, Runtime, RuntimeEvent,
     RuntimeKind, Sandbox, SandboxConfig,
 };
 use tokio::sync::mpsc;
@@ -25,6 +25,9 @@ pub struct Recorder {
     has_had_sandbox: AtomicBool,
     /// Of the last sandbox.
     pub pids_limit: Mutex<Option<u64>>,
+    /// The limits of all pods together, and the use that is reported for them.
+    pub bounds: Mutex<Option<Resources>>,
+    pub pods_usage: Mutex<Option<PodsUsage>>,
 }
 
 impl Recorder {
@@ -37,6 +40,8 @@ impl Recorder {
             pulled: Mutex::default(),
             has_had_sandbox: false.into(),
             pids_limit: Mutex::default(),
+            bounds: Mutex::default(),
+            pods_usage: Mutex::default(),
         }
     }
 
@@ -63,6 +68,15 @@ impl Runtime for Recorder {
         *self.pids_limit.lock().expect("not poisoned") = config.pids_limit;
         self.dns.lock().expect("not poisoned").clone_from(&config.dns);
         self.hollow.run_pod_sandbox(config).await
+    }
+
+    async fn bound_pods(&self, limits: Resources) -> Result<(), Error> {
+        *self.bounds.lock().expect("not poisoned") = Some(limits);
+        Ok(())
+    }
+
+    fn pods_usage(&self) -> Option<PodsUsage> {
+        *self.pods_usage.lock().expect("not poisoned")
     }
 
     async fn stop_pod_sandbox(&self, id: &str) -> Result<(), Error> {

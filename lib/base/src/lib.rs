@@ -6,6 +6,7 @@ pub mod error;
 pub mod file;
 pub mod memory;
 pub mod metrics;
+pub mod oom;
 pub mod process;
 pub mod spare;
 pub mod stall;

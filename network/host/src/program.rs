@@ -23,7 +23,7 @@ pub(crate) fn run(name: &str, arguments: &[impl AsRef<OsStr>]) -> io::Result<Str
     // A pipe would have to be read while the time is watched.
     let mut output = fs::File::from(memfd_create("output", MFdFlags::MFD_CLOEXEC)?);
     let mut command = Command::new(path);
-    command.args(arguments).stdin(Stdio::null());
+    base::oom::unprotect(&mut command).args(arguments).stdin(Stdio::null());
     let mut child = command.stdout(output.try_clone()?).stderr(output.try_clone()?).spawn()?;
     let deadline = Instant::now() + TIMEOUT;
     while child.try_wait()?.is_none() {

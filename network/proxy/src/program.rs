@@ -20,7 +20,8 @@ pub async fn on_node<T: Send + 'static>(
 /// Runs a program with `input` and returns its output.
 pub fn run(program: &str, arguments: &[&str], input: &str) -> Result<String, Error> {
     let path = network::nat::find_program(program, std::env::var_os("PATH").as_deref());
-    let mut child = Command::new(path.ok_or_else(|| Error::NoProgram(program.to_owned()))?)
+    let mut command = Command::new(path.ok_or_else(|| Error::NoProgram(program.to_owned()))?);
+    let mut child = base::oom::unprotect(&mut command)
         .args(arguments)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

@@ -55,6 +55,7 @@ pub fn kubelet(settings: &CommonOptions, config: &mut KubeletConfig) {
         tracing::warn!("no static pods until {} exists", path.display());
     }
     config.static_pods = owned(&settings.pod_manifest_path).map(|path| StaticPods { path, admit });
+    config.policy.unsafe_sysctls.clone_from(&settings.allowed_unsafe_sysctls);
     settings.resources.apply(config);
 }
 

@@ -126,6 +126,10 @@ impl Node<'_> {
         let runs_containers = plan.is_real;
         let mut config = self.config(plan, client.clone(), port);
         config.eviction = eviction::Policy::of_server(config.capacity.ephemeral_storage_bytes);
+        // An agent has a data directory. A kubelet alone reserves no memory, as upstream's.
+        if local::data_dir::exists(&self.options.root_dir) {
+            config.reserve_memory();
+        }
         crate::assembly::kubelet(&self.options.common, &mut config);
         let logs = &self.options.containers.logs;
         if runs_containers {

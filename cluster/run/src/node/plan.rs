@@ -125,6 +125,9 @@ pub async fn containers_node(
     options: &NetworkOptions,
     runtime: &RuntimeOptions,
 ) -> anyhow::Result<NodePlan> {
+    /// As upstream's kubelet: the kernel kills every pod before this process.
+    const OOM_SCORE: i32 = -999;
+    base::oom::set_score("self", OOM_SCORE);
     if kind == RuntimeKind::Cri {
         return super::cri::cri_node(runtime, name, runtime_dir, assigned, options).await;
     }

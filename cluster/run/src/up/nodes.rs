@@ -183,6 +183,7 @@ impl Nodes {
             if options.host.is_server {
                 let disk = config.capacity.ephemeral_storage_bytes;
                 config.eviction = kubelet_lite::eviction::Policy::of_server(disk);
+                config.reserve_memory();
             }
             crate::assembly::kubelet(&options.parts.kubelet, &mut config);
             config.local_volumes = options.local_volumes(data_dir.path()).map(|own| own.directory);

@@ -25,6 +25,9 @@ pub struct CommonOptions {
     /// Manifest, or directory of manifests, of static pods
     #[arg(long, value_name = "FILE|DIR", value_parser = |text: &str| std::path::absolute(text).map(OptionalInput))]
     pub pod_manifest_path: Option<OptionalInput>,
+    /// Further sysctls that pods may set, by name or by a prefix with *: net.core.somaxconn,kernel.msg*
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub allowed_unsafe_sysctls: Vec<kubelet_lite::pod::sysctl::Pattern>,
     #[command(flatten)]
     pub resources: ResourceOptions,
 }

@@ -13,12 +13,9 @@ use super::upstream::Setting;
 const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
 const KIND: &str = "KubeletConfiguration";
 
-/// Keys of the maps of eviction and of reservations that count for nothing.
-const UNREAD_KEYS: [Unread; 3] = [
-    Unread::tuning("containerfs.available", ""),
-    Unread::tuning("containerfs.inodesFree", ""),
-    Unread::tuning("pid", ""),
-];
+/// Keys of the maps of eviction that count for nothing.
+const UNREAD_KEYS: [Unread; 2] =
+    [Unread::tuning("containerfs.available", ""), Unread::tuning("containerfs.inodesFree", "")];
 
 pub fn read(file: &Path) -> anyhow::Result<Value> {
     parse(&base::textfile::read(file)?)

@@ -12,14 +12,24 @@ use objects::quantity::Quantity;
 
 const SYSTEM_BUS: &str = "/run/dbus/system_bus_socket";
 
+/// A resource that can be reserved.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Resource {
+    Cpu,
+    Memory,
+    Storage,
+    Pids,
+}
+
 #[derive(Clone, Debug, clap::Args)]
 pub struct ResourceOptions {
-    /// Resources that pods cannot request: cpu=500m,memory=1Gi,ephemeral-storage=1Gi
+    /// Resources that are kept from pods: cpu=500m,memory=1Gi,ephemeral-storage=1Gi,pid=1000 [default: 10% of
+    /// process ids, and on servers and agents 33% of memory up to 512Mi]
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = reserved)]
-    system_reserved: Vec<Capacity>,
+    system_reserved: Vec<(Resource, u64)>,
     /// Added to --system-reserved
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = reserved)]
-    kube_reserved: Vec<Capacity>,
+    kube_reserved: Vec<(Resource, u64)>,
     /// Thresholds at which pods are evicted at once: memory.available<1Gi,nodefs.available<10% [default: 100Mi
     /// of memory, 1% of inodes, 5% of process ids, and 5% of the disk up to 2Gi, or 100Mi within `up`]
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = threshold)]
@@ -64,29 +74,30 @@ impl ResourceOptions {
         Err(Usage(fault.to_owned()))
     }
 
-    /// The policy of eviction that `config` has gives the defaults.
+    /// The reservations and the policy of eviction that `config` has give the defaults.
     pub fn apply(&self, config: &mut KubeletConfig) {
-        config.reserved = self.reserved(&config.capacity);
+        config.reserved = self.reserved(&config.reserved);
         config.eviction = self.eviction(config.eviction.clone());
+        // A simulated node evicts for no default.
+        let thresholds =
+            if config.is_simulated() { &self.eviction_hard } else { &config.eviction.thresholds };
+        config.eviction_margin = hard_margin(thresholds, &config.capacity);
         config.shutdown = self.shutdown();
     }
 
-    /// As upstream, hard thresholds count; here only those that are given.
-    fn reserved(&self, capacity: &Capacity) -> Capacity {
-        let sum = |part: fn(&Capacity) -> u64, signal: Option<Signal>| {
-            let hard = self.eviction_hard.iter().filter(|hard| Some(hard.signal) == signal);
-            let hard = hard.map(|hard| hard.minimum.of(part(capacity))).max().unwrap_or(0);
-            self.system_reserved
-                .iter()
-                .chain(&self.kube_reserved)
-                .map(part)
-                .fold(hard, u64::saturating_add)
+    /// A resource that a flag names loses its default.
+    fn reserved(&self, defaults: &Capacity) -> Capacity {
+        let sum = |resource: Resource, default: u64| {
+            let all = self.system_reserved.iter().chain(&self.kube_reserved);
+            let named = all.filter(|entry| entry.0 == resource).map(|entry| entry.1);
+            named.reduce(u64::saturating_add).unwrap_or(default)
         };
         Capacity {
-            milli_cpu: sum(|one| one.milli_cpu, None),
-            memory_bytes: sum(|one| one.memory_bytes, Some(Signal::Memory)),
-            ephemeral_storage_bytes: sum(|one| one.ephemeral_storage_bytes, Some(Signal::Disk)),
-            pods: 0,
+            milli_cpu: sum(Resource::Cpu, defaults.milli_cpu),
+            memory_bytes: sum(Resource::Memory, defaults.memory_bytes),
+            ephemeral_storage_bytes: sum(Resource::Storage, defaults.ephemeral_storage_bytes),
+            pids: sum(Resource::Pids, defaults.pids),
+            ..Capacity::default()
         }
     }
 
@@ -123,6 +134,20 @@ impl ResourceOptions {
     }
 }
 
+/// The amounts below which pods are evicted at once.
+fn hard_margin(thresholds: &[Threshold], capacity: &Capacity) -> Capacity {
+    let most = |signal: Signal, whole: u64| {
+        let hard =
+            thresholds.iter().filter(|one| one.signal == signal && one.grace_period.is_none());
+        hard.map(|one| one.minimum.of(whole)).max().unwrap_or(0)
+    };
+    Capacity {
+        memory_bytes: most(Signal::Memory, capacity.memory_bytes),
+        ephemeral_storage_bytes: most(Signal::Disk, capacity.ephemeral_storage_bytes),
+        ..Capacity::default()
+    }
+}
+
 fn find<T: Copy>(list: &[(Signal, T)], signal: Signal) -> Option<T> {
     list.iter().find(|entry| entry.0 == signal).map(|entry| entry.1)
 }
@@ -155,18 +180,18 @@ fn stage(text: &str) -> Result<(i32, u32), &'static str> {
     priority.parse().ok().zip(seconds.parse().ok()).ok_or("PRIORITY=SECONDS is expected")
 }
 
-fn reserved(text: &str) -> Result<Capacity, String> {
+fn reserved(text: &str) -> Result<(Resource, u64), String> {
     let (name, amount) = split(text, '=')?;
     let amount = Quantity::parse(amount).ok().filter(|amount| !amount.is_negative());
     let amount = amount.ok_or("a quantity such as 500m or 1Gi is expected")?;
-    let mut part = Capacity::default();
-    match name {
-        "cpu" => part.milli_cpu = amount.milli_value().unsigned_abs(),
-        "memory" => part.memory_bytes = amount.value().unsigned_abs(),
-        "ephemeral-storage" => part.ephemeral_storage_bytes = amount.value().unsigned_abs(),
-        _ => return Err("only cpu, memory and ephemeral-storage can be reserved".to_owned()),
-    }
-    Ok(part)
+    let (resource, amount) = match name {
+        "cpu" => (Resource::Cpu, amount.milli_value()),
+        "memory" => (Resource::Memory, amount.value()),
+        "ephemeral-storage" => (Resource::Storage, amount.value()),
+        "pid" => (Resource::Pids, amount.value()),
+        _ => return Err("only cpu, memory, ephemeral-storage and pid can be reserved".to_owned()),
+    };
+    Ok((resource, amount.unsigned_abs()))
 }
 
 #[cfg(test)]
@@ -178,16 +203,23 @@ mod tests {
 
     #[test]
     fn reservations_add_up_and_periods_are_divided() {
-        let line = "kubelet --kubeconfig=k --system-reserved=cpu=1,memory=1 --kube-reserved=memory=20 \
+        let line = "kubelet --kubeconfig=k --system-reserved=cpu=1,memory=1 --kube-reserved=memory=20,pid=0 \
             --eviction-hard=memory.available<30% --shutdown-grace-period=30s \
             --shutdown-grace-period-critical-pods=10s";
         let options =
             Cli::try_parse_from(line.split(' ')).expect("accepted").options.common.resources;
-        let capacity = Capacity { memory_bytes: 1000, ..Capacity::default() };
+        let all = Capacity {
+            memory_bytes: 1000,
+            ephemeral_storage_bytes: 7,
+            pids: 9,
+            ..Capacity::default()
+        };
         assert_eq!(
-            options.reserved(&capacity),
-            Capacity { milli_cpu: 1000, memory_bytes: 321, ..capacity }
+            options.reserved(&all),
+            Capacity { milli_cpu: 1000, memory_bytes: 21, pids: 0, ..all.clone() }
         );
+        let margin = Capacity { memory_bytes: 300, ..Capacity::default() };
+        assert_eq!(hard_margin(&options.eviction_hard, &all), margin);
         assert_eq!(options.eviction(eviction::Policy::keeping_free(0, 0)).thresholds.len(), 1);
         assert_eq!(
             options.shutdown().expect("a policy").stages,

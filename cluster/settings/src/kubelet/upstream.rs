@@ -176,6 +176,12 @@ mod tests {
                 "registerWithTaints: [{key: a, effect: NoExecute}]",
                 Ok("--register-with-taints=a=:NoExecute"),
             ),
+            (
+                "",
+                "allowedUnsafeSysctls: [net.core.somaxconn, kernel.msg*]",
+                Ok("--allowed-unsafe-sysctls=net.core.somaxconn,kernel.msg*"),
+            ),
+            ("", "allowedUnsafeSysctls: [vm.swappiness]", Err("not known to be namespaced")),
             ("", "staticPodPath: pods", Ok("--pod-manifest-path=DIR/pods")),
             (
                 "--read-only-port=0 --make-iptables-util-chains=true",
@@ -248,8 +254,8 @@ mod tests {
         let tuning =
             "containerLogMaxWorkers: 3\nfileCheckFrequency: 40s\nkubeReserved: {cpu: 1, pid: 9}";
         let (words, warning) = outcome(tuning).expect("accepted");
-        assert_eq!(words, ["--kube-reserved=cpu=1"]);
-        let list = "containerLogMaxWorkers, fileCheckFrequency, kubeReserved.pid";
+        assert_eq!(words, ["--kube-reserved=cpu=1,pid=9"]);
+        let list = "containerLogMaxWorkers, fileCheckFrequency";
         assert!(warning.as_ref().is_some_and(|text| text.ends_with(list)), "{warning:?}");
         let Usage(refusals) =
             outcome("MaxPods: 1\ncgroupDriver: x\ncpuManagerPolicy: static").expect_err("refused");

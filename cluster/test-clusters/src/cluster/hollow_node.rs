@@ -21,6 +21,8 @@ const CAPACITY: Capacity = Capacity {
     memory_bytes: 256 << 30,
     ephemeral_storage_bytes: 1 << 40,
     pods: 250,
+    pids: 0,
+    huge_pages: std::collections::BTreeMap::new(),
 };
 
 #[derive(Debug, PartialEq, Eq)]

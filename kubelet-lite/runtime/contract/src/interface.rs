@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::host::rotation::LogLimits;
 use crate::{
-    AppArmorProfile, Connection, Device, Dial, Features, HostPort, IdRange, Mount, Process,
+    AppArmorProfile, Connection, Device, Dial, Features, Hook, HostPort, IdRange, Mount, Process,
     RuntimeKind, Stdio,
 };
 
@@ -91,6 +91,8 @@ pub struct Resources {
     pub swap_bytes: Option<i64>,
     pub pids_limit: Option<i64>,
     pub oom_score_adj: Option<i32>,
+    /// Bytes by the kernel's name for the size of a page, such as `2MB`.
+    pub huge_page_limits: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -144,6 +146,8 @@ pub struct ContainerConfig {
     pub devices: Vec<Device>,
     /// Qualified names of the Container Device Interface, for a runtime that applies them.
     pub cdi_devices: Vec<String>,
+    /// For the runtime `containers` alone: CRI has no field for them.
+    pub hooks: Vec<Hook>,
     pub annotations: BTreeMap<String, String>,
     pub labels: BTreeMap<String, String>,
     /// CRI-format log file, inside the sandbox's log directory.
@@ -219,6 +223,15 @@ pub struct Usage {
     pub working_set_bytes: u64,
     /// Anonymous memory, if the runtime tells it.
     pub rss_bytes: Option<u64>,
+}
+
+/// The use of all pods together, in the terms of [`Runtime::bound_pods`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PodsUsage {
+    /// Without the caches, which the kernel drops before it kills.
+    pub memory_bytes: u64,
+    /// Processes and threads.
+    pub tasks: u64,
 }
 
 /// Output and exit code of a command in a container.
@@ -373,6 +386,17 @@ pub trait Runtime: Any + Send + Sync {
         _containers: BTreeMap<String, Resources>,
     ) -> Result<(), Error> {
         Err(Error::Unsupported("resizing"))
+    }
+
+    /// Limits all pods together, also those to come. After a failure the caller tries again: a limit of memory
+    /// is not set while the pods use more.
+    async fn bound_pods(&self, _limits: Resources) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// `None` if no cgroup holds all pods. Reads a few files.
+    fn pods_usage(&self) -> Option<PodsUsage> {
+        None
     }
 
     /// Usage of a sandbox or a container, if it is measured. Blocking.

@@ -5,6 +5,7 @@
 //! `container-runtime`, and the kubelet's own `hollow` (simulated pods).
 
 pub mod events;
+mod hook;
 pub mod host;
 mod interface;
 mod isolation;
@@ -17,6 +18,7 @@ pub mod spdy;
 mod statistics;
 
 pub use grpc_client as grpc;
+pub use hook::{Hook, HookStage};
 pub use interface::*;
 pub use isolation::{AppArmorProfile, Features, IdRange, MASKED_PATHS, READONLY_PATHS};
 pub use kind::RuntimeKind;

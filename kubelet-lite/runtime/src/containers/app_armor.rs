@@ -35,7 +35,7 @@ fn load_default() -> io::Result<()> {
     let (input, mut writer) = io::pipe()?;
     writer.write_all(DEFAULT.as_bytes())?; // Far less than a pipe holds.
     drop(writer);
-    let output = Command::new("apparmor_parser")
+    let output = base::oom::unprotect(&mut Command::new("apparmor_parser"))
         .args(["--replace", "--skip-cache"])
         .stdin(input)
         .output()?;

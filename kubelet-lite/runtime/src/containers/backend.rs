@@ -12,9 +12,9 @@ use super::sandbox::remove_tree;
 use super::state::{Containers, blocking, failed};
 use crate::image::{self, Credentials, HELLO_REFERENCE, ImageRecord, Reference, Store};
 use runtime_contract::{
-    Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
-    Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Statistics, Stdio,
-    Usage,
+    Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, PodsUsage, Process,
+    PullAuth, Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Statistics,
+    Stdio, Usage,
 };
 
 #[async_trait]
@@ -137,7 +137,7 @@ impl Runtime for Containers {
         pod: Resources,
         containers: BTreeMap<String, Resources>,
     ) -> Result<(), Error> {
-        if self.rootless.as_ref().is_some_and(|rootless| !rootless.limits) {
+        if !self.has_cgroups() {
             return Ok(());
         }
         let sandbox = self.find_pod(sandbox_id)?;
@@ -153,6 +153,27 @@ impl Runtime for Containers {
             cgroup::resize(&group, &pod, &children).map_err(failed("resize"))
         })
         .await
+    }
+
+    async fn bound_pods(&self, limits: Resources) -> Result<(), Error> {
+        const BOUND: &str = "limit all pods";
+        if !self.has_cgroups() {
+            return Ok(());
+        }
+        let (group, scope) = (self.pods_cgroup.clone(), self.scope.clone());
+        blocking(BOUND, move || {
+            let shares = limits.cpu_shares;
+            group.bound(limits).map_err(failed(BOUND))?;
+            match scope.filter(|scope| scope.has_processes()).zip(shares) {
+                Some((scope, shares)) => scope.set_cpu_shares(shares).map_err(failed(BOUND)),
+                None => Ok(()),
+            }
+        })
+        .await
+    }
+
+    fn pods_usage(&self) -> Option<PodsUsage> {
+        self.pods_cgroup.usage()
     }
 
     async fn writable_layer_bytes(&self, id: &str) -> Option<u64> {

@@ -14,7 +14,7 @@ use super::rootless::Rootless;
 use super::spec::{ContainerSpec, PodNamespaces, command_line, environment};
 use super::state::failed;
 use super::user::{Accounts, UserRequest};
-use super::{app_armor, cgroup, mount_targets, pod_users, seccomp, signal, volume};
+use super::{app_armor, cgroup, hooks, mount_targets, pod_users, seccomp, signal, volume};
 use crate::image::{ImageConfig, ImageRecord, Store};
 use runtime_contract::host::disk;
 use runtime_contract::{ContainerConfig, Error, Mount};
@@ -192,6 +192,8 @@ impl Creation {
             failed(CREATE)(format!("mount at {target:?}: {refusal}"))
         })?;
         self.create_working_directory(cwd, &config["mounts"])?;
+        hooks::add(&mut config, &self.config.hooks);
+        self.limit_huge_pages(&mut config);
         if let Some(rootless) = &self.rootless {
             rootless.adapt(&mut config, HostNamespaces::of(&self.pod));
         }
@@ -210,6 +212,16 @@ impl Creation {
             cgroup::bind_hierarchies(&mut config, &self.record.cgroup).map_err(failed(CREATE))?;
         }
         Ok(config)
+    }
+
+    fn limit_huge_pages(&self, config: &mut serde_json::Value) {
+        let limits: Vec<_> = (self.config.resources.huge_page_limits.iter())
+            .filter(|(size, _)| cgroup::huge_pages::are_limited(&self.pod.cgroup, size))
+            .map(|(size, bytes)| serde_json::json!({"pageSize": size, "limit": bytes}))
+            .collect();
+        if !limits.is_empty() {
+            config["linux"]["resources"]["hugepageLimits"] = limits.into();
+        }
     }
 
     /// Adds the AppArmor and seccomp profiles.

@@ -9,7 +9,7 @@ use super::client::ShimError;
 use super::directory::{ContainerDirectory, ContainerRecord, SandboxRecord};
 use super::pod::{Pod, PodContainer};
 use super::protocol::{
-    CONFINING_SHIM, Phase, Reply, Request, STAGING_SHIM, StartContainer, Status,
+    CONFINING_SHIM, HOOKING_SHIM, Phase, Reply, Request, STAGING_SHIM, StartContainer, Status,
 };
 use super::state::{Containers, blocking, failed, now, random_id};
 use crate::image::{ImageRecord, Store};
@@ -216,6 +216,9 @@ pub(super) fn remove_files(
 }
 
 fn oldest_shim(config: &ContainerConfig) -> u32 {
+    if !config.hooks.is_empty() {
+        return HOOKING_SHIM;
+    }
     let is_plain = |mount: &Mount| {
         mount.propagation == Propagation::None && mount.container_path != Path::new("/dev")
     };

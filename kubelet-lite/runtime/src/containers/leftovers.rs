@@ -15,7 +15,7 @@ use network::Names;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::cgroup;
+use super::cgroup::{self, scope, scope::Scope};
 use super::state::{blocking, failed};
 use runtime_contract::Error;
 use runtime_contract::host::mounts;
@@ -81,6 +81,11 @@ impl Shim {
         .collect()
     }
 
+    /// It may have ended already.
+    pub(super) fn kill(&self) {
+        let _ = kill(Pid::from_raw(self.pid), Signal::SIGKILL);
+    }
+
     /// Directory of the runtime that started it.
     pub fn runtime_dir(&self) -> Option<&Path> {
         self.sandbox.parent()?.parent()
@@ -129,7 +134,8 @@ impl Sandboxes {
         let prefix = names.netns_prefix();
         let namespaces = network::netns::list(&prefix).into_iter();
         let mut ids: Vec<String> = namespaces.map(|name| name[prefix.len()..].to_owned()).collect();
-        ids.extend(cgroup::children(&group(names)));
+        let groups = pod_groups(names).into_iter().flat_map(|group| cgroup::children(&group));
+        ids.extend(groups.filter_map(|name| Some(name.rsplit('-').next()?.to_owned())));
         ids.retain(|id| !id.is_empty());
         Self(ids)
     }
@@ -143,13 +149,14 @@ impl Sandboxes {
 pub fn clusters() -> BTreeSet<String> {
     let mut tags = network::clusters();
     let groups = cgroup::children("/").into_iter();
-    tags.extend(groups.filter_map(|name| Some(Names::owner_of(&name)?.tag().to_owned())));
+    let owner = |name: String| Names::owner_of(name.trim_end_matches(scope::SUFFIX));
+    tags.extend(groups.filter_map(owner).map(|names| names.tag().to_owned()));
     tags
 }
 
-/// True if a process runs in the cluster's cgroup.
+/// True if a process of a pod runs.
 pub fn has_processes(names: &Names) -> bool {
-    !cgroup::processes(&group(names)).is_empty()
+    !processes(names).is_empty()
 }
 
 /// Lists what a cluster has on this host. `runtime_dir` adds the mounts and shims below that directory,
@@ -163,6 +170,10 @@ pub async fn find(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Lefto
     if cgroup::children("/").contains(&group) {
         found.push(Leftover::Cgroup(group));
     }
+    let scope = Scope::of(names);
+    if scope.has_processes() {
+        found.push(Leftover::Cgroup(scope.unit().to_owned()));
+    }
     Ok(found)
 }
 
@@ -175,7 +186,7 @@ fn find_local(names: &Names, runtime_dir: Option<&Path>) -> Result<Vec<Leftover>
         sandboxes.contain(&shim.sandbox) || is_its_own(&shim.sandbox) && !shim.has_other_directory()
     });
     let mut found: Vec<Leftover> = shims.map(Leftover::Shim).collect();
-    let processes = cgroup::processes(&group(names)).into_iter();
+    let processes = processes(names).into_iter();
     found.extend(processes.map(|pid| Leftover::Process(pid.as_raw())));
     let mounts = mounts::mounts_below(Path::new("/")).map_err(failed(REMOVE))?.into_iter();
     found.extend(mounts.filter(|point| is_its_own(point)).map(Leftover::Mount));
@@ -200,14 +211,15 @@ fn is_pods(path: &Path, runtime_dir: &Path) -> bool {
 /// returns the first. Idempotent.
 pub async fn remove(names: &Names, runtime_dir: Option<&Path>) -> Result<(), Error> {
     let (group, found) = (group(names), find_local(names, runtime_dir)?);
+    let scope = Scope::of(names);
     let local = blocking(REMOVE, move || {
         // Shims first: they would report the end of their containers to nobody.
         for leftover in &found {
             if let Leftover::Shim(shim) = leftover {
-                let _ = kill(Pid::from_raw(shim.pid), Signal::SIGKILL);
+                shim.kill();
             }
         }
-        let mut result = cgroup::remove(&group).map_err(failed(REMOVE));
+        let mut result = scope.kill().and(cgroup::remove(&group)).map_err(failed(REMOVE));
         for leftover in &found {
             if let Leftover::Mount(point) = leftover {
                 result = result.and(mounts::unmount(point).map_err(failed(REMOVE)));
@@ -221,6 +233,15 @@ pub async fn remove(names: &Names, runtime_dir: Option<&Path>) -> Result<(), Err
 
 fn group(names: &Names) -> String {
     format!("/{}", names.cgroup())
+}
+
+/// The parents of pods' groups, without systemd and with it.
+fn pod_groups(names: &Names) -> [String; 2] {
+    [group(names), Scope::of(names).pods()]
+}
+
+fn processes(names: &Names) -> Vec<Pid> {
+    pod_groups(names).iter().flat_map(|group| cgroup::processes(group)).collect()
 }
 
 #[cfg(test)]

@@ -41,6 +41,7 @@ mod device;
 mod directory;
 mod exec;
 mod handler;
+mod hooks;
 mod host_namespaces;
 mod host_ports;
 mod launch;

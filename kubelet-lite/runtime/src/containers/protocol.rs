@@ -12,7 +12,7 @@ use runtime_contract::host::rotation::LogLimits;
 use serde::{Deserialize, Serialize};
 
 /// Version of the shim, recorded with each sandbox. A shim hangs up on a request that it does not know.
-pub(crate) const SHIM_VERSION: u32 = 4;
+pub(crate) const SHIM_VERSION: u32 = 5;
 /// First version with seccomp, which does not leave capabilities to libcontainer.
 pub(crate) const CONFINING_SHIM: u32 = 1;
 /// First version with [`Request::Spawn`] and [`Request::Attach`].
@@ -21,6 +21,8 @@ pub(crate) const STREAMING_SHIM: u32 = 2;
 pub(crate) const STAGING_SHIM: u32 = 3;
 /// First version that mounts a volume inside another one on the stage, without following links.
 pub(crate) const NESTING_SHIM: u32 = 4;
+/// First version that calls `poststop` hooks.
+pub(crate) const HOOKING_SHIM: u32 = 5;
 /// Longest frame, in bytes. A list of a hundred containers takes a twentieth of it.
 pub(crate) const FRAME_LIMIT: usize = 1 << 20;
 /// Longest output of [`Request::Exec`] that is kept, in bytes for each stream; the rest is dropped.

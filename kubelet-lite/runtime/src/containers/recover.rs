@@ -11,13 +11,15 @@ use super::client::ShimClient;
 use super::config::OpenError;
 use super::create::load_container;
 use super::directory::{ContainerDirectory, SandboxDirectory, children};
+use super::leftovers::Shim;
 use super::pod::Pod;
 use super::protocol::{Reply, Request, Status};
 use super::sandbox::remove_tree;
 use super::state::{Containers, now};
 
-/// Timeout for a shim to answer. A running one does so in milliseconds.
-const TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for a shim to answer, after which its pod is killed. It mostly takes milliseconds, but a machine that
+/// is short of memory first reads the shim's code from its disk, and a busy start has needed over five seconds.
+const TIMEOUT: Duration = Duration::from_secs(60);
 const AT_ONCE: usize = 32;
 
 pub(crate) async fn recover(containers: &Arc<Containers>) -> Result<(), OpenError> {
@@ -75,7 +77,12 @@ async fn recover_sandbox(
                 report.shim = Some(Arc::new(shim));
             }
             _ => {
-                tracing::warn!(sandbox = %id, "the pod's shim does not answer: the pod is stopped")
+                tracing::warn!(sandbox = %id, "the pod's shim does not answer: the pod is stopped");
+                // Nothing would ask it to quit later.
+                Shim::all()
+                    .iter()
+                    .filter(|shim| shim.sandbox == directory.path())
+                    .for_each(Shim::kill);
             }
         }
     }
@@ -166,7 +173,7 @@ async fn remove_leftovers(containers: &Arc<Containers>) -> Result<(), OpenError>
         if !state.is_ready() {
             continue;
         }
-        cgroups.extend(record.cgroup.rsplit('/').next().map(str::to_owned));
+        cgroups.insert(record.cgroup.clone());
         if let Some(network) = &record.network {
             if network.cni.is_none() {
                 holders.insert(network.address, record.id.clone());
@@ -188,16 +195,17 @@ async fn remove_leftovers(containers: &Arc<Containers>) -> Result<(), OpenError>
     for name in found.namespaces.iter().filter(|name| !namespaces.contains(*name)) {
         network::netns::delete(name)?;
     }
-    let root = format!("/{}", containers.names.cgroup());
-    let strays: Vec<String> =
-        cgroup::children(&root).into_iter().filter(|name| !cgroups.contains(name)).collect();
+    let parent = containers.pods_cgroup.clone();
     let swept = tokio::task::spawn_blocking(move || {
-        for stray in strays {
-            let path = Path::new(&root).join(stray);
-            if let Err(error) = cgroup::remove(&path.to_string_lossy()) {
-                tracing::warn!(cgroup = %path.display(), %error, "cannot be removed");
+        for group in parent.groups() {
+            let paths = cgroup::children(group).into_iter().map(|name| format!("{group}/{name}"));
+            for stray in paths.filter(|path| !cgroups.contains(path)) {
+                if let Err(error) = cgroup::remove(&stray) {
+                    tracing::warn!(cgroup = stray, %error, "cannot be removed");
+                }
             }
         }
+        parent.remove_former();
     });
     let _ = swept.await;
     Ok(())

@@ -40,7 +40,7 @@ impl Containers {
             pid: config.host_pid,
         };
         sysctl::check(&config.sysctls, host, Path::new("/proc/sys")).map_err(failed(CREATE))?;
-        if self.rootless.as_ref().is_some_and(|rootless| !rootless.limits) {
+        if !self.has_cgroups() {
             cgroup::refuse_process_limit(
                 &cgroup::pod_limits(&config),
                 "this user has no delegated cgroup",
@@ -87,7 +87,7 @@ impl Containers {
             host_pid: config.host_pid,
             host_ipc: config.host_ipc,
             shares_pids: config.share_process_namespace && !config.host_pid,
-            cgroup: format!("/{}/{}", self.names.cgroup(), cgroup_name(&config.uid, id)),
+            cgroup: format!("{}/{}", self.pods_cgroup.path(), cgroup_name(&config.uid, id)),
             dns: config.dns.clone(),
             users: config.users,
             program,
@@ -103,6 +103,7 @@ impl Containers {
         let record = pod.state().record.clone();
         let rootfs = self.pause_rootfs(&pod.directory).await?;
         let template = self.open_template().await?;
+        self.enter_scope(&template, &pod.directory).await?;
         if let (Some(ids), Some(network)) = (record.users, &record.network) {
             let pause = rootfs.join(pause::PROGRAM);
             let (file, netns) = (pod.directory.user_namespace(), network.netns.clone());
@@ -116,11 +117,13 @@ impl Containers {
             let (directory, record) = (pod.directory.clone(), record.clone());
             let sysctls = config.sysctls.clone();
             let (resources, rootless) = (cgroup::pod_limits(config), self.rootless.clone());
+            let parent = self.has_cgroups().then(|| self.pods_cgroup.clone());
             blocking(CREATE, move || {
-                if rootless.as_ref().is_none_or(|rootless| rootless.limits) {
-                    cgroup::create(&record.cgroup, &resources).map_err(|error| {
-                        failed(CREATE)(format!("cgroup {}: {error}", record.cgroup))
-                    })?;
+                if let Some(parent) = parent {
+                    let provided = parent.provide();
+                    provided.and_then(|()| cgroup::create(&record.cgroup, &resources)).map_err(
+                        |error| failed(CREATE)(format!("cgroup {}: {error}", record.cgroup)),
+                    )?;
                 }
                 prepare(&directory, &record, &rootfs, &sysctls, rootless.as_ref())
             })
@@ -217,6 +220,23 @@ impl Containers {
         template.await.cloned()
     }
 
+    /// Under systemd the template comes first: it makes the scope exist in which the pod's cgroup lies.
+    async fn enter_scope(
+        &self,
+        template: &Arc<ShimTemplate>,
+        sandbox: &SandboxDirectory,
+    ) -> Result<(), Error> {
+        let Some(scope) = self.scope.clone() else { return Ok(()) };
+        let (template, sandbox) = (template.clone(), sandbox.clone());
+        let (root, group) = (self.config.root.clone(), self.pods_cgroup.clone());
+        let place = move |pid| {
+            scope.enter(pid, &root)?;
+            group.cpu_shares().map_or(Ok(()), |shares| scope.set_cpu_shares(shares))
+        };
+        blocking(CREATE, move || template.start_in(sandbox.path(), place).map_err(failed(CREATE)))
+            .await
+    }
+
     /// Starts the shim. It inherits its first connection, so there is no socket to wait for.
     async fn spawn_shim(
         &self,
@@ -290,8 +310,10 @@ impl Containers {
         // Dropped only now: until here it has reported the containers' exits.
         pod.lose_shim(now());
         let (directory, cgroup) = (pod.directory.clone(), record.cgroup.clone());
+        let parent = self.pods_cgroup.clone();
         let local = blocking(STOP, move || {
             let removed = cgroup::remove(&cgroup).map_err(failed(STOP));
+            parent.remove_former();
             mounts::unmount(&directory.shm()).map_err(failed(STOP))?;
             removed
         });
@@ -355,10 +377,11 @@ impl Containers {
     pub(crate) async fn close(&self) -> Result<(), Error> {
         let first_failure = self.remove_pods(self.all_pods()).await;
         let network = network::cleanup(&self.names).await.map_err(failed("shut down"));
-        let (group, sandboxes) = (format!("/{}", self.names.cgroup()), self.sandboxes());
+        let (group, sandboxes) = (self.pods_cgroup.clone(), self.sandboxes());
         let local = blocking("shut down", move || {
             remove_tree(&sandboxes)?;
-            cgroup::remove(&group).map_err(failed("shut down"))
+            let removed = group.groups().iter().try_for_each(|group| cgroup::remove(group));
+            removed.map_err(failed("shut down"))
         });
         first_failure.and(network).and(local.await)
     }

@@ -34,6 +34,8 @@ pub(crate) struct ShimTemplate {
 struct Process {
     socket: UnixStream,
     child: Child,
+    /// False if it is in the node's cgroup.
+    is_placed: bool,
 }
 
 /// Waits for the end, because a node without root removes its cgroup next, in which the template is.
@@ -52,6 +54,24 @@ impl ShimTemplate {
     pub(crate) fn open(program: &Path) -> io::Result<Self> {
         let (name, program) = (program.to_owned(), SealedProgram::open(program)?);
         Ok(Self { name, program, process: Mutex::default() })
+    }
+
+    /// Starts the template unless it runs, and has `place` move it before its first fork. `directory` is that
+    /// of any sandbox. Blocking.
+    pub(crate) fn start_in(
+        &self,
+        directory: &Path,
+        place: impl FnOnce(u32) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut kept = self.process.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.take_if(|process| !process.is_placed || !matches!(process.child.try_wait(), Ok(None)));
+        if kept.is_none() {
+            let mut process = self.start(directory.as_os_str().len())?;
+            place(process.child.id())?;
+            process.is_placed = true;
+            *kept = Some(process);
+        }
+        Ok(())
     }
 
     /// Starts the shim of a sandbox with its first connection, and a task that reaps it. The directories of
@@ -103,7 +123,7 @@ impl ShimTemplate {
             .stderr(Stdio::null())
             // Ctrl-C on a terminal must not reach it.
             .process_group(0);
-        Ok(Process { socket: ours, child: command.spawn()? })
+        Ok(Process { socket: ours, child: command.spawn()?, is_placed: false })
     }
 }
 

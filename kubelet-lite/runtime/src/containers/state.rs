@@ -9,6 +9,8 @@ use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
 use super::capability::{self, Capabilities};
+use super::cgroup::all_pods::AllPods;
+use super::cgroup::scope::Scope;
 use super::config::{ContainersConfig, OpenError, check};
 use super::directory::SandboxDirectory;
 use super::node::Node;
@@ -39,6 +41,9 @@ pub struct Containers {
     /// In place of `nat` on a node without root.
     pub(crate) proxy: Arc<PortProxy>,
     pub(crate) rootless: Option<Rootless>,
+    /// The place of shims and new pods under systemd.
+    pub(crate) scope: Option<Scope>,
+    pub(crate) pods_cgroup: Arc<AllPods>,
     /// Ends pulls, which have threads of their own, before the async runtime ends.
     pub(crate) stopping: CancellationToken,
     ipam: Arc<Mutex<Ipam>>,
@@ -58,7 +63,13 @@ impl Containers {
         network::node_netns::has_pods(config.cluster_cidr);
         let names = Names::of(&config.cluster_id);
         let ipam = Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?;
+        let scope = Scope::offered(&names);
+        // Earlier releases have started pods there under systemd too.
+        let plain = format!("/{}", names.cgroup());
+        let group = scope.as_ref().map_or(plain.clone(), Scope::pods);
         let containers = Arc::new(Self {
+            scope,
+            pods_cgroup: Arc::new(AllPods::new(group, [plain])),
             nat: Arc::new(
                 NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)
                     .with_ipv6(config.ipv6),
@@ -85,6 +96,11 @@ impl Containers {
     /// The image store of this runtime, for listing and importing images.
     pub fn images(&self) -> &Store {
         &self.store
+    }
+
+    /// False without root, if the user has no delegated cgroup.
+    pub(crate) fn has_cgroups(&self) -> bool {
+        self.rootless.as_ref().is_none_or(|rootless| rootless.limits)
     }
 
     pub(crate) fn ipam(&self) -> MutexGuard<'_, Ipam> {

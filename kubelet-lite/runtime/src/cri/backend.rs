@@ -14,9 +14,9 @@ use super::remote;
 use super::{images, messages as m, pod_cgroup};
 use crate::containers::{cgroup, failed};
 use runtime_contract::{
-    Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, Process, PullAuth,
-    Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Statistics, Stdio,
-    Usage,
+    Connection, Container, ContainerConfig, Error, ExecOutput, Features, Image, PodsUsage, Process,
+    PullAuth, Resources, Runtime, RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig, Statistics,
+    Stdio, Usage,
 };
 
 const LIST: &str = "list pods";
@@ -150,6 +150,14 @@ impl Runtime for Cri {
         containers: BTreeMap<String, Resources>,
     ) -> Result<(), Error> {
         self.update(sandbox_id, pod, containers).await
+    }
+
+    async fn bound_pods(&self, limits: Resources) -> Result<(), Error> {
+        pod_cgroup::bound_all(self, limits).await.map_err(failed("limit all pods"))
+    }
+
+    fn pods_usage(&self) -> Option<PodsUsage> {
+        pod_cgroup::usage_of_all(self)
     }
 
     fn usage(&self, id: &str) -> Option<Usage> {

@@ -12,6 +12,7 @@ use super::messages as m;
 use super::network::BuiltinNetwork;
 use super::requests::{NODE_LABEL, UID_LABEL};
 use super::sandboxes::Details;
+use crate::containers::cgroup::all_pods::AllPods;
 use crate::containers::failed;
 use runtime_contract::events::Events;
 use runtime_contract::grpc::{Client, Code, Status};
@@ -48,6 +49,8 @@ pub struct Cri {
     pub(super) events: Events,
     /// That of the built-in network.
     pub(super) nat: Option<network::NatTable>,
+    /// With the driver `cgroupfs`.
+    pub(super) pods_cgroup: Arc<AllPods>,
     runtime: Client,
     known: Mutex<Known>,
 }
@@ -69,6 +72,7 @@ impl Cri {
             version: String::new(),
             events: Events::default(),
             nat: None,
+            pods_cgroup: Arc::new(AllPods::new(format!("/{}", config.names.cgroup()), [])),
             known: Mutex::default(),
             config,
         };

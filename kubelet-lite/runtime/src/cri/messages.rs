@@ -107,9 +107,11 @@ messages! {
         3 cpu_shares: u64 [uint64],
         4 memory_limit: i64 [int64],
         5 oom_score_adj: i64 [int64],
+        8 hugepage_limits: Vec<HugepageLimit> [message, repeated],
         9 unified: Map [btree_map = "string, string"],
         10 memory_swap_limit: i64 [int64],
     }
+    HugepageLimit { 1 page_size: String [string], 2 limit: u64 [uint64] }
     ListSandboxes { 1 filter: SandboxFilter [message, required] }
     SandboxFilter { 3 labels: Map [btree_map = "string, string"] }
     Sandboxes { 1 items: Vec<Sandbox> [message, repeated] }

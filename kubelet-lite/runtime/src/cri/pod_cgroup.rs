@@ -3,17 +3,17 @@
 use std::io;
 use std::path::Path;
 
-use super::connection::{CgroupDriver, CriConfig};
+use super::connection::{CgroupDriver, Cri};
 use super::slice;
-use crate::containers::cgroup;
-use runtime_contract::{Resources, SandboxConfig};
+use crate::containers::cgroup::{self, all_pods};
+use runtime_contract::{PodsUsage, Resources, SandboxConfig};
 
 /// Creates the cgroup of a sandbox and returns its path; `None` if systemd is out of reach.
-pub async fn create(node: &CriConfig, sandbox: &SandboxConfig) -> io::Result<Option<String>> {
+pub async fn create(cri: &Cri, sandbox: &SandboxConfig) -> io::Result<Option<String>> {
     let SandboxConfig { uid, attempt, .. } = sandbox;
     let resources = &cgroup::pod_limits(sandbox);
-    let path = match node.cgroup_driver {
-        CgroupDriver::Cgroupfs => format!("/{}/pod{uid}-{attempt}", node.names.cgroup()),
+    let path = match cri.config.cgroup_driver {
+        CgroupDriver::Cgroupfs => format!("{}/pod{uid}-{attempt}", cri.pods_cgroup.path()),
         CgroupDriver::Systemd if Path::new(slice::SOCKET).exists() => slice::path(uid, *attempt),
         CgroupDriver::Systemd => {
             cgroup::refuse_process_limit(resources, &format!("{} is missing", slice::SOCKET))?;
@@ -24,9 +24,35 @@ pub async fn create(node: &CriConfig, sandbox: &SandboxConfig) -> io::Result<Opt
     let (group, limits) = (path.clone(), resources.clone());
     match slice::unit(&path) {
         Some(unit) => slice::start(unit, resources).await?,
-        None => tokio::task::spawn_blocking(move || cgroup::create(&group, &limits)).await??,
+        None => {
+            let parent = cri.pods_cgroup.clone();
+            let create = move || parent.provide().and_then(|()| cgroup::create(&group, &limits));
+            tokio::task::spawn_blocking(create).await??
+        }
     }
     Ok(Some(path))
+}
+
+/// Limits the parent of all pods.
+pub async fn bound_all(cri: &Cri, mut limits: Resources) -> io::Result<()> {
+    match cri.config.cgroup_driver {
+        CgroupDriver::Cgroupfs => {
+            let parent = cri.pods_cgroup.clone();
+            tokio::task::spawn_blocking(move || parent.bound(limits)).await?
+        }
+        CgroupDriver::Systemd if Path::new(slice::SOCKET).exists() => {
+            let postponed = all_pods::postpone_memory(slice::PARENT, &mut limits);
+            slice::set_limits(slice::PARENT, &limits).await.and(postponed)
+        }
+        CgroupDriver::Systemd => Ok(()),
+    }
+}
+
+pub fn usage_of_all(cri: &Cri) -> Option<PodsUsage> {
+    match cri.config.cgroup_driver {
+        CgroupDriver::Cgroupfs => cri.pods_cgroup.usage(),
+        CgroupDriver::Systemd => all_pods::usage(slice::PARENT),
+    }
 }
 
 pub async fn resize(path: Option<String>, limits: Resources) -> io::Result<()> {

@@ -205,6 +205,9 @@ pub fn resources(wanted: &Resources, cgroups: Cgroups) -> m::Resources {
         cpu_shares: wanted.cpu_shares.unwrap_or(0),
         oom_score_adj: wanted.oom_score_adj.unwrap_or(0).into(),
         memory_limit,
+        hugepage_limits: (wanted.huge_page_limits.iter())
+            .map(|(size, limit)| m::HugepageLimit { page_size: size.clone(), limit: *limit })
+            .collect(),
         memory_swap_limit: if cgroups.counts_swap && !cgroups.unified { memory_limit } else { 0 },
         unified: files
             .filter_map(|(file, value)| Some((file.into(), value?.to_string())))

@@ -47,7 +47,7 @@ impl Cri {
         {
             return Err(failed(CREATE)(format!("network is not ready: {reason}")));
         }
-        let group = pod_cgroup::create(&self.config, &config).await.map_err(failed(CREATE))?;
+        let group = pod_cgroup::create(self, &config).await.map_err(failed(CREATE))?;
         let parent = group.clone().unwrap_or_else(|| slice::PARENT.to_owned());
         let mut sent = requests::sandbox(&config, &ports, parent);
         let saved = STANDARD.encode(sent.encode_to_vec());

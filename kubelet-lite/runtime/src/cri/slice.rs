@@ -3,14 +3,13 @@
 use std::io;
 use std::path::Path;
 
+pub(super) use crate::containers::cgroup::scope::SOCKET;
 use crate::containers::cgroup::{DEFAULT_PERIOD, weight};
 use crate::metrics::{self, Timer};
 use runtime_contract::Resources;
 use runtime_contract::host::dbus::Argument::{self, Flag, NoUnits, Properties, Text};
 use runtime_contract::host::dbus::{Connection, Variant};
 
-/// The private socket of systemd, which works without a bus daemon.
-pub const SOCKET: &str = "/run/systemd/private";
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 
 /// Parent of the pods' slices.

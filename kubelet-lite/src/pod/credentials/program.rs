@@ -24,6 +24,7 @@ pub(super) async fn run(mut command: Command, input: &[u8]) -> Result<Output, St
 }
 
 async fn exchange(mut command: Command, input: &[u8]) -> io::Result<Output> {
+    base::oom::unprotect(command.as_std_mut());
     let mut child = command.spawn()?;
     let stdin = child.stdin.take();
     let write = async move {

@@ -215,6 +215,7 @@ impl Worker {
             actual: &actual,
             crashes,
             probe_results,
+            unsafe_sysctls: &self.scope.shared.config.policy.unsafe_sysctls,
             now,
         };
         let plan = self.plan(input);
@@ -444,6 +445,7 @@ impl Worker {
         let metrics = &self.scope.shared.metrics;
         let read = self.scope.runtime().pod(pod.uid());
         let (sandboxes, mut containers) = metrics.call("podsandbox_status", read).await?;
+        crate::pod::start_error::conceal_all(pod, &mut containers);
         self.starts.mark_failed(&mut containers);
         self.progress.observed(metrics, pod, &containers);
         self.provider.observe(&self.scope, pod, &containers).await;

@@ -167,8 +167,9 @@ impl Starts {
         }
         let started = metrics.call("start_container", runtime.start_container(&id)).await;
         if let Err(error) = started {
-            self.failed.insert(id, error.to_string());
-            let refusal = Refusal::new("RunContainerError", error.to_string());
+            let message = crate::pod::start_error::conceal(spec, error.to_string());
+            self.failed.insert(id, message.clone());
+            let refusal = Refusal::new("RunContainerError", message);
             return Err(Refusal { retry: Retry::AsCrashed, ..refusal });
         }
         scope.shared.container_event(pod, &spec.name, Normal, "Started", profile.started);

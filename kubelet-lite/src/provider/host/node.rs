@@ -49,6 +49,7 @@ impl Provider for Host {
             tracing::warn!(%error, "logs of former pods may stay on this host");
         }
         let tasks = [
+            node::allocatable::enforce(shared).boxed(),
             eviction::run(shared).boxed(),
             image_gc::run(shared).boxed(),
             shutdown::run(shared).boxed(),

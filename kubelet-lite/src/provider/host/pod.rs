@@ -14,10 +14,11 @@ use crate::checkpoint::{blocking, failed};
 use crate::device::{allocate, holdings};
 use crate::layout::Layout;
 use crate::logs::place::Writers;
+use crate::node::huge_pages;
 use crate::pod::status::PodStatus;
 use crate::pod::types::{Container as Spec, Pod};
 use crate::pod::worker::Scope;
-use crate::pod::{configure, mount_status, sandbox, termination};
+use crate::pod::{configure, mount_status, qos, sandbox, termination};
 use crate::provider::{PodProvider, Refusal, SandboxError};
 use crate::rest;
 use crate::runtime::host::rotation;
@@ -77,7 +78,11 @@ impl PodProvider for HostPod {
         provide_logs(scope, pod, Writers::Stopped).await.map_err(Creation)?;
         holdings::acquire(shared, pod).await?;
         let handler = runtime_handler(scope, pod).await.map_err(Creation)?;
-        let config = sandbox::config(shared, pod, attempt).map_err(Creation)?;
+        let mut config = sandbox::config(shared, pod, attempt).map_err(Creation)?;
+        config.resources.huge_page_limits =
+            huge_pages::limits(&shared.config.capacity.huge_pages, |name| {
+                qos::requested(pod, name)
+            });
         let users = sandbox::user_namespace(shared, pod, &handler).map_err(Creation)?;
         Ok(SandboxConfig { dns: sandbox::dns(shared, pod), users, handler, ..config })
     }

@@ -158,6 +158,7 @@ fn is_capable(plugin: &Plugin, capability: &str) -> bool {
 
 async fn run(mut command: Command, input: String) -> io::Result<Option<Value>> {
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    base::oom::unprotect(command.as_std_mut());
     let mut child = command.kill_on_drop(true).spawn()?;
     let mut stdin = child.stdin.take().expect("stdin was asked to be a pipe");
     // A plug-in that does not read its input is judged by its exit.

@@ -15,14 +15,14 @@ use std::time::{Duration, Instant};
 use rustix::fs::{Access, access, getxattr};
 
 use super::unified::{self, LEAF, PROCS};
-use super::{directory, groups, is_unified, remove_tree, root};
+use super::{directory, groups, is_populated, is_unified, remove_tree, root};
 use runtime_contract::host::dbus::Argument::{self, NoUnits, Properties, Text};
 use runtime_contract::host::dbus::{Connection, Variant};
 
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 /// Time in which systemd moves the process; it takes milliseconds.
-const SCOPE_TIMEOUT: Duration = Duration::from_secs(10);
-const SCOPE_POLL_INTERVAL: Duration = Duration::from_millis(1);
+pub(super) const SCOPE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const SCOPE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// Name of a node's group without systemd, before the id of its first process.
 const NODE_PREFIX: &str = "coracle-node-";
 
@@ -200,6 +200,33 @@ fn call(
     })
 }
 
+pub(super) fn call_manager(
+    socket: &Path,
+    method: &str,
+    arguments: &[Argument<'_>],
+) -> io::Result<()> {
+    call(socket, SYSTEMD, &format!("{SYSTEMD}.Manager.{method}"), arguments).map(drop)
+}
+
+/// Asks for a delegated scope with one process, which systemd moves a moment later.
+pub(super) fn request_scope(
+    socket: &Path,
+    unit: &str,
+    pid: u32,
+    further: &[(&str, Variant<'_>)],
+) -> io::Result<()> {
+    let pids = [pid];
+    let common = [
+        ("PIDs", Variant::Ids(&pids)),
+        ("Delegate", Variant::Flag(true)),
+        ("CollectMode", Variant::Text("inactive-or-failed")),
+        ("TasksMax", Variant::Number(u64::MAX)),
+    ];
+    let properties = [further, &common[..]].concat();
+    let arguments = [Text(unit), Text("fail"), Properties(&properties), NoUnits];
+    call_manager(socket, "StartTransientUnit", &arguments)
+}
+
 /// True if the group has nothing but this process and its children.
 fn is_alone_in(group: &Path) -> bool {
     let own = std::process::id().to_string();
@@ -218,9 +245,8 @@ fn remove_abandoned(parent: &Path) {
     for group in groups(parent) {
         let pid = group.file_name().and_then(|name| name.to_str()?.strip_prefix(NODE_PREFIX));
         let has_ended = pid.is_some_and(|pid| !Path::new("/proc").join(pid).exists());
-        let events = fs::read_to_string(group.join("cgroup.events")).unwrap_or_default();
         if has_ended
-            && events.contains("populated 0")
+            && !is_populated(&group)
             && let Err(error) = remove_tree(&group)
         {
             tracing::debug!(%error, group = %group.display(), "an empty cgroup stays");
@@ -231,15 +257,8 @@ fn remove_abandoned(parent: &Path) {
 /// Returns the scope's directory once this process is in it. The scope ends with its last process.
 fn start_scope(socket: &Path) -> io::Result<PathBuf> {
     let unit = format!("coracle-{:08x}.scope", rand::random::<u32>());
-    let properties = [
-        ("Description", Variant::Text("Coracle cluster and its pods")),
-        ("PIDs", Variant::Ids(&[std::process::id()])),
-        ("Delegate", Variant::Flag(true)),
-        ("CollectMode", Variant::Text("inactive-or-failed")),
-        ("TasksMax", Variant::Number(u64::MAX)),
-    ];
-    let arguments = [Text(&unit), Text("fail"), Properties(&properties), NoUnits];
-    call(socket, SYSTEMD, &format!("{SYSTEMD}.Manager.StartTransientUnit"), &arguments)?;
+    let description = [("Description", Variant::Text("Coracle cluster and its pods"))];
+    request_scope(socket, &unit, std::process::id(), &description)?;
     let deadline = Instant::now() + SCOPE_TIMEOUT;
     while Instant::now() < deadline {
         let group = group_of("self")?;

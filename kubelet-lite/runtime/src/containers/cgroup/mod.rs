@@ -4,8 +4,11 @@
 //! libcontainer creates and limits the containers' own groups. Their parents are managed here with
 //! plain files: [`remove`] must work on what a crash has left, without any saved state.
 
+pub(crate) mod all_pods;
 pub mod delegation;
+pub(crate) mod huge_pages;
 mod running;
+pub(crate) mod scope;
 mod statistics;
 mod unified;
 mod view;
@@ -125,10 +128,25 @@ pub(crate) fn refuse_process_limit(resources: &Resources, reason: &str) -> io::R
 /// their controller.
 pub(crate) fn create(path: &str, resources: &Resources) -> io::Result<()> {
     let _timer = Timer::start(&CGROUP_CREATE);
-    if is_unified() {
-        return unified::create(root(), path, resources);
+    match is_unified() {
+        true => unified::create(root(), path, resources)?,
+        false => create_on_v1(path, resources)?,
     }
-    if !root().join("pids").exists() {
+    huge_pages::limit(path, resources)
+}
+
+/// False if v1 lacks the controller.
+fn limits_processes() -> bool {
+    is_unified() || root().join("pids").exists()
+}
+
+/// True if a group of v2 has a process, or one below it has.
+fn is_populated(group: &Path) -> bool {
+    fs::read_to_string(group.join("cgroup.events")).is_ok_and(|text| text.contains("populated 1"))
+}
+
+fn create_on_v1(path: &str, resources: &Resources) -> io::Result<()> {
+    if !limits_processes() {
         refuse_process_limit(resources, "the cgroup controller pids is not mounted")?;
     }
     create_directories(path)?;
@@ -221,6 +239,13 @@ pub(crate) fn remove(path: &str) -> io::Result<()> {
         }
         kill_all(path);
         std::thread::sleep(REMOVE_PAUSE);
+    }
+}
+
+/// Removes a group that has neither processes nor children, and leaves any other.
+pub(crate) fn remove_if_empty(path: &str) {
+    for hierarchy in hierarchies() {
+        let _ = fs::remove_dir(join(&hierarchy, path));
     }
 }
 

@@ -14,7 +14,7 @@ pub(super) fn file(group: &str, name: &str) -> PathBuf {
 }
 
 /// The number after `key` in a file; with an empty key, the file's only number.
-fn number(group: &str, name: &str, key: &str) -> Option<u64> {
+pub(super) fn number(group: &str, name: &str, key: &str) -> Option<u64> {
     let text = fs::read_to_string(file(group, name)).ok()?;
     text.lines().find_map(|line| line.strip_prefix(key)?.trim().parse().ok())
 }

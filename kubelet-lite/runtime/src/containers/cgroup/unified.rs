@@ -98,6 +98,10 @@ pub(super) fn create(root: &Path, path: &str, resources: &Resources) -> io::Resu
     let mut group = root.to_owned();
     for part in path.trim_matches('/').split('/') {
         enable_controllers(&group)?;
+        if !resources.huge_page_limits.is_empty() {
+            // Refused where the kernel or the parent does not provide it.
+            let _ = fs::write(group.join(SUBTREE_CONTROL), "+hugetlb");
+        }
         group.push(part);
         match fs::create_dir(&group) {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => {

@@ -7,8 +7,9 @@ use std::path::Path;
 use std::rc::Rc;
 
 use base::error::chain;
-use libcontainer::container::Container;
+use base::oom;
 use libcontainer::container::builder::ContainerBuilder;
+use libcontainer::container::{Container, ContainerStatus, State};
 use libcontainer::oci_spec::runtime::Spec;
 use libcontainer::syscall::syscall::SyscallType;
 use nix::fcntl::OFlag;
@@ -20,7 +21,7 @@ use super::executor::PodExecutor;
 use super::oci::Oci;
 use super::output::{Output, ShimEnds};
 use super::stage::Stage;
-use super::{causes, device_filter, oom, terminal};
+use super::{causes, device_filter, terminal};
 use crate::containers::cgroup;
 use crate::containers::directory::{SECCOMP_FILE, read};
 use crate::containers::launch::Launch;
@@ -67,7 +68,7 @@ impl Child<'_> {
         let mut container = built.map_err(|reason| reported_error(&errors).unwrap_or(reason))?;
         let pid = container.pid().ok_or("libcontainer did not return a pid")?;
         if let Some(score) = self.oom_score_adj {
-            oom::adjust_score(&pid.to_string(), score);
+            oom::set_score(&pid.to_string(), score);
         }
         let mut ends = output.shim;
         let mut start = || {
@@ -138,11 +139,11 @@ impl Child<'_> {
         // The command inherits this process's score: setting its own would come after the exec.
         let own_score = oom::score("self");
         if let Some(score) = self.oom_score_adj {
-            oom::adjust_score("self", score);
+            oom::set_score("self", score);
         }
         let built = causes::explained(working_directory(spec), || builder.build());
         if let (Some(_), Some(score)) = (self.oom_score_adj, own_score) {
-            oom::adjust_score("self", score);
+            oom::set_score("self", score);
         }
         drop(writer);
         let pid = built.map_err(|reason| reported_error(&errors).unwrap_or(reason))?;
@@ -214,6 +215,15 @@ impl Child<'_> {
             .map_err(|error| chain(&error))?;
         Ok(builder.with_stdin(stdin).with_stdout(stdout).with_stderr(stderr))
     }
+}
+
+/// Calls the `poststop` hooks of a container that has ended, as runc does when it deletes one.
+pub(super) fn call_poststop(id: &str, bundle: &Path) -> Result<(), String> {
+    let spec = Spec::load(bundle.join("config.json")).map_err(|error| chain(&error))?;
+    let hooks = spec.hooks().as_ref().and_then(|hooks| hooks.poststop().as_ref());
+    let state = State::new(id, ContainerStatus::Stopped, None, bundle.to_owned());
+    libcontainer::hooks::run_hooks(hooks, Some(&state), None, None, None)
+        .map_err(|error| chain(&error))
 }
 
 fn chown(output: &Output, spec: &Spec, launch: &Launch) -> Result<(), String> {

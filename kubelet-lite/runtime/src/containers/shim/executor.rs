@@ -154,7 +154,9 @@ struct Program {
 
 impl Program {
     fn new(path: &Path, args: &[String], env: &[String]) -> Result<Self, String> {
-        let text = |text: &str| CString::new(text).map_err(|_| format!("{text:?} has a zero byte"));
+        // Not quoted: it may be a Secret's.
+        let refusal = |_| "an argument or an environment variable has a zero byte".to_owned();
+        let text = |text: &str| CString::new(text).map_err(refusal);
         let all = |texts: &[String]| -> Result<Vec<CString>, String> {
             texts.iter().map(|one| text(one)).collect()
         };

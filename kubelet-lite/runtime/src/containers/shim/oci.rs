@@ -15,8 +15,8 @@ use nix::sys::signal::{SIGKILL, kill};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::child::Child;
+use super::inherited;
 use super::output::{Output, ShimEnds};
-use super::{inherited, oom};
 use crate::containers::descriptors;
 
 /// Time for one run of the program, during which the shim serves nobody.
@@ -49,6 +49,9 @@ impl Oci<'_> {
         let mut command = Command::new(self.program);
         command.arg("--root").arg(self.child.state).arg("--log").arg(self.child.bundle.join(LOG));
         command.args(["--log-format", "json", verb]);
+        if let Some(score) = self.child.oom_score_adj {
+            base::oom::start_with_score(&mut command, score);
+        }
         // SAFETY: the shim has one thread, so its fork may do anything.
         unsafe {
             command.pre_exec(|| {
@@ -67,9 +70,6 @@ impl Oci<'_> {
         self.run(command)?;
         let pid = fs::read_to_string(pid_file)?.trim().parse().ok().filter(|pid| *pid > 0);
         let pid: i32 = pid.ok_or_else(|| io::Error::other("the OCI runtime wrote no pid"))?;
-        if let Some(score) = self.child.oom_score_adj {
-            oom::adjust_score(&pid.to_string(), score);
-        }
         Ok((pid, console.as_ref().map_or(Ok(output.shim), receive_terminal)?))
     }
 

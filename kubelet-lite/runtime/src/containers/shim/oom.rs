@@ -18,18 +18,11 @@ pub(super) fn kills(path: &str) -> u64 {
         .unwrap_or(0)
 }
 
-/// The `oom_score_adj` of a process: a pid or `self`.
-pub(super) fn score(process: &str) -> Option<i32> {
-    fs::read_to_string(score_file(process)).ok()?.trim().parse().ok()
-}
-
-/// Best effort: lowering a score needs CAP_SYS_RESOURCE, which even root may lack.
-pub(super) fn adjust_score(process: &str, score: i32) {
-    let _ = fs::write(score_file(process), score.to_string());
-}
-
-fn score_file(process: &str) -> String {
-    format!("/proc/{process}/oom_score_adj")
+/// As containerd's shims, this process and its forks are killed just before a protected node.
+pub(super) fn yield_to_node() {
+    if let Some(inherited) = base::oom::score("self").filter(|score| *score < 0) {
+        base::oom::set_score("self", inherited + 1);
+    }
 }
 
 fn counter(text: &str, name: &str) -> Option<u64> {

@@ -17,7 +17,7 @@ use nix::unistd::Pid;
 use rustix::process::WaitOptions;
 
 use super::capture::Captures;
-use super::child::Child;
+use super::child::{Child, call_poststop};
 use super::executor::START_FAILED;
 use super::log_file::LogFile;
 use super::logs::Drained;
@@ -288,6 +288,7 @@ impl Server {
                 container.status.finished_at = now();
                 container.status.exit_code = START_FAILED;
                 container.status.start_error = Some(reason.clone());
+                container.call_poststop();
                 Err(reason)
             }
         };
@@ -418,8 +419,10 @@ impl Server {
         status.finished_at = now();
         status.oom_killed = oom::kills(&container.cgroup) > 0;
         container.save();
+        let id = container.status.container.clone();
         let end = ExitEvent::Container(container.status.clone());
         self.report(&end);
+        self.containers[&id].call_poststop();
     }
 
     fn pump(&mut self, id: &str, at: usize) {
@@ -495,6 +498,14 @@ impl Client {
 }
 
 impl Container {
+    /// As OCI has it, a failure is only logged.
+    fn call_poststop(&self) {
+        let id = &self.status.container;
+        if let Err(reason) = call_poststop(id, parent(&self.status_file)) {
+            eprintln!("shim: poststop hook of container {id}: {reason}");
+        }
+    }
+
     /// Best effort: without the file the next runtime reports the exit as unknown.
     fn save(&self) {
         if let Err(error) = save(&self.status_file, &self.status) {

@@ -32,6 +32,7 @@ unsafe extern "C" {
 
 /// Forks a shim for each request, until the node has gone.
 pub(super) fn serve(argument_bytes: usize) -> io::Result<()> {
+    super::oom::yield_to_node();
     let (stack, mut directory) = (map_stack()?, vec![0; argument_bytes]);
     loop {
         let mut fds = Vec::new();

@@ -167,7 +167,7 @@ async fn leftovers_of_this_cluster_are_removed() {
         true => stray,
         false => format!("/sys/fs/cgroup/{}/stray", names.cgroup()),
     };
-    std::fs::create_dir(&stray).unwrap();
+    std::fs::create_dir_all(&stray).unwrap();
     let unfinished = node.config.root.join("sandboxes/unfinished");
     std::fs::create_dir(&unfinished).unwrap();
     std::fs::write(unfinished.join("sandbox.json"), b"{").unwrap();

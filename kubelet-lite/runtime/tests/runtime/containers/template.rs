@@ -48,3 +48,21 @@ async fn shims_share_one_template_and_do_not_depend_on_it() {
     eventually("the shim is reaped", is_reaped).await;
     node.finish().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slow_shim_keeps_its_pod() {
+    /// As measured on an overloaded machine.
+    const STALL: std::time::Duration = std::time::Duration::from_secs(8);
+    let mut node = Node::start().await;
+    let sandbox = node.sandbox("slow").await;
+    let shim = Pid::from_raw(shim_of(&sandbox));
+    node.crash().await;
+    kill(shim, Signal::SIGSTOP).unwrap();
+    let resume = async {
+        tokio::time::sleep(STALL).await;
+        kill(shim, Signal::SIGCONT).unwrap();
+    };
+    tokio::join!(node.reopen(), resume);
+    assert_eq!(node.output(&sandbox, node.container_config("c", &["print", "a"])).await, "a\n");
+    node.finish().await;
+}

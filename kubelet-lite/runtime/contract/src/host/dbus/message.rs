@@ -42,6 +42,7 @@ pub enum Variant<'a> {
     Number(u64),
     Flag(bool),
     Text(&'a str),
+    Texts(&'a [&'a str]),
     Ids(&'a [u32]),
 }
 
@@ -60,6 +61,13 @@ impl Variant<'_> {
             Self::Text(text) => {
                 bytes.extend(b"\x01s\0");
                 put_string(bytes, text);
+            }
+            Self::Texts(texts) => {
+                let mut items = Vec::new();
+                texts.iter().for_each(|text| put_string(&mut items, text));
+                bytes.extend(b"\x02as\0");
+                put_number(bytes, items.len() as u32);
+                bytes.extend(items);
             }
             Self::Ids(ids) => {
                 bytes.extend(b"\x02au\0");
@@ -211,6 +219,13 @@ mod tests {
             b"\x01\0\0\0B\0\x01b\0\0\0\0\x01\0\0\0",
         ];
         assert_eq!(body, expected.concat());
+    }
+
+    #[test]
+    fn texts_are_padded_between_each_other_only() {
+        let mut bytes = Vec::new();
+        Variant::Texts(&["a", "bc"]).put(&mut bytes);
+        assert_eq!(bytes, b"\x02as\0\x0f\0\0\0\x01\0\0\0a\0\0\0\x02\0\0\0bc\0");
     }
 
     #[test]

@@ -25,6 +25,11 @@ pub fn mount(target: &Path, mounting: Mounting<'_>) -> nix::Result<()> {
         Mounting::RestrictedTmpfs { options } => {
             tmpfs(MsFlags::MS_NOSUID | MsFlags::MS_NODEV, options)
         }
+        Mounting::HugePages { page_bytes } => {
+            let (kind, options) = (Some("hugetlbfs"), format!("pagesize={page_bytes}"));
+            let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
+            nix::mount::mount(kind, target, kind, flags, Some(options.as_str()))
+        }
         Mounting::Bind { source } => change(Some(source), MsFlags::MS_BIND),
         Mounting::RecursiveBind { source } => recursive(Some(source), MsFlags::MS_BIND),
         Mounting::Shared => change(None, MsFlags::MS_SHARED),

@@ -20,6 +20,9 @@ pub enum Mounting<'a> {
     RestrictedTmpfs {
         options: Option<&'a str>,
     },
+    HugePages {
+        page_bytes: u64,
+    },
     Bind {
         source: &'a Path,
     },
