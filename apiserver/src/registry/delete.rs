@@ -6,7 +6,7 @@ use resources::status::{Details, ResourceName, Target};
 use serde_json::Value;
 
 use super::core::Registry;
-use super::deletion::{DeleteOptions, DeletePlan, may_go_unmarked, plan};
+use super::deletion::{DeleteOptions, DeletePlan, plan, without_grace};
 use super::metadata::{is_deleting, mark_deleting, metadata_mut};
 use super::plugins::{Operation, Write};
 use super::scope::{Scope, Written};
@@ -20,6 +20,9 @@ const COLLECTION_WORKERS: usize = 16;
 
 const GRACE_SKIPPED: &str =
     "the store is full and cannot record a grace period, so the pod was removed as with --force";
+
+const FORCE_HINT: &str = "; meanwhile `kubectl delete pod --force` removes a pod without finalizers, \
+                          and gives it no time to end in order";
 
 /// Result of a delete request.
 #[derive(Clone, Debug)]
@@ -53,8 +56,15 @@ impl Registry {
             let resource = ResourceName { group: &row.group, plural: &row.kind };
             let target = Target { resource, name: scope.name };
             options.preconditions.check(target, &old, &kv.mod_revision.to_string())?;
+            let now = self.sources.now();
             // An eviction has been admitted as the create of its subresource.
-            if scope.subresource.is_empty() {
+            let is_direct = scope.subresource.is_empty();
+            let forced = (is_store_full && is_direct)
+                .then(|| without_grace(row, &old, options, now))
+                .flatten();
+            // Admission judges what is done, so that a policy against forced deletes holds.
+            let options = forced.as_ref().unwrap_or(options);
+            if is_direct {
                 let write = Write {
                     old: Some(&old),
                     revision: kv.mod_revision,
@@ -64,13 +74,7 @@ impl Registry {
                 };
                 self.admit(write, None, warnings).await?;
             }
-            let now = self.sources.now();
-            let planned = plan(&scope.kind.row, &old, options, now);
-            let skips_grace = is_store_full
-                && matches!(planned, DeletePlan::Mark(_))
-                && scope.subresource.is_empty()
-                && may_go_unmarked(row, &old, options, now);
-            let planned = if skips_grace { DeletePlan::Remove } else { planned };
+            let planned = plan(row, &old, options, now);
             let gone = matches!(planned, DeletePlan::Remove);
             let (action, value) = match planned {
                 DeletePlan::Wait => {
@@ -120,9 +124,11 @@ impl Registry {
                 releases,
             };
             let committed = match self.commit(commit).await {
-                Err(refusal)
-                    if refusal.code == 507 && !is_store_full && row.strategy.has_grace_period() =>
-                {
+                Err(mut refusal) if refusal.code == 507 && row.strategy.has_grace_period() => {
+                    if is_store_full {
+                        refusal.message.push_str(FORCE_HINT);
+                        return Err(refusal);
+                    }
                     (is_store_full, current) = (true, Some(kv));
                     continue;
                 }
@@ -133,7 +139,7 @@ impl Registry {
                     return self.remove_marked(scope, &old, marked).await.map(answer);
                 }
                 Committed::At(revision) => {
-                    warnings.extend(skips_grace.then(|| GRACE_SKIPPED.to_owned()));
+                    warnings.extend(forced.is_some().then(|| GRACE_SKIPPED.to_owned()));
                     return Ok(answer(revision));
                 }
                 Committed::Moved(newer) => current = newer,
