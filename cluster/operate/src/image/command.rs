@@ -126,8 +126,7 @@ pub fn run(Arguments { choice, command }: Arguments) -> anyhow::Result<()> {
         }
         Command::List { format } => {
             let data_dir = choose(&choice, Intent::Use)?.data_dir;
-            let images = if has_images(&data_dir)? { open(&data_dir)?.list()? } else { Vec::new() };
-            list(&images, format)
+            list(has_images(&data_dir)?.then(|| open(&data_dir)).transpose()?, format)
         }
         Command::Remove { images } => {
             let data_dir = choose(&choice, Intent::Destroy)?.data_dir;

@@ -19,6 +19,13 @@ pub(super) enum Scope {
     All,
 }
 
+impl Scope {
+    /// True if the image may go although the workloads are unknown. A pulled one can come back.
+    fn takes_unasked(self, image: &ImageRecord) -> bool {
+        image.is_replaced() || self == Self::All && image.is_pulled
+    }
+}
+
 /// Removes the builds that have lost their tags. A failure is a note, since the import has succeeded.
 pub(super) fn after_import(store: &Store, data_dir: &Path) {
     let remove = || -> anyhow::Result<()> {
@@ -42,14 +49,18 @@ pub(super) fn run(store: &Store, data_dir: &Path, scope: Scope) -> anyhow::Resul
         "only a running cluster or server can tell which images its workloads name";
     let api = api(data_dir)?;
     ensure!(
-        api.is_some() || scope == Scope::Nameless,
+        api.is_some() || scope == Scope::Nameless || data_dir::is_agent(data_dir),
         "{UNKNOWN}; start it, or use `coracle image rm`"
     );
     let mut images = store.list()?;
     images.retain(|image| scope == Scope::All || image.references.is_empty());
-    if api.is_none() && !images.iter().all(ImageRecord::is_replaced) {
-        eprintln!("note: images that pods may name by digest stay, because {UNKNOWN}");
-        images.retain(ImageRecord::is_replaced);
+    if api.is_none() && !images.iter().all(|image| scope.takes_unasked(image)) {
+        let kept = match scope {
+            Scope::Nameless => "images that pods may name by digest",
+            Scope::All => "imported images",
+        };
+        eprintln!("note: {kept} stay, because {UNKNOWN}; `coracle image rm` removes one");
+        images.retain(|image| scope.takes_unasked(image));
     }
     let used = used(data_dir, api.as_ref())?;
     let before = disk::usage(&images_path(data_dir));
@@ -78,4 +89,28 @@ fn used(data_dir: &Path, api: Option<&Api>) -> anyhow::Result<BTreeSet<String>> 
         });
     }
     Ok(used)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn without_the_workloads_no_image_goes_that_could_not_come_back() {
+        for (tags, is_replaceable, is_pulled, expected) in [
+            (json!([]), true, false, [true, true]),
+            (json!([]), false, false, [false, false]),
+            (json!([]), false, true, [false, true]),
+            (json!(["a:1"]), true, true, [false, true]),
+            (json!(["a:1"]), true, false, [false, false]),
+        ] {
+            let image = json!({"id": "", "references": tags, "digests": [], "size_bytes": 0,
+                "manifest": "", "layers": [], "is_replaceable": is_replaceable, "is_pulled": is_pulled});
+            let image = serde_json::from_value(image).expect("a record");
+            let found = [Scope::Nameless, Scope::All].map(|scope| scope.takes_unasked(&image));
+            assert_eq!(found, expected, "{image:?}");
+        }
+    }
 }

@@ -293,7 +293,10 @@ impl Runtime for Containers {
         };
         blocking("list images", move || {
             let records = store.list().map_err(failed("list images"))?;
-            records.into_iter().map(|record| describe(&store, record).map(&pin)).collect()
+            // A damaged image must not hide the others, and can be collected itself.
+            let listed =
+                |record| pin(with_config(&store.config(&record).unwrap_or_default(), record));
+            Ok(records.into_iter().map(listed).collect())
         })
         .await
     }
@@ -326,10 +329,13 @@ fn pull_failed(image: &str, reason: impl std::fmt::Display) -> Error {
 }
 
 fn describe(store: &Store, record: ImageRecord) -> Result<Image, Error> {
-    let config = store.config(&record).map_err(failed("read image"))?;
+    Ok(with_config(&store.config(&record).map_err(failed("read image"))?, record))
+}
+
+fn with_config(config: &image::ImageConfig, record: ImageRecord) -> Image {
     let user = config.user.split(':').next().unwrap_or("");
     let uid = user.parse().ok();
-    Ok(Image {
+    Image {
         pinned: record.references.iter().any(|name| name == HELLO_REFERENCE),
         id: record.id,
         tags: record.references,
@@ -337,5 +343,5 @@ fn describe(store: &Store, record: ImageRecord) -> Result<Image, Error> {
         size_bytes: record.size_bytes,
         username: (uid.is_none() && !user.is_empty()).then(|| user.to_owned()),
         uid,
-    })
+    }
 }

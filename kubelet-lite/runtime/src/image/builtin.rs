@@ -26,9 +26,10 @@ const GROUP: &[u8] = b"root:x:0:\nhello:x:1000:\nnobody:x:65534:\n";
 
 /// False if the image is outdated, or if a power cut has left a blob shorter than it was written.
 pub(super) fn is_usable(store: &Store, image: &ImageRecord) -> bool {
-    let blobs = image.layers.iter().map(|layer| &layer.blob).chain([&image.id, &image.manifest]);
-    let sizes = blobs.map(|digest| Some(store.blob_path(digest).ok()?.metadata().ok()?.len()));
+    let sizes =
+        image.blobs().map(|digest| Some(store.blob_path(digest).ok()?.metadata().ok()?.len()));
     sizes.sum::<Option<u64>>() == Some(image.size_bytes)
+        && store.check_blob(&image.id).unwrap_or(false)
         && store.config(image).is_ok_and(|config| !is_outdated(&config))
 }
 

@@ -10,9 +10,11 @@ pub enum Error {
     #[error("{operation} {path:?}: {source}")]
     Io { operation: &'static str, path: PathBuf, source: io::Error },
     #[error(
-        "image index {path:?} is damaged: {reason}; remove it, then import or pull the images again"
+        "image index {path:?} has an unknown format: {reason}; remove it, then import or pull the images again"
     )]
     CorruptIndex { path: PathBuf, reason: String },
+    #[error("image {image} is damaged on this node's disk; pull or import it again")]
+    Damaged { image: String },
     #[error("no image is called {reference:?}")]
     NotFound { reference: String },
     #[error(transparent)]

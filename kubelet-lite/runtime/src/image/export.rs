@@ -14,6 +14,11 @@ impl Store {
     pub fn export(&self, name: &str, path: &Path) -> Result<(), Error> {
         let image =
             self.find(name)?.ok_or_else(|| Error::NotFound { reference: name.to_owned() })?;
+        for digest in image.blobs() {
+            if !self.check_blob(digest)? {
+                return Err(Error::Damaged { image: name.to_owned() });
+            }
+        }
         let manifest = self.blob_path(&image.manifest)?;
         let manifest = fs::read(&manifest).map_err(Error::io("read", &manifest))?;
         let documents = [
@@ -28,8 +33,7 @@ impl Store {
             tar.append_data(&mut header, name, text.as_bytes())
                 .map_err(Error::io("write", path))?;
         }
-        let layers = image.layers.iter().map(|layer| &layer.blob);
-        for digest in layers.chain([&image.id, &image.manifest]) {
+        for digest in image.blobs() {
             let name = format!("blobs/{}", digest.replace(':', "/"));
             tar.append_path_with_name(self.blob_path(digest)?, name)
                 .map_err(Error::io("write", path))?;

@@ -1,5 +1,7 @@
 //! Index of the image store: its images, and their lookup by name.
 
+use std::path::Path;
+
 use serde::{Deserialize, Serialize};
 
 use super::error::Error;
@@ -25,13 +27,18 @@ pub struct ImageRecord {
     pub(super) is_replaceable: bool,
     /// True if it has only ever come from registries.
     #[serde(default)]
-    pub(super) is_pulled: bool,
+    pub is_pulled: bool,
 }
 
 impl ImageRecord {
     /// True for a build whose tags have moved to later ones, and that nobody has asked for by its digest.
     pub fn is_replaced(&self) -> bool {
         self.is_replaceable && self.references.is_empty()
+    }
+
+    /// The digests of its layers, its configuration and its manifest.
+    pub(super) fn blobs(&self) -> impl Iterator<Item = &String> {
+        self.layers.iter().map(|layer| &layer.blob).chain([&self.id, &self.manifest])
     }
 
     pub(super) fn has_blob(&self, digest: &str) -> bool {
@@ -52,6 +59,32 @@ pub(super) struct ImageIndex {
 }
 
 impl ImageIndex {
+    /// Of an index that is cut or garbled, the records before the damage. JSON of another form may be a later
+    /// release's, and is refused so that its images are not swept away.
+    pub(super) fn read(bytes: &[u8], path: &Path) -> Result<Self, Error> {
+        match serde_json::from_slice(bytes) {
+            Ok(index) => return Ok(index),
+            Err(error) if error.is_data() => {
+                return Err(Error::CorruptIndex {
+                    path: path.to_owned(),
+                    reason: error.to_string(),
+                });
+            }
+            Err(error) => {
+                tracing::warn!(path = %path.display(), %error, "the image index is damaged")
+            }
+        }
+        let (mut images, mut rest) = (vec![], bytes);
+        let mut separator = b'[';
+        while let Some(at) = rest.iter().position(|byte| *byte == separator) {
+            let mut records = serde_json::Deserializer::from_slice(&rest[at + 1..]).into_iter();
+            let Some(Ok(image)) = records.next() else { break };
+            images.push(image);
+            (rest, separator) = (&rest[at + 1 + records.byte_offset()..], b',');
+        }
+        Ok(Self { images })
+    }
+
     /// Adds an image, or its names to the record that is there. Its tags leave every other image.
     pub(super) fn add(&mut self, record: ImageRecord) -> ImageRecord {
         for image in &mut self.images {

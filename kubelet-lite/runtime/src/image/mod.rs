@@ -7,6 +7,7 @@
 //! blobs/sha256/<hex>     manifests, configs and layers as they came
 //! layers/<hex>/fs        one unpacked layer, named by its ChainID; deletions as overlayfs marks them
 //! layers/<hex>/synced    the mark that `fs` is on disk; without it `fs` is checked before its use
+//! layers/<hex>/census    the entries and bytes that `fs` had then
 //! layers/<hex>/replaced  a damaged `fs`, until no container uses the layer
 //! layers/<hex>/users/    one empty file per root file system that is mounted over it
 //! downloads/<hex>        a blob of a pull that is not complete, by repository and digest; `.part` while fetched
@@ -28,6 +29,7 @@ mod archive;
 mod builtin;
 mod claim;
 mod config;
+mod damage;
 mod digest;
 mod error;
 mod export;

@@ -61,6 +61,7 @@ impl Pull<'_> {
         let manifest: Manifest = parse(&bytes, &descriptor.digest)?;
         check_layers(manifest.layers.len(), &descriptor.digest)?;
         check_document(manifest.config.size, &manifest.config.digest)?;
+        self.store.check_blob(&manifest.config.digest)?;
         let mut blobs: Vec<&Descriptor> = vec![&manifest.config];
         for layer in &manifest.layers {
             if !blobs.iter().any(|blob| blob.digest == layer.digest) {

@@ -151,7 +151,15 @@ impl<'store> Staging<'store> {
             let image = self.record(image)?;
             store.hold(&image, &user)?;
             let open = |digest: &str| self.open(digest);
-            store.unpack_with(&image, &open, |done| progress(done, image.layers.len()))
+            let unpacked =
+                store.unpack_with(&image, &open, |done| progress(done, image.layers.len()));
+            if unpacked.as_ref().is_err_and(|error| !error.is_disk_full()) {
+                // The next attempt must not rely on a damaged blob again.
+                for layer in &image.layers {
+                    store.check_blob(&layer.blob)?;
+                }
+            }
+            unpacked
         });
         let installed = unpacked.and_then(|()| self.commit(images));
         let tidied = store.release(&user).and_then(|()| match installed.is_ok() {
@@ -197,8 +205,7 @@ impl<'store> Staging<'store> {
     }
 
     fn take_downloads(&self, image: &ImageRecord) -> Result<(), Error> {
-        let layers = image.layers.iter().map(|layer| &layer.blob);
-        for digest in layers.chain([&image.id, &image.manifest]) {
+        for digest in image.blobs() {
             if let Some(downloaded) = self.download_path(digest)?.filter(|path| path.exists()) {
                 fs::rename(&downloaded, self.store.blob_path(digest)?)
                     .map_err(Error::io("move", &downloaded))?;

@@ -1,6 +1,6 @@
 //! The content store: blobs by digest, unpacked layers by ChainID, and the index that names images.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -9,9 +9,11 @@ use std::time::Duration;
 
 use base::file::{self, Survives};
 use runtime_contract::Reference;
+use runtime_contract::host::disk::usage;
 
 use super::archive::{self, Progress};
 use super::config::{ConfigFile, ImageConfig, parse};
+use super::damage::{self, Counted};
 use super::digest::{chain_ids, hex_of, of_bytes};
 use super::error::Error;
 use super::index::{ImageIndex, ImageRecord, Layer, Query};
@@ -20,8 +22,7 @@ use super::{HELLO_REFERENCE, builtin, layer, tree};
 
 /// Downloads that nothing was added to for so long are removed.
 const DOWNLOAD_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
-/// Beside a layer's tree: the mark that it is on disk, and a damaged tree that containers may still use.
-const SYNCED: &str = "synced";
+/// Beside a layer's tree: a damaged one that containers may still use.
 const REPLACED: &str = "replaced";
 
 /// Opens a blob by its digest.
@@ -34,6 +35,7 @@ type Verified<'a> = &'a dyn Fn(&Layer) -> bool;
 #[derive(Clone, Debug)]
 pub struct Store {
     root: Arc<PathBuf>,
+    counted: Arc<Counted>,
 }
 
 impl Store {
@@ -42,7 +44,7 @@ impl Store {
     pub fn open(root: impl Into<PathBuf>) -> Result<Self, Error> {
         let root = root.into();
         crate::private::create_directory(&root).map_err(Error::io("create", &root))?;
-        Ok(Self { root: Arc::new(root) })
+        Ok(Self { root: Arc::new(root), counted: Arc::default() })
     }
 
     /// Every image, by its first name.
@@ -125,11 +127,13 @@ impl Store {
                 Ok(unpacked) => return Ok(unpacked),
                 Err(error) => error,
             };
+        let error = self.explain_failure(image, error);
         let mut trees = vec![];
         for chain_id in chain_of(image).iter().rev() {
             trees.push(self.layer_dir(chain_id)?.join("fs"));
         }
         match error {
+            Error::Damaged { .. } => Err(error),
             // No room for the check must not stop what ran before an upgrade.
             error if trees.iter().all(|tree| tree.exists()) => {
                 tracing::warn!(image = image.id, %error, "layers are used without a check");
@@ -160,8 +164,7 @@ impl Store {
         let mut blobs = BTreeSet::new();
         for image in self.read_index()?.images {
             for (layer, chain_id) in image.layers.iter().zip(chain_of(&image)) {
-                let dir = self.layer_dir(&chain_id)?;
-                if dir.join(SYNCED).exists() && dir.join("fs").exists() {
+                if damage::is_marked(&self.layer_dir(&chain_id)?) {
                     blobs.insert(layer.blob.clone());
                 }
             }
@@ -218,11 +221,24 @@ impl Store {
 
     /// Writes the image's whole tree into `target`, for where overlayfs is refused.
     pub fn copy_tree(&self, image: &ImageRecord, target: &Path) -> Result<(), Error> {
-        for layer in &image.layers {
-            let blob = self.open_blob(&layer.blob)?;
-            check_diff_id(layer, &layer::unpack(blob, target)?)?;
-        }
-        Ok(())
+        let copied = image.layers.iter().try_for_each(|layer| {
+            check_diff_id(layer, &layer::unpack(self.open_blob(&layer.blob)?, target)?)
+        });
+        copied.map_err(|error| self.explain_failure(image, error))
+    }
+
+    /// The bytes that each image takes on the disk, as blobs and unpacked. Content that images share counts for
+    /// each of them.
+    pub fn disk_bytes(&self, images: &[ImageRecord]) -> Result<Vec<u64>, Error> {
+        let mut known = BTreeMap::new();
+        let mut of_image = |image: &ImageRecord| {
+            let blobs = image.blobs().map(|digest| self.blob_path(digest));
+            let layers = chain_of(image).into_iter().map(|chain_id| self.layer_dir(&chain_id));
+            let paths: BTreeSet<PathBuf> = blobs.chain(layers).collect::<Result<_, _>>()?;
+            let bytes = |path| *known.entry(path).or_insert_with_key(|path: &PathBuf| usage(path));
+            Ok(paths.into_iter().map(bytes).sum())
+        };
+        images.iter().map(&mut of_image).collect()
     }
 
     /// Unpacks from the bottom up. `progress` gets the number of layers that are done.
@@ -256,7 +272,6 @@ impl Store {
     ) -> Result<PathBuf, Error> {
         let dir = self.layer_dir(chain_id)?;
         let target = dir.join("fs");
-        let is_complete = || dir.join(SYNCED).exists() && target.exists();
         // Any image can claim the diffID of another's private layer.
         let reuse = || match verified(layer) {
             true => Ok(target.clone()),
@@ -264,13 +279,13 @@ impl Store {
                 check_diff_id(layer, &layer::diff_id(blobs(&layer.blob)?)?).map(|()| target.clone())
             }
         };
-        if is_complete() {
+        if self.counted.is_whole(&dir)? {
             return reuse();
         }
         fs::create_dir_all(&dir).map_err(Error::io("create", &dir))?;
         let turn = File::open(&dir).map_err(Error::io("open", &dir))?;
         turn.lock().map_err(Error::io("lock", &dir))?;
-        if is_complete() {
+        if self.counted.is_whole(&dir)? {
             return reuse();
         }
         let staging = Staging::begin(self)?;
@@ -287,11 +302,12 @@ impl Store {
         let is_intact = target.exists() && tree::has_all(&target, &upper).unwrap_or(false);
         let kept = if is_intact { &target } else { &upper };
         tree::sync(kept).map_err(Error::io("sync", kept))?;
+        let census = damage::census(file::parent(kept));
         let _lock = self.lock()?;
         // A process of an earlier release takes no turn.
-        if !is_complete() {
+        if !damage::is_marked(&dir) {
             let fresh = (!is_intact).then_some(upper.as_path());
-            complete_layer(&dir, fresh).map_err(Error::io("create", &target))?;
+            complete_layer(&dir, fresh, &census).map_err(Error::io("create", &target))?;
         }
         Ok(target)
     }
@@ -321,19 +337,14 @@ impl Store {
         Ok(self.root.join("downloads").join(hex_of(&name)?))
     }
 
-    fn layer_dir(&self, chain_id: &str) -> Result<PathBuf, Error> {
+    pub(super) fn layer_dir(&self, chain_id: &str) -> Result<PathBuf, Error> {
         Ok(self.root.join("layers").join(hex_of(chain_id)?))
     }
 
     pub(super) fn read_index(&self) -> Result<ImageIndex, Error> {
         let path = self.root.join("index.json");
         match fs::read(&path) {
-            Ok(bytes) if bytes.iter().all(|byte| *byte == 0) => {
-                tracing::warn!(path = %path.display(), "the image index is empty and starts anew");
-                Ok(ImageIndex::default())
-            }
-            Ok(bytes) => serde_json::from_slice(&bytes)
-                .map_err(|error| Error::CorruptIndex { path, reason: error.to_string() }),
+            Ok(bytes) => ImageIndex::read(&bytes, &path),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(ImageIndex::default()),
             Err(error) => Err(Error::io("read", path)(error)),
         }
@@ -389,8 +400,7 @@ impl Store {
             let removed = match is_in(&layers, &layer) {
                 true => file::optional(fs::remove_dir_all(layer.join(REPLACED))).map(drop),
                 // The mark goes first: half a tree must not pass for a whole one.
-                false => file::remove(&layer.join(SYNCED), Survives::PowerLoss)
-                    .and_then(|()| fs::remove_dir_all(&layer)),
+                false => damage::unmark(&layer).and_then(|()| fs::remove_dir_all(&layer)),
             };
             removed.map_err(Error::io("remove", layer))?;
         }
@@ -413,7 +423,7 @@ pub(super) struct Lock {
 }
 
 /// Puts a synced tree in place, unless the one that is there stays, and marks the layer.
-fn complete_layer(dir: &Path, fresh: Option<&Path>) -> io::Result<()> {
+fn complete_layer(dir: &Path, fresh: Option<&Path>, census: &str) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     if let Some(fresh) = fresh {
         let (target, replaced) = (dir.join("fs"), dir.join(REPLACED));
@@ -423,12 +433,11 @@ fn complete_layer(dir: &Path, fresh: Option<&Path>) -> io::Result<()> {
         }
         file::rename(fresh, &target, Survives::PowerLoss)?;
     }
-    // A lost mark costs one comparison.
-    File::create(dir.join(SYNCED)).map(drop)
+    damage::mark(dir, census)
 }
 
 /// The ChainIDs of the image's layers, from the bottom up.
-fn chain_of(image: &ImageRecord) -> Vec<String> {
+pub(super) fn chain_of(image: &ImageRecord) -> Vec<String> {
     chain_ids(image.layers.iter().map(|layer| layer.diff_id.as_str()))
 }
 

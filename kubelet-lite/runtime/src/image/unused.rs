@@ -12,9 +12,19 @@ use super::index::{ImageRecord, Query};
 use super::store::Store;
 
 impl Store {
-    /// As [`Store::find`], for a pod. An image that it names by digest or id outlasts its tags.
+    /// As [`Store::find`], for a pod. An image that it names by digest or id outlasts its tags, and a damaged one
+    /// is not there, so that it is pulled again.
     pub fn find_for_pod(&self, name: &str) -> Result<Option<ImageRecord>, Error> {
         let found = self.find(name)?;
+        if let Some(image) = &found
+            && !self.is_runnable(image)?
+        {
+            tracing::warn!(
+                image = name,
+                "the image is damaged; it has to be pulled or imported again"
+            );
+            return Ok(None);
+        }
         if let Some(image) = found.as_ref().filter(|image| image.is_replaceable)
             && Query::parse(name)?.is_exact()
             && let Err(error) = self.pin(&image.id)

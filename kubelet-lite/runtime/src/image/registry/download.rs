@@ -34,13 +34,13 @@ pub(in crate::image) async fn download(
     if complete.exists() {
         return Ok(());
     }
-    match stored(store, source, &blob.digest)? {
+    match stored(store, source, blob)? {
         Stored::FromRepository => return Ok(()),
         Stored::FromRegistry if hosts.has_blob(&blob.digest).await => return Ok(()),
         Stored::FromRegistry | Stored::Unproven => {}
     }
     let mut part = Part::open(&complete.with_extension("part")).await?;
-    if complete.exists() || stored(store, source, &blob.digest)? == Stored::FromRepository {
+    if complete.exists() || stored(store, source, blob)? == Stored::FromRepository {
         // It was completed before the lock was free.
         return fs::remove_file(&part.path).map_err(Error::io("remove", &part.path));
     }
@@ -51,15 +51,16 @@ pub(in crate::image) async fn download(
 /// The right of a repository to the store's copy of a blob, which may be of a private image.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Stored {
-    /// There is no copy, or the registry has yet to show that it knows the content.
+    /// There is no whole copy, or the registry has yet to show that it knows the content.
     Unproven,
     /// The registry knows the content, so its word that this repository has it too is enough.
     FromRegistry,
     FromRepository,
 }
 
-fn stored(store: &Store, source: &Reference, digest: &str) -> Result<Stored, Error> {
-    if !store.blob_path(digest)?.exists() {
+fn stored(store: &Store, source: &Reference, blob: &Descriptor) -> Result<Stored, Error> {
+    let digest = &blob.digest;
+    if !store.blob_path(digest)?.metadata().is_ok_and(|found| found.len() == blob.size) {
         return Ok(Stored::Unproven);
     }
     let images = store.read_index()?.images;

@@ -2,6 +2,7 @@
 //! but loopback.
 
 mod archives;
+mod damage;
 mod faults;
 mod layers;
 mod mirrors;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use container_runtime::image::ImageRecord;
+use runtime_contract::host::disk::usage;
 use serde_json::Value;
 
 use super::pulls::version;
@@ -28,11 +29,13 @@ fn collect(test: &TestStore, used: &[&str]) -> Vec<String> {
 fn the_store_is_flat_over_200_rebuilds() {
     let test = TestStore::new();
     import(&test, "first");
-    let one_image = test.content();
+    let bytes = || usage(&test.directory.path().join("images"));
+    let (one_image, first_bytes) = (test.content(), bytes());
     for build in 0..200 {
         import(&test, &build.to_string());
         collect(&test, &[]);
         assert_eq!(test.content(), one_image, "build {build}");
+        assert!(bytes() <= first_bytes + (16 << 10), "build {build}: {} bytes", bytes());
     }
 }
 
