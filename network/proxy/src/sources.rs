@@ -97,7 +97,7 @@ impl Sources {
 
     pub fn endpoints(&self, service: &ObjectKey, here: &Locality) -> Vec<Endpoint> {
         let slices = lock(&self.index).slices.get(service).cloned().unwrap_or_default();
-        slices.values().flat_map(|slice| Endpoint::of_slice(slice, here)).collect()
+        Endpoint::of_slices(slices.values().map(Arc::as_ref), here)
     }
 }
 

@@ -13,7 +13,7 @@ use client::ObjectKey;
 use network::Protocol;
 use serde_json::json;
 
-use super::destination::Destinations;
+use super::destination::{Destinations, is_routable};
 use super::external::{External, Lookup, Unusable};
 use super::views::{Port, ServiceTarget, Target};
 use crate::model::{Endpoint, Locality, Plan, Policy, protocol};
@@ -106,7 +106,7 @@ impl<'a> Finder<'a> {
     pub fn new(sources: &'a Sources) -> Self {
         let services = sources.services.list();
         let cluster_ips = addresses(services.iter().flat_map(|service| &service.spec.cluster_ips));
-        let destinations = Destinations::new(cluster_ips.into_iter().collect());
+        let destinations = Destinations::new(cluster_ips.into_iter().collect(), is_routable);
         Self {
             sources,
             destinations,
@@ -222,9 +222,11 @@ mod tests {
             let rule = routes.find("h1", &Path::parse("/").unwrap()).unwrap();
             let at = |address: &str| Ok(vec![SocketAddr::new(address.parse().unwrap(), 8080)]);
             assert_eq!(rule.backend.candidates().await, at("10.0.0.1"));
-            for (address, expected) in
-                [("10.0.0.2", at("10.0.0.2")), ("10.96.0.7", Err(Unusable::Forbidden))]
-            {
+            for (address, expected) in [
+                ("10.0.0.2", at("10.0.0.2")),
+                ("10.96.0.7", Err(Unusable::Forbidden)),
+                ("127.0.0.1", Err(Unusable::Forbidden)),
+            ] {
                 set_endpoint(&sources, "s0", address);
                 set_endpoint(&sources, "unused", address);
                 assert_eq!(backends.update(&sources, &sources.take_changed()), 1);

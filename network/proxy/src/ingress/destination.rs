@@ -7,34 +7,27 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Destinations {
     /// Through them the node would pass the pods' network policies.
     cluster_ips: Arc<BTreeSet<IpAddr>>,
-    #[cfg(test)]
-    has_loopback: bool,
+    is_usable: fn(IpAddr) -> bool,
+}
+
+impl Default for Destinations {
+    fn default() -> Self {
+        Self::new(BTreeSet::new(), is_routable)
+    }
 }
 
 impl Destinations {
-    pub fn new(cluster_ips: BTreeSet<IpAddr>) -> Self {
-        Self {
-            cluster_ips: Arc::new(cluster_ips),
-            #[cfg(test)]
-            has_loopback: false,
-        }
-    }
-
-    #[cfg(test)]
-    pub fn with_loopback() -> Self {
-        Self { has_loopback: true, ..Self::default() }
+    /// Allows the addresses that pass `is_usable` and are no cluster IPs.
+    pub fn new(cluster_ips: BTreeSet<IpAddr>, is_usable: fn(IpAddr) -> bool) -> Self {
+        Self { cluster_ips: Arc::new(cluster_ips), is_usable }
     }
 
     pub fn allow(&self, address: IpAddr) -> bool {
-        #[cfg(test)]
-        if self.has_loopback && address.is_loopback() {
-            return true;
-        }
-        is_routable(address) && !self.cluster_ips.contains(&address.to_canonical())
+        (self.is_usable)(address) && !self.cluster_ips.contains(&address.to_canonical())
     }
 }
 
@@ -54,7 +47,7 @@ mod tests {
 
     #[test]
     fn no_address_of_loopback_the_link_or_a_service_is_allowed() {
-        let destinations = Destinations::new(["10.96.0.7".parse().unwrap()].into());
+        let destinations = Destinations::new(["10.96.0.7".parse().unwrap()].into(), is_routable);
         let refused = "127.0.0.9 ::1 0.0.0.0 :: 169.254.1.1 fe80::1 ::ffff:127.0.0.1 224.0.0.1 \
             10.96.0.7 ::ffff:10.96.0.7";
         for (all, expected) in [(refused, false), ("192.0.2.1 10.1.1.1 2001:db8::1", true)] {

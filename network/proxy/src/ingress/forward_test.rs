@@ -35,7 +35,7 @@ async fn bind() -> TcpListener {
 }
 
 pub fn at(endpoints: &[SocketAddr]) -> Arc<Backend> {
-    let backend = Backend::new(None, Destinations::with_loopback());
+    let backend = Backend::new(None, Destinations::new([].into(), |ip| ip.is_loopback()));
     backend.set_endpoints(endpoints);
     Arc::new(backend)
 }

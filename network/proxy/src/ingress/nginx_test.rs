@@ -63,6 +63,9 @@ fn sites() -> Vec<Site> {
     let mut nested = beside_root(SPECIFIC, "/a", "", "/", "/a/ /a/b");
     nested.rules.push((SPECIFIC, "/a/", OFFICE.to_owned()));
     all.push(nested);
+    let mut tied = beside_root(SPECIFIC, "/t/[a-z]+", "use-regex=true", "/t/a", "/t/b");
+    tied.rules.push((SPECIFIC, "/t/[b-c]+", regex));
+    all.push(tied);
     all
 }
 
@@ -84,7 +87,7 @@ fn server(port: u16, host: &str, site: &Site, backends: &[SocketAddr]) -> String
         annotations.contains("use-regex") || annotations.contains("rewrite-target")
     };
     let mut rules: Vec<_> = site.rules.iter().zip(backends).collect();
-    rules.sort_by_key(|((_, path, _), _)| std::cmp::Reverse(path.len()));
+    rules.sort_by_key(|((_, path, _), _)| std::cmp::Reverse((path.len(), *path)));
     let mut text = format!("server {{ listen 127.0.0.1:{port}; server_name {host};\n");
     for ((kind, path, annotations), backend) in rules {
         let bare = path.trim_end_matches('/');

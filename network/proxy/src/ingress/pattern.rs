@@ -80,9 +80,11 @@ impl Pattern {
     }
 
     /// True if `other` has a restriction and names more of the path. An expression is long because of its
-    /// operators, and would otherwise open `/app/admin` by `/app(/|$)(.*)`.
+    /// operators, and would otherwise open `/app/admin` by `/app(/|$)(.*)`. A restriction also wins a tie,
+    /// which ingress-nginx decides by the alphabet and not by age.
     pub fn yields_to(&self, other: &Self) -> bool {
-        self.expression.is_some() && other.is_wide && other.text.len() > self.text.len()
+        let is_tie = !self.is_wide && other.expression.is_some() && other.length == self.length;
+        self.expression.is_some() && other.is_wide && (other.text.len() > self.text.len() || is_tie)
     }
 
     /// The match and its groups, of which a plain path has none. `None` if an expression does not match.

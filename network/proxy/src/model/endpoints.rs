@@ -8,6 +8,9 @@ use super::{Policy, protocol};
 use crate::objects::port_number;
 use crate::views::{self, EndpointSlice, Hint, Port};
 
+/// Pairs of a port and an endpoint that are read for one Service. A single slice can have 20 million.
+const MAX_PAIRS: usize = 1 << 18;
+
 /// This node's place in the topology.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Locality {
@@ -45,13 +48,14 @@ impl Endpoint {
     }
 
     /// A slice of names has none. The API does not judge a name that looks like an address.
-    pub fn of_slice(slice: &EndpointSlice, here: &Locality) -> Vec<Self> {
-        if &*slice.address_type == "FQDN" {
-            return Vec::new();
-        }
-        let of_port =
-            |port| slice.endpoints.iter().filter_map(move |one| Self::read(one, port, here));
-        slice.ports.iter().flat_map(of_port).collect()
+    pub fn of_slices<'a>(
+        slices: impl Iterator<Item = &'a EndpointSlice>,
+        here: &Locality,
+    ) -> Vec<Self> {
+        let pairs = slices.filter(|slice| &*slice.address_type != "FQDN").flat_map(|slice| {
+            slice.ports.iter().flat_map(|port| slice.endpoints.iter().map(move |one| (one, port)))
+        });
+        pairs.take(MAX_PAIRS).filter_map(|(one, port)| Self::read(one, port, here)).collect()
     }
 
     fn read(endpoint: &views::Endpoint, port: &Port, here: &Locality) -> Option<Self> {
@@ -98,6 +102,10 @@ mod tests {
     use super::*;
     use crate::objects::of;
 
+    fn read(slice: &EndpointSlice, here: &Locality) -> Vec<Endpoint> {
+        Endpoint::of_slices([slice].into_iter(), here)
+    }
+
     #[test]
     fn names_are_no_addresses() {
         for (kind, count) in [("IPv4", 1), ("FQDN", 0)] {
@@ -107,8 +115,17 @@ mod tests {
                 "endpoints": [{"addresses": ["10.0.0.1"]}],
                 "ports": [{"port": 80}],
             }));
-            assert_eq!(Endpoint::of_slice(&slice, &Locality::default()).len(), count, "{kind}");
+            assert_eq!(read(&slice, &Locality::default()).len(), count, "{kind}");
         }
+    }
+
+    #[test]
+    fn pairs_of_ports_and_endpoints_past_the_limit_are_not_read() {
+        let endpoints = vec![json!({"addresses": ["10.0.0.1"]}); 1000];
+        let slice = of(
+            json!({"metadata": {}, "endpoints": endpoints, "ports": vec![json!({"port": 80}); 300]}),
+        );
+        assert_eq!(read(&slice, &Locality::default()).len(), MAX_PAIRS);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! From a Service and its endpoints to frontends and routes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -13,6 +13,10 @@ use crate::objects::{addresses, port_number};
 use crate::views::{Port, Service, ServiceSpec};
 
 const DEFAULT_AFFINITY_SECONDS: u32 = 10_800;
+/// Bound on what one Service becomes in one family. Each port has a frontend for each of the Service's addresses,
+/// which costs [`FRONTEND_COST`] and one for each endpoint and source range.
+const MAX_COST: usize = 500_000;
+const FRONTEND_COST: usize = 8;
 
 /// Everything that a node serves for one Service.
 #[derive(Debug, Default)]
@@ -32,10 +36,22 @@ impl Plan {
     pub fn of(service: &Service, endpoints: &[Endpoint]) -> Self {
         let (spec, key) = (&service.spec, ObjectKey::of(service));
         let external = external_addresses(service);
+        let mut by_port = HashMap::<&str, Vec<_>>::new();
+        for endpoint in endpoints {
+            by_port.entry(&endpoint.port_name).or_default().push(endpoint);
+        }
         let mut routes = vec![];
         for cluster_ip in addresses::<IpAddr>(&spec.cluster_ips) {
-            let family = Family::of(cluster_ip);
+            let (family, mut cost) = (Family::of(cluster_ip), 0_usize);
             for entry in &spec.ports {
+                let endpoints = by_port.get(&*entry.name).map_or(&[][..], Vec::as_slice);
+                let each = FRONTEND_COST + endpoints.len() + spec.load_balancer_source_ranges.len();
+                cost = cost.saturating_add(each.saturating_mul(2 + external.len()));
+                if cost > MAX_COST {
+                    let port = entry.port;
+                    tracing::warn!(service = %key, port, "the Service is too large; its ports from this one on are not served");
+                    break;
+                }
                 let port = Arc::new(service_port(&key, spec, entry, family, endpoints));
                 let mut add = |exposure, address, number| {
                     let Some(number) = port_number(number) else { return };
@@ -87,12 +103,13 @@ fn service_port(
     spec: &ServiceSpec,
     port: &Port,
     family: Family,
-    endpoints: &[Endpoint],
+    endpoints: &[&Endpoint],
 ) -> ServicePort {
     let name = &*port.name;
     let endpoints: Vec<_> = endpoints
         .iter()
-        .filter(|one| one.port_name == name && one.protocol == protocol(&port.protocol))
+        .copied()
+        .filter(|one| one.protocol == protocol(&port.protocol))
         .filter(|one| Family::of(one.address.ip()) == family)
         .collect();
     let timeout = spec.session_affinity_config.client_ip.timeout_seconds;
@@ -121,6 +138,15 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn ports_times_addresses_are_bounded() {
+        let ips: Vec<_> = (0..998).map(|at| format!("192.0.{}.{}", at / 256, at % 256)).collect();
+        let ports: Vec<_> = (1..=1000).map(|port| json!({"port": port})).collect();
+        let spec = json!({"clusterIPs": ["10.96.0.5"], "externalIPs": ips, "ports": ports});
+        let service = crate::objects::of(json!({"metadata": {}, "spec": spec, "status": {}}));
+        assert_eq!(Plan::of(&service, &[]).routes.len(), 62 * 999);
+    }
 
     #[test]
     fn every_address_of_every_family_is_a_frontend() {

@@ -8,6 +8,7 @@
 //! covers a sandbox before its pod's first status and after its pod's end, without a record of sandboxes.
 //! The table outlives the process, and goes with the pods' interfaces in [`network::cleanup`].
 
+mod budget;
 mod dns;
 mod gate;
 mod rules;

@@ -76,7 +76,26 @@ impl Connection {
     }
 }
 
+impl Port {
+    /// The number of elements in its set.
+    pub fn addresses(&self) -> usize {
+        match self {
+            Self::Any | Self::Numbers(..) => 0,
+            Self::Named(_, servers) => servers.len(),
+        }
+    }
+}
+
 impl Peer {
+    /// The number of elements in its set.
+    pub fn addresses(&self) -> usize {
+        match self {
+            Self::Any => 0,
+            Self::Pods(pods) => pods.len(),
+            Self::Block { except, .. } => except.len(),
+        }
+    }
+
     pub fn contains(&self, address: IpAddr) -> bool {
         match self {
             Self::Any => true,

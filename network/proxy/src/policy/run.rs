@@ -31,6 +31,8 @@ const SLOW_PASS: Duration = Duration::from_millis(20);
 const MAX_REST: Duration = Duration::from_secs(1);
 /// The ClusterRole that shows all pods and namespaces.
 const ROLE: &str = "coracle:network-policy";
+const TOO_LARGE: &str = "a rule allows nothing, because the policies of this namespace have too many pairs of \
+                         peers and ports; use fewer peers, and ranges of ports";
 
 struct Enforcer {
     client: kube::Client,
@@ -92,12 +94,12 @@ impl Enforcer {
                 Some(Err(_)) => {
                     self.report(Some(format!(
                         "it cannot list pods, namespaces or EndpointSlices; bind the ClusterRoles {ROLE} and system:node-proxier to it"
-                    )));
+                    )), vec![]);
                 }
                 Some(Ok(_)) => {
                     let (dns, cluster) = (Dns::read(&slices), self.cluster.clone());
                     let started = Instant::now();
-                    let chains = self.chains(&pods, &namespaces, &dns);
+                    let (chains, too_large) = self.chains(&pods, &namespaces, &dns);
                     let took = started.elapsed();
                     let (content, former) = (table::content(&chains, &dns), written.take());
                     // Without root, the host's addresses are in another namespace than the bridge's.
@@ -108,7 +110,7 @@ impl Enforcer {
                         table::write(&cluster.names, content, former)
                     };
                     let result = program::on_node(write).await;
-                    self.report(result.as_ref().err().map(Error::to_string));
+                    self.report(result.as_ref().err().map(Error::to_string), too_large);
                     written = result.ok();
                     if took > SLOW_PASS {
                         stop.run_until_cancelled(sleep(took.min(MAX_REST))).await;
@@ -119,17 +121,25 @@ impl Enforcer {
         }
     }
 
-    fn report(&mut self, failure: Option<String>) {
+    fn report(&mut self, failure: Option<String>, too_large: Vec<Arc<Policy>>) {
         let fault = |object| {
             let message =
                 format!("not enforced on {}: {}", self.notices.node_name(), failure.as_ref()?);
             Some(Fault { object, reason: "NotEnforced", message })
         };
-        let faults = self.policies.list().into_iter().filter_map(fault).collect();
+        let cut = |object| Fault { object, reason: "TooManyRules", message: TOO_LARGE.to_owned() };
+        let faults = self.policies.list().into_iter().filter_map(fault);
+        let faults = faults.chain(too_large.into_iter().map(cut)).collect();
         self.reported.update(&self.notices, faults);
     }
 
-    fn chains(&self, pods: &Cache<Pod>, namespaces: &Cache<Namespace>, dns: &Dns) -> Vec<Chain> {
+    /// Also returns the policies that are too large.
+    fn chains(
+        &self,
+        pods: &Cache<Pod>,
+        namespaces: &Cache<Namespace>,
+        dns: &Dns,
+    ) -> (Vec<Chain>, Vec<Arc<Policy>>) {
         let (policies, ranges) = (&by_age(&self.policies), self.cluster.node_ranges());
         let world = World {
             policies,
@@ -139,6 +149,8 @@ impl Enforcer {
             nodes: [self.cluster.neighbours(), vec![self.notices.node_name().to_owned()]].concat(),
             ranges,
         };
-        Direction::ALL.map(|direction| world.chain(direction)).into()
+        let (chains, too_large): (_, Vec<_>) =
+            Direction::ALL.into_iter().map(|direction| world.chain(direction)).unzip();
+        (chains, too_large.concat())
     }
 }

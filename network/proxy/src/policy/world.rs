@@ -1,5 +1,6 @@
 //! The rules for a set of policies, pods and namespaces.
 
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use objects::selector::LabelSelector;
 
+use super::budget::{Budget, RULE_COST};
 use super::dns::{self, Dns};
 use super::rules::{Addresses, Chain, Direction, Peer, Port, Rule, within};
 use super::views::{self, Policy};
@@ -48,7 +50,9 @@ pub fn prune(pod: &mut Pod) {
 type Selectors<'a> = [&'a Option<meta::LabelSelector>; 2];
 
 impl World<'_> {
-    pub fn chain(&self, direction: Direction) -> Chain {
+    /// Also returns the policies of which a rule was over the [`Budget`] of their namespace.
+    pub fn chain(&self, direction: Direction) -> (Chain, Vec<Arc<Policy>>) {
+        let (mut budgets, mut too_large) = (HashMap::<_, Budget>::new(), vec![]);
         let mut chain = Chain::closed(direction, self.ranges.clone());
         let is_here = |address: &IpAddr| within(&self.ranges, *address);
         let name_servers: Addresses =
@@ -59,16 +63,20 @@ impl World<'_> {
         let kind = direction.either("Egress", "Ingress");
         for policy in self.policies {
             if policy.spec.policy_types.iter().any(|one| one == kind) {
-                self.isolate_pods(policy, &mut chain);
+                let budget = budgets.entry(namespace(&**policy)).or_default();
+                if !self.isolate_pods(policy, &mut chain, budget) {
+                    too_large.push(policy.clone());
+                }
                 if direction == Direction::Ingress {
                     self.isolate_dns(policy, &name_servers, &mut chain);
                 }
             }
         }
-        chain
+        (chain, too_large)
     }
 
-    fn isolate_pods(&self, policy: &Policy, chain: &mut Chain) {
+    /// False if a rule is left out.
+    fn isolate_pods(&self, policy: &Policy, chain: &mut Chain, budget: &mut Budget) -> bool {
         let (spec, direction) = (&policy.spec, chain.direction);
         let mut pods = self.select(policy, [&spec.pod_selector, &None]);
         pods.retain(|pod| {
@@ -76,14 +84,16 @@ impl World<'_> {
         });
         let subjects = addresses_of(&pods);
         if subjects.is_empty() {
-            return;
+            return true;
         }
+        let mut is_whole = true;
         for rule in direction.either(&spec.egress, &spec.ingress) {
-            chain.allowed.push(Rule {
-                subjects: subjects.clone(),
-                peers: self.peers(policy, direction.either(&rule.to[..], &rule.from[..])),
-                ports: any_of(&rule.ports, Port::Any, |one| self.port(one)),
-            });
+            let peers = direction.either(&rule.to[..], &rule.from[..]);
+            let Some(allowed) = self.rule(policy, &subjects, peers, &rule.ports, budget) else {
+                is_whole = false;
+                continue;
+            };
+            chain.allowed.push(allowed);
             if direction == Direction::Egress {
                 let ports =
                     self.dns.ports(&rule.ports, |ip| self.leads_to_dns(policy, &rule.to, ip));
@@ -95,6 +105,32 @@ impl World<'_> {
             }
         }
         chain.isolated.extend(subjects);
+        is_whole
+    }
+
+    /// `None` if it is over the budget, which is charged as the sets are made.
+    fn rule(
+        &self,
+        policy: &Policy,
+        subjects: &Addresses,
+        peers: &[views::Peer],
+        ports: &[views::Port],
+        budget: &mut Budget,
+    ) -> Option<Rule> {
+        let [peer_count, port_count] = [peers.len().max(1), ports.len().max(1)];
+        budget.spend(peer_count.checked_mul(port_count)?, RULE_COST + subjects.len())?;
+        let mut rule = Rule { subjects: subjects.clone(), peers: vec![], ports: vec![] };
+        rule.peers.extend(peers.is_empty().then_some(Peer::Any));
+        for peer in peers.iter().filter_map(|one| self.peer(policy, one)) {
+            budget.spend(port_count, peer.addresses())?;
+            rule.peers.push(peer);
+        }
+        rule.ports.extend(ports.is_empty().then_some(Port::Any));
+        for port in ports.iter().filter_map(|one| self.port(one)) {
+            budget.spend(peer_count, port.addresses())?;
+            rule.ports.push(port);
+        }
+        Some(rule)
     }
 
     /// For ingress only: the queries that a server forwards are the node's own.
@@ -150,8 +186,12 @@ impl World<'_> {
         }
     }
 
+    /// Alternatives. An empty list allows everything.
     fn peers(&self, policy: &Policy, peers: &[views::Peer]) -> Vec<Peer> {
-        any_of(peers, Peer::Any, |one| self.peer(policy, one))
+        match peers {
+            [] => vec![Peer::Any],
+            peers => peers.iter().filter_map(|one| self.peer(policy, one)).collect(),
+        }
     }
 
     fn peer(&self, policy: &Policy, peer: &views::Peer) -> Option<Peer> {
@@ -191,14 +231,6 @@ impl World<'_> {
 fn compile(selectors: Selectors<'_>) -> [Option<LabelSelector>; 2] {
     let read = |given| label_selector(Some(given)).unwrap_or(LabelSelector::nothing());
     selectors.map(|given| given.as_ref().map(read))
-}
-
-/// Alternatives. An empty list allows everything.
-fn any_of<I, T>(list: impl AsRef<[I]>, everything: T, read: impl Fn(&I) -> Option<T>) -> Vec<T> {
-    match list.as_ref() {
-        [] => vec![everything],
-        items => items.iter().filter_map(read).collect(),
-    }
 }
 
 fn ips(pod: &Pod) -> Vec<IpAddr> {
@@ -248,8 +280,10 @@ mod tests {
             namespaces: &Cache::of(["a", "b"].map(namespace)),
             ranges: vec!["10.0.0.0/24".parse().unwrap()],
         };
-        assert!(world.chain(Direction::Egress).isolated.is_empty());
-        world.chain(Direction::Ingress)
+        assert!(world.chain(Direction::Egress).0.isolated.is_empty());
+        let (chain, too_large) = world.chain(Direction::Ingress);
+        assert_eq!(too_large.is_empty(), chain.isolated.is_empty() || !chain.allowed.is_empty());
+        chain
     }
 
     #[test]
@@ -309,6 +343,21 @@ mod tests {
                 is_allowed,
                 "{client} to {server}"
             );
+        }
+    }
+
+    #[test]
+    fn a_rule_over_the_budget_allows_nothing() {
+        let except: Vec<_> = (0..250).map(|at| format!("192.0.{at}.1/32")).collect();
+        let block = json!({"ipBlock": {"cidr": "0.0.0.0/0", "except": except}});
+        let pods = json!({"podSelector": {}});
+        for (peer, count, is_allowed) in
+            [(&pods, 90, true), (&pods, 5000, false), (&block, 50, true), (&block, 90, false)]
+        {
+            let rule = json!({"from": vec![peer; count], "ports": vec![json!({"port": 7}); count]});
+            let [client, server] = ["10.0.0.2:1", "10.0.0.1:7"].map(|end| end.parse().unwrap());
+            let connection = Connection::new(client, server, network::Protocol::Tcp);
+            assert_eq!(chain("db", rule).allows(connection), is_allowed, "{count}");
         }
     }
 

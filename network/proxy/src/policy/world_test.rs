@@ -44,7 +44,7 @@ fn gate(namespace: &str, spec: Value) -> Gate {
         nodes: vec!["n".to_owned()],
         ranges: vec!["10.0.0.0/24".parse().unwrap()],
     };
-    let (gate, chains) = (Gate::closed(), Direction::ALL.map(|one| world.chain(one)).into());
+    let (gate, chains) = (Gate::closed(), Direction::ALL.map(|one| world.chain(one).0).into());
     gate.set(Verdicts { chains, node: ["10.0.0.1".parse().unwrap()].into(), dns: dns.clone() });
     gate
 }
