@@ -101,6 +101,7 @@ pub struct NodeHandle {
     pub cluster_dns: Option<ClusterDns>,
     pub capacity: Capacity,
     pub policy: Policy,
+    pub eviction: crate::eviction::Policy,
     pub samples: Arc<History>,
     pub metrics: Arc<Metrics>,
     pub certificates: Certificates,
@@ -144,6 +145,7 @@ impl Kubelet {
             cluster_dns: self.config.cluster_dns.clone(),
             capacity: self.config.capacity.clone(),
             policy: self.config.policy.clone(),
+            eviction: self.config.eviction.clone(),
         }
     }
 

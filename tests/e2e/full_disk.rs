@@ -81,6 +81,8 @@ fn outlasts_a_full_disk(role: &str) {
         if answer.succeeded() { Err(answer.stdout) } else { Ok(answer.stderr) }
     }));
     ask("delete configmap first").ok();
+    let refused = ask("delete pod graceful --grace-period=600");
+    assert!(refused.stderr.contains("--force"), "{}", refused.stderr);
     ask("delete pod graceful").ok();
     ask("delete pod forced --force").ok();
     assert_eq!(ask("get pods -o name").ok().trim(), "");
@@ -149,5 +151,31 @@ fn a_pod_that_fills_the_disk_is_evicted_alone_and_the_cluster_goes_on() {
     assert_ne!(ask(&["get", "pod", "filler", end]).ok(), "");
     ask(&["exec", "bystander", "--", "sh", "-c", "echo alive >/file"]).ok();
     stop(process, &data_dir);
+    run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
+}
+
+#[test]
+fn a_server_keeps_more_of_its_disk_free_than_up() {
+    isolate_network();
+    isolate_run();
+    let (disk, cache) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
+    let mount = ["-t", "tmpfs", "-o", "size=20g", "large"];
+    run(Command::new("mount").args(mount).arg(disk.path()), "").ok();
+    for (role, free, period) in [("up", "100Mi", "30s"), ("server", "1Gi", "5m0s")] {
+        let data_dir = disk.path().join(role);
+        let ask = |args: &[&str]| {
+            run(&mut kubectl(&data_dir.join("admin.kubeconfig"), cache.path(), args), "")
+        };
+        let (process, _) = start(role, &data_dir, 7001);
+        let config = until("the kubelet's configuration", || {
+            let node = ask(&["get", "nodes", "-o=jsonpath={.items[0].metadata.name}"]).stdout;
+            let answer = ask(&["get", "--raw", &format!("/api/v1/nodes/{node}/proxy/configz")]);
+            if answer.succeeded() { Ok(answer.json()) } else { Err(answer.stderr) }
+        });
+        let config = &config["kubeletconfig"];
+        assert_eq!(config["evictionHard"]["nodefs.available"], free, "{role}");
+        assert_eq!(config["evictionPressureTransitionPeriod"], period, "{role}");
+        stop(process, &data_dir);
+    }
     run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
 }

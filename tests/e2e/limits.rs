@@ -1,6 +1,7 @@
 //! Requests past the limits of docs/reference/limits.md: each is refused, and the cluster goes on in bounded memory.
 
 mod connections;
+mod node;
 
 use std::fs;
 

@@ -96,12 +96,14 @@ async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
         let pod = handle.pod();
         if pod.status.is_terminal()
             && !pod.is_static
-            && handle.eviction().is_none()
+            && !handle.discards_containers()
             && has_containers(shared, &pod).await
         {
-            // Its status stays as it is.
-            let message = "The containers of this ended pod are removed to free disk space.";
-            handle.disrupt(Disruption::at_once(REASON, message.to_owned()));
+            tracing::info!(
+                pod = pod.key(),
+                "removing an ended pod's containers to free disk space"
+            );
+            handle.discard_containers();
             is_pending = true;
         }
     }

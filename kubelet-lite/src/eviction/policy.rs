@@ -9,9 +9,9 @@ use super::Signal;
 
 /// Most disk that a server keeps free by default.
 const SERVER_FREE_DISK_BYTES: u64 = 2 << 30;
-/// Free space that a store needs to accept writes again. With a lower threshold, a pod could keep the cluster
-/// read-only and never be evicted.
-const STORE_FREE_DISK_BYTES: u64 = 48 << 20;
+/// Free space from which a full store accepts writes again, once it has used up its reserve. With a lower
+/// threshold, a pod could keep the cluster read-only and never be evicted.
+const STORE_FREE_DISK_BYTES: u64 = 64 << 20;
 /// Upstream's default.
 const SERVER_TRANSITION_PERIOD: Duration = Duration::from_secs(300);
 
@@ -99,5 +99,20 @@ impl FromStr for Amount {
                 .map(Self::Absolute),
         };
         amount.ok_or_else(|| format!("{text:?} is not an amount such as 500Mi or 10%"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_keeps_a_twentieth_of_its_disk_free_within_bounds() {
+        for (disk_mib, free_mib) in [(128, 32), (512, 64), (20 << 10, 1 << 10), (1 << 20, 2 << 10)]
+        {
+            let policy = Policy::of_server(disk_mib << 20);
+            let wanted = Threshold::hard(Signal::Disk, Amount::Absolute(free_mib << 20));
+            assert!(policy.thresholds.contains(&wanted), "{disk_mib} MiB: {policy:?}");
+        }
     }
 }

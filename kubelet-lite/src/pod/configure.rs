@@ -1,11 +1,13 @@
 //! Runtime configuration of one container: its spec with all references resolved. Writes the files
 //! that are mounted into it. Blocking.
 
+use std::collections::HashMap;
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use super::allowance::{Allowance, Exceeded};
 use super::env::{self, References};
 use super::expand::expand;
 use super::field::Facts;
@@ -58,11 +60,11 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
     let links = pod.spec.enable_service_links.unwrap_or(true);
     let services = services::variables(input.services, pod.namespace(), links);
     let with_files = super::env_file::resolve(&shared.layout, pod, spec)?;
-    let env = env::environment(pod, &with_files, &services, input.references, &facts)
+    let allowance = Allowance::of_variables();
+    let env = env::environment(pod, &with_files, &services, input.references, &facts, &allowance)
         .map_err(|error| error.to_string())?;
-    let lookup =
-        |name: &str| env.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str());
-    let expand_all = |words: &[String]| words.iter().map(|word| expand(word, lookup)).collect();
+    let [command, args] =
+        command_line(spec, &env, &allowance).map_err(|error| error.to_string())?;
     let mut mounts = bind::mounts(shared, pod, spec, &env, shared.config.runtime.features(""))?;
     let files = own_files(shared, input, &mut mounts, &pod_ips);
     files.map_err(|error| format!("files of the container: {error}"))?;
@@ -72,8 +74,8 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
         is_init: super::actual::runs_before_others(pod, spec),
         attempt: input.attempt,
         image: spec.image.clone(),
-        command: expand_all(&spec.command),
-        args: expand_all(&spec.args),
+        command,
+        args,
         working_dir: spec.working_dir.clone(),
         mounts,
         labels: labels(pod, spec),
@@ -100,6 +102,20 @@ pub fn configure(shared: &Shared, input: &Input<'_>) -> Result<ContainerConfig, 
     holdings::configure(shared, pod.uid(), &mut config)?;
     crate::volume::nested::prepare(&shared.layout, pod, &config.mounts)?;
     Ok(config)
+}
+
+/// The command and the arguments, with their variables expanded.
+fn command_line(
+    spec: &Spec,
+    env: &[(String, String)],
+    allowance: &Allowance,
+) -> Result<[Vec<String>; 2], Exceeded> {
+    let values: HashMap<&str, &str> = env.iter().map(|(name, value)| (&**name, &**value)).collect();
+    let expand_all = |words: &[String]| -> Result<Vec<String>, Exceeded> {
+        allowance.spend(words.len() * env::ENTRY_BYTES)?;
+        words.iter().map(|word| expand(word, allowance, |name| values.get(name).copied())).collect()
+    };
+    Ok([expand_all(&spec.command)?, expand_all(&spec.args)?])
 }
 
 /// As upstream labels containers in the runtime.

@@ -3,12 +3,17 @@
 //! Later entries win and may refer to earlier ones: services, then `envFrom`, then `env`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::allowance::{Allowance, Exceeded};
 use super::expand::expand;
 use super::field::{self, Facts};
 use super::qos;
 use super::types::{Container, EnvSource, KeyRef, Pod};
 use crate::volume::issued::{Issue, Place};
+
+/// The cost of a variable or an argument beside its text.
+pub const ENTRY_BYTES: usize = 32;
 
 /// Keys and values of a ConfigMap or Secret.
 pub type Values = BTreeMap<String, Vec<u8>>;
@@ -17,8 +22,8 @@ pub type Values = BTreeMap<String, Vec<u8>>;
 /// pod's namespace.
 #[derive(Clone, Debug, Default)]
 pub struct References {
-    pub config_maps: BTreeMap<String, Values>,
-    pub secrets: BTreeMap<String, Values>,
+    pub config_maps: BTreeMap<String, Arc<Values>>,
+    pub secrets: BTreeMap<String, Arc<Values>>,
     /// For volumes alone: their tokens and certificates.
     pub issued: BTreeMap<Place, Issue>,
 }
@@ -42,6 +47,8 @@ pub enum Error {
     Source(String),
     #[error("environment variable {0}: the value is not text")]
     NotText(String),
+    #[error(transparent)]
+    TooLarge(#[from] Exceeded),
 }
 
 /// The variables in the order in which they were first set.
@@ -69,16 +76,18 @@ pub fn environment(
     services: &[(String, String)],
     references: &References,
     facts: &Facts<'_>,
+    allowance: &Allowance,
 ) -> Result<Vec<(String, String)>, Error> {
     let mut variables = Variables::default();
     for (name, value) in services {
+        allowance.spend(ENTRY_BYTES + name.len() + value.len())?;
         variables.set(name, value.clone());
     }
     for from in &container.env_from {
         if let Some(wanted) = &from.config_map_ref {
             let optional = wanted.optional == Some(true);
             match references.config_maps.get(&wanted.name) {
-                Some(values) => set_all(&mut variables, &from.prefix, values),
+                Some(values) => set_all(&mut variables, &from.prefix, values, allowance)?,
                 None if optional => {}
                 None => return Err(Error::NoConfigMap(wanted.name.clone())),
             }
@@ -86,16 +95,21 @@ pub fn environment(
         if let Some(wanted) = &from.secret_ref {
             let optional = wanted.optional == Some(true);
             match references.secrets.get(&wanted.name) {
-                Some(values) => set_all(&mut variables, &from.prefix, values),
+                Some(values) => set_all(&mut variables, &from.prefix, values, allowance)?,
                 None if optional => {}
                 None => return Err(Error::NoSecret(wanted.name.clone())),
             }
         }
     }
     for variable in &container.env {
+        allowance.spend(ENTRY_BYTES + variable.name.len())?;
         let value = match &variable.value_from {
-            Some(source) => from_source(pod, container, &variable.name, source, references, facts)?,
-            None => Some(expand(&variable.value, |name| variables.get(name))),
+            Some(source) => {
+                let value = from_source(pod, container, &variable.name, source, references, facts)?;
+                allowance.spend(value.as_ref().map_or(0, String::len))?;
+                value
+            }
+            None => Some(expand(&variable.value, allowance, |name| variables.get(name))?),
         };
         if let Some(value) = value {
             variables.set(&variable.name, value);
@@ -106,8 +120,14 @@ pub fn environment(
 }
 
 /// Values that are not text are left out, as are names that no shell could set.
-fn set_all(variables: &mut Variables, prefix: &str, values: &Values) {
+fn set_all(
+    variables: &mut Variables,
+    prefix: &str,
+    values: &Values,
+    allowance: &Allowance,
+) -> Result<(), Exceeded> {
     for (key, value) in values {
+        allowance.spend(ENTRY_BYTES + prefix.len() + key.len() + value.len())?;
         let name = format!("{prefix}{key}");
         let valid = !name.is_empty()
             && !name.contains('=')
@@ -116,6 +136,7 @@ fn set_all(variables: &mut Variables, prefix: &str, values: &Values) {
             variables.set(&name, value.to_owned());
         }
     }
+    Ok(())
 }
 
 /// `None` if an optional object or key is missing: the variable is then not set.
@@ -164,7 +185,7 @@ fn from_source(
 fn key_of<'a>(
     pod: &Pod,
     wanted: &KeyRef,
-    values: Option<&'a Values>,
+    values: Option<&'a Arc<Values>>,
     missing: fn(String) -> Error,
     kind: &'static str,
 ) -> Result<Option<&'a [u8]>, Error> {
@@ -193,11 +214,10 @@ mod tests {
             "spec": {"containers": [container]}
         }))
         .expect("a pod");
-        let values = |pairs: &[(&str, &str)]| -> Values {
-            pairs
-                .iter()
-                .map(|(key, value)| ((*key).to_owned(), value.as_bytes().to_vec()))
-                .collect()
+        let values = |pairs: &[(&str, &str)]| -> Arc<Values> {
+            let own =
+                pairs.iter().map(|(key, value)| ((*key).to_owned(), value.as_bytes().to_vec()));
+            Arc::new(own.collect())
         };
         let references = References {
             config_maps: BTreeMap::from([("cm".to_owned(), values(&[("k", "v"), ("a b", "w")]))]),
@@ -212,7 +232,14 @@ mod tests {
             pod_ips: &["10.1.0.2".to_owned()],
             allocatable: &allocatable,
         };
-        environment(&pod, &pod.spec.containers[0], &services, &references, &facts)
+        environment(
+            &pod,
+            &pod.spec.containers[0],
+            &services,
+            &references,
+            &facts,
+            &Allowance::of_variables(),
+        )
     }
 
     #[test]
@@ -246,6 +273,16 @@ mod tests {
                 ("P", "q"),
             ]
         );
+    }
+
+    #[test]
+    fn variables_that_multiply_are_refused() {
+        let mut doubling = vec![json!({"name": "A", "value": "$(A)$(A)"}); 24];
+        doubling[0]["value"] = json!("a");
+        let from = json!({"prefix": "P".repeat(100_000), "configMapRef": {"name": "cm"}});
+        for container in [json!({"env": doubling}), json!({"envFrom": vec![from; 25]})] {
+            assert!(matches!(build(container).map(drop), Err(Error::TooLarge(_))));
+        }
     }
 
     #[test]

@@ -5,6 +5,7 @@
 use std::io;
 use std::path::Path;
 
+use super::allowance::Allowance;
 use super::container_spec::FileKeyRef;
 use super::types::{Container, EnvVar, Pod};
 use crate::layout::Layout;
@@ -15,13 +16,16 @@ const MAX_FILE_BYTES: u64 = 1 << 20;
 /// The container with plain values in place of its references to files. Blocking.
 pub fn resolve(layout: &Layout, pod: &Pod, container: &Container) -> Result<Container, String> {
     let mut env = Vec::new();
+    let (files, values) = (Allowance::of_env_files(), Allowance::of_variables());
     for variable in &container.env {
         let Some(wanted) = variable.value_from.as_ref().and_then(|from| from.file_key_ref.as_ref())
         else {
             env.push(variable.clone());
             continue;
         };
-        env.extend(value(layout, pod, wanted)?.map(|value| EnvVar {
+        let value = value(layout, pod, wanted, &files)?;
+        values.spend(value.as_ref().map_or(0, String::len)).map_err(|error| error.to_string())?;
+        env.extend(value.map(|value| EnvVar {
             name: variable.name.clone(),
             value: value.replace('$', "$$"), // Plain values are expanded.
             value_from: None,
@@ -30,7 +34,12 @@ pub fn resolve(layout: &Layout, pod: &Pod, container: &Container) -> Result<Cont
     Ok(Container { env, ..container.clone() })
 }
 
-fn value(layout: &Layout, pod: &Pod, wanted: &FileKeyRef) -> Result<Option<String>, String> {
+fn value(
+    layout: &Layout,
+    pod: &Pod,
+    wanted: &FileKeyRef,
+    files: &Allowance,
+) -> Result<Option<String>, String> {
     let FileKeyRef { volume_name, path, key, optional } = wanted;
     let volume = pod.spec.volumes.iter().find(|volume| volume.name == *volume_name);
     let volume = volume.ok_or_else(|| format!("fileKeyRef: volume {volume_name:?} not found"))?;
@@ -38,6 +47,7 @@ fn value(layout: &Layout, pod: &Pod, wanted: &FileKeyRef) -> Result<Option<Strin
         Err(error) if *optional && error.kind() == io::ErrorKind::NotFound => return Ok(None),
         text => text.map_err(|error| format!("couldn't read env file {path:?}: {error}"))?,
     };
+    files.spend(text.len()).map_err(|error| error.to_string())?;
     match find(&text.replace("\r\n", "\n"), key) {
         Ok("") if *optional => Ok(None),
         Ok("") => Err(format!("environment variable key {key:?} not found in file {path:?}")),

@@ -23,6 +23,7 @@ pub struct Handle {
 struct Slot {
     form: Form,
     gone: bool,
+    discards_containers: bool,
     allocated: Option<Arc<Pod>>,
     references_changed: bool,
     reported: Option<Arc<PodStatus>>,
@@ -80,6 +81,7 @@ impl Handle {
         let slot = Slot {
             form: Form::Parsed(pod),
             gone,
+            discards_containers: false,
             allocated: None,
             references_changed: false,
             reported: None,
@@ -159,6 +161,17 @@ impl Handle {
 
     pub fn eviction(&self) -> Option<Arc<Disruption>> {
         self.disruption().filter(|disruption| disruption.is_eviction())
+    }
+
+    /// Has the containers of an ended pod removed, with their files and logs. Its status stays.
+    pub fn discard_containers(&self) {
+        self.slot().discards_containers = true;
+        self.wake();
+    }
+
+    /// True if the pod's containers are removed once they have ended, as after an eviction.
+    pub fn discards_containers(&self) -> bool {
+        self.eviction().is_some() || self.slot().discards_containers
     }
 
     pub fn references_changed(&self) {

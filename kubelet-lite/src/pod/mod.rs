@@ -2,6 +2,7 @@
 //! (`plan`), their status (`report`), and the worker that acts (`worker`).
 
 pub mod actual;
+pub mod allowance;
 pub mod backoff;
 pub(crate) mod configure;
 mod container_spec;

@@ -21,6 +21,8 @@ use super::worker::Scope;
 
 /// Timeout of the first read of an object, as upstream.
 const FIRST_ANSWER: Duration = Duration::from_secs(1);
+/// Objects that one pod refers to. Each takes a watch.
+const MAX_OBJECTS: usize = 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
@@ -98,9 +100,11 @@ pub struct ReferenceCache {
 pub struct Subscriptions(BTreeMap<(Kind, String), Arc<Reference>>);
 
 #[derive(Debug, thiserror::Error)]
-#[error("failed to sync {} cache: timed out waiting for the condition", .kind.as_str())]
-pub struct NotSynced {
-    kind: Kind,
+pub enum Error {
+    #[error("failed to sync {} cache: timed out waiting for the condition", .0.as_str())]
+    NotSynced(Kind),
+    #[error("the pod refers to {0} ConfigMaps and Secrets, over the limit of {MAX_OBJECTS}")]
+    TooMany(usize),
 }
 
 impl ReferenceCache {
@@ -215,7 +219,7 @@ impl Subscriptions {
         &mut self,
         scope: &Scope,
         pod: &Pod,
-    ) -> Result<env::References, NotSynced> {
+    ) -> Result<env::References, Error> {
         self.read_some(scope, pod, referenced_by(pod)).await
     }
 
@@ -225,7 +229,10 @@ impl Subscriptions {
         scope: &Scope,
         pod: &Pod,
         wanted: Objects,
-    ) -> Result<env::References, NotSynced> {
+    ) -> Result<env::References, Error> {
+        if wanted.len() > MAX_OBJECTS {
+            return Err(Error::TooMany(wanted.len()));
+        }
         scope.shared.references.subscribe(self, pod.namespace(), wanted, &scope.handle);
         let mut values = env::References::default();
         for ((kind, name), reference) in &self.0 {
@@ -233,14 +240,14 @@ impl Subscriptions {
             let synced = tokio::time::timeout(FIRST_ANSWER, state.wait_for(Option::is_some)).await;
             let found = match synced {
                 Ok(Ok(state)) => state.as_ref().and_then(Clone::clone),
-                Ok(Err(_)) | Err(_) => return Err(NotSynced { kind: *kind }),
+                Ok(Err(_)) | Err(_) => return Err(Error::NotSynced(*kind)),
             };
             let Some(found) = found else { continue };
             let map = match kind {
                 Kind::ConfigMap => &mut values.config_maps,
                 Kind::Secret => &mut values.secrets,
             };
-            map.insert(name.clone(), (*found).clone());
+            map.insert(name.clone(), found);
         }
         Ok(values)
     }

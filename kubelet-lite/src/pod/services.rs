@@ -1,5 +1,7 @@
 //! Service environment variables (`WEB_SERVICE_HOST` …), as upstream sets them.
 
+use std::collections::HashMap;
+
 use objects::view::view;
 use serde::Deserialize;
 
@@ -33,12 +35,12 @@ pub fn variables(services: &[Service], namespace: &str, links: bool) -> Vec<(Str
     // The namespace's own comes last, so that it wins.
     chosen.sort_by_key(|service| (service.namespace == namespace, service.name.as_str()));
     let mut out: Vec<(String, String)> = Vec::new();
-    for service in chosen {
-        for (name, value) in of_service(service) {
-            match out.iter_mut().find(|(known, _)| *known == name) {
-                Some((_, known)) => *known = value,
-                None => out.push((name, value)),
-            }
+    let mut places = HashMap::new();
+    for (name, value) in chosen.into_iter().flat_map(of_service) {
+        let place = *places.entry(name.clone()).or_insert(out.len());
+        match out.get_mut(place) {
+            Some((_, known)) => *known = value,
+            None => out.push((name, value)),
         }
     }
     out

@@ -15,6 +15,8 @@ pub enum Phase {
     Running,
     Succeeded,
     Failed,
+    /// Also any other text, which the API accepts. A pod that cannot be read would stop the watch of all.
+    #[serde(other)]
     Unknown,
 }
 

@@ -3,7 +3,7 @@
 //! A typed k8s-openapi Pod is several times as large. Rare and large parts are boxed. Fields that the
 //! kubelet does not support are here too, so that they can be refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use objects::object::drop_nulls;
@@ -188,16 +188,15 @@ impl PodSpec {
 
     /// The volumes that a container names. As upstream, others are not set up, so their sources need not exist.
     pub fn used_volumes(&self) -> Vec<&Volume> {
-        let used = self.volumes.iter().filter(|volume| {
-            self.all_containers().chain(&self.ephemeral_containers).any(|container| {
-                let sources = container.env.iter().filter_map(|one| one.value_from.as_ref());
-                let mut files = sources.filter_map(|source| source.file_key_ref.as_ref());
-                container.volume_mounts.iter().any(|mount| mount.name == volume.name)
-                    || container.volume_devices.iter().any(|device| device.name == volume.name)
-                    || files.any(|file| file.volume_name == volume.name)
-            })
-        });
-        used.collect()
+        let mut used: BTreeSet<&str> = BTreeSet::new();
+        for container in self.all_containers().chain(&self.ephemeral_containers) {
+            let sources = container.env.iter().filter_map(|one| one.value_from.as_ref());
+            let files = sources.filter_map(|source| source.file_key_ref.as_ref());
+            used.extend(files.map(|file| file.volume_name.as_str()));
+            used.extend(container.volume_mounts.iter().map(|mount| mount.name.as_str()));
+            used.extend(container.volume_devices.iter().map(|device| device.name.as_str()));
+        }
+        self.volumes.iter().filter(|volume| used.contains(volume.name.as_str())).collect()
     }
 
     pub fn container(&self, name: &str) -> Option<&Container> {

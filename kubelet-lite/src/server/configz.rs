@@ -7,6 +7,7 @@ use objects::quantity::{Format, Quantity};
 use serde_json::{Value, json};
 
 use super::{Nodes, Refusal};
+use crate::eviction::{Amount, Policy};
 use crate::node::object::LEASE_SECONDS;
 
 pub(super) async fn configz(
@@ -16,7 +17,6 @@ pub(super) async fn configz(
     let node = nodes.addressed(&headers)?;
     let policy = &node.policy;
     let idle_timeout = base::duration::format(policy.stream_idle_timeout.unwrap_or_default());
-    let log_bytes = i64::try_from(policy.log_limits.file_bytes).unwrap_or(-1);
     let mut config = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -27,9 +27,11 @@ pub(super) async fn configz(
         "authorization": {"mode": "Webhook"},
         "cgroupDriver": "cgroupfs",
         "configMapAndSecretChangeDetectionStrategy": "Watch",
-        "containerLogMaxSize": Quantity::new(log_bytes, Format::BinarySi).to_string(),
+        "containerLogMaxSize": quantity(policy.log_limits.file_bytes),
         "containerLogMaxFiles": policy.log_limits.files,
         "eventRecordQPS": policy.event_rate.map_or(0, |rate| rate.per_second.get()),
+        "evictionHard": hard_thresholds(&node.eviction),
+        "evictionPressureTransitionPeriod": base::duration::format(node.eviction.transition_period),
         "failSwapOn": false,
         "maxPods": node.capacity.pods,
         "nodeLeaseDurationSeconds": LEASE_SECONDS,
@@ -48,4 +50,18 @@ pub(super) async fn configz(
         config["clusterDomain"] = json!(dns.domain);
     }
     Ok(Json(json!({"kubeletconfig": config})))
+}
+
+/// -1 stands for no limit.
+fn quantity(amount: u64) -> String {
+    Quantity::new(i64::try_from(amount).unwrap_or(-1), Format::BinarySi).to_string()
+}
+
+fn hard_thresholds(policy: &Policy) -> Value {
+    let hard = policy.thresholds.iter().filter(|threshold| threshold.grace_period.is_none());
+    hard.map(|threshold| match threshold.minimum {
+        Amount::Absolute(amount) => (threshold.signal.name(), quantity(amount)),
+        Amount::Percent(percent) => (threshold.signal.name(), format!("{percent}%")),
+    })
+    .collect()
 }

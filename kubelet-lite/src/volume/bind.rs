@@ -7,6 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use super::atomic::DATA;
 use super::{directory, sub_path};
+use crate::pod::allowance::Allowance;
 use crate::pod::expand::expand;
 use crate::pod::shared::Shared;
 use crate::pod::types::{Container, Pod, VolumeMount};
@@ -115,13 +116,14 @@ fn about_place(mount: &VolumeMount, why: &str) -> String {
 /// A variable without a value is an error: the path would be shared by accident.
 fn expand_sub_path(expression: &str, env: &[(String, String)]) -> Result<String, String> {
     let missing = RefCell::new(BTreeSet::new());
-    let path = expand(expression, |name| {
+    let path = expand(expression, &Allowance::of_sub_path(), |name| {
         let known = env.iter().find(|(known, value)| known == name && !value.is_empty());
         if known.is_none() {
             missing.borrow_mut().insert(name.to_owned());
         }
         known.map(|(_, value)| value.as_str())
     });
+    let path = path.map_err(|error| format!("subPathExpr {expression:?}: {error}"))?;
     let missing = missing.into_inner();
     if missing.is_empty() {
         return Ok(path);
@@ -153,5 +155,7 @@ mod tests {
         assert_eq!(expand_sub_path("logs/$(POD)", &env).as_deref(), Ok("logs/web"));
         let error = expand_sub_path("$(EMPTY)/$(NONE)", &env).expect_err("refused");
         assert!(error.ends_with("missing value for EMPTY, NONE"), "{error}");
+        let error = expand_sub_path(&"$(POD)".repeat(1366), &env).expect_err("refused");
+        assert!(error.contains("over the limit of 4096 bytes"), "{error}");
     }
 }

@@ -7,11 +7,15 @@ use super::issued::Issue;
 use super::spec::{
     ConfigMapSource, DEFAULT_FILE_MODE, DownwardApiSource, KeyToPath, SecretSource, Volume,
 };
+use crate::pod::allowance::{Allowance, Exceeded};
 use crate::pod::env::{References, Values};
 use crate::pod::field;
 use crate::pod::qos;
 use crate::pod::types::Pod;
 use crate::runtime::host::user_namespace::Ids;
+
+/// The cost of a file beside its content, and of each directory in its path.
+const NAME_BYTES: usize = 1024;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -31,12 +35,32 @@ pub enum Error {
     NoContainer(String),
     #[error("volume source {0} is not supported yet")]
     Source(String),
+    #[error(transparent)]
+    TooLarge(#[from] Exceeded),
 }
 
 pub struct Context<'a> {
     pub pod: &'a Pod,
-    pub references: &'a References,
-    pub allocatable: &'a BTreeMap<String, String>,
+    references: &'a References,
+    allocatable: &'a BTreeMap<String, String>,
+    allowance: Allowance,
+}
+
+impl<'a> Context<'a> {
+    /// For one pass over the pod's volumes.
+    pub fn new(
+        pod: &'a Pod,
+        references: &'a References,
+        allocatable: &'a BTreeMap<String, String>,
+    ) -> Self {
+        Self { pod, references, allocatable, allowance: Allowance::of_volume_files() }
+    }
+
+    fn add(&self, payload: &mut Payload, path: &str, entry: Entry) -> Result<(), Error> {
+        self.allowance.spend(entry.content.len() + NAME_BYTES * path.split('/').count())?;
+        payload.insert(path.to_owned(), entry);
+        Ok(())
+    }
 }
 
 /// Mode and owner of files that have none of their own.
@@ -72,7 +96,7 @@ pub fn payload(context: &Context<'_>, volume: &Volume) -> Result<Option<Payload>
         let defaults = Defaults::new(projected.default_mode, projected.default_user);
         for (index, source) in projected.sources.iter().enumerate() {
             if let Some(issue) = context.references.issued.get(&(volume.name.clone(), index)) {
-                add_issue(context.pod, issue, defaults, &mut payload);
+                add_issue(context, issue, defaults, &mut payload)?;
             }
             if let Some(name) = source.other.keys().next() {
                 return Err(Error::Source(name.clone()));
@@ -94,13 +118,20 @@ pub fn payload(context: &Context<'_>, volume: &Volume) -> Result<Option<Payload>
 }
 
 /// As upstream, the files are for their readers alone where these are known: by the pod's user or group.
-fn add_issue(pod: &Pod, issue: &Issue, defaults: Defaults, payload: &mut Payload) {
+fn add_issue(
+    context: &Context<'_>,
+    issue: &Issue,
+    defaults: Defaults,
+    payload: &mut Payload,
+) -> Result<(), Error> {
+    let pod = context.pod;
     let user = issue.user.or(defaults.user).or_else(|| common_user(pod));
     let group = pod.spec.security_context.as_ref().and_then(|security| security.fs_group);
     let mode = (user.is_some() || group.is_some()).then_some(0o600);
     for (path, content) in &issue.files {
-        payload.insert(path.clone(), defaults.entry(content.clone().into_bytes(), mode, user));
+        context.add(payload, path, defaults.entry(content.clone().into_bytes(), mode, user))?;
     }
+    Ok(())
 }
 
 /// The `runAsUser` of all containers, if they agree. One that the node lacks is refused at their start.
@@ -121,9 +152,15 @@ fn add_config_map(
 ) -> Result<(), Error> {
     let optional = source.optional == Some(true);
     match context.references.config_maps.get(&source.name) {
-        Some(values) => {
-            add_values(values, &source.items, defaults, optional, payload, Error::NoConfigKey)
-        }
+        Some(values) => add_values(
+            context,
+            values,
+            &source.items,
+            defaults,
+            optional,
+            payload,
+            Error::NoConfigKey,
+        ),
         None if optional => Ok(()),
         None => Err(Error::NoConfigMap(source.name.clone())),
     }
@@ -137,9 +174,15 @@ fn add_secret(
 ) -> Result<(), Error> {
     let optional = source.optional == Some(true);
     match context.references.secrets.get(&source.secret_name) {
-        Some(values) => {
-            add_values(values, &source.items, defaults, optional, payload, Error::NoSecretKey)
-        }
+        Some(values) => add_values(
+            context,
+            values,
+            &source.items,
+            defaults,
+            optional,
+            payload,
+            Error::NoSecretKey,
+        ),
         None if optional => Ok(()),
         None => Err(Error::NoSecret(source.secret_name.clone())),
     }
@@ -147,6 +190,7 @@ fn add_secret(
 
 /// All keys under their names, or just the listed ones under their paths.
 fn add_values(
+    context: &Context<'_>,
     values: &Values,
     items: &[KeyToPath],
     defaults: Defaults,
@@ -155,11 +199,9 @@ fn add_values(
     missing: fn(String) -> Error,
 ) -> Result<(), Error> {
     if items.is_empty() {
-        let all = values
-            .iter()
-            .map(|(key, content)| (key.clone(), defaults.entry(content.clone(), None, None)));
-        payload.extend(all);
-        return Ok(());
+        return values.iter().try_for_each(|(key, content)| {
+            context.add(payload, key, defaults.entry(content.clone(), None, None))
+        });
     }
     for item in items {
         let Some(content) = values.get(&item.key) else {
@@ -169,7 +211,7 @@ fn add_values(
             return Err(missing(item.key.clone()));
         };
         let entry = defaults.entry(content.clone(), item.mode, item.user);
-        payload.insert(item.path.clone(), entry);
+        context.add(payload, &item.path, entry)?;
     }
     Ok(())
 }
@@ -197,7 +239,7 @@ fn add_downward_api(
             continue;
         };
         let entry = defaults.entry(content.into_bytes(), file.mode, file.user);
-        payload.insert(file.path.clone(), entry);
+        context.add(payload, &file.path, entry)?;
     }
     Ok(())
 }
@@ -213,14 +255,14 @@ mod tests {
             "spec": {"containers": [{"name": "c", "resources": {"limits": {"cpu": "2"}}}]}
         }))
         .expect("a pod");
-        let values = |key: &str| Values::from([(key.to_owned(), b"v".to_vec())]);
+        let values = |key: &str| Values::from([(key.to_owned(), b"v".to_vec())]).into();
         let references = References {
             config_maps: BTreeMap::from([("cm".to_owned(), values("k"))]),
             secrets: BTreeMap::from([("s".to_owned(), values("p"))]),
             ..References::default()
         };
         let allocatable = BTreeMap::new();
-        let context = Context { pod: &pod, references: &references, allocatable: &allocatable };
+        let context = Context::new(&pod, &references, &allocatable);
         let volume: Volume = serde_json::from_value(volume).expect("a volume");
         let payload = payload(&context, &volume)?.expect("files");
         let text = |entry: Entry| String::from_utf8(entry.content).expect("text");

@@ -1,4 +1,4 @@
-//! Extreme values in the numeric and time fields of the kinds that controllers, scheduler and kubelet read.
+//! Extreme numbers, times, strings and lengths of lists in the fields of the kinds that controllers, scheduler and kubelet read.
 //!
 //! The fields come from the schema table, and the apiserver decides which values are valid. Each value gets
 //! an object of its own, then `CORACLE_SEED` combines some. `extremes.json` lists the kinds in order, each
@@ -26,10 +26,20 @@ const COMBINATIONS: (usize, usize) = (4, 4);
 const SKIPPED: [&str; 5] =
     ["ObjectMeta", "PodTemplateSpec", "HTTPGetAction", "TCPSocketAction", "GRPCAction"];
 
+/// Length of long strings and lists. The test of limits on a real node has the largest ones, in fewer fields.
+const LONG_BYTES: usize = 16 << 10;
+const LONG_LIST: usize = 300;
+/// Stands for a list's first element, repeated.
+const REPEATED: Value = Value::Null;
+const MAX_PEAK_KIB: u64 = 512 << 10;
+
+/// The extreme values of a type.
+type Extremes = fn(&Type) -> Vec<Value>;
+
 /// The path of a field, and a value for it.
 type Change = (Vec<&'static str>, Value);
 
-fn extremes(kind: &Type) -> Vec<Value> {
+fn numbers(kind: &Type) -> Vec<Value> {
     match kind {
         Type::Int32 => vec![json!(i32::MIN), json!(0), json!(i32::MAX)],
         Type::Int64 => vec![json!(i64::MIN), json!(0), json!(i32::MAX), json!(i64::MAX)],
@@ -42,26 +52,61 @@ fn extremes(kind: &Type) -> Vec<Value> {
             ["-9223372036854775807", "0", "1n", "9223372036854775807"].map(Value::from).into()
         }
         Type::IntOrString => vec![json!(0), json!(i32::MAX), json!("100%"), json!("2147483647%")],
-        Type::List(element) | Type::Map(element) => extremes(element),
+        Type::List(element) | Type::Map(element) => numbers(element),
         _ => Vec::new(),
     }
 }
 
-fn changes(schema: &'static Schema, parent: &[&'static str]) -> Vec<Change> {
+fn strings_and_counts(kind: &Type) -> Vec<Value> {
+    match kind {
+        Type::String => {
+            let long = |piece: &str| piece.repeat(LONG_BYTES / piece.len());
+            [long("a"), long("$(*/"), "\u{1b}é\n\0".to_owned()].map(Value::from).into()
+        }
+        Type::List(element) => [vec![REPEATED], strings_and_counts(element)].concat(),
+        Type::Map(element) => {
+            strings_and_counts(element).into_iter().filter(|one| *one != REPEATED).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Repeats the first element of a list, under other names.
+fn repeat(list: &mut Value, element: &Type) {
+    let mut first = list.get(0).cloned().unwrap_or_default();
+    match element.schema() {
+        Some(schema) => make(&mut first, schema),
+        None if first.is_null() => first = json!("a"),
+        None => {}
+    }
+    let copy = |number: usize| {
+        let mut copy = first.clone();
+        let name = if copy.is_object() { copy.get_mut("name") } else { Some(&mut copy) };
+        if let Some(Value::String(name)) = name.filter(|_| number > 0) {
+            name.push_str(&number.to_string());
+        }
+        copy
+    };
+    *list = (0..LONG_LIST).map(copy).collect();
+}
+
+fn changes(extremes: Extremes, schema: &'static Schema, parent: &[&'static str]) -> Vec<Change> {
     let mut all = Vec::new();
     for field in &schema.fields {
         let path = [parent, &[field.name]].concat();
         match field.kind.schema() {
             Some(inner) if SKIPPED.contains(&inner.type_name()) => {}
-            Some(inner) => all.extend(changes(inner, &path)),
-            None => all.extend(extremes(&field.kind).into_iter().map(|one| (path.clone(), one))),
+            inner => {
+                all.extend(extremes(&field.kind).into_iter().map(|one| (path.clone(), one)));
+                all.extend(inner.into_iter().flat_map(|inner| changes(extremes, inner, &path)));
+            }
         }
     }
     all
 }
 
-/// Sets a field. An object that is missing on the way is made, with its required strings.
-fn set(object: &mut Value, schema: &Schema, path: &[&str], extreme: &Value) {
+/// Makes an object that is missing, with its required strings.
+fn make(object: &mut Value, schema: &Schema) {
     if object.is_null() {
         for field in &schema.fields {
             if field.required && matches!(field.kind, Type::String) {
@@ -69,6 +114,10 @@ fn set(object: &mut Value, schema: &Schema, path: &[&str], extreme: &Value) {
             }
         }
     }
+}
+
+fn set(object: &mut Value, schema: &Schema, path: &[&str], extreme: &Value) {
+    make(object, schema);
     let field = schema.field(path[0]).expect("a path from the schema");
     set_within(&mut object[field.name], &field.kind, &path[1..], extreme);
 }
@@ -76,6 +125,9 @@ fn set(object: &mut Value, schema: &Schema, path: &[&str], extreme: &Value) {
 /// Follows the first element of a list, and all entries of a map.
 fn set_within(value: &mut Value, kind: &Type, path: &[&str], extreme: &Value) {
     match (kind, kind.schema()) {
+        (Type::List(element), _) if path.is_empty() && *extreme == REPEATED => {
+            repeat(value, element)
+        }
         (Type::List(element), _) => {
             if value.get(0).is_none() {
                 *value = json!([null]);
@@ -98,7 +150,11 @@ fn set_within(value: &mut Value, kind: &Type, path: &[&str], extreme: &Value) {
 /// False if the server has refused the request as invalid.
 fn is_accepted<T>(result: kube::Result<T>, what: &Value) -> bool {
     let Err(error) = result else { return true };
-    assert!(matches!(rest::code(&error), Some(400 | 403 | 409 | 422)), "{error}: {what}");
+    assert!(
+        matches!(rest::code(&error), Some(400 | 403 | 409 | 413 | 422)),
+        "{error}: {:.2000}",
+        what.to_string()
+    );
     false
 }
 
@@ -153,10 +209,15 @@ impl Kind {
     }
 
     /// Returns the changes that are valid.
-    async fn try_all(&self, cluster: &Cluster, random: &mut StdRng) -> Vec<Change> {
+    async fn try_all(
+        &self,
+        cluster: &Cluster,
+        extremes: Extremes,
+        random: &mut StdRng,
+    ) -> Vec<Change> {
         cluster.create(&self.collection, &self.sample).await;
         let mut valid = Vec::new();
-        for (number, change) in changes(self.schema, &[]).into_iter().enumerate() {
+        for (number, change) in changes(extremes, self.schema, &[]).into_iter().enumerate() {
             if self.write(cluster, format!("one-{number}"), &[&change]).await {
                 valid.push(change);
             }
@@ -217,6 +278,21 @@ async fn end_pods(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn extreme_values_panic_no_controller_scheduler_or_kubelet() {
+    assert_eq!(try_kinds(numbers).await, [""; 0], "these took no extreme number");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn extreme_values_of_strings_and_lists_panic_nothing_and_take_bounded_memory() {
+    let untouched = try_kinds(strings_and_counts).await;
+    assert!(!untouched.iter().any(|resource| resource == "pods"), "{untouched:?}");
+    let status = std::fs::read_to_string("/proc/self/status").expect("readable");
+    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("a peak");
+    let peak: u64 = peak.trim_end_matches("kB").trim().parse().expect("a number");
+    assert!(peak < MAX_PEAK_KIB, "the cluster took {peak} KiB");
+}
+
+/// Returns the resources for which no value was valid.
+async fn try_kinds(extremes: Extremes) -> Vec<String> {
     // The components catch their panics, so only the hook sees them all.
     static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
     let print = std::panic::take_hook();
@@ -240,12 +316,14 @@ async fn extreme_values_panic_no_controller_scheduler_or_kubelet() {
 
     let kinds: Vec<(String, Value)> =
         serde_json::from_str(include_str!("extremes.json")).expect("pairs");
-    for (resource, additions) in &kinds {
-        let valid = Kind::new(resource, additions).try_all(&cluster, &mut random).await;
-        assert!(!valid.is_empty(), "{resource} took no extreme value");
+    let mut untouched = Vec::new();
+    for (resource, additions) in kinds {
+        let valid = Kind::new(&resource, &additions).try_all(&cluster, extremes, &mut random).await;
+        untouched.extend(valid.is_empty().then_some(resource));
     }
     roll_out(&cluster, "first").await;
     end_pods(&cluster).await;
     let panics = PANICS.lock().unwrap().clone();
     assert!(panics.is_empty(), "with CORACLE_SEED={seed}: {panics:#?}");
+    untouched
 }

@@ -141,4 +141,21 @@ async fn a_pod_stays_ready_when_it_gets_an_image_that_the_node_has() {
     );
     let events = cluster.text(&watch).await.expect("the changes");
     assert!(!events.contains("ContainersNotReady"), "{events}");
+
+    secret(&cluster, "right", "right").await;
+    for (name, image) in [("earlier", "private:2"), ("pulls", "private:1")] {
+        let container = json!({"name": "c", "image": image, "imagePullPolicy": "Always"});
+        let spec = json!({"imagePullSecrets": [{"name": "right"}], "containers": [container]});
+        cluster.pod(name, json!({}), spec).await;
+        cluster.until_pod(name, "ready", is_ready).await;
+    }
+    let ready = cluster.until_pod("pulls", "ready", is_ready).await;
+    let patch = json!({"spec": spec("private:2")});
+    let patch = patch_request(&pod_path("pulls"), PatchKind::Strategic, &patch);
+    cluster.admin.request_text(patch.expect("a request")).await.expect("patched");
+    cluster.until_pod("pulls", "replaced", |pod| container(pod)["restartCount"] == 1).await;
+    let since = ready["metadata"]["resourceVersion"].as_str().expect("a version");
+    let watch = format!("{}{since}", watch.trim_end_matches(version));
+    let events = cluster.text(&watch).await.expect("the changes");
+    assert!(events.contains("ContainersNotReady"), "a pull may take long: {events}");
 }

@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use crate::runtime::{PullAuth, Reference};
 
 const DOCKER_HUB: &str = "index.docker.io";
+/// Users that one keyring offers for an image. Each may cost a pull.
+const MAX_USERS: usize = 32;
 
 /// One user of a registry.
 #[derive(Clone, Debug)]
@@ -96,7 +98,8 @@ impl<'a> Keyring<'a> {
         self.matching.sort_by(|(a, _), (b, _)| b.cmp(a));
         let mut found: Vec<PullCredentials> = vec![];
         for (_, credentials) in self.matching {
-            if !found.iter().any(|known| known.auth == credentials.auth) {
+            if found.len() < MAX_USERS && !found.iter().any(|known| known.auth == credentials.auth)
+            {
                 found.push(credentials);
             }
         }

@@ -129,6 +129,14 @@ mod tests {
     }
 
     #[test]
+    fn only_so_many_users_are_tried() {
+        let entry = |at| format!(r#""{}.io": {{"username": "u{at}"}}"#, "*".repeat(at));
+        let entries: Vec<String> = (1..100).map(entry).collect();
+        let many = secret(CONFIG_JSON, &format!(r#"{{"auths": {{{}}}}}"#, entries.join(",")));
+        assert_eq!(find(&[("s", Some(&many))], "quay.io/a").0.len(), 32);
+    }
+
+    #[test]
     fn unusable_secrets_are_named() {
         let broken = secret(CONFIG_JSON, "{");
         let auth = secret(CONFIG_JSON, r#"{"auths": {"quay.io": {"auth": "%"}}}"#);

@@ -22,7 +22,7 @@ use crate::pod::handle::Desired;
 use crate::pod::plan::{self, Action, Plan, Stage};
 use crate::pod::status::PodStatus;
 use crate::pod::time::{Time, sleep_until_nanos};
-use crate::pod::types::Pod;
+use crate::pod::types::{Pod, PullPolicy};
 use crate::pod::{disruption, rejection, report};
 use crate::probe::results::ProbeResults;
 use crate::probe::run::Probers;
@@ -277,7 +277,9 @@ impl Worker {
     async fn replaces_at_once(&mut self, pod: &Pod, actual: &Actual, plan: &Plan) -> bool {
         let replacements = plan::replacements(pod, actual, plan);
         for spec in &replacements {
-            if self.starts.is_held_up(&spec.name)
+            // A pull may take minutes, in which the pod must get no traffic.
+            if spec.pull_policy() == PullPolicy::Always
+                || self.starts.is_held_up(&spec.name)
                 || !matches!(self.scope.runtime().image_status(&spec.image).await, Ok(Some(_)))
             {
                 return false;
@@ -390,9 +392,9 @@ impl Worker {
         {
             plan.actions = plan::stop_all(actual);
         }
-        let is_evicted = self.scope.handle.eviction().is_some()
+        let discards = self.scope.handle.discards_containers()
             || pod.status.reason.as_deref() == Some(eviction::REASON);
-        if plan.stage == Stage::Stopped && is_evicted {
+        if plan.stage == Stage::Stopped && discards {
             // Their files and logs may be what fills the disk, and keeps the store from taking the status.
             let ids = actual.containers.iter().map(|container| container.id.clone());
             plan.actions.extend(ids.map(|id| Action::RemoveContainer { id }));

@@ -1,5 +1,6 @@
 //! The images of one pod: pulls by policy and credentials, and their back-off.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -129,9 +130,11 @@ impl Images {
                 return vec![];
             }
         };
-        let secrets = pod.spec.image_pull_secrets.iter().filter(|secret| !secret.name.is_empty());
-        let secrets: Vec<(&str, Option<&Values>)> = secrets
-            .map(|secret| (secret.name.as_str(), references.secrets.get(&secret.name)))
+        let mut seen = BTreeSet::from([""]);
+        let names = pod.spec.image_pull_secrets.iter().map(|secret| secret.name.as_str());
+        let secrets: Vec<(&str, Option<&Values>)> = names
+            .filter(|name| seen.insert(*name))
+            .map(|name| (name, references.secrets.get(name).map(Arc::as_ref)))
             .collect();
         let (found, faults) = credentials::find(&secrets, image);
         if !faults.is_empty() {

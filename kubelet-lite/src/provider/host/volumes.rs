@@ -241,8 +241,7 @@ async fn write_volumes(
     let (shared, pod) = (scope.shared.clone(), pod.clone());
     let stamp = stamp(shared.now());
     let work = move || {
-        let context =
-            Context { pod: &pod, references: &references, allocatable: &shared.allocatable };
+        let context = Context::new(&pod, &references, &shared.allocatable);
         // Tokens and Secrets are for the pod, not for other users of the host.
         std::fs::DirBuilder::new()
             .recursive(true)

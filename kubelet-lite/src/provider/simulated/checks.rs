@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use crate::pod::allowance::Allowance;
 use crate::pod::env::{self, References, Values};
 use crate::pod::field::Facts;
 use crate::pod::references::{self, Kind, Subscriptions};
@@ -34,7 +35,7 @@ pub async fn references(
     let read = subscriptions.read_some(scope, pod, wanted).await;
     let mut found = read.map_err(|error| error.to_string())?;
     let root_ca = Values::from([(ROOT_CA_KEY.to_owned(), Vec::new())]);
-    found.config_maps.insert(ROOT_CA.to_owned(), root_ca);
+    found.config_maps.insert(ROOT_CA.to_owned(), root_ca.into());
     Ok(Some(found))
 }
 
@@ -43,7 +44,7 @@ fn failed(volume: &Volume, reason: impl ToString) -> String {
 }
 
 pub fn files(shared: &Shared, pod: &Pod, references: &References) -> Result<(), String> {
-    let context = Context { pod, references, allocatable: &shared.allocatable };
+    let context = Context::new(pod, references, &shared.allocatable);
     for volume in pod.spec.used_volumes() {
         payload(&context, volume).map_err(|error| failed(volume, error))?;
     }
@@ -73,7 +74,8 @@ pub fn variables(
     spec.env.retain(|variable| !is_from_file(variable));
     let facts =
         Facts { node_name: "", host_ip: "", pod_ips: &[], allocatable: &shared.allocatable };
-    let resolved = env::environment(pod, &spec, &[], references, &facts);
+    let resolved =
+        env::environment(pod, &spec, &[], references, &facts, &Allowance::of_variables());
     resolved.map(drop).map_err(|error| error.to_string())
 }
 
