@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use local::exit;
+use local::output::error_text;
 use store_flags::config_file::FileError;
 use store_flags::settings::{ProgramName, Settings};
 use store_flags::sources::{self, Invocation, Raw, SourceError};
@@ -24,7 +25,7 @@ pub fn run(program: ProgramName, arguments: Vec<OsString>) -> ExitCode {
             return ExitCode::SUCCESS;
         }
         Err(error) => {
-            eprintln!("error: {error}\n{}", help::usage_hint(program));
+            eprintln!("error: {}\n{}", error_text(&error), help::usage_hint(program));
             return exit::usage();
         }
     };
@@ -34,12 +35,12 @@ pub fn run(program: ProgramName, arguments: Vec<OsString>) -> ExitCode {
     {
         Ok(settings) => settings,
         Err(error) => {
-            eprintln!("error: {error:#}");
+            eprintln!("error: {}", error_text(&error));
             return invalid_settings(program);
         }
     };
     if let Err(error) = settings.log.start() {
-        eprintln!("error: {error:#}");
+        eprintln!("error: {}", error_text(&error));
         return ExitCode::FAILURE;
     }
     for note in &settings.notes {

@@ -29,7 +29,7 @@ pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
         "Coracle has a cluster {name:?} that was not created by kind; choose another --name"
     );
     for warning in warnings {
-        eprintln!("warning: {warning}");
+        eprintln!("warning: {}", local::output::error_text(&warning));
     }
 
     call.say(&format!("Creating cluster {name:?} ..."));

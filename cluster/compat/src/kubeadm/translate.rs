@@ -146,7 +146,7 @@ fn with_extra_flags(flags: &Flags, config: &Configuration) -> anyhow::Result<Fla
     }
     let Outcome { fields: added, verdict, .. } = all.finish();
     for warning in verdict? {
-        eprintln!("warning: {warning}");
+        eprintln!("warning: {}", local::output::error_text(&warning));
     }
     Ok(Flags(added))
 }

@@ -137,7 +137,8 @@ impl Cluster {
         self.stop()?;
         // Before the files that prove whose the entries are. Damaged ones must not prevent the deletion.
         if let Err(error) = self.forget_kubeconfigs(further) {
-            eprintln!("note: the context of cluster {} stays: {error:#}", self.title());
+            let error = local::output::error_text(&error);
+            eprintln!("note: the context of cluster {} stays: {error}", self.title());
         }
         if !self.local.exists() {
             return Ok(Vec::new());

@@ -84,7 +84,8 @@ impl Cluster {
             false => self.stop().and_then(|()| files::remove(&self.settings_file())),
         };
         if let Err(error) = undone {
-            eprintln!("note: {} stays: {error:#}", self.directory().display());
+            let error = local::output::error_text(&error);
+            eprintln!("note: {} stays: {error}", self.directory().display());
         }
         Err(error)
     }

@@ -52,7 +52,9 @@ pub struct Resolved {
 
 impl Resolved {
     pub fn warn(&self) {
-        self.warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
+        self.warnings
+            .iter()
+            .for_each(|warning| eprintln!("warning: {}", local::output::error_text(&warning)));
     }
 
     /// Adds the settings that `fill` finds and that are still open. `origin` begins each message.

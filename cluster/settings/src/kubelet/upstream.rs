@@ -72,7 +72,7 @@ pub fn value_fault(parsed: Result<clap::ArgMatches, clap::Error>) -> Option<Stri
 pub fn translate(arguments: Vec<OsString>) -> Result<Vec<OsString>, Usage> {
     let (kept, warning) = settle(arguments)?;
     if let Some(warning) = warning {
-        eprintln!("warning: {warning}");
+        eprintln!("warning: {}", local::output::error_text(&warning));
     }
     Ok(kept)
 }

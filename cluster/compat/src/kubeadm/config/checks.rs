@@ -32,7 +32,7 @@ impl Configuration {
             self.rehearse(&mut findings);
         }
         if let Some(warning) = findings.finish()?.warning() {
-            eprintln!("warning: {warning}");
+            eprintln!("warning: {}", local::output::error_text(&warning));
         }
         if !has(&self.kubelet, "clusterDNS") {
             self.kubelet["clusterDNS"] = json!([self.dns_address()?]);
