@@ -126,7 +126,7 @@ impl Registry {
             let committed = match self.commit(commit).await {
                 Err(mut refusal) if refusal.code == 507 && row.strategy.has_grace_period() => {
                     if is_store_full {
-                        refusal.message.push_str(FORCE_HINT);
+                        refusal.message.push_str(if is_direct { FORCE_HINT } else { "" });
                         return Err(refusal);
                     }
                     (is_store_full, current) = (true, Some(kv));

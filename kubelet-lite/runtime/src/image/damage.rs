@@ -23,6 +23,14 @@ use super::store::{Store, chain_of};
 const SYNCED: &str = "synced";
 const CENSUS: &str = "census";
 
+/// The form in which a use of an image needs its layers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Needs {
+    /// A layer that is unpacked needs no blob.
+    Trees,
+    Blobs,
+}
+
 /// The directories of the layers that this process has found whole.
 #[derive(Debug, Default)]
 pub(super) struct Counted(Mutex<BTreeSet<PathBuf>>);
@@ -115,16 +123,18 @@ impl Store {
         Ok(found == Some(false))
     }
 
-    /// After a use of the image's blobs has failed with `error`: if one is missing or damaged, the image stops
-    /// being [runnable](Self::is_runnable), and the error says so.
-    pub(super) fn explain_failure(&self, image: &ImageRecord, error: Error) -> Error {
+    /// After a use of the image has failed with `error`: if a blob that it needs is missing or damaged, the image
+    /// stops being [runnable](Self::is_runnable), and the error says so.
+    pub(super) fn explain_failure(&self, image: &ImageRecord, needs: Needs, error: Error) -> Error {
         if error.is_disk_full() || matches!(error, Error::OverlayRefused(_)) {
             return error;
         }
         let mut error = error;
         for (layer, chain_id) in image.layers.iter().zip(chain_of(image)) {
-            if matches!(self.check_blob(&layer.blob), Ok(false))
-                && self.layer_dir(&chain_id).is_ok_and(|dir| !dir.exists() || unmark(&dir).is_ok())
+            let Ok(dir) = self.layer_dir(&chain_id) else { continue };
+            if (needs == Needs::Blobs || !is_marked(&dir))
+                && matches!(self.check_blob(&layer.blob), Ok(false))
+                && (!dir.exists() || unmark(&dir).is_ok())
             {
                 error = Error::Damaged { image: image.id.clone() };
             }

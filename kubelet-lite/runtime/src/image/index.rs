@@ -59,7 +59,7 @@ pub(super) struct ImageIndex {
 }
 
 impl ImageIndex {
-    /// Of an index that is cut or garbled, the records before the damage. JSON of another form may be a later
+    /// Of an index that is cut or garbled, the records that are whole. JSON of another form may be a later
     /// release's, and is refused so that its images are not swept away.
     pub(super) fn read(bytes: &[u8], path: &Path) -> Result<Self, Error> {
         match serde_json::from_slice(bytes) {
@@ -75,12 +75,16 @@ impl ImageIndex {
             }
         }
         let (mut images, mut rest) = (vec![], bytes);
-        let mut separator = b'[';
-        while let Some(at) = rest.iter().position(|byte| *byte == separator) {
-            let mut records = serde_json::Deserializer::from_slice(&rest[at + 1..]).into_iter();
-            let Some(Ok(image)) = records.next() else { break };
-            images.push(image);
-            (rest, separator) = (&rest[at + 1 + records.byte_offset()..], b',');
+        while let Some(at) = rest.iter().position(|byte| *byte == b'{') {
+            let mut records = serde_json::Deserializer::from_slice(&rest[at..]).into_iter();
+            let length = match records.next() {
+                Some(Ok(image)) => {
+                    images.push(image);
+                    records.byte_offset()
+                }
+                Some(Err(_)) | None => 1,
+            };
+            rest = &rest[at + length..];
         }
         Ok(Self { images })
     }

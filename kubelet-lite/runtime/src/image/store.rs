@@ -13,7 +13,7 @@ use runtime_contract::host::disk::usage;
 
 use super::archive::{self, Progress};
 use super::config::{ConfigFile, ImageConfig, parse};
-use super::damage::{self, Counted};
+use super::damage::{self, Counted, Needs};
 use super::digest::{chain_ids, hex_of, of_bytes};
 use super::error::Error;
 use super::index::{ImageIndex, ImageRecord, Layer, Query};
@@ -127,7 +127,7 @@ impl Store {
                 Ok(unpacked) => return Ok(unpacked),
                 Err(error) => error,
             };
-        let error = self.explain_failure(image, error);
+        let error = self.explain_failure(image, Needs::Trees, error);
         let mut trees = vec![];
         for chain_id in chain_of(image).iter().rev() {
             trees.push(self.layer_dir(chain_id)?.join("fs"));
@@ -224,7 +224,7 @@ impl Store {
         let copied = image.layers.iter().try_for_each(|layer| {
             check_diff_id(layer, &layer::unpack(self.open_blob(&layer.blob)?, target)?)
         });
-        copied.map_err(|error| self.explain_failure(image, error))
+        copied.map_err(|error| self.explain_failure(image, Needs::Blobs, error))
     }
 
     /// The bytes that each image takes on the disk, as blobs and unpacked. Content that images share counts for

@@ -248,7 +248,10 @@ async fn write_volumes(
             .mode(0o700)
             .create(shared.layout.pod(pod.uid()))
             .map_err(|error| error.to_string())?;
-        pod.spec.used_volumes().into_iter().try_for_each(|volume| {
+        // Tokens first: they expire, so another volume's fault must not hold them back.
+        let mut volumes = pod.spec.used_volumes();
+        volumes.sort_by_cached_key(|one| !references.issued.contains_key(&(one.name.clone(), 0)));
+        volumes.into_iter().try_for_each(|volume| {
             let begun = Instant::now();
             let host_path = volume.host_path.as_ref().map(|own| shared.config.mounts.resolve(own));
             let on_host = Volume { host_path, ..volume.clone() };

@@ -36,17 +36,19 @@ impl Plan {
     pub fn of(service: &Service, endpoints: &[Endpoint]) -> Self {
         let (spec, key) = (&service.spec, ObjectKey::of(service));
         let external = external_addresses(service);
-        let mut by_port = HashMap::<&str, Vec<_>>::new();
+        let mut by_port = HashMap::<&str, Vec<&Endpoint>>::new();
         for endpoint in endpoints {
             by_port.entry(&endpoint.port_name).or_default().push(endpoint);
         }
         let mut routes = vec![];
         for cluster_ip in addresses::<IpAddr>(&spec.cluster_ips) {
             let (family, mut cost) = (Family::of(cluster_ip), 0_usize);
+            let frontends = 2 + external.iter().filter(|(_, ip)| Family::of(*ip) == family).count();
             for entry in &spec.ports {
                 let endpoints = by_port.get(&*entry.name).map_or(&[][..], Vec::as_slice);
-                let each = FRONTEND_COST + endpoints.len() + spec.load_balancer_source_ranges.len();
-                cost = cost.saturating_add(each.saturating_mul(2 + external.len()));
+                let own = endpoints.iter().filter(|one| Family::of(one.address.ip()) == family);
+                let each = FRONTEND_COST + own.count() + spec.load_balancer_source_ranges.len();
+                cost = cost.saturating_add(each.saturating_mul(frontends));
                 if cost > MAX_COST {
                     let port = entry.port;
                     tracing::warn!(service = %key, port, "the Service is too large; its ports from this one on are not served");

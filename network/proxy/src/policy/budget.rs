@@ -8,6 +8,7 @@ const MAX_COST: usize = 1_000_000;
 /// The cost of a rule in the kernel beside its addresses. So there are fewer than 10,000.
 pub const RULE_COST: usize = 100;
 
+#[derive(Clone, Copy)]
 pub struct Budget(usize);
 
 impl Default for Budget {

@@ -89,10 +89,13 @@ impl World<'_> {
         let mut is_whole = true;
         for rule in direction.either(&spec.egress, &spec.ingress) {
             let peers = direction.either(&rule.to[..], &rule.from[..]);
-            let Some(allowed) = self.rule(policy, &subjects, peers, &rule.ports, budget) else {
+            // A rule that is left out leaves the budget to later ones.
+            let mut left = *budget;
+            let Some(allowed) = self.rule(policy, &subjects, peers, &rule.ports, &mut left) else {
                 is_whole = false;
                 continue;
             };
+            *budget = left;
             chain.allowed.push(allowed);
             if direction == Direction::Egress {
                 let ports =
@@ -271,7 +274,8 @@ mod tests {
         });
         let namespace = |name| of(json!({"metadata": {"name": name, "labels": {"is": name}}}));
         let subjects = json!({"matchLabels": {"app": app}});
-        let spec = json!({"podSelector": subjects, "policyTypes": ["Ingress"], "ingress": [rule]});
+        let rules = if rule.is_array() { rule } else { json!([rule]) };
+        let spec = json!({"podSelector": subjects, "policyTypes": ["Ingress"], "ingress": rules});
         let world = World {
             policies: &[of(json!({"metadata": {"namespace": "a"}, "spec": spec}))],
             pods: &pods,
@@ -281,9 +285,7 @@ mod tests {
             ranges: vec!["10.0.0.0/24".parse().unwrap()],
         };
         assert!(world.chain(Direction::Egress).0.isolated.is_empty());
-        let (chain, too_large) = world.chain(Direction::Ingress);
-        assert_eq!(too_large.is_empty(), chain.isolated.is_empty() || !chain.allowed.is_empty());
-        chain
+        world.chain(Direction::Ingress).0
     }
 
     #[test]
@@ -357,7 +359,9 @@ mod tests {
             let rule = json!({"from": vec![peer; count], "ports": vec![json!({"port": 7}); count]});
             let [client, server] = ["10.0.0.2:1", "10.0.0.1:7"].map(|end| end.parse().unwrap());
             let connection = Connection::new(client, server, network::Protocol::Tcp);
-            assert_eq!(chain("db", rule).allows(connection), is_allowed, "{count}");
+            assert_eq!(chain("db", rule.clone()).allows(connection), is_allowed, "{count}");
+            let later = json!({"from": vec![&pods; 500], "ports": [{"port": 7}]});
+            assert!(chain("db", json!([rule, later])).allows(connection), "after {count}");
         }
     }
 

@@ -123,7 +123,7 @@ fn a_failed_copy_asks_for_the_image_again() {
 }
 
 #[test]
-fn a_cut_index_keeps_the_images_before_the_cut_and_one_of_another_form_is_refused() {
+fn a_damaged_index_keeps_its_whole_records_and_one_of_another_form_is_refused() {
     let test = TestStore::new();
     for text in ["a", "b", "c"] {
         let archive = layout(&[(&version(text), named(&format!("example.test/{text}:1")))]);
@@ -133,6 +133,8 @@ fn a_cut_index_keeps_the_images_before_the_cut_and_one_of_another_form_is_refuse
     let text = fs::read_to_string(&path).unwrap();
     fs::write(&path, &text[..text.find("example.test/c").unwrap()]).unwrap();
     assert_eq!(test.names(), ["example.test/a:1", "example.test/b:1"]);
+    fs::write(&path, text.replacen("example.test/b", "\0", 1)).unwrap();
+    assert_eq!(test.names(), ["example.test/a:1", "example.test/c:1"]);
     fs::write(&path, r#"{"images": {}}"#).unwrap();
     test.store.list().unwrap_err();
 }
