@@ -1,13 +1,15 @@
 """A virtual machine in a network namespace of its own, which has no way out.
 
 All state is in the namespace and in one folder, both named after the machine, so that any process can drive or stop
-it. Its disk forgets every change at the end.
+it. Its disks keep their content through reboots and losses of power, and are deleted at the end.
 """
 
+import json
 import shlex
 import shutil
 import subprocess
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 
 from ..commands import Failure, run, until
@@ -22,6 +24,16 @@ COMMAND_TIMEOUT = 180
 
 HOSTS = ("plain", "docker", "ufw", "firewalld", "docker+ufw")
 KERNEL_ARGUMENTS = "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off net.ifnames=0 panic=-1"
+DATA_MOUNT = "/mnt/data"
+
+
+@dataclass(frozen=True)
+class Hardware:
+    accelerator: str
+    processors: int
+    memory: str = "3G"
+    # The size of a second disk, which is mounted at DATA_MOUNT.
+    data_disk: str | None = None
 
 
 class Machine:
@@ -55,7 +67,7 @@ class Machine:
         new, mode = shlex.quote(f"{target}.new"), source.stat().st_mode & 0o777
         self.run("root", f"cat >{new} && chmod {mode:o} {new} && mv {new} {shlex.quote(target)}", source.read_bytes())
 
-    def start(self, image: Image, host: str, programs: dict[str, Path], accelerator: str, processors: int) -> None:
+    def start(self, image: Image, host: str, programs: dict[str, Path], hardware: Hardware) -> None:
         """Boots with the programs in /usr/local/bin, and starts the packages that the kind of host names."""
         if self.folder.exists():
             shutil.rmtree(self.folder)
@@ -63,10 +75,33 @@ class Machine:
         self._make_network()
         self._write_ssh_config(image)
         self._pack(programs)
+        shutil.copy(image.kernel, self.folder)
+        run("cp", "--reflink=auto", "--sparse=always", image.disk, self.folder / "root.raw", timeout=PREPARE_TIMEOUT)
+        if hardware.data_disk:
+            run("mkfs.ext4", "-q", "-L", "data", self.folder / "data.raw", hardware.data_disk)
+        (self.folder / "qemu.json").write_text(json.dumps(self._qemu(hardware)))
         self._spawn("world", sys.executable, "-B", world.__file__)
-        qemu = self._spawn("qemu", *self._qemu(image, accelerator, processors))
-        self._await_login(qemu)
+        self.power_on()
+        if hardware.data_disk:
+            entry = f"LABEL=data {DATA_MOUNT} ext4 defaults,nofail 0 0"
+            self.run("root", f"echo {entry} >>/etc/fstab && systemctl daemon-reload && mount --mkdir {DATA_MOUNT}")
         self.run("root", f"sh -s {host.replace('+', ' ')}", (GUEST / "prepare").read_bytes(), PREPARE_TIMEOUT)
+
+    def power_on(self) -> None:
+        """Boots from the disks as they are. The console's log is continued."""
+        self._await_login(self._spawn("qemu", *json.loads((self.folder / "qemu.json").read_text())))
+
+    def shut_down(self) -> None:
+        """Lets systemd go down for a reboot, at which qemu ends."""
+        # The connection may end before the command's status arrives.
+        run(*self.ssh("root"), "systemctl reboot", check=False)
+        until(f"the shutdown, see {self.console}", lambda: not self._processes("qemu"), timeout=BOOT_TIMEOUT)
+        self._drop_logins()
+
+    def cut_power(self) -> None:
+        """Ends the machine at once, with the loss of all that it has not written to its disks."""
+        kill_all(lambda: self._processes("qemu"))
+        self._drop_logins()
 
     def stop(self) -> None:
         """Ends every process in the namespace, all of which were started for this machine, and removes it."""
@@ -74,7 +109,23 @@ class Machine:
             return
         kill_all(lambda: run("ip", "netns", "pids", self.namespace).split())
         run("ip", "netns", "delete", self.namespace)
-        (self.folder / "programs.raw").unlink(missing_ok=True)
+        for disk in self.folder.glob("*.raw"):
+            disk.unlink()
+
+    def _processes(self, program: str) -> list[str]:
+        """The ids of the processes in the namespace whose name starts with that of the program."""
+
+        def name(pid: str) -> str:
+            try:
+                return Path("/proc", pid, "comm").read_text()
+            except OSError:
+                return ""
+
+        return [pid for pid in run("ip", "netns", "pids", self.namespace).split() if name(pid).startswith(program)]
+
+    def _drop_logins(self) -> None:
+        """A shared connection would wait for a machine that is gone. The next login removes its stale socket."""
+        kill_all(lambda: self._processes("ssh"))
 
     def _make_network(self) -> None:
         run("ip", "netns", "add", self.namespace)
@@ -111,16 +162,19 @@ class Machine:
         run("mkfs.ext4", "-q", "-L", "programs", "-d", content, self.folder / "programs.raw", "4G")
         shutil.rmtree(content)
 
-    def _qemu(self, image: Image, accelerator: str, processors: int) -> list[str]:
+    def _qemu(self, hardware: Hardware) -> list[str]:
         # Vector instructions newer than these are slower to emulate than the plain code that they replace.
-        model = "host" if accelerator == "kvm" else "Westmere"
+        model = "host" if hardware.accelerator == "kvm" else "Westmere"
+        # A flush need not reach this host's disk: what qemu has written outlives qemu.
+        disk = f"format=raw,cache=unsafe,file={self.folder}"
         return [
             *("qemu-system-x86_64", "-nodefaults", "-no-reboot", "-display", "none", "-machine", "q35"),
-            *("-accel", accelerator, "-cpu", model, "-smp", str(processors), "-m", "3G"),
-            *("-kernel", str(image.kernel), "-append", KERNEL_ARGUMENTS, "-serial", f"file:{self.console}"),
-            *("-drive", f"file={image.disk},format=raw,if=none,id=root,snapshot=on"),
-            *("-device", "nvme,drive=root,serial=root"),
-            *("-drive", f"file={self.folder / 'programs.raw'},format=raw,if=virtio,cache=unsafe"),
+            *("-accel", hardware.accelerator, "-cpu", model, "-smp", str(hardware.processors), "-m", hardware.memory),
+            *("-kernel", str(self.folder / "vmlinuz"), "-append", KERNEL_ARGUMENTS),
+            *("-chardev", f"file,id=console,path={self.console},append=on", "-serial", "chardev:console"),
+            *("-drive", f"{disk}/root.raw,if=none,id=root", "-device", "nvme,drive=root,serial=root"),
+            *("-drive", f"{disk}/programs.raw,if=virtio"),
+            *(("-drive", f"{disk}/data.raw,if=virtio") if hardware.data_disk else ()),
             *("-netdev", "tap,id=uplink,ifname=tap0,script=no,downscript=no"),
             *("-device", "virtio-net-pci,netdev=uplink,romfile=", "-device", "virtio-rng-pci"),
         ]
