@@ -58,6 +58,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         Trial("conformance", [*suite, f"--out={logs}/conformance"], SUITE),
         Trial("kind", [*suite, "--selection=kind", f"--out={logs}/kind"], [*SUITE, "wget", "conntrack"]),
         Trial("hosts", [HERE / "hosts/run", f"--logs={logs}/hosts"], MACHINES),
+        Trial("week", [HERE / "hosts/week/run", f"--logs={logs}/week"], [*MACHINES, "mmdebstrap", "curl"]),
         Trial("chaos", [HERE / "chaos/run", tested, "--duration=20m", f"--keep={logs}/chaos"], [*LAB, "cc", "mkfs.ext4"]),
         *(
             Trial(f"availability-{scenario}", [*availability, scenario], [*cluster, "dig", checker])

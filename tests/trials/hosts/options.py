@@ -19,11 +19,11 @@ def add_machine_flags(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--cpus", type=int, default=1, help="CPUs of a machine (default: 1)")
 
 
-def require_host(coracle: Path) -> None:
+def require_host(coracle: Path, *more_tools: str) -> None:
     """Exits with the reason if this host cannot run a machine."""
     if os.geteuid() != 0:
         sys.exit("debootstrap and network namespaces need root")
-    if missing := [tool for tool in TOOLS if not shutil.which(tool)]:
+    if missing := [tool for tool in (*TOOLS, *more_tools) if not shutil.which(tool)]:
         sys.exit(f"not on the PATH: {', '.join(missing)}; tests/trials/hosts/README.md names the packages")
     if not coracle.is_file():
         sys.exit(f"{coracle} does not exist: run `cargo build --release`, or name a binary with --coracle")
