@@ -38,6 +38,17 @@ impl Floating {
         Ok(Self { address, interface, lifetime })
     }
 
+    /// Takes an address whether or not the interface has it, as from a predecessor that has [left](Self::leave) it.
+    pub fn adopt(address: IpAddr, interface: u32, lifetime: Duration) -> io::Result<Self> {
+        let adopted = Self { address, interface, lifetime };
+        adopted.renew().map(|()| adopted)
+    }
+
+    /// Leaves the address on its interface until its lifetime ends, for a successor to renew.
+    pub fn leave(self) {
+        std::mem::forget(self);
+    }
+
     /// Starts the lifetime anew, and announces the address again.
     pub fn renew(&self) -> io::Result<()> {
         change(libc::RTM_NEWADDR, CREATE | REPLACE, self.address, self.interface, self.lifetime)?;

@@ -20,6 +20,7 @@ mod error;
 pub mod firewall;
 pub mod floating;
 pub mod forwarding;
+pub mod handover;
 mod host_port;
 pub mod interfaces;
 pub mod ipam;

@@ -6,12 +6,15 @@ use std::net::SocketAddr;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
+use tokio_util::sync::CancellationToken;
 
 /// A bound socket.
 #[derive(Debug)]
 pub enum Listener {
     Tcp(TcpListener),
     Unix(UnixListener),
+    /// A socket on which a successor goes on accepting once the token is cancelled.
+    Shared(TcpListener, CancellationToken),
 }
 
 impl From<TcpListener> for Listener {
@@ -27,10 +30,18 @@ impl From<UnixListener> for Listener {
 }
 
 impl Listener {
+    /// Cancelled once a successor has taken over.
+    pub(crate) fn retirement(&self) -> CancellationToken {
+        match self {
+            Self::Shared(_, retired) => retired.clone(),
+            Self::Tcp(_) | Self::Unix(_) => CancellationToken::new(),
+        }
+    }
+
     /// The next connection, with the client's address unless it is on a Unix socket.
     pub(crate) async fn accept(&self) -> io::Result<(Stream, Option<SocketAddr>)> {
         match self {
-            Self::Tcp(listener) => {
+            Self::Tcp(listener) | Self::Shared(listener, _) => {
                 let (stream, address) = listener.accept().await?;
                 // Small responses should not wait for more data. It fails if the client has left.
                 let _ = stream.set_nodelay(true);
@@ -45,7 +56,7 @@ impl Listener {
 impl fmt::Display for Listener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Tcp(listener) => match listener.local_addr() {
+            Self::Tcp(listener) | Self::Shared(listener, _) => match listener.local_addr() {
                 Ok(address) => address.fmt(f),
                 Err(_) => f.write_str("a TCP socket"),
             },

@@ -9,7 +9,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt};
 use futures::{FutureExt, future::BoxFuture};
-use http::{Request, Response};
+use http::header::CONNECTION;
+use http::{HeaderValue, Request, Response, StatusCode, Version};
 use http_body::Body;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -37,12 +38,18 @@ const MAX_HEAD_BYTES: u32 = (1 << 20) + 4096;
 const MAX_HEADERS: usize = 1000;
 /// Pause after a failed accept (out of file descriptors), so that the loop does not spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// Time for which a retired server keeps idle connections. A busy client learns of the end from a response
+/// meanwhile, so that none of its requests crosses the close.
+const RETIREMENT_NOTICE: Duration = Duration::from_secs(5);
 
 /// Log lines that clients can cause at will.
 static LOG_LIMIT: LazyLock<LogLimit> = LazyLock::new(LogLimit::default);
 
 /// Serves one socket until `stop`. Then no connection is accepted, running requests have
 /// [`Limits::drain_timeout`], and it returns once all connections have ended.
+///
+/// A [`Listener::Shared`] that is retired accepts no connection either, but cuts none: it returns once its
+/// clients have finished, or at `stop`.
 ///
 /// `service` makes the service of each connection, for the client that its certificate names.
 pub async fn serve<S, B>(
@@ -65,6 +72,7 @@ pub async fn serve<S, B>(
         service,
         handshakes: Semaphore::new(MAX_HANDSHAKES),
         stop: stop.clone(),
+        retired: listener.retirement(),
     });
     let room = Room::new(limits.purpose, limits.descriptors, limits.connections);
     let possible = room.possible();
@@ -72,6 +80,7 @@ pub async fn serve<S, B>(
     loop {
         let accepted = tokio::select! {
             () = stop.cancelled() => break,
+            () = server.retired.cancelled() => break,
             Some(_) = connections.join_next() => continue,
             accepted = listener.accept() => accepted,
         };
@@ -99,8 +108,14 @@ pub async fn serve<S, B>(
         }
     }
     drop(listener);
-    let drained = async { while connections.join_next().await.is_some() {} };
-    let _ = tokio::time::timeout(limits.drain_timeout, drained).await;
+    let overdue = async {
+        stop.cancelled().await;
+        tokio::time::sleep(limits.drain_timeout).await;
+    };
+    tokio::select! {
+        () = async { while connections.join_next().await.is_some() {} } => {}
+        () = overdue => {}
+    }
     connections.shutdown().await;
 }
 
@@ -120,6 +135,7 @@ struct Server<F> {
     service: F,
     handshakes: Semaphore,
     stop: CancellationToken,
+    retired: CancellationToken,
 }
 
 /// Reason to end a connection.
@@ -154,13 +170,18 @@ impl<F> Server<F> {
         let counted = activity.as_ref().map(|(activity, _)| activity.clone());
         let upgrades = Upgrades::new();
         let offer_upgrade = upgrades.offer();
-        let service = hyper::service::service_fn(move |mut request| {
+        let retired = self.retired.clone();
+        let service = hyper::service::service_fn(move |mut request: Request<Incoming>| {
             asked.notify_one();
+            let is_last = request.version() < Version::HTTP_2 && retired.is_cancelled();
             offer_upgrade(&mut request);
             let _running = counted.as_ref().map(Activity::begin);
             let answer = service.clone().oneshot(request);
             async move {
-                let answer = answer.await?;
+                let mut answer = answer.await?;
+                if is_last && answer.status() != StatusCode::SWITCHING_PROTOCOLS {
+                    answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
                 Ok::<_, Infallible>(answer.map(|body| RunningBody { body, _running }))
             }
         });
@@ -170,6 +191,8 @@ impl<F> Server<F> {
         let connection = builder.serve_connection_with_upgrades(io, service);
         let mut connection = ConnectionTask::new(connection, requests, socket);
         let mut ends = self.ends(&client, activity);
+        let notice = self.retired.cancelled().then(|()| tokio::time::sleep(RETIREMENT_NOTICE));
+        ends.push(notice.map(|()| End::Orderly).boxed());
         loop {
             tokio::select! {
                 served = &mut connection => {

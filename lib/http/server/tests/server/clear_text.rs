@@ -105,3 +105,41 @@ async fn running_requests_may_finish_at_a_stop_if_they_do_soon() {
         served.stop().await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_retired_server_tells_its_clients_and_cuts_no_response() {
+    let socket = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    socket.set_nonblocking(true).expect("a socket");
+    let address = socket.local_addr().expect("an address");
+    let own = TcpListener::from_std(socket.try_clone().expect("a socket")).expect("a runtime");
+    let (retired, router) = (CancellationToken::new(), Router::new());
+    let router = router.route("/in/{milliseconds}", get(late)).route("/", get(async || "here"));
+    let server = tokio::spawn(http_server::serve(
+        http_server::Listener::Shared(own, retired.clone()),
+        Security::Plain,
+        Limits::DEFAULT,
+        move |_: &Client| router.clone().map_request(|request: Request<Incoming>| request),
+        CancellationToken::new(),
+    ));
+    // Paused time does not jump while blocking work runs.
+    let (resume, waiting) = std::sync::mpsc::channel::<()>();
+    tokio::task::spawn_blocking(move || waiting.recv());
+    let open = async |request: &str, answer: &str| {
+        let mut stream = TcpStream::connect(address).await.expect("connected");
+        stream.write_all(request.as_bytes()).await.expect("sent");
+        read_until(&mut stream, answer).await;
+        stream
+    };
+    let (mut busy, mut idle) = (open(GET, "here").await, open(GET, "here").await);
+    let mut slow = open("GET /in/600000 HTTP/1.1\r\nHost: a\r\n\r\n", "200 OK").await;
+
+    retired.cancel();
+    let last = ask(&mut busy, GET).await;
+    assert!(last.contains("connection: close") && last.ends_with("here"), "{last}");
+    let _next = TcpStream::connect(address).await.expect("connected");
+    drop(resume);
+    assert_eq!(ask(&mut idle, "").await, "");
+    read_until(&mut slow, "late").await;
+    server.await.expect("the server ends with its last connection");
+    socket.accept().expect("a new client is left to the successor");
+}
