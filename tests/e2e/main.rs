@@ -11,6 +11,7 @@ mod controller_report;
 mod controls;
 mod ctl;
 mod custom_resources;
+mod data_plane;
 mod differential;
 mod dns;
 mod doctor;

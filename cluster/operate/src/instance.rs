@@ -82,6 +82,7 @@ impl Instance {
 
     /// Returns once it serves.
     pub fn start(&self) -> anyhow::Result<()> {
+        run::data_plane::end_unless_known_to(&self.binary, &data_dir::runtime_path(&self.data_dir));
         let is_ready = readiness(&self.data_dir);
         match &self.launcher {
             Launcher::Systemd(unit) => unit.restart(&is_ready),

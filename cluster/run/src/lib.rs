@@ -18,6 +18,8 @@ pub mod checkup;
 pub mod clean;
 pub mod control;
 #[cfg(feature = "node")]
+pub mod data_plane;
+#[cfg(feature = "node")]
 pub mod endpoint;
 pub mod host;
 #[cfg(feature = "node")]

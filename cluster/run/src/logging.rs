@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::IsTerminal;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use settings::flags::Format;
 use settings::logging::LogOptions;
@@ -10,6 +10,13 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::writer::BoxMakeWriter;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
+
+static FILTER: OnceLock<String> = OnceLock::new();
+
+/// The directives of this process's log, for a process whose lines it takes.
+pub fn filter() -> String {
+    FILTER.get().cloned().unwrap_or_default()
+}
 
 /// Installs the process's log subscriber. Called once.
 pub fn start(options: &LogOptions) {
@@ -26,7 +33,15 @@ fn install(options: &LogOptions, file: Option<Arc<File>>) {
     let writer = file.map_or_else(|| BoxMakeWriter::new(std::io::stderr), BoxMakeWriter::new);
     // `info` messages of these libraries are of no use to operators.
     let quiet = "openraft=error,h2=warn,hyper=warn,rustls=warn,sled=warn,kube_client=warn";
-    let filter = EnvFilter::new(format!("{quiet},{}", options.log_level));
+    let filter = FILTER.get_or_init(|| format!("{quiet},{}", options.log_level));
+    let filter = EnvFilter::new(filter);
+    // Lines of the data plane have passed the same filter there.
+    #[cfg(feature = "node")]
+    let filter = {
+        let level = filter.max_level_hint().unwrap_or(tracing::Level::TRACE.into());
+        let relayed = format!("{}={level}", crate::data_plane::LOG_TARGET);
+        filter.add_directive(relayed.parse().expect("a target and a level"))
+    };
     let builder = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(writer)

@@ -28,4 +28,3 @@ pub mod wire;
 
 pub use corefile::Fault;
 pub use plugin::names as plugins;
-pub use server::OpenSocket;

@@ -5,8 +5,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use http_server::{Client, Limits, Security};
-use tokio::net::TcpListener;
+use http_server::{Client, Limits, Listener, Security};
 use tokio_util::sync::CancellationToken;
 
 pub type Request = http::Request<hyper::body::Incoming>;
@@ -16,7 +15,17 @@ pub type Answer = Pin<Box<dyn Future<Output = Response> + Send>>;
 pub type Handler = Arc<dyn Fn(Request, Option<SocketAddr>) -> Answer + Send + Sync>;
 
 pub async fn serve(
-    listener: TcpListener,
+    listener: impl Into<Listener>,
+    security: Security,
+    limits: Limits,
+    handler: Handler,
+    stop: CancellationToken,
+) {
+    run(listener.into(), security, limits, handler, stop).await;
+}
+
+async fn run(
+    listener: Listener,
     security: Security,
     limits: Limits,
     handler: Handler,

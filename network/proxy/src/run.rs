@@ -21,7 +21,7 @@ use crate::objects::{self, addresses, label};
 use crate::sources::Sources;
 use crate::userspace::Listeners;
 use crate::views::ServiceCidr;
-use crate::{Dataplane, Embedding, Error, Notices, Settings, program};
+use crate::{Dataplane, Embedding, Error, LocalDns, Notices, Settings, program};
 
 /// The user that the proxy acts as.
 pub const USER: &str = "system:kube-proxy";
@@ -97,6 +97,8 @@ async fn serve(options: Options, health: Health, stop: CancellationToken) {
         return;
     }
     proxy.read_settings().await;
+    let dns = proxy.options.embedding.as_ref().map(|cluster| cluster.dns.clone());
+    let mut dns = dns.unwrap_or_default().subscribe();
     let mut backoff = Backoff::new(RETRY);
     let mut check_at = Instant::now() + proxy.settings.config.sync_period;
     let mut firewalls = Firewalls { changes: Changes::default(), look_at: Instant::now() };
@@ -116,6 +118,7 @@ async fn serve(options: Options, health: Health, stop: CancellationToken) {
             () = services_changed.notified() => {}
             () = node_changed.notified() => proxy.read_settings().await,
             Ok(()) = proxy.options.config.changed() => proxy.read_settings().await,
+            Ok(()) = dns.changed() => proxy.plan(LocalDns::service()),
             () = firewalls.changed() => proxy.check().await,
             () = tokio::time::sleep_until(check_at) => {
                 check_at = Instant::now() + sync_period;
@@ -228,6 +231,11 @@ impl Proxy {
             && (&*key.namespace, &*key.name) == ("default", "kubernetes")
         {
             endpoints = vec![Endpoint::on_node("https", api)];
+        }
+        if let Some(cluster) =
+            self.options.embedding.as_ref().filter(|_| key == LocalDns::service())
+        {
+            cluster.dns.redirect(&mut endpoints, &self.sources.built_in_dns().0);
         }
         let service = self.sources.services.get(&key);
         let plan = service.map(|service| Plan::of(&service, &endpoints)).unwrap_or_default();

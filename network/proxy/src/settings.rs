@@ -15,7 +15,7 @@ use crate::netlink::link;
 use crate::objects::{addresses, internal_addresses};
 use crate::policy::Gate;
 use crate::views::ServiceCidr;
-use crate::{Error, ipvs, program, userspace};
+use crate::{Error, LocalDns, ipvs, program, userspace};
 
 /// Name of the table of a proxy that has the host to itself.
 pub const TABLE: &str = "kube-proxy";
@@ -37,6 +37,7 @@ pub struct Embedding {
     pub service_range: Ipv4Net,
     pub ipv6_service_range: Option<Ipv6Net>,
     pub gate: Gate,
+    pub dns: LocalDns,
     /// Endpoint of `default/kubernetes` for an API on loopback, which no EndpointSlice can name.
     pub api: Option<SocketAddr>,
 }

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::model::{Endpoint, Locality};
 use crate::objects::{label, namespace, watch};
+use crate::policy::Dns;
 use crate::views::{EndpointSlice, Service};
 
 /// Label of an EndpointSlice with the name of its Service.
@@ -93,6 +94,10 @@ impl Sources {
         let all = slices.values().flat_map(|slice| &slice.endpoints);
         let ready = all.filter(|one| one.conditions.ready != Some(false));
         ready.filter_map(|one| one.node_name.as_deref()).map(str::to_owned).collect()
+    }
+
+    pub fn built_in_dns(&self) -> Dns {
+        Dns::read(&self.slices)
     }
 
     pub fn endpoints(&self, service: &ObjectKey, here: &Locality) -> Vec<Endpoint> {

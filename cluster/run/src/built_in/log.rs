@@ -48,6 +48,23 @@ fn destination(target: &str, span: Option<Owner>) -> Option<usize> {
     span.filter(|_| !is_called).map_or(by_crate, |owner| owner.0)
 }
 
+fn destination_of<S>(event: &Event<'_>, context: &Context<'_, S>) -> Option<usize>
+where
+    S: Subscriber + for<'a> LookupSpan<'a>,
+{
+    let mut spans = context.event_scope(event).into_iter().flatten();
+    let owner = spans.find_map(|span| span.extensions().get::<Owner>().copied());
+    destination(event.metadata().target(), owner)
+}
+
+/// The supervisor's name of the part whose pod shows an event. [`PartLogs`] has to have seen the spans.
+pub fn part_of<S>(event: &Event<'_>, context: &Context<'_, S>) -> Option<&'static str>
+where
+    S: Subscriber + for<'a> LookupSpan<'a>,
+{
+    destination_of(event, context).map(|at| KINDS[at].part)
+}
+
 impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for PartLogs {
     fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
         if attributes.metadata().name() == "part"
@@ -61,10 +78,6 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for PartLogs {
 
     fn on_event(&self, event: &Event<'_>, context: Context<'_, S>) {
         let spans = || context.event_scope(event).into_iter().flat_map(|scope| scope.from_root());
-        let mut owner = None;
-        for span in spans() {
-            owner = span.extensions().get::<Owner>().copied().or(owner);
-        }
         let target = event.metadata().target();
         let now = jiff::Timestamp::now();
         let mut line = format!("{now:.6} {:>5} ", event.metadata().level().as_str());
@@ -83,7 +96,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for PartLogs {
         if DefaultFields::new().format_fields(Writer::new(&mut line), event).is_err() {
             return;
         }
-        let at = destination(target, owner);
+        let at = destination_of(event, &context);
         let is_of_node =
             ["kubelet_lite", "container_runtime"].iter().any(|name| target.starts_with(name));
         RECENT.push(at.map_or(if is_of_node { "kubelet" } else { "" }, |at| KINDS[at].part), &line);

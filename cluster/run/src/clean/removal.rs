@@ -69,6 +69,21 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
         Some(_) => (None, None),
         None => (None, runtime_dir),
     };
+    let ended = match runtime_dir {
+        Some(runtime_dir) => crate::data_plane::end(runtime_dir).await,
+        // It ends by itself when its bridge goes.
+        None => Vec::new(),
+    };
+    let mut removal = remove_pods(names, network, runtime_dir).await?;
+    removal.removed.extend(ended.into_iter().map(Leftover::Process));
+    Ok(removal)
+}
+
+async fn remove_pods(
+    names: &Names,
+    network: Option<PodNetwork>,
+    runtime_dir: Option<&Path>,
+) -> anyhow::Result<Removal> {
     let found = leftovers::find(names, runtime_dir).await?;
     if found.is_empty() {
         // Rules may be there without any interface. Only root can see them; a user's end with its pods.

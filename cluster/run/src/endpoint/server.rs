@@ -1,8 +1,6 @@
 //! The routes of a process, and their socket.
 
-use std::fs::{self, File, Permissions};
-use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,9 +10,7 @@ use axum::routing::get;
 use axum::{Json, Router};
 use base::memory::Budget;
 use jiff::Timestamp;
-use kubelet_lite::runtime::host::untrusted::path_of;
 use store::Embedded;
-use tokio::net::{UnixListener, UnixSocket};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -22,13 +18,13 @@ use tokio::time::timeout;
 use super::messages::{Address, LOG, LogQuery, NO_NODES, NODES, PartState, SOCKET, STATE, State};
 use crate::built_in::recent::RECENT;
 use crate::control::{Refusal, mount};
+use crate::host::socket;
 use crate::supervisor::Supervisor;
 use crate::up::neighbours::NodeControl;
 use crate::up::preload::Faults;
 
 /// For the store, which needs a quorum to tell its alarms.
 const ALARM_TIMEOUT: Duration = Duration::from_secs(3);
-const BACKLOG: u32 = 128;
 
 /// The facts that are known only once the cluster has started.
 #[derive(Clone, Default)]
@@ -44,7 +40,7 @@ pub struct Facts {
 pub struct Endpoint {
     /// Unguarded, and not yet mounted.
     pub routes: Router,
-    path: PathBuf,
+    _file: Option<socket::Bound>,
     facts: watch::Sender<Facts>,
     task: Option<JoinHandle<std::io::Result<()>>>,
 }
@@ -58,14 +54,15 @@ impl Endpoint {
             facts: facts.subscribe(),
             started: Timestamp::now(),
         };
-        let listener = bind(data_dir).inspect_err(|error| {
+        let listener = socket::listen(&path).inspect_err(|error| {
             tracing::warn!(%error, "no {}: `coracle status` shows no components, and `coracle node` fails", path.display());
         });
         let routes = server.routes();
         // Not by `http_server`, whose budget of connections other clients can use up.
         let serve = |listener| axum::serve(listener, mount([routes.clone()])).into_future();
-        let task = listener.ok().map(serve).map(tokio::spawn);
-        Self { routes, path, facts, task }
+        let (listener, file) = listener.ok().unzip();
+        let task = listener.map(serve).map(tokio::spawn);
+        Self { routes, _file: file, facts, task }
     }
 
     pub fn tell(&self, facts: Facts) {
@@ -76,22 +73,7 @@ impl Endpoint {
 impl Drop for Endpoint {
     fn drop(&mut self) {
         self.task.iter().for_each(JoinHandle::abort);
-        if let Err(error) = base::file::optional(fs::remove_file(&self.path)) {
-            tracing::warn!(%error, "{} stays", self.path.display());
-        }
     }
-}
-
-/// By the directory's descriptor, because the path of a socket has at most 107 bytes.
-fn bind(data_dir: &Path) -> std::io::Result<UnixListener> {
-    let directory = File::open(data_dir)?;
-    let path = path_of(&directory).join(SOCKET);
-    base::file::optional(fs::remove_file(&path))?;
-    let socket = UnixSocket::new_stream()?;
-    socket.bind(&path)?;
-    // The mode is the only guard, so it comes before anybody can connect.
-    fs::set_permissions(&path, Permissions::from_mode(base::file::PRIVATE))?;
-    socket.listen(BACKLOG)
 }
 
 struct Server {
@@ -161,6 +143,8 @@ impl Server {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
     use crate::endpoint::state;
 

@@ -9,6 +9,8 @@ pub mod runtime;
 pub mod shell;
 pub mod signals;
 #[cfg(feature = "node")]
+pub mod socket;
+#[cfg(feature = "node")]
 pub mod sudo_user;
 #[cfg(feature = "node")]
 pub mod watch;

@@ -144,12 +144,14 @@ impl Node<'_> {
             true => super::network::is_own(&client, &self.name, &config.pod_cidr).await,
             false => self.options.pod_cidr.is_some(),
         };
-        config.cluster_dns = self.options.common.dns(match runs_containers {
+        let cluster_dns = match runs_containers {
             true => self.join_network(tasks, &client).await?,
             false => None,
-        });
+        };
+        let domain = cluster_dns.as_ref().map(|dns| dns.domain.clone());
+        config.cluster_dns = self.options.common.dns(cluster_dns);
+        let runtime = self.options.root_dir.join("runtime");
         if runs_containers && !self.options.no_proxy {
-            let runtime = self.options.root_dir.join("runtime");
             crate::node::services::close_pods(client.clone(), &runtime).await;
             let Options { metrics, address, .. } = self.options;
             let exposure = Exposure::new(metrics, *address, &self.host, &runtime);
@@ -161,7 +163,11 @@ impl Node<'_> {
                 &runtime,
                 ProxyPorts { board: self.board.clone(), exposure },
                 self.options.proxy.clone(),
-            );
+                domain,
+            )
+            .await;
+        } else {
+            crate::data_plane::end(&runtime).await;
         }
         if runs_containers {
             tracing::info!("other machines reach {}", crate::node::exposure::workloads());

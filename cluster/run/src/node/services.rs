@@ -4,13 +4,14 @@ use std::path::Path;
 
 use kube::Client;
 use proxy::config::ConfigMap;
-use proxy::{Embedding, Notices, load_balancer, policy};
+use proxy::{Embedding, Notices, policy};
 use settings::cluster::kept_ranges::SERVICE_CIDR;
 use settings::node::proxy_arguments::ProxyArguments;
 use tokio_util::sync::CancellationToken;
 
 use super::pod_network::PodNetwork;
 use crate::built_in::service_proxy::ProxyPorts;
+use crate::data_plane::{Dns, Legacy, Plan, User};
 use crate::supervisor::Stage;
 
 #[derive(Clone)]
@@ -18,18 +19,14 @@ pub struct Ways {
     pub notices: Notices,
     pub embedding: Embedding,
     pub arguments: ProxyArguments,
+    /// Cancelled once the proxy has read its ConfigMap, which shows that the control plane is Coracle's.
+    pub opened: CancellationToken,
 }
 
 impl Ways {
     pub fn start_proxy(&self, stage: &Stage, client: Client, ports: ProxyPorts) {
         stage.part("proxy", (self.clone(), client, ports), |(ways, client, ports), stop| {
             ways.serve(client, ports, stop)
-        });
-    }
-
-    pub fn start_announcer(&self, stage: &Stage, client: Client) {
-        stage.part("load-balancer", (self.clone(), client), |(ways, client), stop| {
-            load_balancer::announce(client, ways.notices, ways.embedding.names.bridge(), stop)
         });
     }
 
@@ -41,9 +38,10 @@ impl Ways {
 
     /// Does nothing under a control plane that does not let a node read the ConfigMap, as a stock one.
     async fn serve(self, client: Client, ports: ProxyPorts, stop: CancellationToken) -> Option<()> {
-        let Self { notices, embedding, arguments } = self;
+        let Self { notices, embedding, arguments, opened } = self;
         let config_map =
             stop.run_until_cancelled(ConfigMap::open(&client, notices.clone(), &stop)).await?;
+        opened.cancel();
         let cluster = stop.run_until_cancelled(embedding.with_service_ranges(&client)).await?;
         add_route(&cluster).await;
         let (config, overriding) = arguments.over(config_map.subscribe());
@@ -60,19 +58,31 @@ impl Ways {
     }
 }
 
-/// Services and policies on a node that has joined. Like its pods, the rules outlive the process.
-pub fn start_on_joined_node(
+/// Services, policies and the data plane of a node that has joined. Like its pods, they outlive the process.
+/// `domain` is that of the cluster's DNS, if the node's pods use it.
+pub async fn start_on_joined_node(
     stage: &Stage,
     client: Client,
     node: &str,
     runtime_dir: &Path,
     ports: ProxyPorts,
     arguments: ProxyArguments,
+    domain: Option<String>,
 ) {
     let Some(embedding) = embedding(runtime_dir) else { return };
     let notices = Notices::start(client.clone(), node, stage.token());
-    let ways = Ways { notices, embedding, arguments };
-    ways.start_announcer(stage, client.clone());
+    let ways = Ways { notices, embedding, arguments, opened: CancellationToken::new() };
+    let plan = Plan {
+        node_name: node.to_owned(),
+        embedding: ways.embedding.clone(),
+        clients: [User::Dns, User::Events, User::Node].map(|user| (user, client.clone())).into(),
+        board: ports.board.clone(),
+        is_due: Some(ways.opened.clone()),
+        dns: domain.map(|domain| Dns { domain, publication: None }),
+        ingress: None,
+        announces: true,
+    };
+    plan.start(stage, &Legacy::find(runtime_dir).await);
     ways.start_policies(stage, client.clone());
     ways.start_proxy(stage, client, ports);
 }
@@ -102,5 +112,6 @@ pub fn embedding(runtime_dir: &Path) -> Option<Embedding> {
         ipv6_service_range: None,
         api: None,
         gate: policy::Gate::closed(),
+        dns: Default::default(),
     })
 }

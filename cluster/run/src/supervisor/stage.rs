@@ -58,6 +58,10 @@ impl Stage {
         Self { supervisor, stop: CancellationToken::new(), tasks: TaskTracker::new() }
     }
 
+    pub fn supervisor(&self) -> &Supervisor {
+        &self.supervisor
+    }
+
     /// Cancelled when the stage stops.
     pub fn token(&self) -> CancellationToken {
         self.stop.clone()

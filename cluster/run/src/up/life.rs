@@ -121,7 +121,7 @@ impl Life<'_> {
     async fn start(&self, controls: Router, signals: &mut Signals) -> anyhow::Result<Running> {
         let Self { role, supervisor, options, data_dir, .. } = *self;
         let mut listeners = Listeners::bind(options).await?;
-        let mut services = Services::bind(options, supervisor.stage()).await?;
+        let mut services = Services::bind(options, &data_dir.runtime(), supervisor.stage()).await?;
         let registry =
             LocalRegistry::start(options.local_registry, data_dir.path(), supervisor.stage())?;
         let node_address = options.node_address();
@@ -198,7 +198,7 @@ impl Life<'_> {
         } = running;
         signals.or_stop(ready::wait(options, cluster, nodes)).await?;
         notes.extend(registry.announce(cluster.admin()).await);
-        services.start(cluster, &ports.exposure);
+        services.start(cluster, &ports.exposure, nodes.dns.take()).await;
         let applied =
             preload.apply(cluster, &maintenance.stage, maintenance.events.clone(), faults.clone());
         notes.extend(signals.or_stop(applied).await?);

@@ -11,6 +11,7 @@ pub mod directory;
 mod erasure;
 mod former_nodes;
 mod identity;
+mod ingress_ports;
 mod kubelets;
 pub mod leading;
 pub mod life;

@@ -52,6 +52,8 @@ pub struct Nodes {
     server: Stage,
     runtimes: Vec<Arc<dyn Runtime>>,
     are_real: bool,
+    /// For the data plane.
+    pub dns: Option<crate::data_plane::Dns>,
     notes: Vec<String>,
 }
 
@@ -139,6 +141,7 @@ impl Nodes {
             server: cluster.supervisor.stage(),
             runtimes: plans.iter().map(|plan| plan.runtime.clone()).collect(),
             are_real,
+            dns: None,
             notes: note.into_iter().chain(unused_range_note(options, plans)).collect(),
         }
     }
@@ -178,8 +181,8 @@ impl Nodes {
                 &cluster.host,
                 port,
             );
-            config.cluster_dns =
-                super::cluster_dns::start(&self.kubelets, options, cluster, plan).await;
+            (config.cluster_dns, self.dns) =
+                super::cluster_dns::plan(options, cluster, plan).await.unzip();
             if options.host.is_server {
                 let disk = config.capacity.ephemeral_storage_bytes;
                 config.eviction = kubelet_lite::eviction::Policy::of_server(disk);

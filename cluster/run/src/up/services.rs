@@ -1,36 +1,39 @@
 //! The ways to the pods of a node with containers: Services, network policies, load balancers, Ingress.
 
 use std::net::{IpAddr, SocketAddr};
-use std::num::NonZeroU16;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use local::exit::Usage;
 use network::node_netns;
 use objects::Identity;
 use proxy::config::ConfigMap;
-use proxy::{Embedding, Notices, ingress, load_balancer, unserved};
+use proxy::{Embedding, Notices, load_balancer, unserved};
 use settings::cluster::Settings;
 use settings::cluster::kept_ranges::RangeOption;
 use settings::cluster::services::ServiceOptions;
 use tokio::net::TcpListener;
 
 use super::control_plane::ControlPlane;
+use super::ingress_ports::IngressPorts;
 use super::tls::Tls;
 use crate::built_in::ports::Exposure;
 use crate::built_in::service_proxy::ProxyPorts;
+use crate::data_plane::{self, Dns, Legacy, Plan, User};
 use crate::host::rootless;
 use crate::node::services::{Ways, add_route, embedding};
 use crate::supervisor::Stage;
 
 /// The user of all that kube-proxy's role does not allow.
-const CONTROLLER: &str = "system:coracle:network";
+const CONTROLLER: &str = User::Ingress.name();
 
 pub struct Services {
     options: ServiceOptions,
     ranges: RangeOption,
     bind_address: IpAddr,
-    ingress: Option<ingress::Listeners>,
+    ingress: Option<IngressPorts>,
+    runtime_dir: PathBuf,
+    /// The data plane of an earlier process, until [`Self::start`].
+    legacy: Legacy,
     embedding: Option<Embedding>,
     /// False for an API alone, where tests of controllers expect no events but their own.
     has_nodes: bool,
@@ -41,44 +44,22 @@ pub struct Services {
 
 impl Services {
     /// Checks the flags and takes the ports, before anything has started.
-    pub async fn bind(all: &Settings, tasks: Stage) -> anyhow::Result<Self> {
+    pub async fn bind(all: &Settings, runtime_dir: &Path, tasks: Stage) -> anyhow::Result<Self> {
         check(all).map_err(|text| Usage(text.to_owned()))?;
         let (options, bind_address) = (all.services.clone(), all.bind_address);
-        let mut notes = Vec::new();
-        let mut bind = async |given: Option<NonZeroU16>, [usual, other]: [u16; 2], flag: &str| {
-            let port = given.map_or(usual, NonZeroU16::get);
-            let failure = || format!("cannot listen on port {port} (choose with {flag})");
-            let error = match TcpListener::bind((bind_address, port)).await {
-                // Clients of servers count on the same port at each.
-                Err(error) if given.is_none() && !all.host.is_server => error,
-                bound => return bound.with_context(failure),
-            };
-            let is_published = all.per_node.publish.iter().any(|one| one.host_port == other);
-            let other = if is_published { 0 } else { other };
-            let listener = match TcpListener::bind((bind_address, other)).await {
-                Ok(listener) => listener,
-                Err(_) => TcpListener::bind((bind_address, 0)).await.with_context(failure)?,
-            };
-            let taken = listener.local_addr()?.port();
-            let is_denied = error.kind() == std::io::ErrorKind::PermissionDenied;
-            let cause = if is_denied { "needs root" } else { "is in use" };
-            notes.push(format!("port {port} {cause}: Ingresses have port {taken} ({flag})"));
-            anyhow::Ok(listener)
-        };
-        let ingress = match options.ingress {
+        let mut legacy = Legacy::find(runtime_dir).await;
+        let mut ingress = match options.ingress {
             false => None,
-            true => Some(ingress::Listeners {
-                http: bind(options.ingress_http_port, [80, 8080], "--ingress-http-port").await?,
-                https: bind(options.ingress_https_port, [443, 8443], "--ingress-https-port")
-                    .await?,
-                address: all.host.vip.unwrap_or_else(|| all.node_address()),
-            }),
+            true => Some(IngressPorts::bind(all, runtime_dir, &mut legacy).await?),
         };
+        let notes = ingress.iter_mut().flat_map(|ports| ports.notes.drain(..)).collect();
         Ok(Self {
             options,
             ranges: all.service_ranges.clone(),
             bind_address,
             ingress,
+            runtime_dir: runtime_dir.to_owned(),
+            legacy,
             embedding: None,
             has_nodes: all.runtime != kubelet_lite::RuntimeKind::None,
             tasks,
@@ -88,17 +69,7 @@ impl Services {
 
     /// The addresses of Ingresses, as this host reaches them. Known until [`Self::start`].
     pub fn ingress_urls(&self) -> Vec<String> {
-        let Some(listeners) = &self.ingress else { return Vec::new() };
-        let url = |(scheme, listener): (&str, &TcpListener)| match listener.local_addr().ok()? {
-            bound if bound.ip().is_unspecified() => {
-                Some(format!("{scheme}://localhost:{}", bound.port()))
-            }
-            bound => Some(format!("{scheme}://{bound}")),
-        };
-        [("http", &listeners.http), ("https", &listeners.https)]
-            .into_iter()
-            .filter_map(url)
-            .collect()
+        self.ingress.iter().flat_map(|ports| ports.urls.clone()).collect()
     }
 
     /// Notes the pod network of a node with containers, and routes the service range to it.
@@ -125,11 +96,13 @@ impl Services {
     }
 
     /// Called once the cluster is ready, which does not wait for any of this.
-    pub fn start(&mut self, cluster: &ControlPlane, exposure: &Exposure) {
+    pub async fn start(&mut self, cluster: &ControlPlane, exposure: &Exposure, dns: Option<Dns>) {
+        let legacy = std::mem::take(&mut self.legacy);
         let (listeners, pool) = (self.ingress.take(), self.options.load_balancer_pool.take());
         let [client, controller] = [proxy::USER, CONTROLLER]
             .map(|user| (cluster.connector)(Identity::new(user, &["system:authenticated"])));
         let Some(embedding) = self.embedding.clone() else {
+            data_plane::end(&self.runtime_dir).await;
             if listeners.is_some() || pool.is_some() {
                 tracing::warn!("simulated pods get neither Ingresses nor load balancers");
             }
@@ -144,13 +117,19 @@ impl Services {
         let tasks = &self.tasks;
         let notices = Notices::start(client.clone(), &cluster.name, tasks.token());
         let arguments = self.options.proxy.clone();
-        let ways = Ways { notices: notices.clone(), embedding: embedding.clone(), arguments };
+        let ways = Ways {
+            notices: notices.clone(),
+            embedding: embedding.clone(),
+            arguments,
+            opened: Default::default(),
+        };
         let add_ons =
             unserved::AddOns { has_ingress: listeners.is_some(), has_pool: pool.is_some() };
         let with = (controller.clone(), notices.clone());
         tasks.job("unserved", with, move |(client, notices), stop| {
             unserved::report(client, notices, add_ons, stop)
         });
+        let mut announces = false;
         if let Some(pool) = pool {
             if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {
                 tracing::error!("--load-balancer-pool is unused: pods have {pods}");
@@ -159,14 +138,32 @@ impl Services {
                 tasks.part("load-balancer", with, |(client, notices, pool), stop| {
                     load_balancer::allocate(client, notices, pool, stop)
                 });
-                ways.start_announcer(tasks, (cluster.connector)(Identity::node(&cluster.name)));
+                announces = true;
             }
         }
-        if let Some(listeners) = listeners {
-            tasks.vital("ingress", |stop| {
-                ingress::run(controller.clone(), notices, listeners, embedding.gate, stop)
-            });
-        }
+        let plan = Plan {
+            node_name: cluster.name.clone(),
+            embedding,
+            clients: vec![
+                (
+                    User::Dns,
+                    (cluster.connector)(Identity::service_account("kube-system", "coredns")),
+                ),
+                (User::Events, client.clone()),
+            ]
+            .into_iter()
+            .chain(listeners.as_ref().map(|_| (User::Ingress, controller.clone())))
+            .chain(
+                announces.then(|| (User::Node, (cluster.connector)(Identity::node(&cluster.name)))),
+            )
+            .collect(),
+            board: cluster.board.clone(),
+            is_due: None,
+            dns,
+            ingress: listeners.map(|ports| (ports.address, ports.sockets)),
+            announces,
+        };
+        plan.start(tasks, &legacy);
         ways.start_policies(tasks, controller.clone());
         if !self.options.no_proxy {
             let ports = ProxyPorts { board: cluster.board.clone(), exposure: exposure.clone() };
@@ -175,7 +172,7 @@ impl Services {
         }
     }
 
-    /// Leaves the rules in place, for pods that go on running.
+    /// Leaves the rules and the data plane in place, for pods that go on running.
     pub async fn detach(self) {
         self.tasks.stop().await;
     }
@@ -183,6 +180,7 @@ impl Services {
     /// Before the node stops: the bridge tells which rules are this cluster's.
     pub async fn stop(self) {
         self.tasks.stop().await;
+        data_plane::end(&self.runtime_dir).await;
         if let Some(embedding) = self.embedding
             && let Err(error) = proxy::remove_leftovers(&embedding.names).await
         {

@@ -1,9 +1,13 @@
-//! The server inside a cluster's process: configured by the ConfigMap `coredns`, and reached through the
-//! Service `kube-dns`, whose EndpointSlice and Endpoints it writes itself.
+//! The server of a cluster: configured by the ConfigMap `coredns`, and reached through the Service `kube-dns`.
+//!
+//! `serve` runs on every node and only reads. `publish` runs beside the API, and writes the server's objects.
 
 mod configuration;
 mod objects;
-mod run;
+mod publish;
+mod serve;
+mod watch;
 
-pub use objects::{DOMAIN_ANNOTATION, HOST_LOCAL_ANNOTATION};
-pub use run::{Config, DOMAIN, Replicas, State, run};
+pub use objects::{DOMAIN, DOMAIN_ANNOTATION, HOST_LOCAL_ANNOTATION};
+pub use publish::{Publication, Replicas, publish};
+pub use serve::{Config, ListenerEnded, State, serve};

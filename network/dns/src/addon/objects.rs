@@ -6,9 +6,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Config, DOMAIN};
-use crate::plugin::kubernetes::object::SERVICE_LABEL;
+use super::Publication;
+use crate::plugin::kubernetes::object::{SERVICE_LABEL, Service};
 
+/// The default domain of a cluster.
+pub const DOMAIN: &str = "cluster.local";
 pub const NAMESPACE: &str = "kube-system";
 pub const CONFIG_MAP_NAME: &str = "coredns";
 /// The ConfigMap with the files that the default Corefile imports.
@@ -43,16 +45,21 @@ impl Endpoints {
     }
 }
 
+/// A selector hands the Service over to pods, such as those of a stock CoreDNS.
+pub fn is_handed_over(service: Option<&Service>) -> bool {
+    service.is_some_and(|service| service.spec.selector.is_some())
+}
+
 /// The default Corefile of a cluster.
-pub fn corefile(config: &Config) -> String {
-    COREFILE.replace(DOMAIN, &config.domain)
+pub fn corefile(domain: &str) -> String {
+    COREFILE.replace(DOMAIN, domain)
 }
 
-pub fn config_map(config: &Config) -> Value {
-    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": CONFIG_MAP_NAME}, "data": {KEY: corefile(config)}})
+pub fn config_map(config: &Publication) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": CONFIG_MAP_NAME}, "data": {KEY: corefile(&config.domain)}})
 }
 
-pub fn service(config: &Config) -> Value {
+pub fn service(config: &Publication) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "Service",
@@ -74,7 +81,7 @@ pub fn service(config: &Config) -> Value {
     })
 }
 
-pub fn slice(config: &Config, dns: Option<u16>, metrics: Option<u16>) -> Value {
+pub fn slice(config: &Publication, dns: Option<u16>, metrics: Option<u16>) -> Value {
     let conditions = json!({"ready": true, "serving": true, "terminating": false});
     let replicas = config.replicas.borrow();
     let endpoints = replicas.iter().map(|(node, address)| json!({"addresses": [address], "conditions": conditions, "nodeName": node}));
@@ -95,7 +102,7 @@ pub fn slice(config: &Config, dns: Option<u16>, metrics: Option<u16>) -> Value {
 }
 
 /// The slice again, for clients of the older API.
-pub fn endpoints(config: &Config, dns: Option<u16>, metrics: Option<u16>) -> Value {
+pub fn endpoints(config: &Publication, dns: Option<u16>, metrics: Option<u16>) -> Value {
     let replicas = config.replicas.borrow();
     let addresses = replicas.iter().map(|(node, address)| json!({"ip": address, "nodeName": node}));
     json!({

@@ -4,7 +4,8 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::OpenSocket;
+use network::handover::Handover;
+
 use crate::metrics::Registry;
 use crate::plugin::kubernetes::Clusters;
 
@@ -14,7 +15,7 @@ pub struct Environment {
     /// The one address of a server behind a Service. Its clients do not know its ports, so it takes a free
     /// one where the Corefile's is in use.
     pub only_address: Option<IpAddr>,
-    pub open_socket: OpenSocket,
+    pub handover: Handover,
     /// The folder of the Corefile, at which the relative paths of its imports begin.
     pub directory: PathBuf,
     pub clusters: Clusters,
@@ -26,7 +27,7 @@ impl Environment {
         Self {
             default_port,
             only_address: None,
-            open_socket: |open| open(),
+            handover: Handover::default(),
             directory: PathBuf::new(),
             clusters: Clusters::Remote(Default::default()),
             metrics: Arc::default(),

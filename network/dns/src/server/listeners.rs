@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use base::task::catch_panic;
@@ -15,6 +17,9 @@ use super::{Environment, Page, Reload, Router, pages, tcp, udp};
 use crate::Fault;
 use crate::files::Files;
 use crate::metrics::{Metric, Scope};
+
+/// Time for the queries and connections that a retired server has left. An idle connection ends within it.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
 
 static FAILED_RELOADS: Metric =
     Metric::counter("reload_failed_total", "Corefiles that were refused.");
@@ -38,6 +43,7 @@ pub struct Shared {
 struct Listener {
     address: SocketAddr,
     _stop: DropGuard,
+    _offered: Vec<Arc<OwnedFd>>,
 }
 
 /// A listener's view of the Corefile in force.
@@ -52,16 +58,24 @@ impl Current {
         self.shared.config.load().routers.get(&self.address).cloned()
     }
 
+    /// Cancelled once a successor reads the same sockets.
+    pub fn retired(&self) -> &CancellationToken {
+        &self.shared.environment.handover.retired
+    }
+
     fn supervise(
         &self,
         serve: impl Future<Output: Send> + Send + 'static,
         stop: &CancellationToken,
     ) {
         let (address, failed) = (self.address, self.shared.failed.clone());
+        let retired = self.retired().clone();
         self.shared.tasks.spawn(stop.clone().run_until_cancelled_owned(async move {
             let panic = catch_panic(serve).await.err();
-            tracing::error!(?panic, "the DNS listener on {address} has ended");
-            failed.cancel();
+            if panic.is_some() || !retired.is_cancelled() {
+                tracing::error!(?panic, "the DNS listener on {address} has ended");
+                failed.cancel();
+            }
         }));
     }
 }
@@ -132,6 +146,12 @@ impl Server {
         self.shared.failed.clone().cancelled_owned()
     }
 
+    /// Waits for what a retired server has received to be answered.
+    pub async fn drain(self) {
+        self.shared.tasks.close();
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, self.shared.tasks.wait()).await;
+    }
+
     /// Answers for the time of `lameduck`, not ready, and then stops. Returns when the DNS ports are free.
     pub async fn stop(mut self) {
         self.shared.stopping.cancel();
@@ -147,7 +167,7 @@ impl Server {
 }
 
 impl Listener {
-    fn start(Sockets { address, tcp, udp }: Sockets, current: Current) -> Self {
+    fn start(Sockets { address, tcp, udp, offered }: Sockets, current: Current) -> Self {
         let stop = CancellationToken::new();
         if let Some(udp) = udp {
             current.supervise(udp::serve(udp, current.clone()), &stop);
@@ -155,7 +175,7 @@ impl Listener {
         } else {
             tokio::spawn(pages::serve(tcp, current, stop.clone()));
         }
-        Self { address, _stop: stop.drop_guard() }
+        Self { address, _stop: stop.drop_guard(), _offered: offered }
     }
 }
 

@@ -14,4 +14,3 @@ pub use environment::Environment;
 pub use listeners::Server;
 pub use pages::Page;
 pub use router::Router;
-pub use socket::OpenSocket;

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use http::{Request, Response, StatusCode};
 use http_server::budget::Purpose;
-use http_server::{Limits, Security};
+use http_server::{Limits, Listener, Security};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -24,6 +24,7 @@ pub enum Page {
 }
 
 pub async fn serve(listener: TcpListener, current: Current, stop: CancellationToken) {
+    let listener = Listener::Shared(listener, current.retired().clone());
     let service = tower::service_fn(move |request: Request<_>| {
         let (status, text) = page(&current, request.uri().path());
         let mut response = Response::new(text);

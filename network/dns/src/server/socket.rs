@@ -1,9 +1,11 @@
-//! Opening of listening sockets, possibly in another network namespace.
+//! Listening sockets in the network of the pods: those of a predecessor, or new ones.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::os::fd::OwnedFd;
+use std::sync::Arc;
 
+use network::node_netns;
 use nix::errno::Errno;
 use nix::sys::socket::{SockaddrStorage, setsockopt, sockopt};
 use tokio::net::{TcpListener, UdpSocket};
@@ -12,9 +14,6 @@ use super::Environment;
 
 /// Attempts to find a port that is free for both TCP and UDP.
 const FREE_PORT_ATTEMPTS: usize = 16;
-
-/// Runs the opening of a socket in the network namespace of the clients.
-pub type OpenSocket = fn(Box<dyn FnOnce() -> io::Result<OwnedFd> + Send>) -> io::Result<OwnedFd>;
 
 pub fn socket_address(address: &SockaddrStorage) -> Option<SocketAddr> {
     let v4 = address.as_sockaddr_in().map(|address| SocketAddr::V4((*address).into()));
@@ -32,48 +31,74 @@ pub struct Sockets {
     pub tcp: TcpListener,
     /// Only for DNS.
     pub udp: Option<UdpSocket>,
+    /// The same sockets, which a successor gets while they are held.
+    pub offered: Vec<Arc<OwnedFd>>,
 }
 
 impl Sockets {
+    /// They are offered under `wanted`, whichever port they have got.
     pub fn open(
         environment: &Environment,
         protocol: Protocol,
-        mut address: SocketAddr,
+        wanted: SocketAddr,
     ) -> Result<Self, String> {
-        let may_move = environment.only_address.is_some() || address.port() == 0;
-        for _ in 0..FREE_PORT_ATTEMPTS {
-            let error = match Self::bind(environment.open_socket, protocol, address) {
-                Ok(sockets) => return Ok(sockets),
-                Err(error) => error,
-            };
-            match error.raw_os_error().map(Errno::from_raw) {
-                Some(Errno::EADDRINUSE | Errno::EACCES) if may_move => address.set_port(0),
-                Some(Errno::EAFNOSUPPORT) if address.ip().is_unspecified() => {
-                    address.set_ip(Ipv4Addr::UNSPECIFIED.into());
-                }
-                _ => {
-                    return Err(format!(
-                        "cannot listen on {address}: {error}; choose another address or port"
-                    ));
-                }
-            }
+        let kinds: &[&str] = if protocol == Protocol::Dns { &["tcp", "udp"] } else { &["http"] };
+        let names = Vec::from_iter(kinds.iter().map(|kind| format!("dns {kind} {wanted}")));
+        let inherited = names.iter().map(|name| environment.handover.find(name)).collect();
+        let sockets = match inherited {
+            Some(sockets) => sockets,
+            None => bind_near(environment, protocol, wanted)?,
+        };
+        for (name, socket) in names.iter().zip(&sockets) {
+            environment.handover.offer(name, socket);
         }
-        Err(format!("no port of {} is free", address.ip()))
+        Self::register(sockets).map_err(|error| format!("cannot listen on {wanted}: {error}"))
     }
 
-    fn bind(open: OpenSocket, protocol: Protocol, address: SocketAddr) -> io::Result<Self> {
-        let tcp = open(Box::new(move || std::net::TcpListener::bind(address).map(Into::into)))?;
-        let tcp = std::net::TcpListener::from(tcp);
-        tcp.set_nonblocking(true)?;
-        let address = tcp.local_addr()?;
-        let udp = (protocol == Protocol::Dns).then(|| bind_udp(open, address)).transpose()?;
-        Ok(Self { address, tcp: TcpListener::from_std(tcp)?, udp })
+    fn register(offered: Vec<Arc<OwnedFd>>) -> io::Result<Self> {
+        let tcp = TcpListener::from_std(offered[0].try_clone()?.into())?;
+        let udp = offered.get(1).map(|udp| UdpSocket::from_std(udp.try_clone()?.into()));
+        Ok(Self { address: tcp.local_addr()?, tcp, udp: udp.transpose()?, offered })
     }
 }
 
-fn bind_udp(open: OpenSocket, address: SocketAddr) -> io::Result<UdpSocket> {
-    let udp = open(Box::new(move || std::net::UdpSocket::bind(address).map(Into::into)))?;
-    let udp = std::net::UdpSocket::from(udp);
+fn bind_near(
+    environment: &Environment,
+    protocol: Protocol,
+    mut address: SocketAddr,
+) -> Result<Vec<Arc<OwnedFd>>, String> {
+    let may_move = environment.only_address.is_some() || address.port() == 0;
+    for _ in 0..FREE_PORT_ATTEMPTS {
+        let error = match node_netns::open(move || bind(protocol, address)) {
+            Ok(sockets) => return Ok(sockets),
+            Err(error) => error,
+        };
+        match error.raw_os_error().map(Errno::from_raw) {
+            Some(Errno::EADDRINUSE | Errno::EACCES) if may_move => address.set_port(0),
+            Some(Errno::EAFNOSUPPORT) if address.ip().is_unspecified() => {
+                address.set_ip(Ipv4Addr::UNSPECIFIED.into());
+            }
+            _ => {
+                return Err(format!(
+                    "cannot listen on {address}: {error}; choose another address or port"
+                ));
+            }
+        }
+    }
+    Err(format!("no port of {} is free", address.ip()))
+}
+
+/// The socket for TCP, and for DNS then that for UDP.
+fn bind(protocol: Protocol, address: SocketAddr) -> io::Result<Vec<Arc<OwnedFd>>> {
+    let tcp = std::net::TcpListener::bind(address)?;
+    tcp.set_nonblocking(true)?;
+    let address = tcp.local_addr()?;
+    let udp = (protocol == Protocol::Dns).then(|| bind_udp(address)).transpose()?;
+    Ok([OwnedFd::from(tcp)].into_iter().chain(udp).map(Arc::new).collect())
+}
+
+fn bind_udp(address: SocketAddr) -> io::Result<OwnedFd> {
+    let udp = std::net::UdpSocket::bind(address)?;
     udp.set_nonblocking(true)?;
     // A response must come from the address that was asked.
     match address {
@@ -81,5 +106,5 @@ fn bind_udp(open: OpenSocket, address: SocketAddr) -> io::Result<UdpSocket> {
         SocketAddr::V4(_) => setsockopt(&udp, sockopt::Ipv4PacketInfo, &true)?,
         SocketAddr::V6(_) => setsockopt(&udp, sockopt::Ipv6RecvPacketInfo, &true)?,
     }
-    UdpSocket::from_std(udp)
+    Ok(udp.into())
 }

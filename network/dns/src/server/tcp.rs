@@ -27,6 +27,7 @@ pub async fn serve(listener: TcpListener, current: Current) {
     let mut connections = JoinSet::new();
     loop {
         tokio::select! {
+            () = current.retired().cancelled() => break,
             Some(_) = connections.join_next() => {}
             accepted = listener.accept() => match accepted {
                 Ok((stream, client)) => {
@@ -40,6 +41,7 @@ pub async fn serve(listener: TcpListener, current: Current) {
             },
         }
     }
+    while connections.join_next().await.is_some() {}
 }
 
 async fn converse(

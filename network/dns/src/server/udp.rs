@@ -40,7 +40,8 @@ pub async fn serve(socket: UdpSocket, current: Current) {
     loop {
         let received =
             socket.async_io(Interest::READABLE, || receive(&socket, &mut buffer, &mut control));
-        let Ok((length, route)) = received.await else { continue };
+        let Some(received) = current.retired().run_until_cancelled(received).await else { break };
+        let Ok((length, route)) = received else { continue };
         let Some(client) = route.client.as_ref().and_then(socket_address) else { continue };
         let Some(router) = current.router() else { return };
         let mut responding =
@@ -55,6 +56,7 @@ pub async fn serve(socket: UdpSocket, current: Current) {
             waiting.spawn(responding.map(move |response| send(&socket, response, &route)));
         }
     }
+    while waiting.join_next().await.is_some() {}
 }
 
 fn receive(

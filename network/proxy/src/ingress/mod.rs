@@ -37,5 +37,5 @@ mod upload;
 mod views;
 
 pub(crate) use classes::unserved;
-pub use run::{Listeners, run};
+pub use run::{Listeners, Origins, run};
 pub(crate) use views::{Ingress, IngressClass};

@@ -1,14 +1,16 @@
 //! The controller: from Ingresses, Services and Secrets to routes, certificates and statuses.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use client::cache::Config as Selectors;
 use client::light::Secret;
 use client::{Cache, ObjectKey};
-use http_server::Security;
+use http_server::{Listener, Security};
+use network::handover::Handover;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::sync::{Notify, watch};
@@ -24,7 +26,7 @@ use super::routes::{MAX_EVENTS, Routes, Warning};
 use super::secrets::NamedSecrets;
 use super::views::{Ingress, IngressClass, Target, Tls};
 use crate::Notices;
-use crate::http_listener::serve;
+use crate::http_listener::{Handler, serve};
 use crate::model::Locality;
 use crate::notices::{Fault, Reported};
 use crate::objects::{self, by_age, ensure, namespace, patch_status, publication};
@@ -40,7 +42,14 @@ pub struct Listeners {
     pub https: TcpListener,
     /// For the status of Ingresses.
     pub address: IpAddr,
+    pub handover: Handover,
+    pub origins: Option<Origins>,
 }
+
+/// Finds the pod behind a client, where another process relays the pods' connections. `None` refuses the client.
+pub type Origins = Arc<
+    dyn Fn(SocketAddr) -> Pin<Box<dyn Future<Output = Option<SocketAddr>> + Send>> + Send + Sync,
+>;
 
 struct Controller {
     ingresses: Cache<Ingress>,
@@ -54,7 +63,8 @@ struct Controller {
     certificates: watch::Sender<Certificates>,
 }
 
-/// Serves the Ingresses of its classes, and those without a class, until `stop`.
+/// Serves the Ingresses of its classes, and those without a class, until `stop` or until it is retired and its
+/// clients have finished. No connection is accepted before the routes and the policies are complete.
 pub async fn run(
     client: kube::Client,
     notices: Notices,
@@ -77,16 +87,43 @@ pub async fn run(
         certificates: watch::Sender::default(),
     };
     objects::waking(controller.sources.services.clone(), &controller.wake);
-    stop.run_until_cancelled(controller.prepare(&client)).await;
     let tls = Security::Tls(certificates::server(controller.certificates.subscribe()));
     let https_port = listeners.https.local_addr().map_or(443, |address| address.port());
-    let forwarder = Arc::new(Forwarder::new(controller.routes.subscribe(), gate, https_port));
-    let [http, https] = ["http", "https"].map(|scheme| handler(forwarder.clone(), scheme));
-    tokio::join!(
-        stop.run_until_cancelled(controller.follow(&client, &notices, listeners.address)),
-        serve(listeners.http, Security::Plain, limits(), http, stop.clone()),
-        serve(listeners.https, tls, limits(), https, stop.clone()),
-    );
+    let mut routes = controller.routes.subscribe();
+    let forwarder = Arc::new(Forwarder::new(routes.clone(), gate.clone(), https_port));
+    let Listeners { http, https, address, handover, origins } = listeners;
+    let retired = &handover.retired;
+    let following = async {
+        controller.prepare(&client).await;
+        controller.follow(&client, &notices, address).await;
+    };
+    let listen = |socket, security, scheme| {
+        let handler = with_origins(handler(forwarder.clone(), scheme), origins.clone());
+        serve(Listener::Shared(socket, retired.clone()), security, limits(), handler, stop.clone())
+    };
+    let serving = async {
+        tokio::select! {
+            _ = async { tokio::join!(routes.changed(), gate.known()) } => handover.serving.cancel(),
+            () = retired.cancelled() => return,
+            () = stop.cancelled() => return,
+        }
+        tokio::join!(listen(http, Security::Plain, "http"), listen(https, tls, "https"));
+    };
+    tokio::join!(stop.run_until_cancelled(retired.run_until_cancelled(following)), serving);
+}
+
+fn with_origins(handler: Handler, origins: Option<Origins>) -> Handler {
+    let Some(origins) = origins else { return handler };
+    Arc::new(move |request, from| {
+        let (handler, origin) = (handler.clone(), from.map(&*origins));
+        Box::pin(async move {
+            let from = match origin {
+                Some(origin) => origin.await,
+                None => None,
+            };
+            handler(request, from).await
+        })
+    })
 }
 
 impl Controller {

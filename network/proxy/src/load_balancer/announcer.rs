@@ -6,22 +6,24 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::Cache;
 use client::cache::Config as Selectors;
 use client::light::Node;
+use client::{Cache, ObjectKey};
 use network::floating::Floating;
+use network::handover::Handover;
 use network::interfaces;
 use serde_json::json;
 use tokio::net::TcpStream;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::allocator::{self, allocated};
-use super::election::{Candidate, LINKS, links_of, rank};
+use super::election::{Candidate, Claim, LINKS, Reply, claim, links_of, rank};
 use crate::Notices;
-use crate::objects::{patch_status, watch};
+use crate::model::Locality;
+use crate::objects::{self, patch_status};
 use crate::sources::Sources;
 use crate::views::Service;
 
@@ -35,6 +37,21 @@ const LIFETIME: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Least time between two rounds.
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
+/// Time without the node's process after which a control plane that runs has found the node not ready.
+const ABSENCE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The announcer's ties to its predecessor, its successor and the node's process.
+#[derive(Clone)]
+pub struct Tenure {
+    pub handover: Handover,
+    /// The addresses that this host holds: at first those of the predecessor.
+    pub addresses: watch::Sender<BTreeSet<IpAddr>>,
+    /// The time since which the node's process is gone, and with it all news of the cluster.
+    pub alone_since: watch::Receiver<Option<Instant>>,
+}
+
+/// With the time of their last renewal.
+type Held = BTreeMap<IpAddr, (Floating, Instant)>;
 
 struct Announcer<'a> {
     client: &'a kube::Client,
@@ -44,16 +61,18 @@ struct Announcer<'a> {
     services: &'a Cache<Service>,
     nodes: Cache<Node>,
     sources: Sources,
-    /// With the time of their last renewal.
-    held: BTreeMap<IpAddr, (Floating, Instant)>,
+    tenure: &'a Tenure,
+    held: &'a mut Held,
     failed: BTreeSet<IpAddr>,
 }
 
-/// Runs until `stop`. Without an address from the pool it watches Services of that type, and nothing else.
+/// Runs until `stop`, or until it is retired, which leaves the addresses to the successor. Without an address from
+/// the pool it watches Services of that type, and nothing else.
 pub async fn announce(
     client: kube::Client,
     notices: Notices,
     bridge: String,
+    tenure: Tenure,
     stop: CancellationToken,
 ) {
     // Its caches end with this call, also after a panic.
@@ -61,9 +80,13 @@ pub async fn announce(
     let _caches = stop.clone().drop_guard();
     let wake = Arc::<Notify>::default();
     let services = allocator::watch(&client, &wake, &stop);
+    let mut held = Held::new();
     let rounds = async {
+        services.synced().await;
         loop {
             while addresses(&services).is_empty() {
+                held.clear();
+                tenure.note(&held);
                 wake.notified().await;
             }
             let caches = stop.child_token();
@@ -72,16 +95,33 @@ pub async fn announce(
                 notices: &notices,
                 bridge: &bridge,
                 services: &services,
-                nodes: watch(&client, Selectors::default(), &wake, &caches),
+                nodes: objects::watch(&client, Selectors::default(), &wake, &caches),
                 sources: Sources::start(&client, Selectors::default(), &Arc::default(), &caches),
-                held: BTreeMap::new(),
+                tenure: &tenure,
+                held: &mut held,
                 failed: BTreeSet::new(),
             };
             announcer.run(&wake).await;
             caches.cancel();
         }
     };
-    stop.run_until_cancelled(rounds).await;
+    stop.run_until_cancelled(tenure.handover.retired.run_until_cancelled(rounds)).await;
+    if tenure.handover.retired.is_cancelled() {
+        held.into_values().for_each(|(floating, _)| floating.leave());
+    }
+}
+
+impl Tenure {
+    /// Records the end of a round.
+    fn note(&self, held: &Held) {
+        let now = BTreeSet::from_iter(held.keys().copied());
+        self.addresses.send_if_modified(|known| std::mem::replace(known, now) != *known);
+        self.handover.serving.cancel();
+    }
+
+    fn has(&self, address: IpAddr) -> bool {
+        self.addresses.borrow().contains(&address)
+    }
 }
 
 /// The Services that have each address.
@@ -105,12 +145,10 @@ impl Announcer<'_> {
             && !all.is_empty()
         {
             let _ = timeout(REQUEST_TIMEOUT, self.publish_links(&all)).await; // The next round tries again.
-            let mut wanted = self.predecessors(&all);
-            let alive = alive(wanted.values().flatten().copied().collect()).await;
-            wanted.retain(|_, before| before.is_disjoint(&alive));
-            self.held.retain(|address, _| wanted.contains_key(address));
+            let wanted = self.wanted(&all).await;
+            self.held.retain(|address, _| wanted.contains(address));
             let reported = std::mem::take(&mut self.failed);
-            for address in wanted.into_keys() {
+            for address in wanted {
                 let Err(error) = self.hold(address) else { continue };
                 if self.failed.insert(address) && !reported.contains(&address) {
                     let message =
@@ -118,6 +156,7 @@ impl Announcer<'_> {
                     self.notices.about_node("FailedToAnnounce", message);
                 }
             }
+            self.tenure.note(self.held);
             sleep(ROUND_PAUSE).await;
             let _ = timeout(PROBE_PERIOD - ROUND_PAUSE, wake.notified()).await;
         }
@@ -134,11 +173,52 @@ impl Announcer<'_> {
         patch_status(self.client, &*node, patch).await.then_some(())
     }
 
+    /// The addresses that this node is to hold.
+    async fn wanted(&self, all: &Addresses) -> BTreeSet<IpAddr> {
+        let predecessors = self.predecessors(all, self.is_given_up().await);
+        let replies = probe(predecessors.values().flatten().copied().collect()).await;
+        let (mut wanted, mut doubtful) = (BTreeSet::new(), BTreeSet::new());
+        for (address, before) in predecessors {
+            let replies = Vec::from_iter(before.iter().map(|node| replies[node]));
+            match claim(&replies, self.tenure.has(address)) {
+                Claim::Hold => _ = wanted.insert(address),
+                Claim::Yield => {}
+                // A port that is open between nodes.
+                Claim::HoldIfSilent => {
+                    doubtful
+                        .extend(before.first().map(|node| SocketAddr::new(address, node.port())));
+                }
+            }
+        }
+        let silent = probe(doubtful).await.into_iter().filter(|(_, reply)| *reply == Reply::Silent);
+        wanted.extend(silent.map(|(address, _)| address.ip()));
+        wanted
+    }
+
+    /// True if the other nodes see this one as not ready, which its own caches cannot tell.
+    async fn is_given_up(&self) -> bool {
+        let since = *self.tenure.alone_since.borrow();
+        if since.is_none_or(|since| since.elapsed() < ABSENCE_TIMEOUT) {
+            return false;
+        }
+        let api = ObjectKey::new("default", "kubernetes");
+        let servers = self.sources.endpoints(&api, &Locality::default());
+        let replies = probe(servers.iter().map(|server| server.address).collect()).await;
+        replies.values().any(|reply| *reply == Reply::Accepts)
+    }
+
     /// The addresses for which this node is a candidate, with the nodes that come before it.
-    fn predecessors(&self, all: &Addresses) -> BTreeMap<IpAddr, BTreeSet<SocketAddr>> {
+    fn predecessors(
+        &self,
+        all: &Addresses,
+        is_given_up: bool,
+    ) -> BTreeMap<IpAddr, BTreeSet<SocketAddr>> {
         self.sources.take_changed();
-        let nodes: Vec<_> =
+        let mut nodes: Vec<_> =
             self.nodes.list().iter().filter_map(|node| Candidate::of(node)).collect();
+        for own in nodes.iter_mut().filter(|node| node.name == self.notices.node_name()) {
+            own.is_ready &= !is_given_up;
+        }
         let of_address = |(address, services): (&IpAddr, &Vec<Arc<Service>>)| {
             // Those among them that keep traffic local have the same pods.
             let local = services.iter().filter(|one| one.spec.is_external_traffic_local());
@@ -156,11 +236,9 @@ impl Announcer<'_> {
             Some((floating, _)) => floating.renew().map(|()| (floating, Instant::now()))?,
             None => {
                 let bridge = || nix::net::if_::if_nametoindex(self.bridge);
-                let floating = Floating::take(
-                    address,
-                    interfaces::on_link(address).map_or_else(bridge, Ok)?,
-                    LIFETIME,
-                )?;
+                let take = if self.tenure.has(address) { Floating::adopt } else { Floating::take };
+                let floating =
+                    take(address, interfaces::on_link(address).map_or_else(bridge, Ok)?, LIFETIME)?;
                 tracing::info!("this node holds the load balancer address {address}");
                 (floating, Instant::now())
             }
@@ -170,14 +248,15 @@ impl Announcer<'_> {
     }
 }
 
-async fn alive(nodes: BTreeSet<SocketAddr>) -> BTreeSet<SocketAddr> {
-    let probe = |node: SocketAddr| async move {
-        timeout(PROBE_TIMEOUT, TcpStream::connect(node)).await.ok()?.ok().map(|_| node)
+async fn probe(ports: BTreeSet<SocketAddr>) -> BTreeMap<SocketAddr, Reply> {
+    let ask = |port: SocketAddr| async move {
+        match timeout(PROBE_TIMEOUT, TcpStream::connect(port)).await {
+            Ok(Ok(_)) => (port, Reply::Accepts),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                (port, Reply::Refuses)
+            }
+            Ok(Err(_)) | Err(_) => (port, Reply::Silent),
+        }
     };
-    JoinSet::from_iter(nodes.into_iter().map(probe))
-        .join_all()
-        .await
-        .into_iter()
-        .flatten()
-        .collect()
+    JoinSet::from_iter(ports.into_iter().map(ask)).join_all().await.into_iter().collect()
 }

@@ -17,10 +17,10 @@ const MAX_CANDIDATES: usize = 3;
 
 pub struct Candidate {
     pub name: String,
-    /// Its kubelet's port, which tells that the process is alive.
+    /// Its kubelet's port, which tells whether the host and the node's process are alive.
     pub probe: SocketAddr,
     links: Vec<IpNet>,
-    is_ready: bool,
+    pub is_ready: bool,
     is_excluded: bool,
 }
 
@@ -60,9 +60,51 @@ pub fn rank<'a>(
     ranked
 }
 
+/// The outcome of a connection to a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reply {
+    Accepts,
+    /// The host is there. Its data plane may hold addresses while the node's process restarts.
+    Refuses,
+    Silent,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Claim {
+    Hold,
+    Yield,
+    /// Hold it unless some host replies at the address.
+    HoldIfSilent,
+}
+
+/// The claim of a node to an address, given the replies of the nodes before it.
+pub fn claim(before: &[Reply], holds_it: bool) -> Claim {
+    if before.contains(&Reply::Accepts) {
+        Claim::Yield
+    } else if before.contains(&Reply::Refuses) && !holds_it {
+        Claim::HoldIfSilent
+    } else {
+        Claim::Hold
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_address_stays_where_it_is_while_a_better_node_restarts() {
+        use Reply::*;
+        for (before, holds_it, expected) in [
+            (&[][..], false, Claim::Hold),
+            (&[Silent], false, Claim::Hold),
+            (&[Silent, Refuses], false, Claim::HoldIfSilent),
+            (&[Refuses], true, Claim::Hold),
+            (&[Refuses, Accepts], true, Claim::Yield),
+        ] {
+            assert_eq!(claim(before, holds_it), expected, "{before:?} {holds_it}");
+        }
+    }
 
     #[test]
     fn the_link_counts_first_then_readiness_then_endpoints() {

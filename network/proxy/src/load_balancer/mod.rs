@@ -12,5 +12,5 @@ mod wish;
 
 pub use allocator::allocate;
 pub(crate) use allocator::watch;
-pub use announcer::announce;
+pub use announcer::{Tenure, announce};
 pub use pool::Pool;

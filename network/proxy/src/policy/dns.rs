@@ -11,6 +11,7 @@ use client::Cache;
 use client::cache::Config as Selectors;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use network::Protocol;
+use serde::{Deserialize, Serialize};
 
 use super::rules::Port;
 use super::views;
@@ -24,7 +25,7 @@ const PORT: i32 = 53;
 pub const PORTS: [(&str, Protocol); 2] = [("dns", Protocol::Udp), ("dns-tcp", Protocol::Tcp)];
 
 /// The sockets of the servers, each for UDP and TCP. Empty while pods serve DNS.
-#[derive(Clone, Default, PartialEq)]
+#[derive(Clone, Default, PartialEq, Deserialize, Serialize)]
 pub struct Dns(pub BTreeSet<SocketAddr>);
 
 pub fn label_of_server(key: &str) -> Option<&'static str> {
@@ -47,6 +48,13 @@ impl Dns {
             Some(BTreeSet::from_iter(all.into_iter().map(|ip| SocketAddr::new(ip, port))))
         });
         Self(sockets.unwrap_or_default())
+    }
+
+    /// With the node's own server, which the proxy puts in their place.
+    pub fn with(mut self, own: Option<SocketAddr>) -> Self {
+        let own = own.filter(|_| !self.0.is_empty());
+        self.0.extend(own);
+        self
     }
 
     /// The sockets that the `ports` of a rule mean, at the addresses that it is for.

@@ -1,5 +1,6 @@
 //! Policies for connections that this process relays, in which the kernel sees only the node.
 
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use super::dns::Dns;
@@ -9,7 +10,22 @@ use super::rules::{Addresses, Chain, Connection};
 #[derive(Clone)]
 pub struct Gate(watch::Sender<Option<Verdicts>>);
 
-#[derive(Default, PartialEq)]
+/// The rules of a gate as lines of text, for the gate of another process.
+pub struct Exports(watch::Receiver<Option<Verdicts>>);
+
+impl Exports {
+    /// The present rules once they are known, and then each change.
+    pub async fn next(&mut self) -> Option<String> {
+        loop {
+            self.0.changed().await.ok()?;
+            if let Some(verdicts) = &*self.0.borrow_and_update() {
+                return serde_json::to_string(verdicts).ok();
+            }
+        }
+    }
+}
+
+#[derive(Default, PartialEq, Deserialize, Serialize)]
 pub(super) struct Verdicts {
     pub chains: Vec<Chain>,
     /// The node's own addresses, which no policy keeps from its pods.
@@ -31,6 +47,22 @@ impl Gate {
 
     pub(super) fn set(&self, verdicts: Verdicts) {
         self.0.send_if_modified(|known| known.replace(verdicts) != *known);
+    }
+
+    pub fn exports(&self) -> Exports {
+        let mut changes = self.0.subscribe();
+        changes.mark_changed();
+        Exports(changes)
+    }
+
+    /// Takes a line of [`Exports`].
+    pub fn import(&self, line: &str) -> serde_json::Result<()> {
+        serde_json::from_str(line).map(|verdicts| self.set(verdicts))
+    }
+
+    /// Waits until the policies are known.
+    pub(crate) async fn known(&self) {
+        let _ = self.0.subscribe().wait_for(Option::is_some).await; // This is a sender, so it cannot fail.
     }
 
     pub(crate) fn allows(&self, connection: Connection) -> bool {

@@ -20,7 +20,8 @@ mod world;
 #[cfg(test)]
 mod world_test;
 
-pub use gate::Gate;
+pub(crate) use dns::Dns;
+pub use gate::{Exports, Gate};
 pub(crate) use rules::Connection;
 pub use run::run;
 pub use start::close_ahead;

@@ -6,17 +6,18 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 use network::Protocol;
+use serde::{Deserialize, Serialize};
 
 pub type Addresses = BTreeSet<IpAddr>;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
 pub enum Direction {
     Egress,
     Ingress,
 }
 
 /// The rules of one direction for the pods of this node.
-#[derive(PartialEq)]
+#[derive(PartialEq, Deserialize, Serialize)]
 pub struct Chain {
     pub direction: Direction,
     pub allowed: Vec<Rule>,
@@ -26,21 +27,21 @@ pub struct Chain {
     pub known: Addresses,
 }
 
-#[derive(PartialEq)]
+#[derive(PartialEq, Deserialize, Serialize)]
 pub struct Rule {
     pub subjects: Addresses,
     pub peers: Vec<Peer>,
     pub ports: Vec<Port>,
 }
 
-#[derive(PartialEq)]
+#[derive(PartialEq, Deserialize, Serialize)]
 pub enum Peer {
     Any,
     Pods(Addresses),
     Block { range: IpNet, except: Vec<IpNet> },
 }
 
-#[derive(PartialEq)]
+#[derive(PartialEq, Deserialize, Serialize)]
 pub enum Port {
     Any,
     Numbers(Protocol, RangeInclusive<u16>),

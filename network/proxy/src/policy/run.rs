@@ -85,7 +85,7 @@ impl Enforcer {
         let pods =
             waking(Cache::start_pruned(api, Selectors::default(), stop.clone(), prune), &self.wake);
         let slices = watch(&self.client, Dns::selectors(), &self.wake, &stop);
-        let mut written = None;
+        let (mut written, mut own_dns) = (None, self.cluster.dns.subscribe());
         while !stop.is_cancelled() && !self.policies.is_empty() {
             let listed =
                 async { tokio::join!(pods.synced(), namespaces.synced(), slices.synced()) };
@@ -97,7 +97,8 @@ impl Enforcer {
                     )), vec![]);
                 }
                 Some(Ok(_)) => {
-                    let (dns, cluster) = (Dns::read(&slices), self.cluster.clone());
+                    let dns = Dns::read(&slices).with(*own_dns.borrow_and_update());
+                    let cluster = self.cluster.clone();
                     let started = Instant::now();
                     let (chains, too_large) = self.chains(&pods, &namespaces, &dns);
                     let took = started.elapsed();
@@ -117,7 +118,11 @@ impl Enforcer {
                     }
                 }
             }
-            stop.run_until_cancelled(timeout(CHECK_PERIOD, self.wake.notified())).await;
+            tokio::select! {
+                () = stop.cancelled() => {}
+                _ = timeout(CHECK_PERIOD, self.wake.notified()) => {}
+                Ok(()) = own_dns.changed() => {}
+            }
         }
     }
 

@@ -4,8 +4,8 @@
 //! threads. It stays in the host's network, so that the API and registries are reached as always. Files that
 //! it creates belong to the user. A namespace of its own has the pods' network ([`network::node_netns`]).
 //!
-//! After `kill -9` the pods' shims keep the namespaces alive. The next start enters the same ones, and so
-//! finds mounts, interfaces and containers as they were. Without shims nothing is left but files.
+//! After `kill -9` the pods' shims and the data plane keep the namespaces alive. The next start enters the same ones, and so
+//! finds mounts, interfaces and containers as they were. Without them nothing is left but files.
 
 mod ids;
 mod namespaces;

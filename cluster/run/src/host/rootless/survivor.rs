@@ -1,9 +1,8 @@
-//! Namespaces of an earlier process of the cluster, which its pods' shims keep alive.
+//! Namespaces of an earlier process of the cluster, which its pods' shims and its data plane keep alive.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
-use std::os::unix::net::UnixStream;
+use std::os::fd::OwnedFd;
 use std::path::Path;
 
 use nix::sched::{CloneFlags, setns};
@@ -11,16 +10,18 @@ use nix::sys::socket::getsockopt;
 use nix::sys::socket::sockopt::PeerCredentials;
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
-/// A shim that still runs.
+/// A shim or a data plane that still runs.
 pub struct Survivor {
     pub pid: i32,
     process: OwnedFd,
 }
 
-/// Enters the namespaces of a shim, after `prepare`. False if there is none.
+/// Enters the namespaces of a survivor, after `prepare`. False if there is none.
 pub fn join(runtime_dir: &Path, prepare: impl Fn(&Survivor)) -> bool {
     let sandboxes = fs::read_dir(runtime_dir.join("sandboxes")).into_iter().flatten().flatten();
-    let mut survivors = sandboxes.filter_map(|sandbox| Survivor::of(&sandbox.path()).ok());
+    let shims = sandboxes.map(|sandbox| sandbox.path().join("shim.sock"));
+    let sockets = shims.chain(crate::data_plane::sockets(runtime_dir));
+    let mut survivors = sockets.filter_map(|socket| Survivor::of(&socket).ok());
     survivors.any(|survivor| {
         prepare(&survivor);
         survivor.enter().is_ok()
@@ -28,12 +29,9 @@ pub fn join(runtime_dir: &Path, prepare: impl Fn(&Survivor)) -> bool {
 }
 
 impl Survivor {
-    fn of(sandbox: &Path) -> io::Result<Self> {
-        let directory = File::open(sandbox)?;
-        // Relative to a descriptor, because the path may exceed the limit for Unix sockets.
-        let socket = format!("/proc/self/fd/{}/shim.sock", directory.as_raw_fd());
-        let shim = UnixStream::connect(socket)?;
-        let pid = getsockopt(&shim, PeerCredentials)?.pid();
+    fn of(socket: &Path) -> io::Result<Self> {
+        let stream = crate::host::socket::connect_blocking(socket)?;
+        let pid = getsockopt(&stream, PeerCredentials)?.pid();
         let process = Pid::from_raw(pid).ok_or(io::ErrorKind::NotFound)?;
         Ok(Self { pid, process: pidfd_open(process, PidfdFlags::empty())? })
     }

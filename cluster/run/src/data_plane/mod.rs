@@ -1,0 +1,30 @@
+//! A node's data plane: the process that serves DNS, Ingresses and the addresses of load balancers, and outlives
+//! the node's process as its pods do (`docs/adr/0101-the-data-plane-is-a-process.md`).
+//!
+//! ```text
+//!  the node's process                              the data plane
+//!  parts ── keeper ── orders, listeners ─────────► process: DNS, Ingress, announcer
+//!             │   ◄── state ──────────────────────    │
+//!             │   relay ◄── API, policies, log ──── link
+//!             └── peers ── sockets, retirement ──► its predecessors
+//! ```
+//!
+//! Each start of the node starts a new data plane on the sockets of the running one, which is retired once the
+//! new one serves from complete state. So a restart, an upgrade and a change of flags take the same path.
+
+mod keeper;
+mod link;
+mod log;
+mod messages;
+mod parts;
+mod paths;
+mod peers;
+mod process;
+mod relay;
+
+pub use self::log::TARGET as LOG_TARGET;
+pub use self::messages::{INGRESS_HTTP, INGRESS_HTTPS, User};
+pub use self::parts::{Dns, Plan};
+pub use self::paths::sockets;
+pub use self::peers::{Legacy, end, end_unless_known_to};
+pub use self::process::{COMMAND, run};

@@ -1,0 +1,147 @@
+//! The parts that stand for a data plane in the node's supervisor, and so in its health, its status and its pods.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
+use dns::addon::{Publication, State};
+use kubelet_lite::built_in::Port;
+use network::handover::Sockets;
+use proxy::Embedding;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::keeper::{Keeper, PART};
+use super::messages::{DnsOrders, Orders, User};
+use super::peers::Legacy;
+use super::relay::Relay;
+use crate::built_in::{Board, DNS, Report};
+use crate::supervisor::Stage;
+
+/// The work of a node's data plane.
+pub struct Plan {
+    pub node_name: String,
+    pub embedding: Embedding,
+    pub clients: Vec<(User, kube::Client)>,
+    pub board: Board,
+    /// Cancelled once it is to start. `None` for at once.
+    pub is_due: Option<CancellationToken>,
+    pub dns: Option<Dns>,
+    /// The address for the status of Ingresses, and their listeners.
+    pub ingress: Option<(IpAddr, Sockets)>,
+    /// True if it holds addresses of load balancers.
+    pub announces: bool,
+}
+
+#[derive(Clone)]
+pub struct Dns {
+    pub domain: String,
+    /// Beside the API: the Service to write, once the token is cancelled.
+    pub publication: Option<(Publication, CancellationToken)>,
+}
+
+impl Plan {
+    /// To be called before the proxy starts, whose first rules have to lead to the DNS server of the `legacy`.
+    pub fn start(self, stage: &Stage, legacy: &Legacy) {
+        let Self { node_name, embedding, clients, board, is_due, dns, ingress, announces } = self;
+        let address = network::ipam::gateway(embedding.pod_range);
+        let (ingress, listeners) = ingress.unzip();
+        let orders = Orders {
+            node_name,
+            bridge: embedding.names.bridge(),
+            is_rootless: network::node_netns::is_separate(),
+            log_filter: crate::logging::filter(),
+            dns: dns.as_ref().map(|dns| DnsOrders {
+                address,
+                domain: dns.domain.clone(),
+                has_events: dns.publication.is_some(),
+            }),
+            ingress,
+            announces,
+            addresses: Default::default(),
+        };
+        let keeper = Keeper {
+            runtime_dir: embedding.directory,
+            orders,
+            listeners: listeners.unwrap_or_default(),
+            relay: Arc::new(Relay { clients, gate: ingress.map(|_| embedding.gate) }),
+            is_due,
+            local_dns: embedding.dns,
+            dns: watch::Sender::default(),
+            addresses: watch::Sender::default(),
+            failure: watch::Sender::default(),
+        };
+        keeper.inherit(legacy);
+        for (name, is_served) in [("ingress", ingress.is_some()), ("load-balancer", announces)] {
+            if is_served {
+                stage.part(name, keeper.failure.clone(), |failure, stop| {
+                    stop.run_until_cancelled_owned(failed(failure))
+                });
+            }
+        }
+        if let Some(dns) = dns {
+            start_dns(stage, keeper.clone(), dns, board, address);
+        }
+        stage.part(PART, keeper, Keeper::run);
+    }
+}
+
+/// Returns when the data plane ends unasked.
+async fn failed(failure: watch::Sender<String>) -> anyhow::Result<()> {
+    failure.subscribe().changed().await?;
+    Err(anyhow::Error::msg(failure.borrow().clone()))
+}
+
+fn start_dns(stage: &Stage, keeper: Keeper, dns: Dns, board: Board, address: Ipv4Addr) {
+    let with = (keeper, dns, board, stage.supervisor().clone(), stage.token());
+    stage.part(
+        DNS.part,
+        with,
+        move |(keeper, dns, board, supervisor, stopping), stop| async move {
+            let is_published = watch::Sender::new(dns.publication.is_none());
+            let publishing = async {
+                let Some((publication, ready)) = dns.publication else {
+                    return std::future::pending().await;
+                };
+                ready.cancelled().await;
+                dns::addon::publish(publication, keeper.dns.subscribe(), &is_published).await;
+            };
+            let (mut server, mut published) = (keeper.dns.subscribe(), is_published.subscribe());
+            let reporting = async {
+                loop {
+                    if let Some(state) = *server.borrow_and_update() {
+                        board.report(&DNS, report(state, address, *published.borrow_and_update()));
+                    }
+                    tokio::select! {
+                        _ = server.changed() => {}
+                        _ = published.changed() => {}
+                    }
+                }
+            };
+            tokio::select! {
+                failure = failed(keeper.failure.clone()) => return failure,
+                () = publishing => {}
+                () = reporting => {}
+                // A restart that is asked for.
+                () = stop.cancelled() => if !stopping.is_cancelled() {
+                    supervisor.restart(PART);
+                }
+            }
+            Ok(())
+        },
+    );
+}
+
+/// The pod has the address at which the server listens, so that a Service which selects it reaches it.
+fn report(state: State, address: Ipv4Addr, is_published: bool) -> Report {
+    let ports = [
+        Port { name: "dns", protocol: "UDP", number: state.port },
+        Port::tcp("dns-tcp", state.port),
+    ];
+    let metrics = state.metrics_port.map(|number| Port::tcp("metrics", number));
+    Report {
+        ports: ports.into_iter().chain(metrics).collect(),
+        address: Some(address.into()),
+        is_ready: Some(is_published),
+        is_replaced: state.is_handed_over,
+    }
+}

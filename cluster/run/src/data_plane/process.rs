@@ -1,0 +1,267 @@
+//! The life of a data plane. Its standard input is a socket to the process that has started it.
+//!
+//! SIGUSR1 retires it, and SIGTERM ends it.
+
+use std::ffi::OsString;
+use std::io::{self, Write};
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use futures::FutureExt;
+use network::handover::{Handover, Sockets};
+use network::node_netns;
+use proxy::policy::Gate;
+use proxy::{Notices, ingress, load_balancer};
+use tokio::net::{TcpListener, UnixListener};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+use tokio_util::task::TaskTracker;
+
+use super::link::{Link, PAUSE};
+use super::messages::{self, DnsOrders, INGRESS_HTTP, INGRESS_HTTPS, Orders, State, Update, User};
+use super::{log, paths};
+use crate::host::signals::Signals;
+use crate::host::{rootless, runtime, socket};
+use crate::supervisor::{Stage, Supervisor};
+
+/// Hidden command that runs a data plane.
+pub const COMMAND: &str = "data-plane";
+/// In place of the directory: only succeeds, which tells that this release has the command.
+pub const PROBE: &str = "--probe";
+/// Time for which a retired data plane goes on with downloads and WebSockets.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(3600);
+/// Time between checks that the cluster is still there, while the node's process is not.
+const ORPHAN_PERIOD: Duration = Duration::from_secs(1);
+/// Time for another process to take a message.
+const SEND_TIMEOUT: Duration = Duration::from_secs(1);
+
+struct Plane {
+    orders: Orders,
+    link: Link,
+    gate: Gate,
+    handover: Handover,
+    state: watch::Sender<State>,
+    alone_since: watch::Sender<Option<Instant>>,
+    stage: Stage,
+    /// Has a token of each component until that has finished.
+    unfinished: TaskTracker,
+}
+
+/// Runs a data plane. The runtime directory is its only argument.
+pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    // It would be called `exe`.
+    let _ = nix::sys::prctl::set_name(c"data-plane");
+    let mut arguments = arguments.into_iter();
+    let parent = io::stdin().as_fd().try_clone_to_owned().map(UnixStream::from);
+    let (Some(runtime_dir), None, Ok(parent)) = (arguments.next(), arguments.next(), parent) else {
+        eprintln!("{COMMAND}: expected one argument, a node's runtime directory");
+        return local::exit::usage();
+    };
+    if runtime_dir == PROBE {
+        return ExitCode::SUCCESS;
+    }
+    let outcome = start(PathBuf::from(runtime_dir), &parent);
+    if let Err(error) = &outcome {
+        tell(&parent, &Update::Failure(format!("{error:#}")));
+    }
+    local::exit::of_result(outcome)
+}
+
+fn start(runtime_dir: PathBuf, parent: &UnixStream) -> anyhow::Result<()> {
+    let (orders, inherited): (Orders, _) = messages::receive(parent)
+        .context("no orders from a node, which starts this command itself")?;
+    parent.set_write_timeout(Some(SEND_TIMEOUT))?;
+    if orders.is_rootless {
+        node_netns::separate(&rootless::network_directory(&runtime_dir))?;
+    }
+    // Each thread costs memory, and only Ingresses have work for several.
+    match orders.ingress {
+        Some(_) => runtime::serve(serve(orders, inherited, &runtime_dir, parent)),
+        None => runtime::block_on(serve(orders, inherited, &runtime_dir, parent)),
+    }
+}
+
+fn tell(mut parent: &UnixStream, update: &Update) {
+    let line = serde_json::to_string(update).unwrap_or_default() + "\n";
+    let _ = parent.write_all(line.as_bytes()); // It may be gone.
+}
+
+async fn serve(
+    orders: Orders,
+    inherited: Sockets,
+    runtime_dir: &Path,
+    parent: &UnixStream,
+) -> anyhow::Result<()> {
+    let lines = log::start(&orders.log_filter);
+    // Before the socket, by which others find this process.
+    let (mut signals, mut retirement) = (Signals::install()?, signal(SignalKind::user_defined1())?);
+    let path = paths::of_this_process(runtime_dir);
+    let (listener, _file) =
+        socket::listen(&path).with_context(|| format!("cannot listen on {}", path.display()))?;
+    let (supervisor, started) = (Supervisor::default(), jiff::Timestamp::now().as_millisecond());
+    let plane = Plane {
+        state: watch::Sender::new(State {
+            started,
+            addresses: orders.addresses.clone(),
+            ..State::default()
+        }),
+        orders,
+        link: Link::new(runtime_dir),
+        gate: Gate::closed(),
+        handover: Handover::default(),
+        alone_since: watch::Sender::new(Some(Instant::now())),
+        stage: supervisor.stage(),
+        unfinished: TaskTracker::new(),
+    };
+    plane.start(inherited)?;
+    let retired = async {
+        retirement.recv().await;
+        plane.state.send_modify(|state| state.is_retired = true);
+        plane.handover.retired.cancel();
+        plane.unfinished.close();
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, plane.unfinished.wait()).await;
+    };
+    let outcome = tokio::select! {
+        _ = signals.next() => Ok(()),
+        () = retired => Ok(()),
+        () = plane.orphaned(&path) => Ok(()),
+        failure = supervisor.failed() => Err(failure),
+        () = plane.offer(&listener) => Ok(()),
+        () = plane.report(parent) => Ok(()),
+        () = plane.link.follow(&plane.gate, &plane.alone_since) => Ok(()),
+        () = log::forward(lines, &plane.link) => Ok(()),
+    };
+    plane.stage.stop().await;
+    outcome
+}
+
+impl Plane {
+    fn start(&self, inherited: Sockets) -> anyhow::Result<()> {
+        inherited.iter().for_each(|(name, socket)| self.handover.offer(name, socket));
+        let Orders { node_name, dns, ingress, announces, .. } = &self.orders;
+        let notices = Notices::start(self.link.client(User::Events), node_name, self.stage.token());
+        if let Some(address) = *ingress {
+            self.start_ingress(address, notices.clone())?;
+        }
+        if *announces {
+            self.start_announcer(notices);
+        }
+        if let Some(orders) = dns {
+            self.start_dns(orders, inherited);
+        }
+        Ok(())
+    }
+
+    fn start_dns(&self, orders: &DnsOrders, inherited: Sockets) {
+        let (state, handover) = (self.state.clone(), self.handover.beside());
+        // Those that the Corefile no longer has close then.
+        self.once_serving(&handover, move |_| drop(inherited));
+        let config = dns::addon::Config {
+            reader: self.link.client(User::Dns),
+            events: orders.has_events.then(|| self.link.client(User::Events)),
+            node_name: self.orders.node_name.clone(),
+            address: orders.address,
+            domain: orders.domain.clone(),
+            handover,
+            report: Arc::new(move |new| {
+                state.send_if_modified(|state| state.dns.replace(new) != Some(new));
+            }),
+        };
+        self.stage.job("dns", (config, self.unfinished.token()), |(config, _), stop| {
+            dns::addon::serve(config, stop)
+        });
+    }
+
+    fn start_ingress(&self, address: std::net::IpAddr, notices: Notices) -> anyhow::Result<()> {
+        let (handover, link) = (self.handover.beside(), self.link.clone());
+        self.once_serving(&handover, |state| state.serves_ingress = true);
+        let find = |name| handover.find(name).with_context(|| format!("no socket for {name}"));
+        let sockets = [find(INGRESS_HTTP)?, find(INGRESS_HTTPS)?];
+        let origins: ingress::Origins = Arc::new(move |client| link.clone().origin(client).boxed());
+        let origins = self.orders.is_rootless.then_some(origins);
+        let clients = (self.link.client(User::Ingress), notices, self.gate.clone());
+        let with = (clients, sockets, handover, origins, self.unfinished.token());
+        self.stage.job("ingress", with, move |with, stop| async move {
+            let ((client, notices, gate), sockets, handover, origins, _) = with;
+            let [http, https] =
+                sockets.map(|socket| TcpListener::from_std(socket.try_clone()?.into()));
+            let listeners =
+                ingress::Listeners { http: http?, https: https?, address, handover, origins };
+            ingress::run(client, notices, listeners, gate, stop).await;
+            io::Result::Ok(())
+        });
+        Ok(())
+    }
+
+    fn start_announcer(&self, notices: Notices) {
+        let tenure = load_balancer::Tenure {
+            handover: self.handover.beside(),
+            addresses: watch::Sender::new(self.orders.addresses.clone()),
+            alone_since: self.alone_since.subscribe(),
+        };
+        self.once_serving(&tenure.handover, |state| state.announces = true);
+        let (mut addresses, state) = (tenure.addresses.subscribe(), self.state.clone());
+        tokio::spawn(async move {
+            while addresses.changed().await.is_ok() {
+                state.send_modify(|state| state.addresses.clone_from(&addresses.borrow()));
+            }
+        });
+        let (client, bridge) = (self.link.client(User::Node), self.orders.bridge.clone());
+        let with = (client, notices, bridge, tenure, self.unfinished.token());
+        self.stage.job("load-balancer", with, |(client, notices, bridge, tenure, _), stop| {
+            load_balancer::announce(client, notices, bridge, tenure, stop)
+        });
+    }
+
+    fn once_serving(&self, handover: &Handover, change: impl FnOnce(&mut State) + Send + 'static) {
+        let (serving, state) = (handover.serving.clone(), self.state.clone());
+        tokio::spawn(serving.cancelled_owned().map(move |()| state.send_modify(change)));
+    }
+
+    /// Gives its state and its sockets to whoever connects. Never returns.
+    async fn offer(&self, listener: &UnixListener) {
+        loop {
+            let Ok((stream, _)) = listener.accept().await else {
+                sleep(PAUSE).await;
+                continue;
+            };
+            let state = self.state.borrow().clone();
+            let send = |stream: UnixStream| {
+                stream.set_nonblocking(false)?;
+                stream.set_write_timeout(Some(SEND_TIMEOUT))?;
+                messages::send(&stream, &state, &self.handover.sockets())
+            };
+            let _ = stream.into_std().and_then(send); // Some only come for the pid.
+        }
+    }
+
+    /// Never returns.
+    async fn report(&self, parent: &UnixStream) {
+        let mut states = self.state.subscribe();
+        states.mark_changed();
+        while states.changed().await.is_ok() {
+            let state = states.borrow_and_update().clone();
+            tell(parent, &Update::State(state));
+        }
+    }
+
+    /// Returns once the cluster's directory or its bridge is gone, and nobody would end this process.
+    async fn orphaned(&self, own_socket: &Path) {
+        let mut alone_since = self.alone_since.subscribe();
+        while alone_since.wait_for(Option::is_some).await.is_ok() {
+            let bridge = self.orders.bridge.clone();
+            let found = node_netns::open(move || Ok(nix::net::if_::if_nametoindex(&*bridge)));
+            let lacks_bridge = matches!(found, Ok(Err(nix::errno::Errno::ENODEV)));
+            if lacks_bridge || own_socket.try_exists().is_ok_and(|exists| !exists) {
+                return;
+            }
+            sleep(ORPHAN_PERIOD).await;
+        }
+    }
+}

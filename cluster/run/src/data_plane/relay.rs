@@ -1,0 +1,92 @@
+//! The socket on which a node's process serves its data planes, which have no credentials of their own.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::{Body, to_bytes};
+use axum::extract::{Json, Path, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::response::Response;
+use axum::routing::{get, post};
+use futures::{StreamExt, stream};
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
+use proxy::policy::{Exports, Gate};
+use tokio::net::UnixListener;
+use tokio::task::JoinSet;
+
+use super::link::PAUSE;
+use super::log::Line;
+use super::messages::{LOG, ORIGIN, POLICIES, USER_HEADER, User};
+
+/// A data plane writes statuses and events only.
+const MAX_BODY_BYTES: usize = 1 << 20;
+
+pub struct Relay {
+    pub clients: Vec<(User, kube::Client)>,
+    /// `None` if no data plane relays connections to pods.
+    pub gate: Option<Gate>,
+}
+
+type Shared = State<Arc<Relay>>;
+type Refusal = (StatusCode, String);
+
+impl Relay {
+    /// Never returns, and closes all connections when it is dropped. Not by `http_server`, whose budget of
+    /// connections other clients can use up.
+    pub async fn serve(self: Arc<Self>, listener: UnixListener) {
+        let log = async |lines: Json<Vec<Line>>| lines.iter().for_each(Line::emit);
+        let origin = async |client: Path<SocketAddr>| {
+            network::egress::origin(client.0, network::Protocol::Tcp).to_string()
+        };
+        let routes = Router::new()
+            .route(POLICIES, get(policies))
+            .route(LOG, post(log))
+            .route(&format!("{ORIGIN}{{client}}"), get(origin))
+            .fallback(forward)
+            .with_state(self);
+        let mut connections = JoinSet::new();
+        loop {
+            let Ok((stream, _)) = listener.accept().await else {
+                tokio::time::sleep(PAUSE).await;
+                continue;
+            };
+            while connections.try_join_next().is_some() {}
+            let (http, service) = (
+                hyper::server::conn::http1::Builder::new(),
+                TowerToHyperService::new(routes.clone()),
+            );
+            connections.spawn(http.serve_connection(TokioIo::new(stream), service));
+        }
+    }
+}
+
+async fn policies(relay: Shared) -> Body {
+    let next = async |mut exports: Exports| Some((exports.next().await? + "\n", exports));
+    let exports = stream::iter(relay.gate.as_ref().map(Gate::exports));
+    let lines = exports.flat_map(move |exports| stream::unfold(exports, next));
+    Body::from_stream(lines.chain(stream::pending()).map(Ok::<_, std::convert::Infallible>))
+}
+
+async fn forward(relay: Shared, request: Request) -> Result<Response, Refusal> {
+    let (head, body) = request.into_parts();
+    let asked = head.headers.get(USER_HEADER);
+    let found =
+        relay.clients.iter().find(|(user, _)| asked.is_some_and(|name| name == user.name()));
+    let (_, client) = found.ok_or((StatusCode::FORBIDDEN, "no such user".to_owned()))?;
+    let body = to_bytes(body, MAX_BODY_BYTES).await;
+    let body = body.map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
+    let mut request = Request::new(kube::client::Body::from(body));
+    (*request.method_mut(), *request.uri_mut()) = (head.method, head.uri);
+    // No header that names another user passes.
+    for name in [ACCEPT, CONTENT_TYPE] {
+        request
+            .headers_mut()
+            .extend(head.headers.get(&name).map(|value| (name.clone(), value.clone())));
+    }
+    let answer = client.send(request).await;
+    let answer = answer.map_err(|error| (StatusCode::BAD_GATEWAY, error.to_string()))?;
+    Ok(answer.map(Body::new))
+}
