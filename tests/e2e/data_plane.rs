@@ -123,17 +123,15 @@ fn successor(data_dir: &Path, former: i32) -> i32 {
     })
 }
 
-/// Starts the pod `name` of the Service `web`, and returns its network.
-fn pod(kubectl: &dyn Fn(&str) -> String, name: &str, node: Option<&str>) -> Namespace {
+/// Starts a pod whose readiness depends on probes, and returns the id of its container.
+fn pod(kubectl: &dyn Fn(&str) -> String, name: &str, node: Option<&str>) -> String {
     let probe =
         json!({"httpGet": {"path": "/", "port": 8080}, "periodSeconds": 1, "timeoutSeconds": 20});
-    let container = json!({"name": name, "image": "coracle/hello:1", "readinessProbe": probe});
+    let container = json!({"name": name, "image": "coracle/hello:1", "readinessProbe": probe, "startupProbe": probe});
     let spec = json!({"spec": {"nodeName": node, "containers": [container]}});
     kubectl(&format!("run {name} --image=coracle/hello:1 --overrides={spec}"));
     kubectl(&format!("wait pod {name} --for=condition=Ready --timeout=80s"));
-    let id =
-        kubectl(&format!("get pod {name} -ojsonpath={{.status.containerStatuses[0].containerID}}"));
-    Namespace::of_process(container_processes(&id)[0])
+    kubectl(&format!("get pod {name} -ojsonpath={{.status.containerStatuses[0].containerID}}"))
 }
 
 /// A server on the test's host and an agent beside it, with containers.
@@ -219,7 +217,7 @@ fn no_lookup_or_request_fails_while_servers_and_agents_restart() {
     let (mut server, mut agent) = (hosts.server(), hosts.agent());
     let (server_dir, agent_dir) = (hosts.path("server"), hosts.path("agent"));
     let [on_server, on_agent] = [("a", "server"), ("b", "agent")]
-        .map(|(name, node)| pod(&|line| hosts.kubectl(line), name, Some(node)));
+        .map(|(name, node)| pod(&|line| hosts.kubectl(line), name, Some(node))).map(|id| Namespace::of_process(container_processes(&id)[0]));
     hosts
         .kubectl("expose pod a --name=web --port=8080 --cluster-ip=10.96.0.80 --type=LoadBalancer");
     hosts.kubectl("create ingress web --rule=/*=web:8080");
@@ -299,7 +297,10 @@ fn without_root_it_outlives_a_kill_and_knows_pods_from_their_host() {
     cluster.kill();
     cluster.restart();
     let plane = successor(&cluster.data_dir, first);
-    let in_pod = pod(&|line| crate::services::kubectl(&cluster, line), "a", None);
+    pod(&|line| crate::services::kubectl(&cluster, line), "a", None);
+    let shim = tests::shims(&cluster.data_dir)[0];
+    let children = fs::read_to_string(format!("/proc/{shim}/task/{shim}/children")).expect("it runs");
+    let in_pod = Namespace::of_process(children.split(' ').next().expect("a pause process"));
     crate::services::kubectl(
         &cluster,
         "expose pod a --name=web --port=8080 --cluster-ip=10.96.0.80",

@@ -37,6 +37,23 @@ impl Probers {
         self.probe_results.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// An adopted container keeps the verdicts in its status until a probe decides otherwise. Else each start of
+    /// the kubelet would take its pod out of all Services.
+    fn resume(&self, pod: &Pod, actual: &Actual) {
+        let mut results = self.probe_results.lock().unwrap_or_else(PoisonError::into_inner);
+        for spec in pod.spec.all_containers() {
+            let found = actual.current(&spec.name).zip(pod.status.container(&spec.name));
+            let Some((container, written)) = found else { continue };
+            let is_same = written.container_id.rsplit("://").next() == Some(container.id.as_str());
+            let verdicts = [(Kind::Startup, written.started == Some(true)), (Kind::Readiness, written.ready)];
+            for (kind, was_good) in verdicts {
+                if is_same && was_good && kind.of(spec).is_some() {
+                    results.assume_success(&container.id, kind);
+                }
+            }
+        }
+    }
+
     /// Starts the probes of running containers and stops all others. Liveness and readiness probes
     /// start once the container counts as started; a terminating pod has readiness probes only.
     pub fn sync(&mut self, pod: &Arc<Pod>, gone: bool, actual: &Actual) {
@@ -44,6 +61,7 @@ impl Probers {
         if self.tasks.is_empty() && (gone || !pod.spec.all_containers().any(|spec| probed(&spec))) {
             return;
         }
+        self.resume(pod, actual);
         let mut wanted = Vec::new();
         let probe_results = self.probe_results();
         for spec in pod.spec.all_containers().filter(|_| !gone) {
