@@ -262,12 +262,14 @@ fn no_lookup_or_request_fails_while_servers_and_agents_restart() {
     assert_eq!(fs::read_link(format!("/proc/{plane}/exe")).expect("it runs"), hosts.binary);
     undisturbed("an upgrade", &loads);
 
-    let former = successor(&agent_dir, 0);
-    agent.end(Signal::SIGKILL);
-    hosts.await_renewal();
-    let _agent = hosts.agent();
-    successor(&agent_dir, former);
-    undisturbed("the agent's upgrade", &loads);
+    for signal in [Signal::SIGKILL, Signal::SIGTERM] {
+        let former = successor(&agent_dir, 0);
+        agent.end(signal);
+        hosts.await_renewal();
+        agent = hosts.agent();
+        successor(&agent_dir, former);
+        undisturbed("the agent's restart", &loads);
+    }
     assert_eq!(hosts.lifetimes().map(|lifetime| lifetime.is_some()), holders);
 
     // Only the agent's pod needs nothing of the server's data plane.
@@ -318,11 +320,16 @@ fn without_root_it_outlives_a_kill_and_knows_pods_from_their_host() {
         Load::start("the Ingress", fetch(ingress.to_owned())),
     ];
 
+    // Its way out ends with the process, so it may get no answer at all.
+    let refused = move || get(ingress).map_or(Ok(()), |answer| require(answer.code == 403, answer));
+    let denied = in_pod.enter(|| Load::start("a denied pod", refused));
+
     cluster.kill();
     undisturbed("kill -9", &loads);
     cluster.restart();
     successor(&cluster.data_dir, plane);
     undisturbed("the next start", &loads);
+    assert_eq!(denied.tally.lock().expect("no holder panics").clone().err(), None);
     cluster.stop();
     assert_eq!(planes(&cluster.data_dir), [0; 0]);
 }

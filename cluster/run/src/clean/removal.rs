@@ -70,7 +70,10 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
         None => (None, runtime_dir),
     };
     let ended = match runtime_dir {
-        Some(runtime_dir) => crate::data_plane::end(runtime_dir).await,
+        Some(runtime_dir) => {
+            crate::data_plane::await_orphans(runtime_dir).await;
+            crate::data_plane::end(runtime_dir).await
+        }
         // It ends by itself when its bridge goes.
         None => Vec::new(),
     };

@@ -27,7 +27,8 @@ use crate::host::socket;
 
 /// Time between attempts to reach the node's process.
 pub const PAUSE: Duration = Duration::from_millis(200);
-const ORIGIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for the node's process to tell a client's origin, which may include its start.
+const ORIGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The path of the node's socket.
 #[derive(Clone)]
@@ -91,17 +92,33 @@ impl Link {
         if client.ip().is_loopback() || UdpSocket::bind((client.ip(), 0)).is_err_and(is_foreign) {
             return Some(client);
         }
-        let stream = match socket::connect(&self.0).await {
-            Ok(stream) => stream,
-            Err(error) => return socket::is_gone(&error).then_some(client),
+        let data_dir = base::file::parent(base::file::parent(&self.0));
+        let asking = async {
+            loop {
+                match socket::connect(&self.0).await {
+                    Ok(stream) => {
+                        if let Some(address) = ask_origin(stream, client).await {
+                            return SocketAddr::new(address, client.port());
+                        }
+                    }
+                    // A process that starts relays connections before it has the socket.
+                    Err(error) => {
+                        if socket::is_gone(&error) && local::data_dir::holder(data_dir).is_none() {
+                            return client;
+                        }
+                    }
+                }
+                sleep(PAUSE).await;
+            }
         };
-        let ask = async {
-            let request = Request::get(format!("{ORIGIN}{client}")).body(Body::empty()).ok()?;
-            let answer = exchange(stream, request).await.ok()?.into_body().collect().await.ok()?;
-            str::from_utf8(&answer.to_bytes()).ok()?.parse::<IpAddr>().ok()
-        };
-        Some(SocketAddr::new(timeout(ORIGIN_TIMEOUT, ask).await.ok()??, client.port()))
+        timeout(ORIGIN_TIMEOUT, asking).await.ok()
     }
+}
+
+async fn ask_origin(stream: UnixStream, client: SocketAddr) -> Option<IpAddr> {
+    let request = Request::get(format!("{ORIGIN}{client}")).body(Body::empty()).ok()?;
+    let answer = exchange(stream, request).await.ok()?.into_body().collect().await.ok()?;
+    str::from_utf8(&answer.to_bytes()).ok()?.parse().ok()
 }
 
 /// The connection ends with the response.

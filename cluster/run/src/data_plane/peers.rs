@@ -98,6 +98,23 @@ pub fn end_unless_known_to(binary: &Path, runtime_dir: &Path) {
     }
 }
 
+/// Waits for data planes whose sockets were deleted, which end by themselves. They are not signalled, because one
+/// in a container may have the same command line.
+pub async fn await_orphans(runtime_dir: &Path) {
+    let Ok(directory) = std::path::absolute(runtime_dir) else { return };
+    let line = format!("coracle\0{COMMAND}\0{}\0", directory.display());
+    let has_orphan = || {
+        let mut processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+        processes.any(|one| std::fs::read(one.path().join("cmdline")).is_ok_and(|own| own == line.as_bytes()))
+    };
+    let ended = async {
+        while paths::sockets(runtime_dir).is_empty() && has_orphan() {
+            tokio::time::sleep(super::link::PAUSE).await;
+        }
+    };
+    let _ = tokio::time::timeout(TIMEOUT, ended).await; // It is another cluster's then.
+}
+
 fn end_all(runtime_dir: &Path) -> Vec<i32> {
     let all = Vec::from_iter(Process::all(runtime_dir).into_iter().map(|(one, _)| one));
     all.iter().for_each(|one| one.signal(Signal::TERM));

@@ -183,14 +183,19 @@ impl Plane {
         self.once_serving(&handover, |state| state.serves_ingress = true);
         let find = |name| handover.find(name).with_context(|| format!("no socket for {name}"));
         let sockets = [find(INGRESS_HTTP)?, find(INGRESS_HTTPS)?];
+        // No longer, or a port that the successor has given up would stay open with nobody to accept.
+        tokio::spawn(handover.retired.clone().cancelled_owned().map(move |()| drop(sockets)));
         let origins: ingress::Origins = Arc::new(move |client| link.clone().origin(client).boxed());
         let origins = self.orders.is_rootless.then_some(origins);
         let clients = (self.link.client(User::Ingress), notices, self.gate.clone());
-        let with = (clients, sockets, handover, origins, self.unfinished.token());
+        let with = (clients, handover, origins, self.unfinished.token());
         self.stage.job("ingress", with, move |with, stop| async move {
-            let ((client, notices, gate), sockets, handover, origins, _) = with;
+            let ((client, notices, gate), handover, origins, _) = with;
+            let (Some(http), Some(https)) = (handover.find(INGRESS_HTTP), handover.find(INGRESS_HTTPS)) else {
+                return Ok(());
+            };
             let [http, https] =
-                sockets.map(|socket| TcpListener::from_std(socket.try_clone()?.into()));
+                [http, https].map(|socket| TcpListener::from_std(socket.try_clone()?.into()));
             let listeners =
                 ingress::Listeners { http: http?, https: https?, address, handover, origins };
             ingress::run(client, notices, listeners, gate, stop).await;

@@ -64,6 +64,8 @@ struct Announcer<'a> {
     tenure: &'a Tenure,
     held: &'a mut Held,
     failed: BTreeSet<IpAddr>,
+    /// True if the other nodes see this one as not ready, which its own caches cannot tell.
+    is_given_up: bool,
 }
 
 /// Runs until `stop`, or until it is retired, which leaves the addresses to the successor. Without an address from
@@ -100,6 +102,7 @@ pub async fn announce(
                 tenure: &tenure,
                 held: &mut held,
                 failed: BTreeSet::new(),
+                is_given_up: false,
             };
             announcer.run(&wake).await;
             caches.cancel();
@@ -145,6 +148,7 @@ impl Announcer<'_> {
             && !all.is_empty()
         {
             let _ = timeout(REQUEST_TIMEOUT, self.publish_links(&all)).await; // The next round tries again.
+            self.is_given_up = self.is_given_up_by_now().await;
             let wanted = self.wanted(&all).await;
             self.held.retain(|address, _| wanted.contains(address));
             let reported = std::mem::take(&mut self.failed);
@@ -175,7 +179,7 @@ impl Announcer<'_> {
 
     /// The addresses that this node is to hold.
     async fn wanted(&self, all: &Addresses) -> BTreeSet<IpAddr> {
-        let predecessors = self.predecessors(all, self.is_given_up().await);
+        let predecessors = self.predecessors(all);
         let replies = probe(predecessors.values().flatten().copied().collect()).await;
         let (mut wanted, mut doubtful) = (BTreeSet::new(), BTreeSet::new());
         for (address, before) in predecessors {
@@ -195,11 +199,14 @@ impl Announcer<'_> {
         wanted
     }
 
-    /// True if the other nodes see this one as not ready, which its own caches cannot tell.
-    async fn is_given_up(&self) -> bool {
+    /// It stays so until the node's process returns, whatever becomes of the servers.
+    async fn is_given_up_by_now(&self) -> bool {
         let since = *self.tenure.alone_since.borrow();
         if since.is_none_or(|since| since.elapsed() < ABSENCE_TIMEOUT) {
             return false;
+        }
+        if self.is_given_up {
+            return true;
         }
         let api = ObjectKey::new("default", "kubernetes");
         let servers = self.sources.endpoints(&api, &Locality::default());
@@ -211,13 +218,12 @@ impl Announcer<'_> {
     fn predecessors(
         &self,
         all: &Addresses,
-        is_given_up: bool,
     ) -> BTreeMap<IpAddr, BTreeSet<SocketAddr>> {
         self.sources.take_changed();
         let mut nodes: Vec<_> =
             self.nodes.list().iter().filter_map(|node| Candidate::of(node)).collect();
         for own in nodes.iter_mut().filter(|node| node.name == self.notices.node_name()) {
-            own.is_ready &= !is_given_up;
+            own.is_ready &= !self.is_given_up;
         }
         let of_address = |(address, services): (&IpAddr, &Vec<Arc<Service>>)| {
             // Those among them that keep traffic local have the same pods.
