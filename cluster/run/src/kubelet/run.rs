@@ -95,10 +95,14 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
         signal = signals.next() => return Err(anyhow!("stopped by {signal} before the node had started")),
     }
     let stop = async {
-        if node.real.are_shutting_down().await {
+        let halts = node.real.are_shutting_down().await;
+        if halts {
             node.real.halt().await;
         }
         tasks.stop().await;
+        if halts {
+            crate::data_plane::end(&options.root_dir.join("runtime")).await;
+        }
     };
     supervisor.run(&mut signals, "pods keep running unless the host goes down", stop).await
 }
