@@ -210,7 +210,8 @@ pub(crate) fn repair_member(path: &Path, identity: Identity) {
         Ok(bytes) => parse(&file, &bytes).is_ok(),
         Err(error) => lacks_resources(&error),
     };
-    if is_whole {
+    // An emptied directory must stay so: its member has to join anew.
+    if is_whole || !path.join(WAL).is_dir() {
         return;
     }
     let file = file.display();

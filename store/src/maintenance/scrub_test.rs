@@ -104,6 +104,16 @@ async fn a_member_starts_again_after_its_identity_was_damaged_and_its_value_file
     assert_starts_again(&store).await;
 }
 
+#[test]
+fn an_emptied_directory_gets_no_identity() {
+    let dir = crate::scratch::in_memory();
+    crate::data_dir::repair_member(
+        dir.path(),
+        crate::mvcc::Identity { cluster_id: 1, member_id: 2 },
+    );
+    assert!(!dir.path().join("member.json").exists());
+}
+
 fn only_segment(store: &Embedded) -> PathBuf {
     let mut segments = std::fs::read_dir(disk(store).dir.wal()).expect("it is listed").flatten();
     segments.next().expect("the log has a segment").path()

@@ -47,6 +47,9 @@ pub(crate) fn start(
             may_lack = tokio::select! {
                 biased;
                 () = requests.notified() => {
+                    if !may_lack {
+                        reminder = Reminder::default();
+                    }
                     settle(&store, &own).await;
                     true
                 }
