@@ -217,7 +217,8 @@ fn no_lookup_or_request_fails_while_servers_and_agents_restart() {
     let (mut server, mut agent) = (hosts.server(), hosts.agent());
     let (server_dir, agent_dir) = (hosts.path("server"), hosts.path("agent"));
     let [on_server, on_agent] = [("a", "server"), ("b", "agent")]
-        .map(|(name, node)| pod(&|line| hosts.kubectl(line), name, Some(node))).map(|id| Namespace::of_process(container_processes(&id)[0]));
+        .map(|(name, node)| pod(&|line| hosts.kubectl(line), name, Some(node)))
+        .map(|id| Namespace::of_process(container_processes(&id)[0]));
     hosts
         .kubectl("expose pod a --name=web --port=8080 --cluster-ip=10.96.0.80 --type=LoadBalancer");
     hosts.kubectl("create ingress web --rule=/*=web:8080");
@@ -301,7 +302,8 @@ fn without_root_it_outlives_a_kill_and_knows_pods_from_their_host() {
     let plane = successor(&cluster.data_dir, first);
     pod(&|line| crate::services::kubectl(&cluster, line), "a", None);
     let shim = tests::shims(&cluster.data_dir)[0];
-    let children = fs::read_to_string(format!("/proc/{shim}/task/{shim}/children")).expect("it runs");
+    let children =
+        fs::read_to_string(format!("/proc/{shim}/task/{shim}/children")).expect("it runs");
     let in_pod = Namespace::of_process(children.split(' ').next().expect("a pause process"));
     crate::services::kubectl(
         &cluster,

@@ -111,11 +111,15 @@ fn a_running_pod_is_debugged_resized_and_measured() {
 
 #[test]
 fn a_node_keeps_its_share_and_allows_the_sysctls_of_its_flag() {
-    let flags = ["--kube-reserved=memory=64Mi", "--kubelet-arg=allowed-unsafe-sysctls=net.core.so*"];
+    let flags =
+        ["--kube-reserved=memory=64Mi", "--kubelet-arg=allowed-unsafe-sysctls=net.core.so*"];
     let cluster = Up::containers().arg(flags[0]).arg(flags[1]).start();
     let sysctls = json!([{"name": "net.core.somaxconn", "value": "777"}]);
     let containers = json!([{"name": "c", "image": IMAGE}]);
-    create_pod(&cluster, &json!({"securityContext": {"sysctls": sysctls}, "containers": containers}));
+    create_pod(
+        &cluster,
+        &json!({"securityContext": {"sysctls": sysctls}, "containers": containers}),
+    );
     assert_eq!(sh(&cluster, "p", "cat /proc/sys/net/core/somaxconn").ok().trim(), "777");
 
     let bytes = |list: &str| {

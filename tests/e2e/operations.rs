@@ -126,7 +126,8 @@ fn a_users_service_owns_its_directory_until_it_is_uninstalled() {
     shell.ok("mkdir -p /run/systemd/system; echo '#!/bin/sh
         echo \"$@\" >>$HOME/calls' >systemctl; chmod +x systemctl
         coracle up -d --runtime none --data-dir data; coracle down --data-dir data");
-    let told = shell.ok(&format!("{} --data-dir data 2>&1", install.replace("up", "--no-start up")));
+    let told =
+        shell.ok(&format!("{} --data-dir data 2>&1", install.replace("up", "--no-start up")));
     assert!(told.contains("loginctl enable-linger"), "{told}");
     let unit = shell.ok("cat .config/systemd/user/default.target.wants/coracle-up.service");
     let clusters = format!("Environment=CORACLE_CLUSTERS_DIR={}/clusters", shell.home().display());

@@ -145,7 +145,8 @@ pub fn logout_note_for(pid: u32) -> Option<String> {
 /// A note if the user's systemd runs only while the user is logged in.
 pub fn logout_note() -> Option<String> {
     let user = User::from_uid(geteuid()).ok()??;
-    let note = "note: the cluster ends at your last logout; `loginctl enable-linger` keeps it running";
+    let note =
+        "note: the cluster ends at your last logout; `loginctl enable-linger` keeps it running";
     (!Path::new(LINGER_DIRECTORY).join(user.name).exists()).then(|| note.to_owned())
 }
 

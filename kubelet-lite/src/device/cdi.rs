@@ -119,7 +119,9 @@ fn hook(entry: &Value) -> Result<Hook, &'static str> {
         path: path.ok_or("a hook without an absolute path")?.to_owned(),
         args: words("args"),
         env: words("env"),
-        timeout_seconds: timeout.filter(|seconds| (1..HOOK_TIMEOUT_SECONDS).contains(seconds)).unwrap_or(HOOK_TIMEOUT_SECONDS),
+        timeout_seconds: timeout
+            .filter(|seconds| (1..HOOK_TIMEOUT_SECONDS).contains(seconds))
+            .unwrap_or(HOOK_TIMEOUT_SECONDS),
     })
 }
 

@@ -45,7 +45,8 @@ impl Probers {
             let found = actual.current(&spec.name).zip(pod.status.container(&spec.name));
             let Some((container, written)) = found else { continue };
             let is_same = written.container_id.rsplit("://").next() == Some(container.id.as_str());
-            let verdicts = [(Kind::Startup, written.started == Some(true)), (Kind::Readiness, written.ready)];
+            let verdicts =
+                [(Kind::Startup, written.started == Some(true)), (Kind::Readiness, written.ready)];
             for (kind, was_good) in verdicts {
                 if is_same && was_good && kind.of(spec).is_some() {
                     results.assume_success(&container.id, kind);

@@ -38,7 +38,8 @@ pub async fn halt(nodes: &[NodeHandle]) {
         }
     }
     let [.., last] = &STAGES;
-    let are_reported = || nodes.iter().flat_map(|node| node.pods.all()).all(|one| is_reported(&one));
+    let are_reported =
+        || nodes.iter().flat_map(|node| node.pods.all()).all(|one| is_reported(&one));
     poll(STATUS_TIMEOUT, async || last.halt(nodes).await && are_reported()).await;
 }
 
@@ -54,7 +55,11 @@ impl Stage {
         let is_spared = pod.is_deleted() || handle.is_gone() || handle.disruption().is_some();
         if pod.spec.restart_policy != RestartPolicy::Always && !is_spared {
             let message = MESSAGE.to_owned();
-            handle.disrupt(Disruption::by_node("Terminated", message, self.max_grace_seconds.into()));
+            handle.disrupt(Disruption::by_node(
+                "Terminated",
+                message,
+                self.max_grace_seconds.into(),
+            ));
         }
     }
 

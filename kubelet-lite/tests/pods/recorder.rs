@@ -9,8 +9,8 @@ use async_trait::async_trait;
 use kubelet_lite::hollow::Hollow;
 use kubelet_lite::pod::plan::MIN_GRACE_SECONDS;
 use kubelet_lite::runtime::{
-    Container, ContainerConfig, DnsConfig, Error, Image, PodsUsage, PullAuth, Resources, Runtime, RuntimeEvent,
-    RuntimeKind, Sandbox, SandboxConfig,
+    Container, ContainerConfig, DnsConfig, Error, Image, PodsUsage, PullAuth, Resources, Runtime,
+    RuntimeEvent, RuntimeKind, Sandbox, SandboxConfig,
 };
 use tokio::sync::mpsc;
 

@@ -7,9 +7,9 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use local::service::unit::Service;
 use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
+use local::service::unit::Service;
 use serde::{Deserialize, Serialize};
 use settings::Record;
 use settings::kinds::Kind;

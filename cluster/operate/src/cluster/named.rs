@@ -144,11 +144,7 @@ impl Cluster {
 
     pub(super) fn refuse_service(&self, pid: u32) -> anyhow::Result<()> {
         let Some(unit) = systemd::Unit::of_process(pid) else { return Ok(()) };
-        bail!(
-            "cluster {} is a systemd service; `{}` stops it",
-            self.title(),
-            unit.command("stop")
-        )
+        bail!("cluster {} is a systemd service; `{}` stops it", self.title(), unit.command("stop"))
     }
 
     pub(super) fn writes_to_log(&self, pid: u32) -> bool {

@@ -4,11 +4,11 @@ use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use local::service::unit::Service;
 use local::choice::{ClusterChoice, Intent, Reason, parse_name};
 use local::data_dir::Entry;
 use local::kubernetes::elements;
 use local::progress::Progress;
+use local::service::unit::Service;
 use local::{data_dir, files, output, process};
 use run::clean::eraser::{self, Eraser};
 use run::host::sudo_user::KubeconfigCopy;

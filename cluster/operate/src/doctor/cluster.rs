@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use container_runtime::image::HELLO_REFERENCE;
-use local::service::unit::Service;
 use local::data_dir;
 use local::kubernetes::{Api, elements, text};
+use local::service::unit::Service;
 use run::checkup::finding::{Finding, quoted};
 use serde_json::{Value, json};
 

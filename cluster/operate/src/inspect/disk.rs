@@ -71,8 +71,8 @@ fn pods(cluster: &LocalCluster) -> Vec<PathBuf> {
 
 fn logs(cluster: &LocalCluster) -> Vec<PathBuf> {
     // Each may be a link into `/var/log/pods`.
-    let of_pods =
-        kubelets(&cluster.data_dir).flat_map(|root| children(Entry::PodLogs.at(&root).join("pods")));
+    let of_pods = kubelets(&cluster.data_dir)
+        .flat_map(|root| children(Entry::PodLogs.at(&root).join("pods")));
     let own = [cluster.log.clone(), format!("{}.1", cluster.log.display()).into()];
     of_pods.chain(own).chain(entries(cluster, &[Entry::Audit])).collect()
 }
@@ -138,7 +138,8 @@ pub fn measure(cluster: &LocalCluster, timeout: Duration) -> Disk {
     uses.sort_by_key(|one| std::cmp::Reverse(one.bytes));
     let room = room.get().copied().flatten();
     let bytes = |blocks: u64| room.map(|room| blocks.saturating_mul(room.block_size() as u64));
-    let (total, free) = room.map(|room| (room.blocks(), room.blocks_available())).unwrap_or_default();
+    let (total, free) =
+        room.map(|room| (room.blocks(), room.blocks_available())).unwrap_or_default();
     Disk { total_bytes: bytes(total), free_bytes: bytes(free), uses }
 }
 
@@ -182,7 +183,8 @@ mod tests {
         ] {
             fs::create_dir_all(files::parent(&root.join(path)))?;
             // Zeros may be compressed.
-            let bytes = Vec::from_iter((0..units * UNIT / 16).flat_map(|_| rand::random::<[u8; 16]>()));
+            let bytes =
+                Vec::from_iter((0..units * UNIT / 16).flat_map(|_| rand::random::<[u8; 16]>()));
             fs::write(root.join(path), bytes)?;
         }
         fs::create_dir_all(root.join("a/data/kubelet/logs/pods"))?;
@@ -190,8 +192,13 @@ mod tests {
         std::os::unix::fs::symlink(root, root.join("a/data/volumes/pvc-1/escape"))?;
 
         let disk = measure(&cluster, Duration::from_secs(600));
-        let found = Vec::from_iter(disk.uses.iter().map(|one| format!("{} {}", one.name, one.bytes / UNIT)));
-        assert_eq!(found.join(", "), "volumes 7, backups 5, logs 4, pods 3, images 2, store 1, registry 0");
+        let found = Vec::from_iter(
+            disk.uses.iter().map(|one| format!("{} {}", one.name, one.bytes / UNIT)),
+        );
+        assert_eq!(
+            found.join(", "),
+            "volumes 7, backups 5, logs 4, pods 3, images 2, store 1, registry 0"
+        );
         assert!(!disk.rows().concat().contains("at least"));
         assert!(measure(&cluster, Duration::ZERO).rows().concat().contains("volumes at least"));
         Ok(())

@@ -62,7 +62,10 @@ fn service(role: &str, manager: Manager, root: Option<&Path>) -> anyhow::Result<
 
 /// The link that enables a service.
 fn link(service: &Service) -> PathBuf {
-    service.unit_file().with_file_name(format!("{}.wants", service.target())).join(&service.unit.name)
+    service
+        .unit_file()
+        .with_file_name(format!("{}.wants", service.target()))
+        .join(&service.unit.name)
 }
 
 fn write(service: &Service, text: &str, token: Option<&str>) -> anyhow::Result<()> {
@@ -188,7 +191,9 @@ impl Uninstall {
         if services.is_empty() {
             let own = self.installed(Manager::User).unwrap_or_default();
             match own.first().filter(|_| self.root.is_none()) {
-                Some(own) => println!("nothing to remove; `{}` removes yours", own.command("uninstall")),
+                Some(own) => {
+                    println!("nothing to remove; `{}` removes yours", own.command("uninstall"))
+                }
                 None => println!("nothing to remove"),
             }
             return Ok(());
@@ -209,7 +214,9 @@ impl Uninstall {
         }
         match self.user {
             true => eprintln!("note: the cluster's data stays; `coracle rm` deletes it"),
-            false => eprintln!("note: binary, data and pods stay; `coracle clean --data-dir` ends the pods"),
+            false => eprintln!(
+                "note: binary, data and pods stay; `coracle clean --data-dir` ends the pods"
+            ),
         }
         Ok(())
     }

@@ -47,7 +47,8 @@ pub fn render(service: &Service, binary: &Path, job: &Job) -> String {
     let words = job.line.0.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
     let mounts: String =
         [&job.data_dir].into_iter().chain(&job.repository).map(|path| mount(path)).collect();
-    let variables: String = job.environment.iter().map(|one| setting("Environment=", one)).collect();
+    let variables: String =
+        job.environment.iter().map(|one| setting("Environment=", one)).collect();
     let (network, config) = match service.unit.manager {
         Manager::System => (NETWORK, "/etc"),
         Manager::User => ("", "%h/.config"),

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use local::service::unit::Service;
 use local::choice::{ClusterChoice, Intent, Places};
 use local::data_dir::{self, Entry};
 use local::progress::Progress;
+use local::service::unit::Service;
 use local::{files, node_name, process};
 use run::host::rootless;
 use settings::Record;

@@ -4,9 +4,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use local::service::unit::Service;
 use local::files::{self, EXECUTABLE, PRIVATE};
 use local::kubernetes::Api;
+use local::service::unit::Service;
 use local::{data_dir, process};
 use serde::{Deserialize, Serialize};
 use store::snapshot::SnapshotFormat;

@@ -105,7 +105,9 @@ pub async fn await_orphans(runtime_dir: &Path) {
     let line = format!("coracle\0{COMMAND}\0{}\0", directory.display());
     let has_orphan = || {
         let mut processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-        processes.any(|one| std::fs::read(one.path().join("cmdline")).is_ok_and(|own| own == line.as_bytes()))
+        processes.any(|one| {
+            std::fs::read(one.path().join("cmdline")).is_ok_and(|own| own == line.as_bytes())
+        })
     };
     let ended = async {
         while paths::sockets(runtime_dir).is_empty() && has_orphan() {

@@ -191,7 +191,9 @@ impl Plane {
         let with = (clients, handover, origins, self.unfinished.token());
         self.stage.job("ingress", with, move |with, stop| async move {
             let ((client, notices, gate), handover, origins, _) = with;
-            let (Some(http), Some(https)) = (handover.find(INGRESS_HTTP), handover.find(INGRESS_HTTPS)) else {
+            let (Some(http), Some(https)) =
+                (handover.find(INGRESS_HTTP), handover.find(INGRESS_HTTPS))
+            else {
                 return Ok(());
             };
             let [http, https] =

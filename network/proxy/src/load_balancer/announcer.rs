@@ -215,10 +215,7 @@ impl Announcer<'_> {
     }
 
     /// The addresses for which this node is a candidate, with the nodes that come before it.
-    fn predecessors(
-        &self,
-        all: &Addresses,
-    ) -> BTreeMap<IpAddr, BTreeSet<SocketAddr>> {
+    fn predecessors(&self, all: &Addresses) -> BTreeMap<IpAddr, BTreeSet<SocketAddr>> {
         self.sources.take_changed();
         let mut nodes: Vec<_> =
             self.nodes.list().iter().filter_map(|node| Candidate::of(node)).collect();
