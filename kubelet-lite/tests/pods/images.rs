@@ -124,7 +124,8 @@ async fn a_pod_stays_ready_when_it_gets_an_image_that_the_node_has() {
 
     use crate::cluster::{condition, container, pod_path};
 
-    let cluster = Cluster::with(Arc::new(Recorder::new())).await;
+    let recorder = Arc::new(Recorder::new());
+    let cluster = Cluster::with(recorder.clone()).await;
     let _kubelet = cluster.kubelet().await;
     let is_ready = |pod: &serde_json::Value| condition(pod, "Ready")["status"] == "True";
     let spec = |image: &str| json!({"containers": [{"name": "c", "image": image}]});
@@ -149,13 +150,11 @@ async fn a_pod_stays_ready_when_it_gets_an_image_that_the_node_has() {
         cluster.pod(name, json!({}), spec).await;
         cluster.until_pod(name, "ready", is_ready).await;
     }
-    let ready = cluster.until_pod("pulls", "ready", is_ready).await;
+    let slow_registry = recorder.registry.lock().await;
     let patch = json!({"spec": spec("private:2")});
     let patch = patch_request(&pod_path("pulls"), PatchKind::Strategic, &patch);
     cluster.admin.request_text(patch.expect("a request")).await.expect("patched");
+    cluster.until_pod("pulls", "unready during the pull", |pod| !is_ready(pod)).await;
+    drop(slow_registry);
     cluster.until_pod("pulls", "replaced", |pod| container(pod)["restartCount"] == 1).await;
-    let since = ready["metadata"]["resourceVersion"].as_str().expect("a version");
-    let watch = format!("{}{since}", watch.trim_end_matches(version));
-    let events = cluster.text(&watch).await.expect("the changes");
-    assert!(events.contains("ContainersNotReady"), "a pull may take long: {events}");
 }

@@ -21,6 +21,8 @@ pub struct Recorder {
     pub dns: Mutex<DnsConfig>,
     /// Images called `private…` that were pulled with the password `right`.
     pulled: Mutex<BTreeSet<String>>,
+    /// Locked by a test to make pulls wait.
+    pub registry: tokio::sync::Mutex<()>,
     /// The first sandbox panics if it is that of a pod called `panics`.
     has_had_sandbox: AtomicBool,
     /// Of the last sandbox.
@@ -38,6 +40,7 @@ impl Recorder {
             configs: Mutex::default(),
             dns: Mutex::default(),
             pulled: Mutex::default(),
+            registry: tokio::sync::Mutex::default(),
             has_had_sandbox: false.into(),
             pids_limit: Mutex::default(),
             bounds: Mutex::default(),
@@ -130,6 +133,7 @@ impl Runtime for Recorder {
 
     async fn pull_image(&self, image: &str, auth: Option<PullAuth>) -> Result<Image, Error> {
         let image = image.to_owned();
+        drop(self.registry.lock().await);
         if image.starts_with("missing-for-ever") {
             std::future::pending::<()>().await;
         }
