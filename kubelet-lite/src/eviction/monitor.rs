@@ -47,6 +47,8 @@ async fn relieve_pressure(shared: &Shared) {
         if let Some(first) = shortage.filter(|first| !leaving.delays(*first, Instant::now()))
             && !reclaim(shared, first).await
             && let Some((handle, used)) = choose(shared, first.signal).await
+            && !(rank::is_within_request(&handle.pod(), first.signal, used)
+                && leaving.delays_within_request(first, Instant::now()))
             // Images have gone meanwhile, and measuring the pods takes time.
             && let Some(shortage) = tracker.update(policy, &measure, Instant::now())
             && shortage.signal == first.signal

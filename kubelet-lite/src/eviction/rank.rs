@@ -13,6 +13,10 @@ pub fn rank(pod: &Pod, signal: Signal, used: u64) -> (bool, i32, i64) {
     (spare >= 0, pod.spec.priority, spare)
 }
 
+pub fn is_within_request(pod: &Pod, signal: Signal, used: u64) -> bool {
+    rank(pod, signal, used).0
+}
+
 pub fn message(pod: &Pod, shortage: Shortage, used: u64) -> String {
     let resource = shortage.signal.resource();
     let [threshold, available] = [shortage.threshold, shortage.available].map(quantity);
