@@ -230,6 +230,10 @@ impl Worker {
         self.status.send_events(&self.scope, &pod, &plan);
         let reports = self.scope.shared.provider.profile().reports_steps || self.waits(&plan);
         let reports = reports && !self.replaces_at_once(&pod, &actual, &plan).await;
+        // A start may pull for minutes, and a write under way would keep the pod ready for that long.
+        if reports && restarts_a_ready_container(&pod, &plan) && self.status.await_write().await {
+            return Next::Again;
+        }
         let published = gone
             || reports && {
                 let mut want = self.report(&pod, &actual, &plan, probe_results, start_time);
@@ -541,4 +545,12 @@ impl Worker {
             }
         })
     }
+}
+
+/// True if the status says of a container that is about to start that it is ready.
+fn restarts_a_ready_container(pod: &Pod, plan: &Plan) -> bool {
+    plan.actions.iter().any(|action| {
+        matches!(action, Action::StartContainer { name, .. }
+            if pod.status.container(name).is_some_and(|status| status.ready))
+    })
 }

@@ -111,6 +111,11 @@ impl StatusWriter {
         }
     }
 
+    /// True if a write was under way and has ended. Gives up soon, since the API may be away.
+    pub async fn await_write(&mut self) -> bool {
+        self.is_writing() && tokio::time::timeout(2 * WATCH_DELAY, self.finished()).await.is_ok()
+    }
+
     pub fn is_writing(&self) -> bool {
         self.write.is_running()
     }
