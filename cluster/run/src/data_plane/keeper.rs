@@ -86,7 +86,7 @@ impl Keeper {
 
     /// Shows the state of the predecessors, so that no rule changes because this process has started.
     pub fn inherit(&self, legacy: &Legacy) {
-        self.show_dns(legacy.states().rev().find_map(|state| state.dns));
+        self.show_dns(legacy.dns());
         let held = legacy.states().flat_map(|state| &state.addresses);
         self.addresses.send_modify(|addresses| addresses.extend(held));
     }
@@ -135,7 +135,7 @@ impl Keeper {
                 Err(error) => tracing::warn!(%error, "the data plane's state is unreadable"),
             }
         }
-        self.show_dns(legacy.states().rev().find_map(|state| state.dns));
+        self.show_dns(legacy.dns());
         let status = started.child.wait().await;
         let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
         anyhow!("the data plane has ended: {}", cause.unwrap_or(status))
@@ -148,7 +148,7 @@ impl Keeper {
             tracing::info!("a new data plane has taken over");
             predecessor.retire();
         }
-        self.show_dns(state.dns.or_else(|| legacy.states().rev().find_map(|state| state.dns)));
+        self.show_dns(state.dns.or_else(|| legacy.dns()));
         self.addresses.send_replace(state.addresses);
     }
 }

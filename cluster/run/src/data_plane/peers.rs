@@ -75,6 +75,11 @@ impl Legacy {
     pub(super) fn states(&self) -> impl DoubleEndedIterator<Item = &State> {
         self.predecessors.iter().map(|one| &one.state)
     }
+
+    /// The DNS server of the newest one that has one.
+    pub(super) fn dns(&self) -> Option<dns::addon::State> {
+        self.states().rev().find_map(|state| state.dns)
+    }
 }
 
 impl Predecessor {
