@@ -25,6 +25,7 @@ mod host_port;
 pub mod interfaces;
 pub mod ipam;
 pub mod ipv6;
+pub mod isolation;
 mod keeper;
 pub mod link;
 pub mod mtu;

@@ -2,6 +2,8 @@
 
 #[cfg(feature = "node")]
 mod hardened;
+#[cfg(feature = "node")]
+pub mod isolation;
 pub mod kept_ranges;
 #[cfg(feature = "node")]
 pub mod node_flags;

@@ -45,6 +45,8 @@ pub struct Settings {
     #[arg(long, visible_alias = "node-ip", value_name = "IP", value_parser = crate::flags::unicast)]
     pub advertise_address: Option<IpAddr>,
     #[command(flatten)]
+    pub isolation: super::isolation::IsolationOptions,
+    #[command(flatten)]
     pub per_node: super::node_flags::NodeFlags,
     #[command(flatten)]
     pub containers: crate::node::runtime::RuntimeOptions,

@@ -1,0 +1,45 @@
+//! The addresses that isolated nodes see, and the mark of their processes.
+//!
+//! No packet with these addresses leaves a cluster's namespaces, so all clusters have the same ones.
+
+use std::net::Ipv4Addr;
+
+use ipnet::Ipv4Net;
+
+/// The network of the nodes. Its first address is their gateway.
+pub const NODES: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(172, 30, 255, 0), 24);
+/// Stands for the machine.
+pub const MACHINE: Ipv4Addr = Ipv4Addr::new(172, 30, 254, 1);
+/// The names of the machine, with those of Docker, Podman, k3d and minikube.
+pub const MACHINE_NAMES: [&str; 5] = [
+    "host.coracle.internal",
+    "host.docker.internal",
+    "host.containers.internal",
+    "host.k3d.internal",
+    "host.minikube.internal",
+];
+/// Stand for the machine's name servers, in their order.
+pub const RESOLVERS: [Ipv4Addr; 3] = [
+    Ipv4Addr::new(172, 30, 254, 53),
+    Ipv4Addr::new(172, 30, 254, 54),
+    Ipv4Addr::new(172, 30, 254, 55),
+];
+
+/// Set for the processes of an isolated node: to [`ROOTLESS`] in a user namespace, or else to `root`.
+pub const VARIABLE: &str = "CORACLE_ISOLATED_NODE";
+pub const ROOTLESS: &str = "rootless";
+
+/// The address of the node with this number, which counts from 1.
+pub fn address(number: u32) -> Ipv4Addr {
+    Ipv4Addr::from_bits(NODES.network().to_bits() + 1 + number)
+}
+
+/// True in a process of an isolated node.
+pub fn is_inside() -> bool {
+    std::env::var_os(VARIABLE).is_some()
+}
+
+/// True if this process's node is root only in a user namespace.
+pub fn is_rootless() -> bool {
+    crate::node_netns::is_separate() || std::env::var_os(VARIABLE).is_some_and(|it| it == ROOTLESS)
+}
