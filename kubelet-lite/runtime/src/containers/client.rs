@@ -20,6 +20,8 @@ use super::protocol::{Decoder, ExitEvent, FRAME_LIMIT, Frame, Reply, Request};
 /// Timeout of a request. A shim answers in milliseconds, unless a start waits for a slow disk or the
 /// pod's end for its processes.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// The most that one stall of this process counts towards [`TIMEOUT`].
+const TIMEOUT_STEP: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ShimError {
@@ -106,16 +108,15 @@ impl ShimClient {
         if sent.is_err() {
             return Err(ShimError::Disconnected);
         }
-        let answered = tokio::time::timeout(TIMEOUT, receiver).await;
-        match answered {
+        match wait_for(receiver).await {
             // Shims of earlier versions, and runc, tell it only by this prefix.
-            Ok(Ok((Reply::Failed { reason }, _))) if reason.starts_with("exec: ") => {
+            Some(Ok((Reply::Failed { reason }, _))) if reason.starts_with("exec: ") => {
                 Err(ShimError::NoProgram(reason))
             }
-            Ok(Ok((Reply::Failed { reason }, _))) => Err(ShimError::Refused(reason)),
-            Ok(Ok(reply)) => Ok(reply),
-            Ok(Err(_)) => Err(ShimError::Disconnected),
-            Err(_) => {
+            Some(Ok((Reply::Failed { reason }, _))) => Err(ShimError::Refused(reason)),
+            Some(Ok(reply)) => Ok(reply),
+            Some(Err(_)) => Err(ShimError::Disconnected),
+            None => {
                 if let Some(waiting) = lock(&self.waiting).as_mut() {
                     waiting.remove(&id);
                 }
@@ -129,6 +130,17 @@ impl Drop for ShimClient {
     fn drop(&mut self) {
         self.reader.abort();
     }
+}
+
+/// `None` after [`TIMEOUT`]. A single timer would blame the shim for a stall of this process: after a busy start,
+/// swapping or SIGSTOP, the timer's task can run before the task that reads the reply from the socket.
+async fn wait_for<T>(mut reply: impl Future<Output = T> + Unpin) -> Option<T> {
+    for _ in 0..TIMEOUT.as_secs() / TIMEOUT_STEP.as_secs() {
+        if let Ok(reply) = tokio::time::timeout(TIMEOUT_STEP, &mut reply).await {
+            return Some(reply);
+        }
+    }
+    None
 }
 
 async fn read(stream: OwnedReadHalf, waiting: Arc<Pending>, listener: Listener) {
@@ -164,4 +176,46 @@ async fn read(stream: OwnedReadHalf, waiting: Arc<Pending>, listener: Listener) 
 
 fn lock(waiting: &Pending) -> MutexGuard<'_, Option<HashMap<u64, oneshot::Sender<Answer>>>> {
     waiting.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+
+    use super::*;
+
+    /// A request that has reached the shim's end of the connection, that end, and the request's id.
+    async fn request() -> (tokio::task::JoinHandle<Result<Reply, ShimError>>, StdStream, u64) {
+        let (ours, mut shim) = StdStream::pair().unwrap();
+        shim.set_nonblocking(true).unwrap();
+        let client = ShimClient::from_std(ours, Box::new(|_| ())).unwrap();
+        let call = tokio::spawn(async move { client.call(Request::List).await });
+        let (mut decoder, mut buffer) = (Decoder::default(), [0; 256]);
+        loop {
+            tokio::task::yield_now().await;
+            let read = shim.read(&mut buffer).unwrap_or(0);
+            decoder.push(&buffer[..read]);
+            if let Some(Frame::Request { id, .. }) = decoder.next().unwrap() {
+                return (call, shim, id);
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stall_of_the_node_is_not_blamed_on_the_shim() {
+        let (call, mut shim, id) = request().await;
+        tokio::time::advance(10 * TIMEOUT).await;
+        // The timer's task runs first.
+        tokio::task::yield_now().await;
+        let _ = shim.write_all(&Frame::Reply { id, reply: Reply::Done }.encode());
+        assert_eq!(call.await.unwrap().unwrap(), Reply::Done);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_shim_is_given_up() {
+        let start = tokio::time::Instant::now();
+        let (call, _shim, _) = request().await;
+        assert!(matches!(call.await.unwrap(), Err(ShimError::Timeout)));
+        assert_eq!(start.elapsed().as_secs(), TIMEOUT.as_secs());
+    }
 }

@@ -4,10 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::cgroup;
-use super::client::ShimClient;
+use super::client::{ShimClient, ShimError};
 use super::config::OpenError;
 use super::create::load_container;
 use super::directory::{ContainerDirectory, SandboxDirectory, children};
@@ -17,9 +16,6 @@ use super::protocol::{Reply, Request, Status};
 use super::sandbox::remove_tree;
 use super::state::{Containers, now};
 
-/// Timeout for a shim to answer, after which its pod is killed. It mostly takes milliseconds, but a machine that
-/// is short of memory first reads the shim's code from its disk, and a busy start has needed over five seconds.
-const TIMEOUT: Duration = Duration::from_secs(60);
 const AT_ONCE: usize = 32;
 
 pub(crate) async fn recover(containers: &Arc<Containers>) -> Result<(), OpenError> {
@@ -66,18 +62,19 @@ async fn recover_sandbox(
     let pod = Arc::new(Pod::new(directory.clone(), record.clone()));
     let shim = match record.stopped {
         true => None,
-        false => connect(containers, &pod).await,
+        false => ShimClient::connect(directory.path(), containers.listener(&pod)).await.ok(),
     };
     let mut report = ShimReport::default();
     if let Some(shim) = shim {
-        match tokio::time::timeout(TIMEOUT, shim.call(Request::List)).await {
-            Ok(Ok(Reply::Listed { pause, containers })) => {
+        match shim.call(Request::List).await {
+            Ok(Reply::Listed { pause, containers }) => {
                 report.pause = pause;
                 report.statuses = containers;
                 report.shim = Some(Arc::new(shim));
             }
-            _ => {
-                tracing::warn!(sandbox = %id, "the pod's shim does not answer: the pod is stopped");
+            other => {
+                let error = other.err().unwrap_or(ShimError::UnexpectedReply);
+                tracing::warn!(sandbox = %id, %error, "the pod cannot be adopted, and is stopped");
                 // Nothing would ask it to quit later.
                 Shim::all()
                     .iter()
@@ -146,15 +143,10 @@ fn restore(pod: &Pod, own: &[ContainerDirectory], report: ShimReport) {
     }
 }
 
-async fn connect(containers: &Arc<Containers>, pod: &Arc<Pod>) -> Option<ShimClient> {
-    let connecting = ShimClient::connect(pod.directory.path(), containers.listener(pod));
-    tokio::time::timeout(TIMEOUT, connecting).await.ok()?.ok()
-}
-
 async fn discard(directory: &SandboxDirectory) {
     let ignore = Box::new(|_| ());
     if let Ok(shim) = ShimClient::connect(directory.path(), ignore).await {
-        let _ = tokio::time::timeout(TIMEOUT, shim.call(Request::Quit)).await;
+        let _ = shim.call(Request::Quit).await;
     }
     if let Err(error) = remove_tree(directory.path()) {
         tracing::warn!(directory = %directory.path().display(), %error, "cannot be removed");
