@@ -10,6 +10,7 @@ use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
 use local::files::cannot;
 use local::kubernetes::Api;
+use local::service::unit::Service;
 use local::systemd::Unit;
 use local::{data_dir, process};
 use serde::{Deserialize, Serialize};
@@ -71,6 +72,12 @@ impl Instance {
         }
         let arguments = record.command_line(data_dir);
         Ok(Self { data_dir: data_dir.to_owned(), binary, arguments, launcher })
+    }
+
+    /// The installed service that has started it.
+    pub fn service(&self) -> Option<Service> {
+        let Launcher::Systemd(unit) = &self.launcher else { return None };
+        Service::of_directory(&self.data_dir).filter(|service| service.unit == *unit)
     }
 
     pub fn stop(&self) -> anyhow::Result<()> {

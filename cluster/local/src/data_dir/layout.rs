@@ -143,7 +143,8 @@ const KEYS: &[&str] = &[
     "sa.{key,pub,next.key}",
     "{.lock,crl.pem,encryption.yaml,host.key,etcd/}",
 ];
-const BEFORE_UPGRADE: &[&str] = &["coracle", "store.db", "format", "instance.json", "report.json"];
+const BEFORE_UPGRADE: &[&str] =
+    &["coracle", "store.db", "format", "instance.json", "report.json", "unit"];
 
 impl Entry {
     /// Files that an administrator puts into a kubelet's directory.

@@ -78,8 +78,7 @@ impl Service {
         self.text().is_some_and(|text| text.starts_with(MARK))
     }
 
-    /// The lack of a unit that an earlier release has written. An upgrade leaves the unit as it is, because after
-    /// a rollback systemd would wait for ever for a notification.
+    /// The lack of a unit that an earlier release has written.
     pub fn lack(&self) -> Option<String> {
         let text = self.text().filter(|text| text.starts_with(MARK))?;
         (!text.contains("\nType=notify\n")).then(|| {

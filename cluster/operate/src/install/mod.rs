@@ -2,6 +2,7 @@
 
 mod command;
 mod job;
+pub(crate) mod renewal;
 mod unit;
 
 pub use self::command::{Install, Uninstall, unit_of};

@@ -42,13 +42,18 @@ TimeoutStopSec=110
 ";
 
 pub fn render(service: &Service, binary: &Path, job: &Job) -> String {
-    let (role, target) = (service.role.as_str(), service.target());
     let binary = quote(&binary.to_string_lossy()).replace("$$", "$");
     let words = job.line.0.iter().map(|word| quote(word)).collect::<Vec<_>>().join(" ");
     let mounts: String =
         [&job.data_dir].into_iter().chain(&job.repository).map(|path| mount(path)).collect();
     let variables: String =
         job.environment.iter().map(|one| setting("Environment=", one)).collect();
+    text(service, &format!("{binary} {words}"), &mounts, &variables)
+}
+
+/// `command` is quoted, and the other two are whole lines.
+pub(super) fn text(service: &Service, command: &str, mounts: &str, variables: &str) -> String {
+    let (role, target) = (service.role.as_str(), service.target());
     let (network, config) = match service.unit.manager {
         Manager::System => (NETWORK, "/etc"),
         Manager::User => ("", "%h/.config"),
@@ -69,7 +74,7 @@ Description=Coracle {role}
 
 [Service]
 {start}{variables}EnvironmentFile=-{config}/coracle/{role}.env
-ExecStart={binary} {words}
+ExecStart={command}
 Restart=always
 RestartSec=5
 # Wrong usage does not pass by itself.

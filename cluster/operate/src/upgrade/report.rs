@@ -17,6 +17,8 @@ pub struct Saved {
     pub format: PathBuf,
     pub instance: PathBuf,
     pub report: PathBuf,
+    /// Only if the upgrade has renewed the service's unit.
+    pub unit: PathBuf,
 }
 
 impl Saved {
@@ -31,6 +33,7 @@ impl Saved {
             format: directory.join("format"),
             instance: directory.join("instance.json"),
             report: directory.join("report.json"),
+            unit: directory.join("unit"),
             directory,
         }
     }

@@ -14,6 +14,7 @@ use store::snapshot::SnapshotFormat;
 use super::drain;
 use super::report::{Report, Role, Saved, running_process};
 use crate::backup;
+use crate::install::renewal;
 use crate::instance::Instance;
 use crate::restore::Staging;
 
@@ -61,7 +62,16 @@ impl Step {
             Self::Drain { node, seconds } => {
                 drain::drain(&Api::of_server(path)?, node, Duration::from_secs(*seconds))
             }
-            Self::Switch => switch(&instance(path)?, binary).map(|()| note_outdated_unit(path)),
+            Self::Switch => {
+                let instance = instance(path)?;
+                switch(&instance, binary)?;
+                // The host is upgraded, and its old unit works.
+                if let Err(error) = renew_unit(&instance, binary) {
+                    println!("note: the service's unit is not renewed: {error:#}");
+                }
+                note_outdated_unit(path);
+                Ok(())
+            }
             Self::Uncordon { node } => drain::uncordon(&Api::of_server(path)?, node),
             Self::Stop => instance(path)?.stop(),
             Self::RestoreStore | Self::DropStore => {
@@ -124,6 +134,34 @@ fn switch(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
     }
 }
 
+/// After the restart, so that a failed one leaves the unit alone. Only this binary is known to notify systemd.
+fn renew_unit(instance: &Instance, binary: &Path) -> anyhow::Result<()> {
+    if let Some(service) = instance.service()
+        && files::is_same(binary, &process::own_binary())
+        && renewal::renew(&service, &instance.data_dir, &Saved::of(&instance.data_dir).unit)?
+    {
+        service.unit.manager.call(&["daemon-reload"])?;
+        println!("renewed {}", service.unit_file().display());
+    }
+    Ok(())
+}
+
+fn restore_unit(instance: &Instance) -> anyhow::Result<()> {
+    let saved = Saved::of(&instance.data_dir).unit;
+    let Some(service) = instance.service().filter(|_| saved.exists()) else { return Ok(()) };
+    if renewal::undo(&service, &instance.data_dir, &saved)? {
+        service.unit.manager.call(&["daemon-reload"])?;
+    } else {
+        let (file, install) = (service.unit_file(), service.command("install"));
+        println!(
+            "note: {} has changed since the upgrade, and systemd may wait in vain for the previous release to \
+             be ready; run that release's `{install}` with the flags of its ExecStart",
+            file.display()
+        );
+    }
+    Ok(())
+}
+
 fn note_outdated_unit(path: &Path) {
     let Some(service) = Service::of_directory(path) else { return };
     if let Some(lack) = service.lack() {
@@ -133,6 +171,7 @@ fn note_outdated_unit(path: &Path) {
 }
 
 fn revert(instance: &Instance) -> anyhow::Result<()> {
+    restore_unit(instance)?;
     files::copy(&Saved::of(&instance.data_dir).binary, &instance.binary, EXECUTABLE)?;
     instance.stop()?;
     data_dir::start_any_release(&instance.data_dir, || instance.start())
