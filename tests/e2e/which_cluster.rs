@@ -60,6 +60,13 @@ fn an_import_asks_the_engines_and_creates_no_mistyped_directory() {
         chmod +x docker podman"#,
     );
     assert_eq!(shell.ok("coracle image import app:dev"), "imported docker.io/library/app:dev");
+    // Podman's name for its own builds. The short name moves to the new one.
+    let files = [Content { path: "new", mode: 0o644, bytes: b"" }];
+    write_oci(&shell.home().join("app.tar"), "localhost/app:dev", &json!({}), &files)
+        .expect("writable");
+    let told = shell.ok("coracle image import app:dev");
+    assert!(told.contains("docker.io/library/app:dev") && told.contains("localhost/app:dev"));
+    assert_eq!(shell.ok("coracle image list | grep -c library/app:dev"), "1");
     shell.refuses("coracle image import other:dev", "docker: no daemon");
 
     shell.ok("coracle up -d --runtime none; coracle image list | grep app:dev");

@@ -6,6 +6,10 @@ use serde::Deserialize;
 use crate::error::Error;
 use crate::names::Digest;
 
+/// The types of an image's configuration.
+const CONFIG_TYPES: [&str; 2] =
+    ["application/vnd.oci.image.config.v1+json", "application/vnd.docker.container.image.v1+json"];
+
 pub struct Manifest {
     pub media_type: &'static str,
     /// As they were pushed: the digest is theirs.
@@ -14,6 +18,8 @@ pub struct Manifest {
     pub blobs: Vec<(Digest, u64)>,
     /// The manifests that an index lists.
     pub children: Vec<Digest>,
+    /// True for what is no image, such as a Helm chart.
+    pub is_artifact: bool,
 }
 
 #[derive(Deserialize)]
@@ -28,6 +34,8 @@ struct Document {
 
 #[derive(Deserialize)]
 struct Descriptor {
+    #[serde(rename = "mediaType")]
+    media_type: Option<String>,
     digest: String,
     size: u64,
     /// Other places of a layer that is not pushed.
@@ -50,6 +58,8 @@ impl Manifest {
                 "{told:?} is not the media type of an OCI or Docker manifest or index"
             ))
         })?;
+        let config_type = document.config.as_ref().and_then(|config| config.media_type.as_deref());
+        let is_artifact = config_type.is_some_and(|told| !CONFIG_TYPES.contains(&told));
         let (mut blobs, mut children) = (Vec::new(), Vec::new());
         if INDEX_TYPES.contains(&media_type) {
             for child in document.manifests.unwrap_or_default() {
@@ -64,6 +74,6 @@ impl Manifest {
                 blobs.push((Digest::parse(&blob.digest)?, blob.size));
             }
         }
-        Ok(Self { media_type, bytes, blobs, children })
+        Ok(Self { media_type, bytes, blobs, children, is_artifact })
     }
 }

@@ -62,8 +62,9 @@ pub fn prune(
 ) -> Result<Pruned, Error> {
     let lock = storage.lock()?;
     let all = storage.list(&lock)?;
-    let needed = with_dependents(&all, |listed| is_named(listed, used));
-    let kept = with_dependents(&all, |listed| is_named(listed, used) || listed.pushed >= limit);
+    let is_needed = |listed: &Listed| is_named(listed, used) || is_tagged_artifact(listed);
+    let needed = with_dependents(&all, is_needed);
+    let kept = with_dependents(&all, |listed| is_needed(listed) || listed.pushed >= limit);
     let unused = all.into_iter().enumerate().filter(|(at, _)| !kept.contains(at));
     let mut removed: Vec<Listed> = unused.map(|(_, listed)| listed).collect();
     // Indexes first, so that an interruption leaves none without its manifests.
@@ -73,6 +74,11 @@ pub fn prune(
     }
     let freed_bytes = storage.collect_blobs(&lock, limit)? + Upload::collect(storage, limit)?;
     Ok(Pruned { removed, young: kept.len() - needed.len(), freed_bytes })
+}
+
+/// No workload names a chart, so nothing tells that it is unused. An attachment goes with its image.
+fn is_tagged_artifact(listed: &Listed) -> bool {
+    listed.is_artifact && listed.tags.iter().any(|tag| !tag.as_str().starts_with("sha256-"))
 }
 
 fn is_named(listed: &Listed, used: &BTreeSet<Reference>) -> bool {

@@ -42,6 +42,7 @@ pub struct Listed {
     pub children: Vec<Digest>,
     pub blobs: Vec<Digest>,
     pub pushed: SystemTime,
+    pub is_artifact: bool,
 }
 
 impl Storage {
@@ -250,6 +251,7 @@ impl Storage {
                 repository: repository.clone(),
                 tags: tagged.remove(&digest).unwrap_or_default(),
                 children: manifest.children,
+                is_artifact: manifest.is_artifact,
                 blobs: manifest.blobs.into_iter().map(|(blob, _)| blob).collect(),
                 pushed: fs::metadata(self.manifest_path(repository, &digest))?.modified()?,
                 digest,

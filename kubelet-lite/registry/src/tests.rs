@@ -274,3 +274,18 @@ async fn pruning_keeps_what_workloads_name_with_its_manifests_and_signatures() {
     let catalog = registry.ask("GET /v2/_catalog").await.json();
     assert_eq!(catalog["repositories"], json!(["app", "multi"]));
 }
+
+#[tokio::test]
+async fn pruning_keeps_a_chart_while_it_has_a_tag() {
+    let registry = Registry::new();
+    registry.push_blob(b"{}").await;
+    for (tag, layer) in [("1.0.0", "replaced"), ("1.0.0", "chart"), ("sha256-00.att", "attached")] {
+        registry.push_blob(layer.as_bytes()).await;
+        let mut chart: Value = serde_json::from_slice(&image(layer.as_bytes())).unwrap();
+        chart["config"]["mediaType"] = "application/vnd.cncf.helm.config.v1+json".into();
+        let line = format!("PUT /v2/app/manifests/{tag}");
+        assert_eq!(registry.send(&line, &[], chart.to_string().as_bytes()).await.status, 201);
+    }
+    assert_eq!(prune(&registry.storage, &BTreeSet::new(), soon()).unwrap().removed.len(), 2);
+    assert!(registry.has_blob(b"chart").await);
+}

@@ -16,19 +16,33 @@ use super::list::names;
 
 pub(super) fn into_store(store: &Store, archives: Vec<Archive>) -> anyhow::Result<()> {
     archives.into_iter().try_for_each(|archive| {
-        let wanted = archive.image().map(Reference::to_string);
+        let wanted = archive.image().cloned();
         archive.read(|file, name| {
-            for image in import(store, file, name)? {
-                println!("imported {}", names(&image));
-                if wanted.as_ref().is_some_and(|wanted| !image.references.contains(wanted))
-                    && let Some(name) = image.references.first()
-                {
-                    eprintln!("note: pods must name it {name}, as its engine does");
+            for mut image in import(store, file, name)? {
+                let wanted = wanted.as_ref();
+                let missing = wanted.filter(|name| !image.references.contains(&name.to_string()));
+                match (missing, image.references.first()) {
+                    (Some(name), Some(saved)) if is_short_for(name, saved) => {
+                        image = store.tag(&image, name)?;
+                    }
+                    (Some(_), Some(saved)) => {
+                        eprintln!("note: pods must name it {saved}, as its engine does");
+                    }
+                    (None, _) | (_, None) => {}
                 }
+                println!("imported {}", names(&image));
             }
             Ok(())
         })
     })
+}
+
+/// True if an engine has only completed the name, as Podman makes `localhost/app:dev` of `app:dev`. An image may
+/// also have been asked for by its id.
+fn is_short_for(wanted: &Reference, saved: &str) -> bool {
+    let repository = wanted.repository().trim_start_matches("library/");
+    wanted.digest().is_none()
+        && wanted.tag().is_some_and(|tag| saved.ends_with(&format!("/{repository}:{tag}")))
 }
 
 fn import(store: &Store, file: File, name: &Path) -> Result<Vec<ImageRecord>, image::Error> {
@@ -89,5 +103,24 @@ fn load(mut command: Command, file: File) -> anyhow::Result<()> {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
         _ if status.success() => Ok(()),
         _ => bail!("{program} failed with {status}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_completed_name_is_told_from_an_id() {
+        for (wanted, saved, expected) in [
+            ("app:dev", "localhost/app:dev", true),
+            ("app", "localhost/app:latest", true),
+            ("team/app:dev", "quay.io/team/app:dev", true),
+            ("3fa8b2", "localhost/app:latest", false),
+            ("app:dev", "localhost/webapp:dev", false),
+        ] {
+            let name = Reference::parse(wanted).expect("a name");
+            assert_eq!(is_short_for(&name, saved), expected, "{wanted}");
+        }
     }
 }

@@ -29,6 +29,10 @@ pub struct Case<'a> {
     pub pod: &'a Value,
     /// Its latest warning that tells a cause, or null.
     pub event: &'a Value,
+    /// Its events that tell of a stop for a failed probe.
+    pub probe_stops: &'a [Value],
+    /// The problem of its node, if that is not ready.
+    pub node: Option<&'a Problem>,
     pub now: Timestamp,
     pub commands: &'a Commands,
 }
@@ -36,6 +40,11 @@ pub struct Case<'a> {
 /// False for the warnings that only repeat the state of a container.
 pub fn tells_cause(event: &Value) -> bool {
     !matches!(text(event, "/reason"), "BackOff" | "Failed")
+}
+
+/// True for an event `Killing` that a liveness or startup probe has caused.
+pub fn is_probe_stop(event: &Value) -> bool {
+    text(event, "/message").ends_with(" probe, will be restarted")
 }
 
 impl Case<'_> {
@@ -56,7 +65,7 @@ impl Case<'_> {
         }
         let statuses = ["initContainerStatuses", "containerStatuses"];
         let mut statuses = statuses.iter().flat_map(|list| elements(&pod["status"][*list]));
-        let of_pod = self.refused().or_else(|| self.unscheduled());
+        let of_pod = self.refused().or_else(|| self.unscheduled()).or_else(|| self.stranded());
         match of_pod.or_else(|| statuses.find_map(|status| self.container(status))) {
             Some(problem) => Verdict::Broken(problem),
             None if phase == "Failed" => Verdict::Broken(self.described("Failed", "it has failed")),
@@ -71,6 +80,13 @@ impl Case<'_> {
             (text(self.pod, "/status/reason"), text(self.pod, "/status/message"));
         (self.pod["status"]["phase"] == "Failed" && !reason.is_empty())
             .then(|| self.described(reason, &format!("its node has ended it: {message}")))
+    }
+
+    /// The state of its containers is that of the node's last report, so it tells nothing.
+    fn stranded(&self) -> Option<Problem> {
+        let node = self.node.filter(|_| self.pod["status"]["phase"] != "Failed")?;
+        let message = format!("its {}: {}", node.subject, node.message);
+        Some(self.problem(&format!("Node{}", node.reason), &message, &node.command))
     }
 
     fn unscheduled(&self) -> Option<Problem> {
@@ -133,11 +149,7 @@ impl Case<'_> {
     /// `end` is the state `terminated` of the run in question.
     fn crash(&self, status: &Value, end: &Value) -> Problem {
         let (name, code) = (text(status, "/name"), end["exitCode"].as_i64().unwrap_or_default());
-        let killer = Some(text(self.event, "/message")).filter(|message| {
-            ["Liveness probe", "Startup probe", "PostStartHook"]
-                .iter()
-                .any(|check| message.starts_with(check))
-        });
+        let killer = self.killer(name, end);
         let mut cause = match (text(end, "/reason"), code) {
             ("OOMKilled", _) => "it was killed for using more memory than its limit".to_owned(),
             ("StartError" | "ContainerCannotRun", _) => "its command cannot be run".to_owned(),
@@ -165,6 +177,22 @@ impl Case<'_> {
             &message,
             &format!("{kubectl} logs {} -c {name}{previous}", self.words()),
         )
+    }
+
+    /// The check for which the node has stopped the run that ended with `end`. A probe that fails stops nothing
+    /// until it reaches its threshold.
+    fn killer(&self, container: &str, end: &Value) -> Option<&str> {
+        let warning = text(self.event, "/message");
+        if warning.starts_with("PostStartHook") {
+            return Some(warning);
+        }
+        let start = format!("Container {container} failed ");
+        let stop = self.probe_stops.iter().find(|stop| {
+            text(stop, "/message").starts_with(&start)
+                && text(stop, "/lastTimestamp") >= text(end, "/startedAt")
+        })?;
+        let tells_more = ["Liveness probe", "Startup probe"].iter().any(|it| warning.starts_with(it));
+        Some(if tells_more { warning } else { text(stop, "/message") })
     }
 
     /// For a pod that is not ready, while no container says why.
@@ -225,6 +253,10 @@ mod tests {
     const CREATED: &str = "2030-01-01T00:00:00Z";
 
     fn verdict(status: &Value, event: &Value, age: i64) -> String {
+        verdict_with(status, event, age, &[], None)
+    }
+
+    fn verdict_with(status: &Value, event: &Value, age: i64, probe_stops: &[Value], node: Option<&Problem>) -> String {
         let pod = json!({
             "metadata": {"name": "web", "namespace": "shop", "creationTimestamp": CREATED},
             "spec": {"nodeName": "n", "containers": [{"name": "app", "image": "app:dev"}]},
@@ -232,7 +264,7 @@ mod tests {
         });
         let now = base::time::add_seconds(CREATED.parse().unwrap(), age);
         let commands = Commands { kubectl: "kubectl".into(), choice: "--cluster dev".into() };
-        let case = Case { pod: &pod, event, now, commands: &commands };
+        let case = Case { pod: &pod, event, probe_stops, node, now, commands: &commands };
         match case.judge() {
             Verdict::Broken(one) => format!("{}: {} -> {}", one.reason, one.message, one.command),
             other => format!("{other:?}"),
@@ -246,6 +278,37 @@ mod tests {
 
     fn waiting(reason: &str, message: &str) -> Value {
         with(json!({"waiting": {"reason": reason, "message": message}}), Value::Null)
+    }
+
+    #[test]
+    fn a_probe_is_blamed_only_for_a_run_that_it_has_stopped() {
+        let end = json!({"exitCode": 1, "startedAt": "2030-01-01T00:00:10Z"});
+        let status = with(json!({"waiting": {"reason": "CrashLoopBackOff"}}), end);
+        let failed = json!({"reason": "Unhealthy", "message": "Liveness probe failed: 500"});
+        let stop = |container: &str, second: u8| {
+            let message = format!("Container {container} failed liveness probe, will be restarted");
+            vec![json!({"message": message, "lastTimestamp": format!("2030-01-01T00:00:{second:02}Z")})]
+        };
+        for (stops, expected) in [
+            (vec![], "): exit code 1 ->"),
+            (stop("app", 5), "): exit code 1 ->"),
+            (stop("sidecar", 15), "): exit code 1 ->"),
+            (stop("app", 15), "has stopped it (exit code 1); Liveness probe failed: 500 ->"),
+        ] {
+            assert!(stops.iter().all(is_probe_stop));
+            let verdict = verdict_with(&status, &failed, 20, &stops, None);
+            assert!(verdict.contains(expected), "{stops:?}: {verdict}");
+        }
+    }
+
+    #[test]
+    fn a_node_that_is_not_ready_is_the_reason_of_its_unfinished_pods() {
+        let node = Problem::new("node n", "Stopped", "it has been stopped", "coracle node start n");
+        let told = "NodeStopped: its node n: it has been stopped -> coracle node start n";
+        for (phase, expected) in [("Running", told), ("Pending", told), ("Succeeded", "Finished")] {
+            let status = json!({"phase": phase});
+            assert_eq!(verdict_with(&status, &Value::Null, 500, &[], Some(&node)), expected);
+        }
     }
 
     #[test]

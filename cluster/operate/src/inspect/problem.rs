@@ -7,7 +7,7 @@ use serde::Serialize;
 
 const MAX_CHARS: usize = 600;
 
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub struct Problem {
     /// As in `pod default/web`.
     pub subject: String,

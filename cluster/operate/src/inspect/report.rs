@@ -18,7 +18,7 @@ use time::OffsetDateTime;
 
 use super::disk::{self, Disk};
 use super::objects::{self, condition, full_name, since};
-use super::pods::{Case, Verdict, tells_cause};
+use super::pods::{Case, Verdict, is_probe_stop, tells_cause};
 use super::problem::{Commands, Problem, excerpt, roughly};
 
 const MAX_PROBLEMS: usize = 1000;
@@ -250,12 +250,13 @@ impl Survey<'_, '_> {
     /// An agent may read only its own node and pods.
     fn objects(&mut self, api: &Api) -> anyhow::Result<()> {
         let mut events: HashMap<String, Value> = HashMap::new();
+        let mut stops: HashMap<String, Vec<Value>> = HashMap::new();
         if self.report.role == "agent" {
             let name = api.own_node()?;
             let mut node = api.get(&format!("/api/v1/nodes/{name}"))?;
             (self.filter)(&mut node);
             self.node(&node);
-            return self.pods(api, &format!("?fieldSelector=spec.nodeName%3D{name}"), &events);
+            return self.pods(api, &format!("?fieldSelector=spec.nodeName%3D{name}"), &events, &stops);
         }
         self.each(api, "/api/v1/nodes", |survey, node| survey.node(&node))?;
         self.each(api, "/api/v1/events?fieldSelector=type%3DWarning", |_, event| {
@@ -267,7 +268,12 @@ impl Survey<'_, '_> {
                 *latest = event;
             }
         })?;
-        self.pods(api, "", &events)?;
+        self.each(api, "/api/v1/events?fieldSelector=reason%3DKilling", |_, event| {
+            if is_probe_stop(&event) {
+                stops.entry(text(&event, "/involvedObject/uid").to_owned()).or_default().push(event);
+            }
+        })?;
+        self.pods(api, "", &events, &stops)?;
         self.each(api, "/apis/apps/v1/replicasets", |survey, set| survey.replica_set(&set))?;
         self.each(api, "/api/v1/services", |survey, service| survey.service(&service))?;
         self.each(api, "/apis/networking.k8s.io/v1/ingresses", |survey, ingress| {
@@ -311,18 +317,37 @@ impl Survey<'_, '_> {
         });
     }
 
+    /// The first problem of each, by its name.
+    fn nodes_not_ready(&self) -> HashMap<String, Problem> {
+        let down = self.report.nodes.iter().filter(|node| !node.ready).filter_map(|node| {
+            let subject = format!("node {}", node.name);
+            let problem = self.report.problems.iter().find(|problem| problem.subject == subject)?;
+            Some((node.name.clone(), problem.clone()))
+        });
+        down.collect()
+    }
+
     fn pods(
         &mut self,
         api: &Api,
         query: &str,
         events: &HashMap<String, Value>,
+        stops: &HashMap<String, Vec<Value>>,
     ) -> anyhow::Result<()> {
+        let down = self.nodes_not_ready();
         let (mut counts, mut by_node) = (PodCounts::default(), HashMap::<String, usize>::new());
         // By owner and reason, so that the replicas of one workload hide no other.
         let mut problems: BTreeMap<[String; 3], Problem> = BTreeMap::new();
         self.each(api, &format!("/api/v1/pods{query}"), |survey, pod| {
-            let event = events.get(text(&pod, "/metadata/uid")).unwrap_or(&Value::Null);
-            let case = Case { pod: &pod, event, now: survey.now, commands: &survey.commands };
+            let uid = text(&pod, "/metadata/uid");
+            let case = Case {
+                pod: &pod,
+                event: events.get(uid).unwrap_or(&Value::Null),
+                probe_stops: stops.get(uid).map_or(&[], Vec::as_slice),
+                node: down.get(text(&pod, "/spec/nodeName")),
+                now: survey.now,
+                commands: &survey.commands,
+            };
             match case.judge() {
                 Verdict::Ready => counts.ready += 1,
                 Verdict::Starting => counts.starting += 1,

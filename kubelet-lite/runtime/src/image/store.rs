@@ -94,6 +94,17 @@ impl Store {
         Ok(find(self.read_index()?))
     }
 
+    /// Gives an image a further name, which leaves every other image.
+    pub fn tag(&self, image: &ImageRecord, name: &Reference) -> Result<ImageRecord, Error> {
+        let lock = self.lock()?;
+        let mut index = self.read_index()?;
+        let stored = index.images.iter().find(|stored| stored.id == image.id).cloned();
+        let stored = stored.ok_or_else(|| Error::NotFound { reference: image.id.clone() })?;
+        let tagged = index.add(ImageRecord { references: vec![name.to_string()], ..stored });
+        self.write_index(&index, &lock)?;
+        Ok(tagged)
+    }
+
     /// Removes a name, and the image's content with its last name. By id: with all its names.
     ///
     /// A running container keeps its layers until it is gone.
