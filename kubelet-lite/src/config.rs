@@ -50,6 +50,8 @@ pub struct KubeletConfig {
     pub cluster_dns: Option<ClusterDns>,
     /// The resolver that pods inherit. Without, the host's, or the one behind its local stub.
     pub resolv_conf: Option<PathBuf>,
+    /// Names for which pods on the host's network get loopback, unless their hosts file has them.
+    pub machine_names: &'static [&'static str],
     pub static_pods: Option<StaticPods>,
     /// The other parts of this process, which get mirror pods.
     pub built_in: Option<Arc<dyn crate::built_in::Parts>>,
@@ -157,6 +159,7 @@ impl KubeletConfig {
             taints: Vec::new(),
             cluster_dns: None,
             resolv_conf: None,
+            machine_names: &[],
             static_pods: None,
             built_in: None,
             reserved,

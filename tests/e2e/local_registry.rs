@@ -57,7 +57,9 @@ fn a_pushed_image_survives_a_crash_runs_and_is_kept_while_it_is_used() {
     let mut cluster = Up::containers().arg("--registry").arg("--registry-port=0").start();
     let first = address(&cluster);
     let hosting = cluster.field(&HOSTING, r"{.data.localRegistryHosting\.v1}");
-    assert_eq!(hosting.trim(), format!("host: \"{first}\""));
+    let for_pods = first.replace("localhost", "host.coracle.internal");
+    let expected = format!("host: \"{first}\"\nhostFromClusterNetwork: \"{for_pods}\"");
+    assert_eq!(hosting.trim(), expected);
     output_of(&cluster, "seed", "coracle/hello:1", &["print", "x"]);
     push(&cluster, "used");
     push(&cluster, "unused");

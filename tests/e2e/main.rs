@@ -38,6 +38,7 @@ mod links;
 mod listeners;
 mod local_registry;
 mod local_volumes;
+mod machine;
 mod manual;
 mod nested_volumes;
 mod network_guards;

@@ -23,6 +23,8 @@ pub mod data_plane;
 pub mod endpoint;
 pub mod host;
 #[cfg(feature = "node")]
+pub mod isolated;
+#[cfg(feature = "node")]
 pub mod kubelet;
 #[cfg(feature = "node")]
 pub mod local_registry;

@@ -5,6 +5,7 @@ use std::ops::Range;
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
+use network::isolation::MACHINE_NAMES;
 
 use crate::error::Error;
 use crate::names::{Digest, Repository, UploadId, Version};
@@ -20,12 +21,15 @@ pub fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
-/// Admits the programs of this host. A page can reach loopback too, even by a name that its owner points there.
+/// Admits the programs of this host, and pods. A page can reach loopback too, even by a name that its owner points there.
 pub fn admit(head: &Parts) -> Result<(), Error> {
     let host = head.uri.authority().map_or(header(&head.headers, "host"), Authority::as_str);
     let has_any = |names: &[&str]| names.iter().any(|name| head.headers.contains_key(*name));
-    if !host.parse::<Authority>().is_ok_and(|host| http_client::is_loopback(host.host())) {
-        Err(Error::Denied("this registry answers only as localhost or a loopback address"))
+    let is_own = |host: &str| http_client::is_loopback(host) || MACHINE_NAMES.contains(&host);
+    if !host.parse::<Authority>().is_ok_and(|host| is_own(host.host())) {
+        Err(Error::Denied(
+            "this registry answers only as localhost, a loopback address or host.coracle.internal",
+        ))
     } else if has_any(&OF_PAGES) {
         Err(Error::Denied("this registry has no authentication, so it rejects browsers"))
     } else if has_any(&OF_PROXIES) {

@@ -209,6 +209,7 @@ async fn pages_and_proxies_are_refused() {
         ("host", "127.0.0.1:5001", 202),
         ("host", "[::1]:5001", 202),
         ("host", "localhost.rebound.example:5001", 403),
+        ("host", "host.coracle.internal:5001", 202),
         ("host", "", 403),
         ("origin", "http://localhost:3000", 403),
         ("sec-fetch-site", "cross-site", 403),
@@ -219,7 +220,7 @@ async fn pages_and_proxies_are_refused() {
         let answer = registry.send("POST /v2/app/blobs/uploads/", &[(name, value)], b"").await;
         assert_eq!(answer.status, status, "{name}: {value}");
     }
-    assert_eq!(base::file::list(&registry.storage.uploads()).unwrap().len(), 2);
+    assert_eq!(base::file::list(&registry.storage.uploads()).unwrap().len(), 3);
 }
 
 #[tokio::test]

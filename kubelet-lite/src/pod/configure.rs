@@ -149,7 +149,8 @@ fn own_files(
         let path = layout.etc_hosts(pod.uid());
         let text = if pod.spec.host_network {
             let host = base::file::optional(fs::read("/etc/hosts"))?.unwrap_or_default();
-            host_hosts(&String::from_utf8_lossy(&host), pod)
+            let text = host_hosts(&String::from_utf8_lossy(&host), pod);
+            with_loopback(text, shared.config.machine_names)
         } else {
             hosts(pod, pod_ips, shared)
         };
@@ -194,6 +195,18 @@ fn host_hosts(host: &str, pod: &Pod) -> String {
     format!("# Kubernetes-managed hosts file (host network).\n{host}{}", aliases(pod))
 }
 
+/// Adds those of `names` that a hosts file lacks.
+fn with_loopback(text: String, names: &[&str]) -> String {
+    let entries = text.lines().filter_map(|line| line.split('#').next());
+    let known: Vec<&str> = entries.flat_map(str::split_whitespace).collect();
+    let is_new = |name: &&str| !known.iter().any(|known| known.eq_ignore_ascii_case(name));
+    let new: Vec<&str> = names.iter().copied().filter(is_new).collect();
+    match new.is_empty() {
+        true => text,
+        false => format!("{text}\n# Names of this machine.\n127.0.0.1\t{}\n", new.join("\t")),
+    }
+}
+
 fn aliases(pod: &Pod) -> String {
     if pod.spec.host_aliases.is_empty() {
         return String::new();
@@ -207,4 +220,17 @@ fn aliases(pod: &Pod) -> String {
 fn has_app_armor() -> bool {
     std::fs::read("/sys/module/apparmor/parameters/enabled")
         .is_ok_and(|flag| flag.starts_with(b"Y"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_of_the_machine_is_added_unless_the_hosts_file_has_it() {
+        let text = "192.0.2.1 A.test # b.test";
+        assert_eq!(with_loopback(text.to_owned(), &["a.test"]), text);
+        let added = with_loopback(text.to_owned(), &["a.test", "b.test"]);
+        assert!(added.starts_with(text) && added.ends_with("\n127.0.0.1\tb.test\n"), "{added}");
+    }
 }

@@ -10,12 +10,15 @@
 //! image_manager/pulling/sha256-<hash of the image's name>   a pull that has begun
 //! image_manager/pulled/sha256-<hash of the image's id>      who may use the image
 //! ```
+//!
+//! The kubelets of isolated nodes share the directory, so the files and their locks are the only state. Writers
+//! lock the directory, and each pull holds a shared lock on its intent. Readers take no lock.
 
 use std::collections::BTreeMap;
-use std::fs;
+use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, SystemTime};
 
 use base::file::{self, Survives};
 use serde::{Deserialize, Serialize};
@@ -29,11 +32,11 @@ const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
 /// Secrets, and service accounts, that one record remembers for a name, as upstream. The oldest are
 /// forgotten: their pods ask the registry again.
 const SECRETS_LIMIT: usize = 100;
+/// The coarsest times that a file system keeps.
+const TIME_RESOLUTION: Duration = Duration::from_secs(2);
 
 pub struct PullRecords {
     directory: PathBuf,
-    /// Pulls under way, by image name. The lock also guards the files.
-    pulling: Mutex<BTreeMap<String, usize>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -80,22 +83,24 @@ struct Intent<'a> {
 pub(crate) struct Pulling<'a> {
     records: &'a PullRecords,
     image: String,
+    intent: File,
     is_kept: bool,
 }
 
 impl PullRecords {
     /// Below the kubelet's root directory. Touches nothing.
     pub fn new(root: &Path) -> Self {
-        Self { directory: root.join("image_manager"), pulling: Mutex::default() }
+        Self { directory: root.join("image_manager") }
     }
 
     /// True if a pod with these credentials may use an image that is present. Records that cannot be
     /// read allow nothing: the registry decides.
     pub(crate) fn allow(&self, image: &str, id: &str, credentials: &[PullCredentials]) -> bool {
-        let _guard = self.lock();
+        // In this order, because a pull writes its record before it removes its intent.
+        let has_no_intent = matches!(self.intent(image).try_exists(), Ok(false));
         let record = match self.read(id) {
             Ok(Some(record)) => record,
-            Ok(None) => return matches!(self.intent(image).try_exists(), Ok(false)), // Preloaded, or a pull was cut short.
+            Ok(None) => return has_no_intent, // Preloaded, or a pull was cut short.
             Err(error) => {
                 tracing::warn!(image, %error, "record of an image's pull");
                 return false;
@@ -113,7 +118,6 @@ impl PullRecords {
 
     /// The service accounts whose tokens got a provider's credentials for an image that is present.
     pub(crate) fn accounts(&self, image: &str, id: &str) -> Vec<ServiceAccount> {
-        let _guard = self.lock();
         let mut record = self.read(id).ok().flatten().unwrap_or_default();
         let access = record.credential_mapping.remove(&name_of(image)).unwrap_or_default();
         access.kubernetes_service_accounts
@@ -121,26 +125,35 @@ impl PullRecords {
 
     /// Notes that a pull begins: should it be cut short, the image does not pass for a preloaded one.
     pub(crate) fn begin(&self, image: &str) -> io::Result<Pulling<'_>> {
-        let mut pulling = self.lock();
-        let intent = Intent { kind: "ImagePullIntent", api_version: API_VERSION, image };
-        write(&self.intent(image), &intent)?;
-        *pulling.entry(image.to_owned()).or_default() += 1;
-        Ok(Pulling { records: self, image: image.to_owned(), is_kept: false })
+        let (_lock, path) = (self.lock()?, self.intent(image));
+        // A new file would lose the locks of other pulls.
+        if !path.try_exists()? {
+            write(&path, &Intent { kind: "ImagePullIntent", api_version: API_VERSION, image })?;
+        }
+        let intent = File::open(path)?;
+        intent.lock_shared()?;
+        Ok(Pulling { records: self, image: image.to_owned(), intent, is_kept: false })
     }
 
     /// Time since the last pull of an image; `None` for one that was imported or is built in.
-    pub(crate) fn age(&self, id: &str) -> Option<std::time::Duration> {
+    pub(crate) fn age(&self, id: &str) -> Option<Duration> {
         fs::metadata(self.pulled(id)).ok()?.modified().ok()?.elapsed().ok()
     }
 
-    /// Forgets images other than those with these ids.
-    pub(crate) fn retain(&self, ids: &[String]) {
-        let _guard = self.lock();
+    /// Forgets images other than those with these ids, but for those pulled since they were `listed`.
+    pub(crate) fn retain(&self, ids: &[String], listed: SystemTime) {
+        let Ok(_lock) = self.lock() else { return }; // The next pull tries again.
+        let is_older = |file: &PathBuf| {
+            let pulled = fs::metadata(file).and_then(|found| found.modified());
+            pulled.is_ok_and(|pulled| pulled + TIME_RESOLUTION < listed)
+        };
         let known: Vec<PathBuf> = ids.iter().map(|id| self.pulled(id)).collect();
         let files = entries(&self.directory.join("pulled"));
         let files =
             files.inspect_err(|error| tracing::warn!(%error, "records of pulls not listed"));
-        for file in files.into_iter().flatten().filter(|file| !known.contains(file)) {
+        for file in
+            files.into_iter().flatten().filter(|file| !known.contains(file) && is_older(file))
+        {
             if let Err(error) = fs::remove_file(&file) {
                 tracing::warn!(file = %file.display(), %error, "record of an image's pull not removed");
             }
@@ -160,8 +173,12 @@ impl PullRecords {
         self.directory.join("pulling").join(file_name(image))
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, usize>> {
-        self.pulling.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Waits for other writers, of any process. Released when dropped.
+    fn lock(&self) -> io::Result<File> {
+        fs::create_dir_all(&self.directory)?;
+        let directory = File::open(&self.directory)?;
+        directory.lock()?;
+        Ok(directory)
     }
 }
 
@@ -180,7 +197,7 @@ impl Pulling<'_> {
         accepted: Option<&PullCredentials>,
         now: String,
     ) -> io::Result<bool> {
-        let _guard = self.records.lock();
+        let _lock = self.records.lock()?;
         // A damaged record is written anew.
         let old = self.records.read(id).ok().flatten();
         let mut record = old.clone().unwrap_or_default();
@@ -209,24 +226,26 @@ impl Pulling<'_> {
             record.image_ref = id.to_owned();
             record.last_updated_time = now;
             write(&self.records.pulled(id), &record)?;
+        } else {
+            File::open(self.records.pulled(id))?.set_modified(SystemTime::now())?;
         }
         Ok(old.is_none())
+    }
+
+    /// The last pull of an image removes their intent.
+    fn end(&self) -> io::Result<()> {
+        let _lock = self.records.lock()?;
+        self.intent.unlock()?;
+        if !self.is_kept && self.intent.try_lock().is_ok() {
+            fs::remove_file(self.records.intent(&self.image))?;
+        }
+        Ok(())
     }
 }
 
 impl Drop for Pulling<'_> {
     fn drop(&mut self) {
-        let mut pulling = self.records.lock();
-        let others = pulling.get(&self.image).map_or(0, |count| count - 1);
-        if others > 0 {
-            pulling.insert(self.image.clone(), others);
-            return;
-        }
-        pulling.remove(&self.image);
-        if self.is_kept {
-            return;
-        }
-        if let Err(error) = fs::remove_file(self.records.intent(&self.image)) {
+        if let Err(error) = self.end() {
             tracing::warn!(image = self.image, %error, "note of an image's pull not removed");
         }
     }
@@ -296,9 +315,10 @@ mod tests {
         let pull = records.begin("a/b:1").unwrap();
         pull.succeeded("id", "default", None, now()).unwrap();
         assert!(records.allow("a/b:1", "id", &[]), "what anybody may pull anybody may use");
-        records.retain(&["id".to_owned()]);
+        let later = SystemTime::now() + 2 * TIME_RESOLUTION;
+        records.retain(&["id".to_owned()], later);
         assert!(!records.allow("a/other:1", "id", &[]));
-        records.retain(&[]);
+        records.retain(&[], later);
         assert!(records.allow("a/other:1", "id", &[]));
     }
 
@@ -306,7 +326,7 @@ mod tests {
     fn a_pull_that_was_cut_short_is_no_preloaded_image() {
         let root = tempfile::tempdir().unwrap();
         let records = PullRecords::new(root.path());
-        std::mem::forget(records.begin("a/b:1").unwrap());
+        records.begin("a/b:1").unwrap().keep();
         let records = PullRecords::new(root.path());
         assert!(!records.allow("a/b:1", "id", &[]));
         drop(records.begin("a/b:1").unwrap());
@@ -314,6 +334,25 @@ mod tests {
         std::fs::create_dir_all(root.path().join("image_manager/pulled")).unwrap();
         std::fs::write(records.pulled("id"), "{").unwrap();
         assert!(!records.allow("a/b:1", "id", &[]), "a damaged record allows nothing");
+    }
+
+    #[test]
+    fn no_kubelet_clears_the_way_to_an_image_that_another_pulls() {
+        let root = tempfile::tempdir().unwrap();
+        let [one, other] = [(); 2].map(|()| PullRecords::new(root.path()));
+        let pull = one.begin("a/b:1").unwrap();
+        drop(other.begin("a/b:1").unwrap());
+        assert!(!other.allow("a/b:1", "id", &[]), "the refused pull has left the intent");
+
+        let succeed = || pull.succeeded("id", "default", Some(&credentials("good")), String::new());
+        succeed().unwrap();
+        File::open(one.pulled("id")).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
+        let listed = SystemTime::now();
+        succeed().unwrap();
+        drop(pull);
+        other.retain(&[], listed);
+        assert!(!other.allow("a/b:1", "id", &[]), "the list was older than the pull");
+        assert!(!one.intent("a/b:1").exists());
     }
 
     #[test]

@@ -39,6 +39,12 @@ pub fn is_inside() -> bool {
     std::env::var_os(VARIABLE).is_some()
 }
 
+/// The name of the isolated node that this process belongs to.
+pub fn node_name() -> Option<String> {
+    let name = || nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned();
+    is_inside().then(name)
+}
+
 /// True if this process's node is root only in a user namespace.
 pub fn is_rootless() -> bool {
     crate::node_netns::is_separate() || std::env::var_os(VARIABLE).is_some_and(|it| it == ROOTLESS)

@@ -28,6 +28,7 @@ pub mod ipv6;
 pub mod isolation;
 mod keeper;
 pub mod link;
+pub mod loopback;
 pub mod mtu;
 mod names;
 pub mod nat;

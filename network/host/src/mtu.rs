@@ -12,7 +12,7 @@ pub(crate) const LEAST_FOR_IPV6: u32 = 1280;
 
 /// Addresses that no network has, so that they take the default route, or a VPN's in its place. Nothing is
 /// sent to them.
-const FAR_AWAY: [IpAddr; 2] = [
+pub(crate) const FAR_AWAY: [IpAddr; 2] = [
     IpAddr::V4(Ipv4Addr::new(192, 88, 99, 1)),
     IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0, 0, 0, 0, 1)),
 ];

@@ -152,6 +152,9 @@ impl Node<'_> {
             true => self.join_network(tasks, &client).await?,
             false => None,
         };
+        if cluster_dns.is_none() {
+            config.machine_names = &[]; // Another cluster's DNS may know them.
+        }
         let domain = cluster_dns.as_ref().map(|dns| dns.domain.clone());
         config.cluster_dns = self.options.common.dns(cluster_dns);
         let runtime = self.options.root_dir.join("runtime");

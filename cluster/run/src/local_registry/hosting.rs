@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use client::built_in::LABEL;
 use kubelet_lite::rest::{self, PatchKind};
+use network::isolation::MACHINE_NAMES;
 use serde_json::{Value, json};
 
 use crate::supervisor::Stage;
@@ -15,16 +16,16 @@ const KEY: &str = "localRegistryHosting.v1";
 const FIRST_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-/// Announces the registry at `address`, or withdraws that if there is none. After a failure a job goes on trying.
-pub(super) async fn publish(stage: &Stage, admin: kube::Client, address: Option<String>) {
-    match tokio::time::timeout(FIRST_TIMEOUT, reconcile(&admin, address.as_deref())).await {
+/// Announces the registry at `port`, or withdraws that if there is none. After a failure a job goes on trying.
+pub(super) async fn publish(stage: &Stage, admin: kube::Client, port: Option<u16>) {
+    match tokio::time::timeout(FIRST_TIMEOUT, reconcile(&admin, port)).await {
         Ok(Ok(())) => return,
         Ok(Err(error)) => tracing::warn!("kube-public/{NAME} has to wait: {error}"),
         Err(_) => tracing::debug!("kube-public/{NAME} is not written yet"),
     }
-    stage.job(NAME, (admin, address), |(admin, address), stop| {
+    stage.job(NAME, (admin, port), |(admin, port), stop| {
         stop.run_until_cancelled_owned(async move {
-            while let Err(error) = reconcile(&admin, address.as_deref()).await {
+            while let Err(error) = reconcile(&admin, port).await {
                 tracing::debug!(%error, "cannot write kube-public/{NAME}");
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
@@ -32,11 +33,11 @@ pub(super) async fn publish(stage: &Stage, admin: kube::Client, address: Option<
     });
 }
 
-async fn reconcile(admin: &kube::Client, address: Option<&str>) -> kube::Result<()> {
+async fn reconcile(admin: &kube::Client, port: Option<u16>) -> kube::Result<()> {
     let path = format!("{LIST}/{NAME}");
     let found = rest::optional::<Value>(admin, &path).await?;
     let is_ours = |found: &Value| found["metadata"]["labels"][LABEL].is_string();
-    match (found, address.map(config_map)) {
+    match (found, port.map(config_map)) {
         (None, Some(map)) => rest::create::<Value>(admin, LIST, &map).await.map(drop),
         (Some(found), None) if is_ours(&found) => rest::delete(admin, &path, &json!({})).await,
         (Some(found), Some(_)) if !is_ours(&found) => {
@@ -53,12 +54,16 @@ async fn reconcile(admin: &kube::Client, address: Option<&str>) -> kube::Result<
     }
 }
 
-/// Nodes pull by the same name, so it has no `hostFromContainerRuntime`; pods do not reach the registry at all.
-fn config_map(address: &str) -> Value {
+/// Nodes pull by the same name, so it has no `hostFromContainerRuntime`.
+fn config_map(port: u16) -> Value {
+    let text = format!(
+        "host: \"localhost:{port}\"\nhostFromClusterNetwork: \"{}:{port}\"\n",
+        MACHINE_NAMES[0]
+    );
     json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
         "metadata": {"name": NAME, "labels": {LABEL: NAME}},
-        "data": {KEY: format!("host: \"{address}\"\n")},
+        "data": {KEY: text},
     })
 }

@@ -1,10 +1,13 @@
 //! The registry as a part of `coracle up`: its server, and the removal of what pushes have left behind.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use anyhow::Context;
+use axum::Router;
+use axum::http::StatusCode;
 use futures::future::join_all;
 use http_server::budget::Purpose;
 use http_server::{Limits, Security};
@@ -13,10 +16,12 @@ use image_registry::port::Loopback;
 use image_registry::prune::sweep;
 use image_registry::storage::Storage;
 use kubelet_lite::checkpoint::blocking;
+use network::node_netns;
 use settings::cluster::registry::LocalRegistryOptions;
 use tokio_util::sync::CancellationToken;
 
 use super::hosting;
+use crate::node::pod_network::PodNetwork;
 use crate::supervisor::Stage;
 
 /// A connection also holds the file that it reads or writes.
@@ -29,6 +34,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 pub struct LocalRegistry {
     /// `None` if it is off.
     port: Option<u16>,
+    storage: Storage,
     stage: Stage,
 }
 
@@ -39,15 +45,39 @@ impl LocalRegistry {
         data_dir: &Path,
         stage: Stage,
     ) -> anyhow::Result<Self> {
-        if !options.registry {
-            return Ok(Self { port: None, stage });
-        }
         let storage = Storage::of(data_dir);
+        if !options.registry {
+            return Ok(Self { port: None, storage, stage });
+        }
         storage.create().with_context(|| format!("cannot create {}", storage.root().display()))?;
         let loopback = Arc::new(Loopback::choose(&storage, options.registry_port)?);
         let port = Some(loopback.port);
-        stage.part("registry", (storage, loopback), serve);
-        Ok(Self { port, stage })
+        stage.part("registry", (storage.clone(), loopback), serve);
+        Ok(Self { port, storage, stage })
+    }
+
+    /// Serves the pods of a node that is not isolated, at the address that the machine's names have for them.
+    pub fn open_to_pods(&self, runtime_dir: &Path) -> anyhow::Result<()> {
+        let Some(port) = self.port else { return Ok(()) };
+        let Some(pods) = PodNetwork::read(runtime_dir)? else { return Ok(()) };
+        if node_netns::is_separate() {
+            network::egress::lead_to_registry(port);
+            return Ok(());
+        }
+        let address = SocketAddr::from((network::ipam::gateway(pods.pod_cidr), port));
+        let listener = node_netns::listen(address).with_context(|| {
+            format!("cannot listen on {address}; choose another --registry-port")
+        })?;
+        let router = api::router(self.storage.clone());
+        // Another machine reaches the bridge's address as soon as it has a route to it.
+        let service = move |client: &http_server::Client| match client.address {
+            Some(SocketAddr::V4(from)) if pods.cluster_cidr.contains(from.ip()) => router.clone(),
+            Some(_) | None => Router::new().fallback(async || StatusCode::FORBIDDEN),
+        };
+        self.stage.vital("registry-for-pods", |stop| {
+            http_server::serve(listener, Security::Plain, LIMITS, service, stop)
+        });
+        Ok(())
     }
 
     /// The registry's part of the names of its images.
@@ -57,11 +87,11 @@ impl LocalRegistry {
 
     /// Tells the cluster's clients whether there is a registry, and returns a note for its user.
     pub async fn announce(&self, admin: kube::Client) -> Option<String> {
-        hosting::publish(&self.stage, admin, self.address()).await;
+        hosting::publish(&self.stage, admin, self.port).await;
         self.address().map(|address| {
             format!(
                 "the registry is at {address}: `docker push {address}/NAME`, and pods run that image; \
-                 every user of this host can push to it"
+                 every pod and every user of this host can push to it"
             )
         })
     }

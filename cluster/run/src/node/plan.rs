@@ -51,6 +51,7 @@ impl NodePlan {
         config.policy = options.policy();
         config.host = Some(host.clone());
         config.pod_cidr.clone_from(&self.pod_cidr);
+        config.machine_names = &network::isolation::MACHINE_NAMES;
         config.ipv6_beside = network::interfaces::ipv6_beside;
         config
     }

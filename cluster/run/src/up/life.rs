@@ -148,6 +148,7 @@ impl Life<'_> {
         let nodes = Nodes::start(options, data_dir, &cluster, kubelet, &tls, &claimed).await?;
         if nodes.run_containers() {
             services.attach(&data_dir.runtime(), &cluster, &tls).await;
+            registry.open_to_pods(&data_dir.runtime())?;
         }
         let maintenance = Maintenance::new(&cluster);
         notes.extend(maintenance.examine_host(options, data_dir, &nodes));

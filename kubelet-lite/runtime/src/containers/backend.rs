@@ -294,8 +294,12 @@ impl Runtime for Containers {
         blocking("list images", move || {
             let records = store.list().map_err(failed("list images"))?;
             // A damaged image must not hide the others, and can be collected itself.
-            let listed =
-                |record| pin(with_config(&store.config(&record).unwrap_or_default(), record));
+            let listed = |record| {
+                // If that cannot be told, it may be.
+                let is_held = store.is_held_by_another_node(&record).unwrap_or(true);
+                let image = pin(with_config(&store.config(&record).unwrap_or_default(), record));
+                Image { pinned: image.pinned || is_held, ..image }
+            };
             Ok(records.into_iter().map(listed).collect())
         })
         .await

@@ -67,6 +67,7 @@ impl Containers {
         // Earlier releases have started pods there under systemd too.
         let plain = format!("/{}", names.cgroup());
         let group = scope.as_ref().map_or(plain.clone(), Scope::pods);
+        let isolated = network::isolation::node_name();
         let containers = Arc::new(Self {
             scope,
             pods_cgroup: Arc::new(AllPods::new(group, [plain])),
@@ -79,7 +80,7 @@ impl Containers {
             rootless: Rootless::detect(),
             stopping: CancellationToken::new(),
             names,
-            store: Store::open(config.root.join("images"))?,
+            store: Store::open(config.root.join("images"))?.for_node(isolated.as_deref()),
             ipam: Arc::new(Mutex::new(ipam)),
             available: capability::available(),
             events: Arc::new(Events::default()),

@@ -17,6 +17,8 @@ pub enum Error {
     Damaged { image: String },
     #[error("no image is called {reference:?}")]
     NotFound { reference: String },
+    #[error("another node runs {reference:?}")]
+    InUse { reference: String },
     #[error(transparent)]
     Reference(#[from] ReferenceError),
     #[error("{path:?} is no image archive: {reason}")]

@@ -1,6 +1,6 @@
 //! Images: the local store, imports of archives, pulls from registries, unpacking of layers.
 //!
-//! The store is a directory that two processes may share (a running node and `image import`):
+//! The store is a directory that processes may share (isolated nodes and `image import`), whatever their namespaces:
 //!
 //! ```text
 //! index.json             references → manifest, config, layers; replaced by a rename
@@ -12,7 +12,7 @@
 //! layers/<hex>/users/    one empty file per root file system that is mounted over it
 //! downloads/<hex>        a blob of a pull that is not complete, by repository and digest; `.part` while fetched
 //! downloads/<hex>.turn   held by the one pull of an image that goes ahead
-//! tmp/<pid>.<n>/         other content that is not complete
+//! tmp/<pid>.r<random>/   other content that is not complete; locked by its process
 //! lock                   held while the index changes or content is removed
 //! ```
 //!
@@ -45,6 +45,7 @@ mod staging;
 mod store;
 mod tree;
 mod unused;
+mod users;
 
 pub use archive::Progress;
 pub use builtin::{HELLO, HELLO_REFERENCE};

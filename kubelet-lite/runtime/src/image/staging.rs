@@ -2,7 +2,6 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use base::file;
 use runtime_contract::Reference;
@@ -14,6 +13,7 @@ use super::error::Error;
 use super::index::{ImageRecord, Layer};
 use super::limits::{check_layers, read_document};
 use super::store::{Store, children};
+use super::users::User;
 
 /// An image whose content is staged, and the names it is to get.
 pub(super) struct Staged {
@@ -30,19 +30,22 @@ pub(super) struct Staging<'store> {
     path: PathBuf,
     /// The repository of a pull, whose downloads count as staged.
     source: Option<&'store Reference>,
+    /// The locked directory, by which processes of other PID namespaces know that it is in use.
+    _alive: File,
 }
-
-static COUNT: AtomicU64 = AtomicU64::new(0);
 
 impl<'store> Staging<'store> {
     pub(super) fn begin(store: &'store Store) -> Result<Self, Error> {
-        let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let name = format!("{}.{number}", std::process::id());
+        // Earlier releases judge by the PID.
+        let name = format!("{}.r{:016x}", std::process::id(), rand::random::<u64>());
         let path = store.root().join("tmp").join(name);
-        let _ = fs::remove_dir_all(&path); // Of an earlier process with this number.
+        // No sweep must come between the directory and its lock.
+        let _lock = store.lock()?;
         let blobs = path.join("blobs");
         fs::create_dir_all(&blobs).map_err(Error::io("create", blobs))?;
-        Ok(Self { store, path, source: None })
+        let alive = File::open(&path).map_err(Error::io("open", &path))?;
+        alive.lock().map_err(Error::io("lock", &path))?;
+        Ok(Self { store, path, source: None, _alive: alive })
     }
 
     pub(super) fn begin_pull(
@@ -63,11 +66,19 @@ impl<'store> Staging<'store> {
         &self.path
     }
 
-    /// True if the process that made this directory runs.
+    /// True if the directory's process still uses it, or if that cannot be told.
     pub(super) fn is_alive(path: &Path) -> bool {
-        let name = path.file_name().and_then(|name| name.to_str());
-        let pid = name.and_then(|name| name.split('.').next());
-        pid.is_some_and(|pid| Path::new("/proc").join(pid).exists())
+        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        // Earlier releases number their directories, and take no lock.
+        if let Some((pid, number)) = name.split_once('.')
+            && number.parse::<u64>().is_ok()
+        {
+            return Path::new("/proc").join(pid).exists();
+        }
+        match file::optional(File::open(path)) {
+            Ok(directory) => directory.is_some_and(|open| open.try_lock_shared().is_err()),
+            Err(_) => true,
+        }
     }
 
     /// Moves a file here, under the name of its digest.
@@ -146,10 +157,11 @@ impl<'store> Staging<'store> {
         mut progress: impl FnMut(usize, usize),
     ) -> Result<Vec<ImageRecord>, Error> {
         let store = self.store;
-        let user = self.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let name = self.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let user = User::staging(&name);
         let unpacked = images.iter().try_for_each(|image| {
             let image = self.record(image)?;
-            store.hold(&image, &user)?;
+            store.hold(&image, user)?;
             let open = |digest: &str| self.open(digest);
             let unpacked =
                 store.unpack_with(&image, &open, |done| progress(done, image.layers.len()));
@@ -162,10 +174,11 @@ impl<'store> Staging<'store> {
             unpacked
         });
         let installed = unpacked.and_then(|()| self.commit(images));
-        let tidied = store.release(&user).and_then(|()| match installed.is_ok() {
-            true => Ok(()),
-            false => store.remove_unused(),
-        });
+        let tidied =
+            store.release_where(|other| other == user).and_then(|()| match installed.is_ok() {
+                true => Ok(()),
+                false => store.remove_unused(),
+            });
         if let Err(error) = tidied {
             tracing::warn!(%error, "unused content of images stays");
         }

@@ -36,6 +36,8 @@ type Verified<'a> = &'a dyn Fn(&Layer) -> bool;
 pub struct Store {
     root: Arc<PathBuf>,
     counted: Arc<Counted>,
+    /// The isolated node whose containers this value speaks for.
+    node: Option<Arc<str>>,
 }
 
 impl Store {
@@ -44,7 +46,16 @@ impl Store {
     pub fn open(root: impl Into<PathBuf>) -> Result<Self, Error> {
         let root = root.into();
         crate::private::create_directory(&root).map_err(Error::io("create", &root))?;
-        Ok(Self { root: Arc::new(root), counted: Arc::default() })
+        Ok(Self { root: Arc::new(root), counted: Arc::default(), node: None })
+    }
+
+    /// The store as one of several isolated nodes uses it, each with a runtime of its own.
+    pub fn for_node(self, node: Option<&str>) -> Self {
+        Self { node: node.map(Arc::from), ..self }
+    }
+
+    pub(super) fn node(&self) -> Option<&str> {
+        self.node.as_deref()
     }
 
     /// Every image, by its first name.
@@ -107,13 +118,16 @@ impl Store {
 
     /// Removes a name, and the image's content with its last name. By id: with all its names.
     ///
-    /// A running container keeps its layers until it is gone.
+    /// A running container keeps its layers until it is gone. An isolated node cannot remove what another runs.
     pub fn remove(&self, name: &str) -> Result<ImageRecord, Error> {
         let query = Query::parse(name)?;
         let lock = self.lock()?;
         let mut index = self.read_index()?;
         let removed = index.remove(&query);
         let removed = removed.ok_or_else(|| Error::NotFound { reference: name.to_owned() })?;
+        if self.is_held_by_another_node(&removed)? {
+            return Err(Error::InUse { reference: name.to_owned() });
+        }
         self.write_index(&index, &lock)?;
         self.sweep(&index, &lock)?;
         Ok(removed)
@@ -132,7 +146,7 @@ impl Store {
     /// Empty where overlayfs is refused, so that the mount is too: the container then gets a copy of
     /// the image ([`Store::copy_tree`]).
     pub fn acquire(&self, image: &ImageRecord, user: &str) -> Result<Vec<PathBuf>, Error> {
-        self.hold(image, user)?;
+        self.hold(image, self.container(user))?;
         let error =
             match self.unpack_layers(image, &|digest| self.open_blob(digest), &|_| true, |_| ()) {
                 Ok(unpacked) => return Ok(unpacked),
@@ -158,18 +172,6 @@ impl Store {
         }
     }
 
-    /// Keeps the image's layers from being removed until [`Store::release`].
-    pub(super) fn hold(&self, image: &ImageRecord, user: &str) -> Result<(), Error> {
-        let _lock = self.lock()?;
-        for chain_id in chain_of(image) {
-            let users = self.layer_dir(&chain_id)?.join("users");
-            fs::create_dir_all(&users).map_err(Error::io("create", &users))?;
-            let mark = users.join(user);
-            File::create(&mark).map_err(Error::io("create", &mark))?;
-        }
-        Ok(())
-    }
-
     /// The digests of the layers that are unpacked and on disk.
     pub(super) fn unpacked_blobs(&self) -> Result<BTreeSet<String>, Error> {
         let mut blobs = BTreeSet::new();
@@ -181,30 +183,6 @@ impl Store {
             }
         }
         Ok(blobs)
-    }
-
-    /// True if a container or an import holds all layers of the image.
-    pub(super) fn is_held(&self, image: &ImageRecord) -> Result<bool, Error> {
-        let Some(top) = chain_of(image).pop() else { return Ok(false) };
-        Ok(!children(&self.layer_dir(&top)?.join("users"))?.is_empty())
-    }
-
-    /// Releases the layers that `user` holds. Idempotent.
-    pub fn release(&self, user: &str) -> Result<(), Error> {
-        self.retain_users(|other| other != user)
-    }
-
-    /// Releases layers for all users that `wanted` refuses.
-    pub fn retain_users(&self, wanted: impl Fn(&str) -> bool) -> Result<(), Error> {
-        for layer in children(&self.root.join("layers"))? {
-            for mark in children(&layer.join("users"))? {
-                let user = mark.file_name().and_then(|name| name.to_str());
-                if !user.is_some_and(&wanted) {
-                    remove_file(&mark)?;
-                }
-            }
-        }
-        Ok(())
     }
 
     /// Unpacks the layers that are not unpacked yet. Where overlayfs is refused, their digests are
@@ -404,6 +382,7 @@ impl Store {
                 remove_file(&blob)?;
             }
         }
+        self.release_where(|user| self.is_abandoned(user))?;
         for layer in children(&self.root.join("layers"))? {
             if !children(&layer.join("users"))?.is_empty() {
                 continue;
@@ -422,7 +401,8 @@ impl Store {
         }
         for staging in children(&self.root.join("tmp"))? {
             if !Staging::is_alive(&staging) {
-                fs::remove_dir_all(&staging).map_err(Error::io("remove", staging))?;
+                let removed = file::optional(fs::remove_dir_all(&staging));
+                removed.map_err(Error::io("remove", staging))?;
             }
         }
         Ok(())
@@ -473,6 +453,6 @@ pub(super) fn children(path: &Path) -> Result<Vec<PathBuf>, Error> {
     Ok(names.iter().map(|name| path.join(name)).collect())
 }
 
-fn remove_file(path: &Path) -> Result<(), Error> {
+pub(super) fn remove_file(path: &Path) -> Result<(), Error> {
     file::remove(path, Survives::ProcessCrash).map_err(Error::io("remove", path))
 }

@@ -75,10 +75,11 @@ pub(crate) async fn pull_and_record(
     let now = Time::from_nanos(shared.now()).to_string();
     let is_new =
         pulling.succeeded(&pulled.id, pod.namespace(), accepted.as_ref(), now).map_err(failed)?;
+    let listed = std::time::SystemTime::now();
     if is_new && let Ok(images) = runtime.list_images().await {
         let ids = images.into_iter().map(|image| image.id).chain([pulled.id.clone()]);
         let ids: Vec<String> = ids.collect();
-        shared.pull_records.retain(&ids);
+        shared.pull_records.retain(&ids, listed);
     }
     Ok(pulled)
 }

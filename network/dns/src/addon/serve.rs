@@ -8,6 +8,7 @@ use client::light::ConfigMap;
 use client::{Cache, EventRecorder, EventType};
 use kube::{Client, Resource};
 use network::handover::Handover;
+use network::{isolation, node_netns};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -65,8 +66,11 @@ pub async fn serve(config: Config, cancel: CancellationToken) -> Result<(), List
     let cancel = cancel.child_token();
     let _caches = cancel.clone().drop_guard();
     let cluster = Arc::new(Cluster::watch(config.reader.clone()));
+    // Otherwise the bridge is the host's own, and keeps its address when the host changes its network.
+    let is_relayed = isolation::is_inside() || node_netns::is_separate();
     let server = Server::new(Environment {
         only_address: Some(config.address.into()),
+        machine: Some(if is_relayed { isolation::MACHINE } else { config.address }),
         handover: config.handover.clone(),
         clusters: Clusters::Own(cluster.clone()),
         ..Environment::of_host(53)

@@ -4,6 +4,8 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use network::isolation::MACHINE_NAMES;
+
 use super::{Next, Plugin, Query, Serving, Setup};
 use crate::corefile::{Directive, Fault, Zones};
 use crate::files::{Followed, HOSTS};
@@ -11,6 +13,8 @@ use crate::wire::{Data, Message, Name, Rcode, Record, Type};
 
 const FORMS: &str =
     "ADDRESS NAME…, ttl SECONDS, no_reverse, reload DURATION or fallthrough [ZONES…]";
+const RELOAD: Duration = Duration::from_secs(5);
+const MACHINE_TTL: u32 = 30;
 
 struct Hosts {
     zones: Zones,
@@ -30,7 +34,7 @@ pub fn setup(directive: &Directive, setup: &mut Setup<'_>) -> Result<(), Fault> 
     let words = directive.arguments();
     let (path, zones) = words.split_first().unwrap_or((&HOSTS, &[]));
     let zones = directive.zones(zones, setup.zones)?;
-    let (mut ttl, mut has_reverse, mut reload) = (3600, true, Duration::from_secs(5));
+    let (mut ttl, mut has_reverse, mut reload) = (3600, true, RELOAD);
     let (mut inline, mut fallthrough) = (String::new(), Zones::default());
     for option in &directive.block {
         match &option.words()[..] {
@@ -53,7 +57,31 @@ pub fn setup(directive: &Directive, setup: &mut Setup<'_>) -> Result<(), Fault> 
     Ok(())
 }
 
+/// Answers the names of the machine, in a cluster's server. An entry in the node's own file wins, unless it
+/// is loopback, which for a pod is the pod.
+pub(super) fn add_machine(setup: &mut Setup<'_>) -> Result<(), String> {
+    let Some(machine) = setup.environment.machine else { return Ok(()) };
+    let zones = Zones::parse(&MACHINE_NAMES)?;
+    let names = zones.clone();
+    let parse = move |text: &str| Ok(Table::of_machine(text, &names, machine.into()));
+    let table = Followed::open(setup.files, HOSTS, RELOAD, Box::new(parse))?;
+    let fallthrough = Zones::all();
+    setup.add(Hosts { zones, fallthrough, ttl: MACHINE_TTL, has_reverse: false, table });
+    Ok(())
+}
+
 impl Table {
+    fn of_machine(text: &str, names: &Zones, machine: IpAddr) -> Self {
+        let (mut own, mut table) = (Self::parse(text, names), Self::default());
+        for name in &names.0 {
+            let mut addresses = own.addresses.remove(name).unwrap_or_default();
+            addresses.retain(|address| !address.is_loopback());
+            addresses.extend(addresses.is_empty().then_some(machine));
+            table.addresses.insert(name.clone(), addresses);
+        }
+        table
+    }
+
     /// Skips what it cannot read, as the C library does.
     fn parse(text: &str, zones: &Zones) -> Self {
         let mut table = Self::default();
@@ -99,5 +127,20 @@ impl Plugin for Hosts {
             Some(response) => Box::pin(async { Ok(response) }),
             None => next.serve(query),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_nodes_entry_for_the_machine_wins_unless_it_is_loopback() {
+        let names = Zones::parse(&["a.test", "b.test", "c.test"]).unwrap();
+        let text = "192.0.2.7 a.test other.test\n127.0.0.1 b.test";
+        let table = Table::of_machine(text, &names, [192, 0, 2, 1].into());
+        let found = names.0.iter().map(|name| format!("{:?}", table.addresses[name]));
+        assert_eq!(Vec::from_iter(found), ["[192.0.2.7]", "[192.0.2.1]", "[192.0.2.1]"]);
+        assert_eq!(table.addresses.len(), 3);
     }
 }

@@ -243,3 +243,23 @@ async fn an_endless_chain_of_aliases_is_followed_eight_times() {
     let last = format!("; {0}a. 60 x.{0}a.", "x.".repeat(8));
     assert!(answer.starts_with("NOERROR; a. 60 x.a.;") && answer.ends_with(&last), "{answer}");
 }
+
+#[tokio::test]
+async fn the_machine_has_its_names_unless_the_corefile_gives_them_away() {
+    let upstream = TestServer::new(&answering(2));
+    let forward = format!("forward . {}", upstream.address());
+    let name = "host.coracle.internal";
+    let mut server = TestServer::new(&forward);
+    assert_eq!(server.ask(&format!("{name} AAAA")).await, "NOERROR");
+    assert!(server.ask(&format!("a.{name} A")).await.ends_with("192.0.2.2"));
+    for (corefile, expected) in [
+        (format!(".:0 {{\n{forward}\n}}"), "192.0.2.99"),
+        (format!(".:0 {{\nhosts {{ 192.0.2.7 {name} }}\n{forward}\n}}"), "192.0.2.7"),
+        (format!(".:0 {{\n{forward}\n}}\ninternal:0 {{\n{forward}\n}}"), "192.0.2.2"),
+        (format!(".:0 {{\nforward internal {}\n{forward}\n}}", upstream.address()), "192.0.2.2"),
+    ] {
+        server.load(&corefile).expect(&corefile);
+        let answer = server.ask(&format!("{name} A")).await;
+        assert!(answer.ends_with(expected), "{corefile}: {answer}");
+    }
+}

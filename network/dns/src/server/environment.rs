@@ -1,6 +1,6 @@
 //! The surroundings of a server, which no Corefile changes.
 
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -15,6 +15,8 @@ pub struct Environment {
     /// The one address of a server behind a Service. Its clients do not know its ports, so it takes a free
     /// one where the Corefile's is in use.
     pub only_address: Option<IpAddr>,
+    /// The address for the names of the machine. `None` forwards them like any other.
+    pub machine: Option<Ipv4Addr>,
     pub handover: Handover,
     /// The folder of the Corefile, at which the relative paths of its imports begin.
     pub directory: PathBuf,
@@ -27,6 +29,7 @@ impl Environment {
         Self {
             default_port,
             only_address: None,
+            machine: None,
             handover: Handover::default(),
             directory: PathBuf::new(),
             clusters: Clusters::Remote(Default::default()),

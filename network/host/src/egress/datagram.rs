@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 use super::link::{self, Link};
 use super::origin::{Origin, local_end};
 use super::packet::{self, Flow, Kind, Packet, Quote};
+use super::target::Target;
 use crate::Protocol;
 
 /// Silence after which a flow ends, as conntrack has it for a UDP stream.
@@ -63,8 +64,8 @@ impl Flows {
         self.entries.is_empty()
     }
 
-    pub fn take_from_pod(&mut self, packet: &Packet<'_>, now: Instant) {
-        let sent = self.socket_for(packet, now).and_then(|socket| {
+    pub fn take_from_pod(&mut self, packet: &Packet<'_>, target: Target, now: Instant) {
+        let sent = self.socket_for(packet, target, now).and_then(|socket| {
             socket.touch(now);
             socket.inner.get_ref().send(packet.payload())
         });
@@ -77,10 +78,15 @@ impl Flows {
         }
     }
 
-    fn socket_for(&mut self, packet: &Packet<'_>, now: Instant) -> io::Result<&Socket> {
+    fn socket_for(
+        &mut self,
+        packet: &Packet<'_>,
+        target: Target,
+        now: Instant,
+    ) -> io::Result<&Socket> {
         let key = (packet.kind, packet.flow);
         if !self.entries.contains_key(&key) {
-            let socket = Arc::new(Socket::open(packet, now)?);
+            let socket = Arc::new(Socket::open(packet, target, now)?);
             // Without room the packet is dropped, as by a full queue.
             let slot = self.make_room().ok_or(io::ErrorKind::WouldBlock)?;
             let task = tokio::spawn(answer(self.link.clone(), socket.clone(), key));
@@ -107,16 +113,16 @@ impl Flows {
 
 impl Socket {
     /// A ping needs the user's group in `net.ipv4.ping_group_range`.
-    fn open(packet: &Packet<'_>, now: Instant) -> io::Result<Self> {
-        let Flow { source, destination } = packet.flow;
+    fn open(packet: &Packet<'_>, target: Target, now: Instant) -> io::Result<Self> {
+        let (source, destination) = (packet.flow.source, target.locate()?);
+        let family = if destination.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
         let protocol =
             if packet.kind == Kind::Echo { SockProtocol::Icmp } else { SockProtocol::Udp };
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
-        let inner =
-            UdpSocket::from(socket(AddressFamily::Inet, SockType::Datagram, flags, protocol)?);
+        let inner = UdpSocket::from(socket(family, SockType::Datagram, flags, protocol)?);
         inner.connect(destination)?;
         // Connecting has given it a port of its own.
-        let is_local = packet.kind == Kind::Udp && local_end(*destination.ip()).is_some();
+        let is_local = packet.kind == Kind::Udp && local_end(destination.ip()).is_some();
         let local = inner.local_addr()?;
         Ok(Self {
             // SAFETY: a `UdpSocket` keeps its descriptor until it is dropped.
@@ -180,6 +186,7 @@ mod tests {
             let mut frame = packet::answer(Kind::Udp, flow.reversed(), b"data").unwrap();
             flows.take_from_pod(
                 &Packet::parse(&mut frame).unwrap(),
+                Target::Address(destination),
                 start + Duration::from_secs(second),
             );
         }

@@ -1,4 +1,4 @@
-//! The way from pods without root to the host and the world.
+//! The way from pods without root, and from isolated nodes, to the host and the world.
 //!
 //! ```text
 //!  the node's namespace                            │ the host's namespace
@@ -11,6 +11,8 @@
 //! node's namespace, whose connections are relayed. A SYN waits until the outer connection stands, so a pod
 //! sees a refusal as a refusal.
 //!
+//! A few addresses stand for the host and for its name servers ([`crate::isolation`]).
+//!
 //! One thread owns all flows (`docs/adr/0041-egress-without-root.md`).
 
 mod datagram;
@@ -19,7 +21,9 @@ mod origin;
 mod packet;
 mod relay;
 mod run;
+mod target;
 mod tcp;
 
 pub use origin::origin;
 pub use run::start;
+pub use target::lead_to_registry;

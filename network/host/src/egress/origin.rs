@@ -4,7 +4,7 @@
 //! stops. They ask here who the real client is.
 
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -70,13 +70,13 @@ impl Drop for Origin {
 }
 
 /// The address to bind a socket to if `destination` is the host's own.
-pub(super) fn local_end(destination: Ipv4Addr) -> Option<SocketAddr> {
-    let local = SocketAddrV4::new(destination, 0);
+pub(super) fn local_end(destination: IpAddr) -> Option<SocketAddr> {
+    let local = SocketAddr::new(destination, 0);
     // Quick for the rest of the world. With `ip_nonlocal_bind` it proves nothing.
     UdpSocket::bind(local).ok()?;
     let is_listed =
         interfaces::all().map(|all| all.iter().any(|own| own.range.addr() == destination));
-    is_listed.unwrap_or(true).then_some(local.into())
+    is_listed.unwrap_or(true).then_some(local)
 }
 
 #[cfg(test)]

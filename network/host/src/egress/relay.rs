@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use super::link::{self, Link};
 use super::origin::{Origin, local_end};
 use super::packet::{Flow, Quote};
+use super::target::Target;
 use crate::Protocol;
 
 /// Time for the outer handshake. A pod that still waits sends its SYN again, which begins another.
@@ -32,6 +33,7 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// A pod's request for a connection, with the possible answers.
 pub(super) struct Request {
     pub flow: Flow,
+    pub target: Target,
     /// Addressed to the listener.
     pub syn: Vec<u8>,
     pub reset: Vec<u8>,
@@ -47,7 +49,7 @@ pub(super) async fn serve(
     let Ok(_slot) = timeout(ROOM_TIMEOUT, room.take()).await else {
         return link.send(&request.reset);
     };
-    let (outer, _origin) = match timeout(CONNECT_TIMEOUT, connect(request.flow)).await {
+    let (outer, _origin) = match timeout(CONNECT_TIMEOUT, connect(&request)).await {
         Ok(Ok(connected)) => connected,
         Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused => {
             return link.send(&request.reset);
@@ -64,13 +66,14 @@ pub(super) async fn serve(
     }
 }
 
-async fn connect(flow: Flow) -> io::Result<(TcpStream, Option<Origin>)> {
-    let (socket, mut origin) = (TcpSocket::new_v4()?, None);
-    if let Some(local) = local_end(*flow.destination.ip()) {
+async fn connect(request: &Request) -> io::Result<(TcpStream, Option<Origin>)> {
+    let (destination, mut origin) = (request.target.locate()?, None);
+    let socket = if destination.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    if let Some(local) = local_end(destination.ip()) {
         socket.bind(local)?;
-        origin = Some(Origin::note(socket.local_addr()?, Protocol::Tcp, *flow.source.ip()));
+        origin = Some(Origin::note(socket.local_addr()?, Protocol::Tcp, *request.flow.source.ip()));
     }
-    Ok((socket.connect(flow.destination.into()).await?, origin))
+    Ok((socket.connect(destination).await?, origin))
 }
 
 /// A connection that breaks on one side is reset on the other: its end must not look orderly.

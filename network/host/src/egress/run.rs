@@ -1,7 +1,7 @@
 //! The thread that reads the pods' packets and owns their flows.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::SocketAddrV4;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -14,6 +14,7 @@ use tokio::time::MissedTickBehavior;
 use super::datagram::Flows;
 use super::link::{self, Link, RANGE, Sockets};
 use super::packet::{Kind, MAX_FRAME_BYTES, Packet, Unreachable};
+use super::target::Target;
 use super::tcp::Connections;
 use crate::Error;
 
@@ -26,7 +27,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause after a failed `accept`, which is for want of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Lets the pods of a separate node ([`crate::node_netns`]) reach what the user reaches, but for the host's
+/// Lets the pods or nodes of a separate namespace ([`crate::node_netns`]) reach what the user reaches, but for the host's
 /// loopback and the rest of their own range `cluster`. Serves until the process ends.
 pub async fn start(cluster: Ipv4Net) -> Result<(), Error> {
     let sockets = link::create()?;
@@ -104,15 +105,15 @@ impl Egress {
 
     fn dispatch(&mut self, frame: &mut [u8]) {
         let (Some(packet), now) = (Packet::parse(frame), Instant::now()) else { return };
+        if packet.kind == Kind::Tcp && self.connections.is_inner(&packet) {
+            return self.connections.pass_to_pod(packet, now);
+        }
+        let Some(target) = Target::of(packet.kind, packet.flow.destination, self.cluster) else {
+            return self.link.send(&packet.quote().unreachable(Unreachable::Host));
+        };
         match packet.kind {
-            Kind::Tcp if self.connections.is_inner(&packet) => {
-                self.connections.pass_to_pod(packet, now)
-            }
-            _ if !is_outside(*packet.flow.destination.ip(), self.cluster) => {
-                self.link.send(&packet.quote().unreachable(Unreachable::Host));
-            }
-            Kind::Tcp => self.connections.take_from_pod(packet, now),
-            Kind::Udp | Kind::Echo => self.flows.take_from_pod(&packet, now),
+            Kind::Tcp => self.connections.take_from_pod(packet, target, now),
+            Kind::Udp | Kind::Echo => self.flows.take_from_pod(&packet, target, now),
         }
     }
 
@@ -127,7 +128,7 @@ impl Egress {
         if refused > 0 {
             let limit = within_files(MAX_CONNECTIONS);
             tracing::warn!(
-                "{refused} connections of pods were reset: in rootless mode, pods have at most {limit} to the outside"
+                "{refused} connections of pods were reset: in rootless mode and on isolated nodes, pods have at most {limit} to the outside"
             );
         }
     }
@@ -139,39 +140,11 @@ fn within_files(limit: usize) -> usize {
     files.map_or(limit, |files: usize| limit.min(files / SHARE_OF_FILES))
 }
 
-/// True for a destination that a socket on the host may be opened to. The first two would lead to its loopback.
-fn is_outside(destination: Ipv4Addr, cluster: Ipv4Net) -> bool {
-    !(destination.is_loopback()
-        || destination.octets()[0] == 0
-        || destination.is_multicast()
-        || destination.is_broadcast()
-        || RANGE.contains(&destination)
-        || cluster.contains(&destination))
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::net::Ipv4Addr;
 
-    #[test]
-    fn pods_reach_neither_the_hosts_loopback_nor_their_own_range_through_it() {
-        let outside =
-            |address: &str| is_outside(address.parse().unwrap(), "10.244.0.0/16".parse().unwrap());
-        for address in ["192.0.2.1", "10.245.0.1", "198.51.100.7"] {
-            assert!(outside(address), "{address}");
-        }
-        for address in [
-            "127.0.0.1",
-            "127.9.9.9",
-            "0.0.0.0",
-            "224.0.0.1",
-            "255.255.255.255",
-            "169.254.254.9",
-            "10.244.3.1",
-        ] {
-            assert!(!outside(address), "{address}");
-        }
-    }
+    use super::*;
 
     #[tokio::test]
     async fn egress_past_the_limit_resets_a_connection() {
@@ -194,7 +167,11 @@ mod tests {
         // Nothing is awaited, so no connection is made, and none gives its place back.
         let (last, now) = (within_files(16_384) as u16 + 1, Instant::now());
         for port in 1..=last {
-            egress.connections.take_from_pod(Packet::parse(&mut syn(flow(port))).unwrap(), now);
+            egress.connections.take_from_pod(
+                Packet::parse(&mut syn(flow(port))).unwrap(),
+                Target::Address(destination),
+                now,
+            );
         }
         let mut frame = [0; 128];
         let length = pods.recv(&mut frame).unwrap();

@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 use super::link::{Link, RANGE};
 use super::packet::{Flow, Packet};
 use super::relay::{self, Request};
+use super::target::Target;
 
 /// Entries, with those of connections that are closing.
 const MAX_ENTRIES: usize = 1 << 17;
@@ -75,13 +76,13 @@ impl Connections {
         self.link.send(packet.frame());
     }
 
-    pub fn take_from_pod(&mut self, mut packet: Packet<'_>, now: Instant) {
+    pub fn take_from_pod(&mut self, mut packet: Packet<'_>, target: Target, now: Instant) {
         let alias = self.aliases.get(&packet.flow).copied();
         let known = alias.and_then(|alias| Some((alias, self.entries.get_mut(&alias)?)));
         match (packet.opening(), known) {
             (Some(sequence), Some((_, entry)))
                 if sequence == entry.sequence && !entry.task.is_finished() => {}
-            (Some(sequence), _) => self.open(packet, sequence, now),
+            (Some(sequence), _) => self.open(packet, target, sequence, now),
             (None, Some((alias, entry))) => {
                 entry.used = now;
                 packet.readdress(Flow { source: alias, destination: self.listener });
@@ -92,7 +93,7 @@ impl Connections {
         }
     }
 
-    fn open(&mut self, mut packet: Packet<'_>, sequence: u32, now: Instant) {
+    fn open(&mut self, mut packet: Packet<'_>, target: Target, sequence: u32, now: Instant) {
         let flow = packet.flow;
         if let Some(former) =
             self.aliases.remove(&flow).and_then(|alias| self.entries.remove(&alias))
@@ -108,7 +109,7 @@ impl Connections {
         let alias = self.free_alias();
         let (reset, quote) = (packet.reset().expect("a SYN has an answer"), packet.quote());
         packet.readdress(Flow { source: alias, destination: self.listener });
-        let request = Request { flow, syn: packet.frame().to_vec(), reset, quote };
+        let request = Request { flow, target, syn: packet.frame().to_vec(), reset, quote };
         let (accepted, receiver) = oneshot::channel();
         let served = relay::serve(self.link.clone(), request, receiver);
         let task = tokio::spawn(async move {

@@ -7,6 +7,7 @@ use base::error::chain;
 use certs::{Pair, ServerTrust, client_config_trusting};
 use http::{HeaderMap, Uri};
 use http_client::{Client, Connector, Proxy, Versions, is_loopback};
+use network::loopback;
 use regex::Regex;
 
 use crate::image::registry::Credentials;
@@ -152,7 +153,10 @@ impl Endpoint {
                 let files: Vec<&PathBuf> = self.tls.authorities.iter().chain(client).collect();
                 format!("one of {files:?} is unusable: {}", chain(&error))
             })?;
-            let connector = Connector::new(Proxy::AllHosts).timeout(self.connect_timeout);
+            let mut connector = Connector::new(Proxy::AllHosts).timeout(self.connect_timeout);
+            if network::isolation::is_inside() {
+                connector = connector.dial(|host, port| Box::pin(loopback::connect(host, port)));
+            }
             clients.push(Client::new(connector.tls(&tls, Versions::Http1)));
         }
         Ok(clients)

@@ -8,5 +8,6 @@ mod layers;
 mod mirrors;
 mod pulls;
 mod registry;
+mod shared;
 pub mod support;
 mod unused;

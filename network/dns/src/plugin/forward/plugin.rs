@@ -50,8 +50,16 @@ pub fn setup(directive: &Directive, setup: &mut Setup<'_>) -> Result<(), Fault> 
     let options = Arc::new(Options::parse(directive, setup.files)?);
     let targets: Result<_, _> =
         words[1..].iter().map(|word| target(word, &options, setup)).collect();
+    let zones = directive.zones(&words[..1], setup.zones)?;
+    // All else in a Corefile comes first, so it can give these names another meaning.
+    if setup.zone.is_root()
+        && zones.contain(setup.zone)
+        && let Err(reason) = crate::plugin::hosts::add_machine(setup)
+    {
+        tracing::warn!("the names of the machine are forwarded: {reason}");
+    }
     setup.add(Forward {
-        zones: directive.zones(&words[..1], setup.zones)?,
+        zones,
         targets: targets.map_err(|reason| directive.fault(reason))?,
         slots: Semaphore::new(options.max_concurrent.min(Semaphore::MAX_PERMITS)),
         options,

@@ -1,0 +1,3 @@
+//! Isolated nodes.
+
+pub mod machine;

@@ -1,0 +1,107 @@
+//! The marks by which containers and imports hold layers.
+//!
+//! ```text
+//! layers/<hex>/users/<container>            of the store's only runtime
+//! layers/<hex>/users/<container>@<node>     of one of the isolated nodes that share the store
+//! layers/<hex>/users/<staging>@+tmp         of an import or a pull, as long as its directory in tmp/ lives
+//! ```
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use super::error::Error;
+use super::index::ImageRecord;
+use super::staging::Staging;
+use super::store::{Store, chain_of, children, remove_file};
+
+/// In the place of a node, none of which has such a name.
+const STAGING: &str = "+tmp";
+
+/// A container or a staging directory, with its node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct User<'a> {
+    name: &'a str,
+    node: Option<&'a str>,
+}
+
+impl<'a> User<'a> {
+    pub(super) fn staging(name: &'a str) -> Self {
+        Self { name, node: Some(STAGING) }
+    }
+
+    fn of(mark: &'a Path) -> Self {
+        let text = mark.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        match text.split_once('@') {
+            Some((name, node)) => Self { name, node: Some(node) },
+            None => Self { name: text, node: None },
+        }
+    }
+
+    fn file_name(self) -> String {
+        self.node.map_or_else(|| self.name.to_owned(), |node| format!("{}@{node}", self.name))
+    }
+}
+
+impl Store {
+    pub(super) fn container<'a>(&'a self, name: &'a str) -> User<'a> {
+        User { name, node: self.node() }
+    }
+
+    /// Keeps the image's layers from being removed.
+    pub(super) fn hold(&self, image: &ImageRecord, user: User<'_>) -> Result<(), Error> {
+        let _lock = self.lock()?;
+        for chain_id in chain_of(image) {
+            let users = self.layer_dir(&chain_id)?.join("users");
+            fs::create_dir_all(&users).map_err(Error::io("create", &users))?;
+            let mark = users.join(user.file_name());
+            File::create(&mark).map_err(Error::io("create", &mark))?;
+        }
+        Ok(())
+    }
+
+    /// Releases the layers that a container of this node holds. Idempotent.
+    pub fn release(&self, container: &str) -> Result<(), Error> {
+        self.release_where(|user| user == self.container(container))
+    }
+
+    /// Releases layers for all containers of this node that `wanted` refuses.
+    pub fn retain_users(&self, wanted: impl Fn(&str) -> bool) -> Result<(), Error> {
+        self.release_where(|user| user.node == self.node() && !wanted(user.name))
+    }
+
+    /// Releases all layers of an isolated node whose processes have ended. Idempotent.
+    pub fn release_node(&self, node: &str) -> Result<(), Error> {
+        self.release_where(|user| user.node == Some(node))
+    }
+
+    pub(super) fn release_where(&self, is_gone: impl Fn(User<'_>) -> bool) -> Result<(), Error> {
+        for layer in children(&self.root().join("layers"))? {
+            let marks = children(&layer.join("users"))?;
+            let mut gone = marks.iter().filter(|mark| is_gone(User::of(mark)));
+            gone.try_for_each(|mark| remove_file(mark))?;
+        }
+        Ok(())
+    }
+
+    /// True for the user of an import or a pull that has ended.
+    pub(super) fn is_abandoned(&self, user: User<'_>) -> bool {
+        user.node == Some(STAGING) && !Staging::is_alive(&self.root().join("tmp").join(user.name))
+    }
+
+    /// True if a container or an import holds all layers of the image.
+    pub(super) fn is_held(&self, image: &ImageRecord) -> Result<bool, Error> {
+        Ok(self.marks(image)?.iter().any(|mark| !self.is_abandoned(User::of(mark))))
+    }
+
+    /// True on an isolated node, if a container of another holds all layers of the image.
+    pub fn is_held_by_another_node(&self, image: &ImageRecord) -> Result<bool, Error> {
+        let Some(own) = self.node() else { return Ok(false) };
+        let is_other = |node: &str| node != own && node != STAGING;
+        Ok(self.marks(image)?.iter().any(|mark| User::of(mark).node.is_some_and(is_other)))
+    }
+
+    fn marks(&self, image: &ImageRecord) -> Result<Vec<PathBuf>, Error> {
+        let Some(top) = chain_of(image).pop() else { return Ok(vec![]) };
+        children(&self.layer_dir(&top)?.join("users"))
+    }
+}

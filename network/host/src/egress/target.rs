@@ -1,0 +1,153 @@
+//! The choice of the address on the host to which a flow leads.
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4, SocketAddrV6, UdpSocket};
+use std::sync::OnceLock;
+
+use ipnet::Ipv4Net;
+
+use super::link::RANGE;
+use super::packet::Kind;
+use crate::isolation::{MACHINE, NODES, RESOLVERS};
+use crate::{interfaces, mtu};
+
+const DNS_PORT: u16 = 53;
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+
+static REGISTRY_PORT: OnceLock<u16> = OnceLock::new();
+
+/// Leads this TCP port of [`MACHINE`] to the host's loopback, for the rest of the process.
+pub fn lead_to_registry(port: u16) {
+    REGISTRY_PORT.get_or_init(|| port);
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    Address(SocketAddrV4),
+    /// A port at the host's present address.
+    Machine(u16),
+    /// The host's name server with this index.
+    Resolver(usize),
+}
+
+impl Target {
+    /// `None` for a destination that is out of reach. `inner` is the network behind the link.
+    pub fn of(kind: Kind, destination: SocketAddrV4, inner: Ipv4Net) -> Option<Self> {
+        Self::choose(kind, destination, inner, REGISTRY_PORT.get().copied())
+    }
+
+    fn choose(
+        kind: Kind,
+        destination: SocketAddrV4,
+        inner: Ipv4Net,
+        registry: Option<u16>,
+    ) -> Option<Self> {
+        let (address, port) = (*destination.ip(), destination.port());
+        let resolver = RESOLVERS.iter().position(|one| *one == address && inner == NODES);
+        if !is_outside(address, inner) {
+            None
+        } else if address == MACHINE && kind == Kind::Tcp && registry == Some(port) {
+            Some(Self::Address(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)))
+        } else if address == MACHINE {
+            Some(Self::Machine(port))
+        } else if let Some(index) = resolver {
+            (port == DNS_PORT).then_some(Self::Resolver(index))
+        } else {
+            Some(Self::Address(destination))
+        }
+    }
+
+    /// Looks at the host anew for each flow, since a laptop changes its network.
+    pub fn locate(self) -> std::io::Result<SocketAddr> {
+        let found = match self {
+            Self::Address(address) => Some(address.into()),
+            Self::Machine(port) => machine_address().map(|address| (address, port).into()),
+            Self::Resolver(index) => name_server(&std::fs::read_to_string(RESOLV_CONF)?, index),
+        };
+        found.ok_or_else(|| std::io::ErrorKind::HostUnreachable.into())
+    }
+}
+
+/// True for a destination that a socket on the host may be opened to. The first two would lead to its loopback.
+fn is_outside(destination: Ipv4Addr, inner: Ipv4Net) -> bool {
+    !(destination.is_loopback()
+        || destination.octets()[0] == 0
+        || destination.is_multicast()
+        || destination.is_broadcast()
+        || RANGE.contains(&destination)
+        || inner.contains(&destination))
+}
+
+/// The source of the default route, or else any address but loopback. Connecting only looks up the route.
+fn machine_address() -> Option<IpAddr> {
+    let is_usable = |own: &IpAddr| own.is_ipv4() && !own.is_loopback() && !own.is_unspecified();
+    let probe = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
+    let routed = probe.connect((mtu::FAR_AWAY[0], 9)).and_then(|()| probe.local_addr());
+    routed.ok().map(|local| local.ip()).filter(is_usable).or_else(|| {
+        // Single addresses come last: they may be those of another cluster's Services.
+        let all = interfaces::addresses().ok()?.into_iter().map(|own| own.range);
+        let usable = all.filter(|range| is_usable(&range.addr()));
+        usable.min_by_key(|range| range.prefix_len() == 32).map(|range| range.addr())
+    })
+}
+
+/// Fewer servers take turns, so that each of the nodes' resolvers answers.
+fn name_server(resolv_conf: &str, index: usize) -> Option<SocketAddr> {
+    let server = |line: &str| {
+        let word = line.trim_start().strip_prefix("nameserver")?.split_whitespace().next()?;
+        let Some((address, link)) = word.split_once('%') else {
+            return Some(SocketAddr::new(word.parse().ok()?, DNS_PORT));
+        };
+        let link = link.parse().or_else(|_| nix::net::if_::if_nametoindex(link)).ok()?;
+        Some(SocketAddrV6::new(address.parse().ok()?, DNS_PORT, 0, link).into())
+    };
+    resolv_conf.lines().filter_map(server).cycle().nth(index)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_the_hosts_loopback_only_the_registry_and_the_name_servers_are_in_reach() {
+        let pods = "10.244.0.0/16".parse().unwrap();
+        let at = |address: &str| Some(Target::Address(address.parse().unwrap()));
+        for (kind, destination, inner, expected) in [
+            (Kind::Tcp, "192.0.2.1:80", pods, at("192.0.2.1:80")),
+            (Kind::Tcp, "10.245.0.1:80", pods, at("10.245.0.1:80")),
+            (Kind::Tcp, "10.244.3.1:80", pods, None),
+            (Kind::Tcp, "172.30.255.9:80", NODES, None),
+            (Kind::Tcp, "127.0.0.1:5001", pods, None),
+            (Kind::Tcp, "127.9.9.9:80", pods, None),
+            (Kind::Tcp, "0.0.0.0:80", pods, None),
+            (Kind::Udp, "224.0.0.1:80", pods, None),
+            (Kind::Udp, "255.255.255.255:80", pods, None),
+            (Kind::Tcp, "169.254.254.9:80", pods, None),
+            (Kind::Tcp, "172.30.254.1:80", NODES, Some(Target::Machine(80))),
+            (Kind::Tcp, "172.30.254.1:5001", NODES, at("127.0.0.1:5001")),
+            (Kind::Tcp, "172.30.254.1:5001", pods, at("127.0.0.1:5001")),
+            (Kind::Udp, "172.30.254.1:5001", NODES, Some(Target::Machine(5001))),
+            (Kind::Udp, "172.30.254.54:53", NODES, Some(Target::Resolver(1))),
+            (Kind::Tcp, "172.30.254.53:53", NODES, Some(Target::Resolver(0))),
+            (Kind::Tcp, "172.30.254.53:80", NODES, None),
+            (Kind::Udp, "172.30.254.53:53", pods, at("172.30.254.53:53")),
+        ] {
+            let chosen = Target::choose(kind, destination.parse().unwrap(), inner, Some(5001));
+            assert_eq!(chosen, expected, "{destination} from {inner}");
+        }
+    }
+
+    #[test]
+    fn each_resolver_stands_for_a_name_server() {
+        let two = "# nameserver 192.0.2.9\nnameserver 127.0.0.53\nnameserver x\nnameserver ::1 # b";
+        for (text, index, expected) in [
+            (two, 0, Some("127.0.0.53:53")),
+            (two, 1, Some("[::1]:53")),
+            (two, 2, Some("127.0.0.53:53")),
+            ("nameserver fe80::1%lo", 1, Some("[fe80::1%1]:53")),
+            ("search a.test", 2, None),
+        ] {
+            let found = name_server(text, index).map(|server| server.to_string());
+            assert_eq!(found.as_deref(), expected, "{text} {index}");
+        }
+    }
+}
