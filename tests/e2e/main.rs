@@ -30,6 +30,7 @@ mod identity;
 mod images;
 mod ingress;
 mod inspection;
+mod isolated_nodes;
 mod kubeadm;
 mod kubectl;
 mod lifecycle;

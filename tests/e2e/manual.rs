@@ -169,9 +169,21 @@ fn the_readme_leads_from_a_clone_to_an_application() {
 
 #[test]
 fn the_quick_start_runs_an_application_on_three_nodes() {
-    let nodes = [("kubectl get nodes", "node-3"), ("kubectl get pods", "node-")];
+    let nodes = [("kubectl get nodes", "coracle-worker2"), ("kubectl get pods", "coracle-worker")];
     let results = [&FIRST_APPLICATION[..], &nodes[..]].concat();
     follow(include_str!("../../docs/start/quick-start.md"), &results);
+}
+
+#[test]
+fn three_control_planes_fail_over() {
+    let results = [
+        ("kubectl annotate", "annotated"),
+        ("kubectl get namespaces", "no majority"),
+        ("kubectl get namespace default", "without-the-first"),
+        ("kubectl get nodes", "NotReady"),
+        ("coracle status", "coracle node heal"),
+    ];
+    follow(include_str!("../../docs/start/failover.md"), &results);
 }
 
 #[test]

@@ -6,6 +6,7 @@ pub mod command_line;
 pub mod data_dir;
 pub mod exit;
 pub mod files;
+pub mod isolated;
 pub mod kubeconfig;
 pub mod kubernetes;
 pub mod node_name;

@@ -1,6 +1,7 @@
 //! The nodes with real containers that one process runs, as its data directory lists them.
 //!
-//! The first node is the host's; the others are its neighbours. All share one process, and so one log, and one
+//! Unless the nodes are [isolated](crate::isolated), the first is the host's and the others are its neighbours.
+//! All share one process, and so one log, and one
 //! container runtime. An image in `runtime/images` of the cluster's data directory is therefore on all nodes, also
 //! on those that are added later, and so are the settings of registries. Nothing has to be copied for a node.
 
@@ -13,6 +14,7 @@ use objects::validation::names;
 use serde::{Deserialize, Serialize};
 
 use crate::choice::LocalCluster;
+use crate::isolated::Isolated;
 use crate::{data_dir, files};
 
 /// Most nodes with real containers in one process, the first included. Each has its own watches and listener.
@@ -31,7 +33,7 @@ pub struct LocalNode {
     pub name: String,
     /// Has the volumes and logs of its pods. Images and persistent volumes are in the cluster's directory.
     pub data_dir: PathBuf,
-    /// The same for all nodes of a cluster.
+    /// The cluster's, unless the node is isolated and not the first.
     pub log: PathBuf,
     pub running: bool,
 }
@@ -40,6 +42,17 @@ pub struct LocalNode {
 /// nodes and those of other hosts are known to the API alone.
 pub fn list(cluster: &LocalCluster) -> anyhow::Result<Vec<LocalNode>> {
     let (path, is_running) = (&cluster.data_dir, cluster.is_running());
+    let roster = Roster::read(path)?;
+    if let Some(isolated) = roster.isolated {
+        let nodes = isolated.nodes.iter().map(|(&number, node)| LocalNode {
+            number,
+            name: isolated.name(number),
+            data_dir: isolated.kubelet(path, number),
+            log: isolated.log(path, number).unwrap_or_else(|| cluster.log.clone()),
+            running: is_running && !node.stopped,
+        });
+        return Ok(nodes.collect());
+    }
     let first = data_dir::node_name(path).map(|name| LocalNode {
         number: 1,
         name,
@@ -47,7 +60,7 @@ pub fn list(cluster: &LocalCluster) -> anyhow::Result<Vec<LocalNode>> {
         log: cluster.log.clone(),
         running: is_running,
     });
-    let others = Roster::read(path)?.neighbours.into_iter().map(|neighbour| LocalNode {
+    let others = roster.neighbours.into_iter().map(|neighbour| LocalNode {
         number: neighbour.number,
         data_dir: path.join(DIRECTORY).join(&neighbour.name),
         log: cluster.log.clone(),
@@ -64,6 +77,9 @@ pub struct Roster {
     pub declared: u32,
     /// By their numbers.
     pub neighbours: Vec<Neighbour>,
+    /// All nodes, in place of the first and its neighbours.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub isolated: Option<Isolated>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -94,6 +110,7 @@ impl Roster {
 
     /// Names become paths.
     fn checked(self) -> anyhow::Result<Self> {
+        self.isolated.iter().try_for_each(Isolated::check)?;
         for name in self.names() {
             let is_plain = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
             ensure!(!name.is_empty() && name.bytes().all(is_plain), "{name:?} is no node's name");
@@ -105,6 +122,19 @@ impl Roster {
         files::write(&data_dir.join(FILE), files::PRIVATE, &serde_json::to_vec_pretty(self)?)
     }
 
+    /// The number of nodes, with the first.
+    pub fn count(&self) -> usize {
+        self.isolated.as_ref().map_or(self.neighbours.len() + 1, |isolated| isolated.nodes.len())
+    }
+
+    pub fn is_stopped(&self, name: &str) -> bool {
+        match &self.isolated {
+            Some(all) => all.find(name).is_some_and(|number| all.nodes[&number].stopped),
+            None => self.neighbours.iter().any(|one| one.name == name && one.stopped),
+        }
+    }
+
+    /// Those of the neighbours.
     pub fn names(&self) -> Vec<String> {
         self.neighbours.iter().map(|neighbour| neighbour.name.clone()).collect()
     }

@@ -11,6 +11,8 @@
 pub mod api;
 pub mod assembly;
 #[cfg(feature = "node")]
+pub mod bootstrap_token;
+#[cfg(feature = "node")]
 pub mod built_in;
 #[cfg(feature = "node")]
 pub mod checkup;

@@ -2,6 +2,7 @@
 
 use client::light::Pod;
 use kube::api::{Api, ListParams};
+use kubelet_lite::pod::time::Time;
 use kubelet_lite::rest::{self, PatchKind};
 use serde_json::{Value, json};
 
@@ -17,6 +18,16 @@ pub async fn delete_objects(admin: &kube::Client, name: &str) -> kube::Result<()
         unless_gone(rest::delete(admin, &path, &at_once).await)?;
     }
     Ok(())
+}
+
+/// Takes the pods of a stopped node out of their Services, where they would stay until its Lease has run out.
+pub async fn mark_stopped(admin: &kube::Client, name: &str, now: Time) -> kube::Result<()> {
+    let ready = json!({
+        "type": "Ready", "status": "False", "reason": "NodeStopped",
+        "message": format!("stopped; `coracle node start {name}` starts it"),
+        "lastHeartbeatTime": now, "lastTransitionTime": now,
+    });
+    set_conditions(admin, name, &[ready]).await
 }
 
 /// Replaces the conditions of these types, if the Node still exists.

@@ -7,7 +7,6 @@ use self::life::Server;
 
 pub mod agent;
 mod arguments;
-pub mod bootstrap_token;
 mod commands;
 mod duties;
 mod join;

@@ -22,7 +22,7 @@ use run::control::{PREFIX, Refusal, mount};
 use serde_json::json;
 use tower::ServiceExt;
 
-use crate::bootstrap_token::Token as BootstrapToken;
+use run::bootstrap_token::Token as BootstrapToken;
 use crate::membership::Membership;
 use crate::protocol::{AUTHORITY, Authority, Keys, SHARED_FILES, refused};
 use crate::roster::catch_up;
@@ -105,10 +105,10 @@ impl Routes {
 
     async fn bootstrap_token(&self, id: &str) -> anyhow::Result<Option<Token>> {
         let secrets = kube::Api::<Secret>::namespaced(self.membership.admin.clone(), "kube-system");
-        let found = secrets.get_opt(&crate::bootstrap_token::name(id)).await?;
-        let found = found.filter(|found| found.type_ == crate::bootstrap_token::TYPE);
+        let found = secrets.get_opt(&run::bootstrap_token::name(id)).await?;
+        let found = found.filter(|found| found.type_ == run::bootstrap_token::TYPE);
         Ok(found.and_then(|found| {
-            Token::parse(&format!("{id}.{}", crate::bootstrap_token::field(&found, "token-secret")))
+            Token::parse(&format!("{id}.{}", run::bootstrap_token::field(&found, "token-secret")))
                 .ok()
         }))
     }

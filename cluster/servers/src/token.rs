@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use local::exit::Usage;
 use settings::token::TokenFlags;
 
-use crate::bootstrap_token::Token as BootstrapToken;
+use run::bootstrap_token::Token as BootstrapToken;
 
 pub const SERVER_FILE: &str = local::data_dir::Entry::ServerToken.name();
 pub const AGENT_FILE: &str = local::data_dir::Entry::AgentToken.name();

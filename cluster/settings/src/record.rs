@@ -170,6 +170,8 @@ impl Record {
         {
             RuntimeKind::Auto if self.cri_endpoint().is_some() => RuntimeKind::Cri,
             RuntimeKind::Auto if self.values.has("oci-runtime") => RuntimeKind::Containers,
+            RuntimeKind::Auto if self.values.has("isolated") => RuntimeKind::Containers,
+            RuntimeKind::Auto if self.values.has("isolated-if-new") => RuntimeKind::Containers,
             RuntimeKind::Auto if self.nodes() > 1 => RuntimeKind::Hollow,
             kind => kind,
         }

@@ -110,6 +110,19 @@ impl Values {
         self.0.keys().map(String::as_str)
     }
 
+    /// Each setting with its kind and its items.
+    pub fn entries(&self) -> impl Iterator<Item = (&str, Kind, &[String])> {
+        self.0.iter().map(|(name, value)| (name.as_str(), value.kind, &value.items[..]))
+    }
+
+    pub fn retain(&mut self, is_kept: impl Fn(&str) -> bool) {
+        self.0.retain(|name, _| is_kept(name));
+    }
+
+    pub fn switch_on(&mut self, name: &str) {
+        self.0.insert(name.to_owned(), Value { kind: Kind::Plain, items: vec![], is_list: false });
+    }
+
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name)?.items.first().map(String::as_str)
     }

@@ -81,10 +81,10 @@ pub enum Command {
     Image(image::Arguments),
     /// List and prune the images in the registry of `coracle up --registry`
     Registry(operate::registry::Arguments),
-    /// Add, list, stop, start and remove the nodes of a cluster on this machine
+    /// Add, stop, enter, pause and cut off the nodes of a cluster on this machine
     ///
     /// For a cluster of `coracle up` that runs containers, as root or rootless. The cluster remembers its nodes,
-    /// and which of them are stopped. All have the same images.
+    /// and which of them are stopped. All have the same images. exec, cp, pause and cut need `up --isolated`.
     Node(operate::node::NodeArguments),
     /// Check this host and its running cluster, and print a fix for each problem
     ///
@@ -181,7 +181,10 @@ pub fn run(command: Command, log: &LogOptions) -> ExitCode {
         Command::Network(options) => alone::pod_network::run(&options),
         Command::Image(arguments) => image::run(arguments),
         Command::Registry(arguments) => operate::registry::run(arguments),
-        Command::Node(arguments) => operate::node::run(arguments),
+        Command::Node(arguments) => match operate::node::run(arguments) {
+            Ok(code) => return code,
+            Err(error) => Err(error),
+        },
         Command::Doctor(arguments) => operate::doctor::run(&arguments),
         Command::Clean(arguments) => clean::run(arguments),
         Command::Lifecycle(command) => operations::run(&command),

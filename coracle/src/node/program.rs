@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
-use run::{clean, data_plane, kubelet, logging};
+use run::{clean, data_plane, isolated, kubelet, logging};
 
 use super::{go_flags, kind, kubeadm, operations};
 use crate::exit;
@@ -21,6 +21,7 @@ pub fn run_helper(arguments: &[OsString]) -> Option<ExitCode> {
             Some(u8::try_from(code).map_or(ExitCode::FAILURE, ExitCode::from))
         }
         Some(data_plane::COMMAND) => Some(data_plane::run(rest)),
+        Some(isolated::init::COMMAND) => Some(isolated::init::run()),
         Some(clean::REAPER) => Some(clean::run_reaper(rest)),
         Some(operate::cluster::ERASER) => Some(clean::eraser::run(rest)),
         Some(_) | None => network::cni::is_plugin_call().then(network::cni::plugin_main),

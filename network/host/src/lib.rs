@@ -43,6 +43,7 @@ mod pod_settings;
 mod program;
 pub mod route;
 mod sources;
+pub mod switch;
 
 pub use cidr::{choose_cluster_cidr, free_node_cidr, host_routes};
 pub use cleanup::{Leftovers, cleanup, clusters, delete_link, leftovers};

@@ -39,8 +39,10 @@ pub async fn create_config_map(
     let ipv6 =
         ipv6.map(|range| format!("  \"EnableIPv6\": true,\n  \"IPv6Network\": \"{range}\",\n"));
     let ipv6 = ipv6.unwrap_or_default();
+    // Isolated nodes are on one link, and routes need no module of the kernel.
+    let backend = if network::isolation::is_inside() { "host-gw" } else { "vxlan" };
     let conf = format!(
-        "{{\n  \"Network\": \"{network}\",\n{ipv6}  \"Backend\": {{\n    \"Type\": \"vxlan\"\n  }}\n}}\n"
+        "{{\n  \"Network\": \"{network}\",\n{ipv6}  \"Backend\": {{\n    \"Type\": \"{backend}\"\n  }}\n}}\n"
     );
     let namespace =
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": FLANNEL.namespace}});

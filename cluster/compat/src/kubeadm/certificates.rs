@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::json;
 use servers::SHARED_FILES;
-use servers::bootstrap_token::DEFAULT_GROUP;
+use run::bootstrap_token::DEFAULT_GROUP;
 
 use super::cluster::Cluster;
 use super::config::Configuration;

@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use objects::fields::{items, text};
 use serde_json::{Value, json};
-use servers::bootstrap_token::{DEFAULT_GROUP, Token, USAGES, expiration, set_usages};
+use run::bootstrap_token::{DEFAULT_GROUP, Token, USAGES, expiration, set_usages};
 
 use super::config::{Configuration, texts, yaml};
 

@@ -9,7 +9,7 @@ use local::choice::{ClusterChoice, Intent};
 use local::exit::Usage;
 use local::output::OutputFlag;
 use servers::Rotate;
-use servers::bootstrap_token::{DEFAULT_GROUP, Token, USAGES};
+use run::bootstrap_token::{DEFAULT_GROUP, Token, USAGES};
 use settings::flags::duration_or_zero;
 
 #[derive(Debug, clap::Args)]

@@ -10,7 +10,7 @@ use kube::Api;
 use kube::api::{DeleteParams, ListParams};
 use local::output::{self, OutputFlag};
 use serde_json::json;
-use servers::bootstrap_token::{GROUP_PREFIX, Token};
+use run::bootstrap_token::{GROUP_PREFIX, Token};
 
 use super::arguments::{Arguments, Command, Create, ids};
 use crate::kubeadm::join_command;
@@ -66,11 +66,11 @@ async fn create_token(
         token.reveal()
     };
     let expiration =
-        servers::bootstrap_token::expiration(create.ttl).context("--ttl is too long")?;
+        run::bootstrap_token::expiration(create.ttl).context("--ttl is too long")?;
     let mut object =
         token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
-    servers::bootstrap_token::set_usages(&mut object, &create.usages);
-    servers::bootstrap_token::create(client, &object).await.context("cannot create the token")?;
+    run::bootstrap_token::set_usages(&mut object, &create.usages);
+    run::bootstrap_token::create(client, &object).await.context("cannot create the token")?;
     println!("{}", output.trim_end());
     Ok(())
 }
@@ -81,11 +81,11 @@ async fn list(
     format: OutputFlag,
 ) -> anyhow::Result<()> {
     let selected =
-        ListParams::default().fields(&format!("type={}", servers::bootstrap_token::TYPE));
+        ListParams::default().fields(&format!("type={}", run::bootstrap_token::TYPE));
     let tokens = secrets.list(&selected).await.context("cannot list tokens")?;
     let mut rows = Vec::new();
     for found in tokens {
-        let field = |key| servers::bootstrap_token::field(&found, key);
+        let field = |key| run::bootstrap_token::field(&found, key);
         let token = format!("{}.{}", field("token-id"), field("token-secret"));
         let expires = match field("expiration").as_str() {
             "" => NEVER.to_owned(),
@@ -114,7 +114,7 @@ async fn list(
 async fn delete(secrets: &Api<Secret>, ids: &[&str]) -> anyhow::Result<()> {
     for id in ids {
         let deleted =
-            secrets.delete(&servers::bootstrap_token::name(id), &DeleteParams::default()).await;
+            secrets.delete(&run::bootstrap_token::name(id), &DeleteParams::default()).await;
         deleted.with_context(|| format!("cannot delete the token {id}"))?;
         println!("bootstrap token {id:?} deleted");
     }

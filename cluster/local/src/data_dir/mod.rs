@@ -64,8 +64,18 @@ pub fn is_agent(path: &Path) -> bool {
     path.join(AGENT_KUBECONFIG).exists() && !path.join(KUBECONFIG).exists()
 }
 
+/// True for the directory of `coracle server`. That of an isolated cluster may have a server's files too.
+pub fn is_server(path: &Path) -> bool {
+    path.join(SERVER).exists() && !is_isolated(path)
+}
+
+pub fn is_isolated(path: &Path) -> bool {
+    crate::nodes::Roster::read(path).is_ok_and(|roster| roster.isolated.is_some())
+}
+
 /// The name that a server has kept from its first start.
 pub fn server_name(path: &Path) -> Option<String> {
+    is_server(path).then_some(())?;
     let state: serde_json::Value = files::read_json(&path.join(SERVER)).ok()?;
     state["name"].as_str().filter(|name| !name.is_empty()).map(str::to_owned)
 }

@@ -135,6 +135,6 @@ fn unrecorded(path: &Path) -> Record {
     eprintln!(
         "note: the backup lacks the cluster's settings and their files; its next start records them"
     );
-    let role = if path.join(data_dir::SERVER).exists() { Role::Server } else { Role::Up };
+    let role = if data_dir::is_server(path) { Role::Server } else { Role::Up };
     Record { role, ..Record::default() }
 }

@@ -109,7 +109,7 @@ fn expect(cluster: &Cluster) -> anyhow::Result<Option<(usize, String)>> {
     let nodes = match runtime {
         RuntimeKind::None => 0,
         RuntimeKind::Auto | RuntimeKind::Containers if roster != Default::default() => {
-            roster.neighbours.len() + 1
+            roster.count()
         }
         _ => record.nodes(),
     };

@@ -190,7 +190,7 @@ fn report(mut left: Vec<PathBuf>) {
 /// True for the directory of an agent, or of a server that knows others.
 fn is_member(path: &Path) -> anyhow::Result<bool> {
     let file = path.join(data_dir::SERVER);
-    if !file.exists() {
+    if !data_dir::is_server(path) {
         return Ok(data_dir::is_agent(path));
     }
     let state: Value =

@@ -60,13 +60,22 @@ fn children(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
 
 fn kubelets(path: &Path) -> impl Iterator<Item = PathBuf> {
     let first = if data_dir::is_agent(path) { path.to_owned() } else { Entry::Kubelet.at(path) };
-    std::iter::once(first).chain(children(Entry::Nodes.at(path)))
+    let roster = local::nodes::Roster::read(path).unwrap_or_default();
+    let others = match roster.isolated {
+        Some(all) => Vec::from_iter(all.nodes.keys().map(|number| all.kubelet(path, *number))),
+        None => children(Entry::Nodes.at(path)).collect(),
+    };
+    std::iter::once(first).chain(others)
 }
 
 /// The files that containers have written, and the volumes that end with their pods.
 fn pods(cluster: &LocalCluster) -> Vec<PathBuf> {
-    let sandboxes = Entry::Runtime.at(&cluster.data_dir).join("sandboxes");
-    kubelets(&cluster.data_dir).map(|root| Entry::Pods.at(&root)).chain([sandboxes]).collect()
+    let own = |root: &Path| [Entry::Pods.at(root), Entry::Runtime.at(root).join("sandboxes")];
+    let mut paths = Vec::from_iter(kubelets(&cluster.data_dir).flat_map(|root| own(&root)));
+    paths.extend(own(&cluster.data_dir));
+    paths.sort();
+    paths.dedup();
+    paths
 }
 
 fn logs(cluster: &LocalCluster) -> Vec<PathBuf> {

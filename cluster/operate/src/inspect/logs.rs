@@ -39,7 +39,10 @@ pub fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
     let cluster = arguments.choice.existing(Intent::Use)?;
     let part =
         arguments.part.as_deref().map(|name| part(name, &part_names(&cluster))).transpose()?;
-    let node = arguments.node.as_deref().map(|name| node(name, &cluster)).transpose()?.flatten();
+    let (node, own_log) = match arguments.node.as_deref() {
+        Some(name) => node(name, &cluster)?,
+        None => (None, None),
+    };
     let is_wanted = |line: &Line| {
         part.as_ref().is_none_or(|part| is_of_part(line, part))
             && node.is_none_or(|node| is_about_node(line, node))
@@ -47,6 +50,7 @@ pub fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
     // Only the process knows the part of a line that is in no part's span.
     let memory = Source::memory(&cluster);
     let source = match part {
+        _ if own_log.is_some() => own_log.map(|path| Source::File { path, offset: 0 }),
         Some(_) => memory.or_else(|| Source::lasting(&cluster)),
         None => Source::lasting(&cluster).or(memory),
     };
@@ -138,8 +142,13 @@ fn part(name: &str, known: &[String]) -> Result<String, Usage> {
     })
 }
 
-/// `None` for the only node, whose lines are all lines.
-fn node<'a>(name: &'a str, cluster: &LocalCluster) -> anyhow::Result<Option<&'a str>> {
+/// The word by which a node's lines are found, unless they are all lines, and its log, unless that is the cluster's.
+fn node<'a>(name: &'a str, cluster: &LocalCluster) -> anyhow::Result<(Option<&'a str>, Option<std::path::PathBuf>)> {
+    if let Some(all) = local::nodes::Roster::read(&cluster.data_dir)?.isolated
+        && let Some(number) = all.find(name)
+    {
+        return Ok((None, all.log(&cluster.data_dir, number)));
+    }
     let names: Vec<String> =
         local::nodes::list(cluster)?.into_iter().map(|node| node.name).collect();
     if !names.iter().any(|known| known == name) {
@@ -148,7 +157,7 @@ fn node<'a>(name: &'a str, cluster: &LocalCluster) -> anyhow::Result<Option<&'a 
             names.join(", ")
         )));
     }
-    Ok((names.len() > 1).then_some(name))
+    Ok(((names.len() > 1).then_some(name), None))
 }
 
 /// The span of a part, in text and in JSON.

@@ -10,7 +10,7 @@ use local::choice::{LocalCluster, Places};
 use local::kubernetes::{Api, elements, text};
 use local::nodes::Roster;
 use local::{data_dir, quote};
-use run::endpoint::{self, Address, PartState};
+use run::endpoint::{self, Address, NodeState, PartState};
 use serde::Serialize;
 use serde_json::Value;
 use store::AlarmKind;
@@ -84,7 +84,7 @@ pub fn gather(cluster: &LocalCluster, filter: &mut dyn FnMut(&mut Value)) -> Rep
         data_dir: path.display().to_string(),
         role: match () {
             () if data_dir::is_agent(path) => "agent",
-            () if path.join(data_dir::SERVER).exists() => "server",
+            () if data_dir::is_server(path) => "server",
             () => "cluster",
         },
         disk: disk::measure(cluster, disk::TIMEOUT),
@@ -191,6 +191,16 @@ impl Survey<'_, '_> {
             let reason = if part.running { "Restarted" } else { "Down" };
             self.add(&format!("part {}", part.name), reason, &message, &self.logs(&part.name));
         }
+        for (name, state) in &state.nodes {
+            let (reason, verb) = match state {
+                NodeState::Paused => ("Paused", "resume"),
+                NodeState::Cut => ("CutOff", "heal"),
+                // Its Node tells.
+                NodeState::Running | NodeState::Stopped => continue,
+            };
+            let command = format!("coracle node {verb} {name} {}", self.commands.choice);
+            self.add(&format!("node {name}"), reason, &format!("it is {}", state.word()), &command);
+        }
         for (part, faults) in &state.faults {
             for fault in faults {
                 self.add(&fault.subject, &fault.reason, &fault.message, &self.logs(part));
@@ -287,9 +297,7 @@ impl Survey<'_, '_> {
         let command = format!("{} describe node {name}", self.commands.kubectl);
         if ready["status"] != "True" {
             let message = format!("it is not ready: {}", text(ready, "/message"));
-            let roster =
-                Roster::read(self.path).map(|roster| roster.neighbours).unwrap_or_default();
-            match roster.iter().any(|one| one.name == name && one.stopped) {
+            match Roster::read(self.path).is_ok_and(|roster| roster.is_stopped(name)) {
                 true => {
                     let start = format!("coracle node start {name} {}", self.commands.choice);
                     self.add(&subject, "Stopped", "it has been stopped", &start);
@@ -393,6 +401,9 @@ impl Survey<'_, '_> {
     }
 
     fn service(&mut self, service: &Value) {
+        if data_dir::is_isolated(self.path) {
+            return;
+        }
         // Without root, the host does not reach the addresses of its further nodes.
         let own = data_dir::node_name(self.path);
         let real = self.report.nodes.iter().filter(|node| node.ready && !node.simulated);

@@ -194,11 +194,15 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
     } else {
         let create = || staging.create_store(snapshot, &process::own_binary());
         Progress::during("restoring the store", create)?;
-        let kept = node_name::node_name_of(path);
+        let roster = local::nodes::Roster::read(&unpacked.data)?;
+        let first = roster.isolated.as_ref().map(|all| all.name(1));
+        let kept = first.unwrap_or_else(|| node_name::node_name_of(path));
         let node = record.node_name().unwrap_or(&kept);
         files::write(&staging.entry(data_dir::NODE_NAME), files::PRIVATE, node.as_bytes())?;
-        let volumes = files::names(&staging.volumes())?;
-        let neighbours = local::nodes::Roster::read(&unpacked.data)?.names();
+        let mut volumes = files::names(&staging.volumes())?;
+        // Isolated nodes have them at the same path wherever the directory is.
+        volumes.retain(|_| roster.isolated.is_none());
+        let neighbours = roster.names();
         let relocation = Relocation { from: manifest, node, data_dir: path, neighbours, volumes };
         relocation.apply(&staging.entry(data_dir::STORE))?;
     }

@@ -73,6 +73,7 @@ fn clean_directory(directory: &Path) -> anyhow::Result<()> {
     let lock = is_data_dir.then(|| local::data_dir::hold(directory)).transpose()?;
     if is_data_dir {
         crate::host::rootless::enter_for_removal(&runtime_dir);
+        crate::isolated::sweep(directory);
     }
     if local::data_dir::is_temporary(directory) {
         drop(lock);

@@ -171,6 +171,7 @@ fn is_copied(names: &Names, runtime_dir: &Path) -> bool {
 pub fn remove_temporary(data_dir: &Path) -> anyhow::Result<()> {
     let runtime_dir = data_dir.join("runtime");
     let mut result = Ok(());
+    crate::isolated::sweep(data_dir);
     for names in tags_of(&runtime_dir) {
         let removal = block_on(remove_traces(&names, Some(&runtime_dir)));
         result = result.and(removal.and_then(|removal| removal.result));

@@ -28,6 +28,49 @@ pub enum NodeRequest {
     Start { node: String },
     Stop { node: String },
     Remove { node: String },
+    Pause { node: String },
+    Resume { node: String },
+    Cut { node: String },
+    Heal { node: String },
+    /// Answered with the id of the node's first process.
+    Locate { node: String },
+}
+
+impl NodeRequest {
+    /// `None` for a node that is still to be added.
+    pub fn node(&self) -> Option<&str> {
+        match self {
+            Self::Add { .. } => None,
+            Self::Start { node }
+            | Self::Stop { node }
+            | Self::Remove { node }
+            | Self::Pause { node }
+            | Self::Resume { node }
+            | Self::Cut { node }
+            | Self::Heal { node }
+            | Self::Locate { node } => Some(node),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum NodeState {
+    Running,
+    Paused,
+    Cut,
+    Stopped,
+}
+
+impl NodeState {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Running => "running",
+            Self::Paused => "paused",
+            Self::Cut => "cut off",
+            Self::Stopped => "stopped",
+        }
+    }
 }
 
 /// Missing fields take their default, so that releases understand each other.
@@ -45,6 +88,8 @@ pub struct State {
     pub memory_budget_bytes: Option<usize>,
     /// By the part that tries to overcome them.
     pub faults: BTreeMap<String, Vec<Fault>>,
+    /// Of isolated nodes, by their names.
+    pub nodes: BTreeMap<String, NodeState>,
 }
 
 /// An input that the cluster runs without.

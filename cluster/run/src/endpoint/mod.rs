@@ -4,8 +4,10 @@
 
 mod client;
 mod messages;
+mod nodes;
 mod server;
 
 pub use self::client::{NodeClient, log, state};
-pub use self::messages::{Address, Fault, NodeRequest, PartState, SOCKET, State};
-pub use self::server::{Endpoint, Facts};
+pub use self::messages::{Address, Fault, NodeRequest, NodeState, PartState, SOCKET, State};
+pub use self::nodes::{NodeControl, Order};
+pub use self::server::{Endpoint, Facts, IsolatedFacts};

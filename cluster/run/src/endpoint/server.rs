@@ -1,6 +1,7 @@
 //! The routes of a process, and their socket.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -16,11 +17,11 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::messages::{Address, LOG, LogQuery, NO_NODES, NODES, PartState, SOCKET, STATE, State};
-use crate::built_in::recent::RECENT;
+use super::{NodeControl, NodeState};
+use crate::built_in::recent::{Excerpt, RECENT};
 use crate::control::{Refusal, mount};
 use crate::host::socket;
 use crate::supervisor::Supervisor;
-use crate::up::neighbours::NodeControl;
 use crate::up::preload::Faults;
 
 /// For the store, which needs a quorum to tell its alarms.
@@ -34,6 +35,27 @@ pub struct Facts {
     pub memory_budget: Option<Budget>,
     pub nodes: Option<NodeControl>,
     pub faults: Faults,
+    pub isolated: Option<IsolatedFacts>,
+}
+
+#[derive(Clone)]
+pub struct IsolatedFacts {
+    pub states: watch::Receiver<BTreeMap<String, NodeState>>,
+    /// The name of each, and the directory with its socket.
+    pub control_planes: Vec<(String, PathBuf)>,
+}
+
+impl IsolatedFacts {
+    /// The answer of the first control plane that runs, which speaks for the cluster.
+    async fn ask<T: Send + 'static>(
+        self,
+        question: impl FnOnce(&Path) -> anyhow::Result<T> + Send + 'static,
+    ) -> anyhow::Result<T> {
+        let runs = |name: &String| self.states.borrow().get(name) == Some(&NodeState::Running);
+        let first = self.control_planes.iter().find(|(name, _)| runs(name));
+        let (_, directory) = first.cloned().ok_or_else(|| anyhow::anyhow!("no control plane runs"))?;
+        tokio::task::spawn_blocking(move || question(&directory)).await?
+    }
 }
 
 /// Serves until it is dropped. It is no part, so that it answers before the first and after the last.
@@ -86,7 +108,7 @@ impl Server {
     fn routes(self) -> Router {
         type Shared = extract::State<Arc<Server>>;
         let state = |server: Shared| async move { Json(server.state().await) };
-        let log = |query: Query<LogQuery>| async move { Json(RECENT.since(query.from)) };
+        let log = |server: Shared, query: Query<LogQuery>| async move { server.log(query.from).await.map(Json) };
         let has_nodes = |server: Shared| async move { server.nodes().map(|_| Json(())) };
         let change_nodes = |server: Shared, body: Bytes| async move {
             let request = serde_json::from_slice(&body).map_err(Refusal::bad_request)?;
@@ -103,8 +125,16 @@ impl Server {
         self.facts.borrow().nodes.clone().ok_or_else(|| Refusal::conflict(NO_NODES))
     }
 
+    async fn log(&self, from: usize) -> Result<Excerpt, Refusal> {
+        let isolated = self.facts.borrow().isolated.clone();
+        match isolated {
+            Some(isolated) => Ok(isolated.ask(move |directory| super::log(directory, from)).await?),
+            None => Ok(RECENT.since(from)),
+        }
+    }
+
     async fn state(&self) -> State {
-        let Facts { addresses, store, memory_budget, faults, .. } = self.facts.borrow().clone();
+        let Facts { addresses, store, memory_budget, faults, isolated, .. } = self.facts.borrow().clone();
         let mut state = State {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: self.started.as_second(),
@@ -114,6 +144,18 @@ impl Server {
             faults: faults.by_part(),
             ..State::default()
         };
+        if let Some(isolated) = isolated {
+            state.nodes = isolated.states.borrow().clone();
+            match isolated.ask(super::state).await {
+                Ok(inner) => {
+                    state.parts.splice(..0, inner.parts);
+                    state.faults.extend(inner.faults);
+                    (state.alarms, state.store_fault) = (inner.alarms, inner.store_fault);
+                    state.memory_budget_bytes = inner.memory_budget_bytes;
+                }
+                Err(error) => state.store_fault = Some(format!("{error:#}")),
+            }
+        }
         if let Some(store) = store.upgrade() {
             match timeout(ALARM_TIMEOUT, store.alarms(None)).await {
                 Ok(Ok((_, alarms))) => state.alarms = alarms.iter().map(|one| one.kind).collect(),

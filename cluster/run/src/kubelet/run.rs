@@ -31,6 +31,7 @@ use crate::built_in::service_proxy::ProxyPorts;
 use crate::endpoint::Endpoint;
 use crate::host::signals::Signals;
 use crate::host::watch::{Addressing, HostWatch, rerun};
+use crate::isolated::inside;
 use crate::node::overlay::Overlay;
 use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, check_runtime, containers_node, runtime_kind,
@@ -103,8 +104,18 @@ async fn serve(options: &Options, joining: Joining) -> anyhow::Result<()> {
         if halts {
             crate::data_plane::end(&options.root_dir.join("runtime")).await;
         }
+        if inside::is_inside()
+            && let Err(error) = stop_pods(&options.root_dir.join("runtime")).await
+        {
+            tracing::warn!("the pods are killed with their node: {error:#}");
+        }
     };
     supervisor.run(&mut signals, "pods keep running unless the host goes down", stop).await
+}
+
+async fn stop_pods(runtime_dir: &std::path::Path) -> anyhow::Result<()> {
+    let Some(network) = PodNetwork::read(runtime_dir)? else { return Ok(()) };
+    crate::clean::stop_pods(&network, runtime_dir).await
 }
 
 struct Node<'a> {
@@ -129,10 +140,13 @@ impl Node<'_> {
         let port = listener.local_addr()?.port();
         let runs_containers = plan.is_real;
         let mut config = self.config(plan, client.clone(), port);
-        config.eviction = eviction::Policy::of_server(config.capacity.ephemeral_storage_bytes);
-        // An agent has a data directory. A kubelet alone reserves no memory, as upstream's.
-        if local::data_dir::exists(&self.options.root_dir) {
-            config.reserve_memory();
+        // An isolated node has a developer's disk and memory, as the node of `up` has.
+        if !inside::is_inside() {
+            config.eviction = eviction::Policy::of_server(config.capacity.ephemeral_storage_bytes);
+            // An agent has a data directory. A kubelet alone reserves no memory, as upstream's.
+            if local::data_dir::exists(&self.options.root_dir) {
+                config.reserve_memory();
+            }
         }
         crate::assembly::kubelet(&self.options.common, &mut config);
         let logs = &self.options.containers.logs;

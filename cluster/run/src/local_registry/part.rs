@@ -80,6 +80,10 @@ impl LocalRegistry {
         Ok(())
     }
 
+    pub fn port(&self) -> Option<u16> {
+        self.port
+    }
+
     /// The registry's part of the names of its images.
     pub fn address(&self) -> Option<String> {
         self.port.map(|port| format!("localhost:{port}"))

@@ -58,8 +58,8 @@ impl PodNetwork {
         let own = kept.as_ref().map(|kept| kept.names().tag().to_owned());
         let locked = tokio::task::spawn_blocking(move || {
             let lock = HostLock::take()?;
-            // Without root, the traces of other clusters are out of reach.
-            let others = match node_netns::is_separate() {
+            // Without root, and from an isolated node, the traces of other clusters are out of reach.
+            let others = match node_netns::is_separate() || network::isolation::is_inside() {
                 true => vec![],
                 false => clean::survey(own.as_deref()),
             };

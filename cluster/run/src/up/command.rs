@@ -22,15 +22,24 @@ use super::workloads::{install_class, simulate_add_ons};
 use crate::clean;
 use crate::host::rootless;
 use crate::host::signals::Signals;
+use crate::isolated::{self, inside};
 use crate::supervisor::{Stage, Supervisor};
 
 pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let started = Instant::now();
     let mut options = Settings::of(record)?;
     let data_dir = DataDir::open(&options)?;
+    if !inside::is_inside() {
+        let chosen = isolated::choose(record, data_dir.path())?;
+        if chosen != *record {
+            options = Settings::of(&chosen)?;
+        }
+    }
     options.harden_in(data_dir.path())?;
     service_ranges::recall(&mut options, data_dir.path())?;
-    options.host.name = node_name::choose(data_dir.path(), options.node_name.as_deref())?;
+    if !options.is_isolated() {
+        options.host.name = node_name::choose(data_dir.path(), options.node_name.as_deref())?;
+    }
     let preload = Preload::prepare(&options, &data_dir)?;
     if !rootless::is_root() && !options.is_simulated() && options.runtime != RuntimeKind::Cri {
         // Now, because processes in other users' namespaces cannot be looked at from inside of one.
@@ -41,7 +50,10 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         rootless::enter(&data_dir.runtime());
     }
     let role = Alone { options: &options, data_dir: &data_dir };
-    let result = life::run(&role, &Supervisor::default(), &options, &data_dir, preload, started);
+    let result = match options.is_isolated() {
+        true => isolated::run(&options, &data_dir, preload, started),
+        false => life::run(&role, &Supervisor::default(), &options, &data_dir, preload, started),
+    };
     if result.as_ref().is_err_and(|error| error.is::<StoppedAtOnce>()) {
         data_dir.close_at_exit();
         return result;

@@ -12,11 +12,13 @@ use settings::cluster::Settings;
 use tempfile::TempDir;
 
 use crate::clean::Reaper;
+use crate::isolated::inside;
 
 /// A data directory, locked by this process until dropped.
 pub struct DataDir {
     path: PathBuf,
-    lock: File,
+    /// `None` in the first isolated node, whose directory the machine's process holds.
+    lock: Option<File>,
     /// Removes a temporary directory.
     reaper: Option<Reaper>,
 }
@@ -38,6 +40,9 @@ impl DataDir {
         if path.join(BOOTSTRAP_KUBECONFIG).exists() && !store_path(&path).exists() {
             bail!("{} belongs to `coracle agent`; choose another --data-dir", path.display());
         }
+        if inside::is_first() {
+            return Ok(Self { path, lock: None, reaper: None });
+        }
         local::service::data_disk::check(&path)?;
         let lock = claim(&path)?;
         let marker = Entry::Temporary.at(&path);
@@ -58,7 +63,7 @@ impl DataDir {
                 None
             }
         };
-        Ok(Self { path, lock, reaper })
+        Ok(Self { path, lock: Some(lock), reaper })
     }
 
     pub fn path(&self) -> &Path {
@@ -74,11 +79,11 @@ impl DataDir {
     }
 
     pub fn kubelet(&self) -> PathBuf {
-        Entry::Kubelet.at(&self.path)
+        inside::node_directory().map_or_else(|| Entry::Kubelet.at(&self.path), Path::to_owned)
     }
 
     pub fn runtime(&self) -> PathBuf {
-        runtime_path(&self.path)
+        runtime_path(inside::node_directory().unwrap_or(&self.path))
     }
 
     pub fn kubeconfig(&self) -> PathBuf {

@@ -17,7 +17,7 @@ use super::maintenance::Maintenance;
 use super::nodes::Nodes;
 use super::part_ports::PartPorts;
 use super::pki::Pki;
-use super::preload::{Faults, Preload};
+use super::preload::{Faults, Preload, Target};
 use super::role::Role;
 use super::run_file::RunFile;
 use super::services::Services;
@@ -28,6 +28,7 @@ use crate::host::runtime;
 use crate::host::signals::{Signals, StopSignal};
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::watch::{self, Addressing};
+use crate::isolated::inside;
 use crate::local_registry::LocalRegistry;
 use crate::node::{exposure, pod_network};
 use crate::supervisor::{Stage, Supervisor};
@@ -35,7 +36,7 @@ use crate::supervisor::{Stage, Supervisor};
 /// The end of a cluster that did not wait for its parts.
 #[derive(Debug, thiserror::Error)]
 #[error("stopped at once by a second {0}")]
-pub struct StoppedAtOnce(StopSignal);
+pub struct StoppedAtOnce(pub StopSignal);
 
 /// Runs the cluster until a signal comes or a part is given up.
 pub fn run(
@@ -84,19 +85,14 @@ impl Running {
         let ingress = self.services.ingress_urls().into_iter();
         let mut addresses: Vec<Address> = ingress.map(|url| Address::new("Ingress", url)).collect();
         addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
-        addresses.extend(options.per_node.publish.iter().map(|port| {
-            let (host, target, node) = (port.host_port, port.node_port, port.node);
-            Address::new(
-                "published",
-                format!("port {host} is forwarded to port {target} of node {node}"),
-            )
-        }));
+        addresses.extend(super::published::addresses(options));
         Facts {
             addresses,
             store: self.cluster.store.member(),
             nodes: self.nodes.control.clone(),
             faults: self.faults.clone(),
             memory_budget: Some(options.api.budget.get()),
+            isolated: None,
         }
     }
 }
@@ -105,7 +101,8 @@ impl Life<'_> {
     async fn run(&self, preload: Preload) -> anyhow::Result<()> {
         // Installed first: Ctrl-C during the start must also stop in order.
         let mut signals = Signals::install()?.with_hangup()?;
-        let endpoint = Endpoint::start(self.data_dir.path(), self.supervisor);
+        let place = inside::node_directory().unwrap_or(self.data_dir.path());
+        let endpoint = Endpoint::start(place, self.supervisor);
         let mut running = self.start(endpoint.routes.clone(), &mut signals).await?;
         endpoint.tell(running.facts(self.options));
         let outcome = tokio::select! {
@@ -126,7 +123,8 @@ impl Life<'_> {
             LocalRegistry::start(options.local_registry, data_dir.path(), supervisor.stage())?;
         let node_address = options.node_address();
         let host = watch::start(node_address, addressing(options));
-        let pki = Pki::config(options, data_dir, node_address, listeners.urls.apiserver.clone());
+        let url = inside::api_url().unwrap_or_else(|| listeners.urls.apiserver.clone());
+        let pki = Pki::config(options, data_dir, node_address, url);
         let store_pages =
             listeners.etcd.as_ref().map(|etcd| etcd.pages.clone()).unwrap_or_default();
         let kubeconfig_copy = pki.kubeconfig_copy.clone();
@@ -198,38 +196,24 @@ impl Life<'_> {
             kubeconfig_copy,
         } = running;
         signals.or_stop(ready::wait(options, cluster, nodes)).await?;
-        notes.extend(registry.announce(cluster.admin()).await);
+        if !inside::is_inside() {
+            notes.extend(registry.announce(cluster.admin()).await);
+        }
         services.start(cluster, &ports.exposure, nodes.dns.take()).await;
         let applied =
-            preload.apply(cluster, &maintenance.stage, maintenance.events.clone(), faults.clone());
+            preload.apply(Target::of(cluster), &maintenance.stage, maintenance.events.clone(), faults.clone());
         notes.extend(signals.or_stop(applied).await?);
-        // Only now, so that a start with wrong settings does not replace those that have worked.
-        let with = (options.record.clone(), cluster.admin(), data_dir.path().to_owned());
-        space::now_or_later(put_off, "settings", with, |(record, admin, path)| async move {
-            record.write(&path)?;
-            identity::record(&admin, &path).await
-        })
-        .await?;
         let kubeconfig = data_dir.kubeconfig();
-        let run_file = RunFile {
-            pid: std::process::id(),
-            apiserver: urls.apiserver.clone(),
-            client: urls.client.clone(),
-            peer: urls.peer.clone(),
-            registry: registry.address(),
-            kubeconfig: kubeconfig.clone(),
-        };
-        let with = (run_file, data_dir.run_file());
-        space::now_or_later(put_off, "run-file", with, |(run_file, path)| async move {
-            run_file.write(&path)
-        })
-        .await?;
+        if !inside::is_first() {
+            let run_file = RunFile::new(urls, registry.address(), kubeconfig.clone());
+            run_file.record(put_off, options, cluster.admin(), data_dir.path()).await?;
+        }
         if !self.is_temporary() {
             reserve::refill(data_dir.path());
         }
         notes.extend(cluster.store.is_read_only().then(|| space::READ_ONLY.to_owned()));
         let exposed = nodes.run_containers().then(exposure::workloads);
-        notes.push(exposure::note(options.bind_address, exposed));
+        notes.extend((!inside::is_inside()).then(|| exposure::note(options.bind_address, exposed)));
         notes.extend(options.hardened_note());
         signals.or_stop(role.ready()).await?;
         let announcement = Announcement {
@@ -258,7 +242,8 @@ impl Life<'_> {
     async fn stop(&self, running: Running) {
         let Running { cluster, nodes, services, maintenance, put_off, kubeconfig_copy, .. } =
             running;
-        let keeps_pods = self.role.keeps_pods();
+        // An isolated node ends with its process.
+        let keeps_pods = self.role.keeps_pods() && !inside::is_inside();
         // Ctrl-C and `down` do not wait for grace periods.
         let halts =
             !keeps_pods && notify::variable().is_some() || nodes.real.are_shutting_down().await;
@@ -282,7 +267,9 @@ impl Life<'_> {
         running.registry.stop().await;
         cluster.stop().await;
         // `run.json` exists only while the cluster runs.
-        let _ = std::fs::remove_file(self.data_dir.run_file());
+        if !inside::is_first() {
+            let _ = std::fs::remove_file(self.data_dir.run_file());
+        }
         if let Some(copy) = kubeconfig_copy.filter(|_| self.is_temporary()) {
             copy.remove();
         }

@@ -30,6 +30,7 @@ pub struct Listeners {
 }
 
 /// URLs of the cluster for programs on this host.
+#[derive(Clone)]
 pub struct Urls {
     pub apiserver: String,
     pub client: Option<String>,

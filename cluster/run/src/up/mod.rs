@@ -1,6 +1,6 @@
 //! `coracle up`: a whole cluster in this process. [`life`] has the order in which its parts start and stop.
 
-mod announce;
+pub(crate) mod announce;
 mod api_address;
 mod cluster_dns;
 mod cluster_info;
@@ -10,8 +10,8 @@ pub mod control_plane;
 pub mod directory;
 mod erasure;
 mod former_nodes;
-mod identity;
-mod ingress_ports;
+pub(crate) mod identity;
+pub(crate) mod ingress_ports;
 mod kubelets;
 pub mod leading;
 pub mod life;
@@ -23,12 +23,12 @@ mod overlay;
 mod part_ports;
 pub mod pki;
 pub mod preload;
-mod published;
-mod ready;
+pub(crate) mod published;
+pub(crate) mod ready;
 mod relocation;
 pub mod role;
 mod rotation;
-mod run_file;
+pub(crate) mod run_file;
 pub mod services;
 pub mod space;
 pub mod tls;

@@ -23,10 +23,12 @@ use super::control_plane::ControlPlane;
 use super::directory::DataDir;
 use super::kubelets::{Launcher, MAX_STARTING};
 use super::leading::is_only_server;
-use super::neighbours::{Neighbourhood, Neighbours, NodeControl};
+use super::neighbours::{Neighbourhood, Neighbours};
 use super::published::PublishedPorts;
 use super::tls::Tls;
+use crate::endpoint::NodeControl;
 use crate::host::rootless;
+use crate::isolated::inside;
 use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, containers_node, has_run_pods, runtime_kind,
 };
@@ -116,7 +118,7 @@ impl Nodes {
                 nodes.names.push(name);
                 nodes.settled.push(settled);
             }
-            nodes.control = Some(NodeControl::start(&nodes.kubelets, neighbours));
+            nodes.control = Some(neighbours.start_control(&nodes.kubelets));
         }
         Ok(nodes)
     }
@@ -183,7 +185,7 @@ impl Nodes {
             );
             (config.cluster_dns, self.dns) =
                 super::cluster_dns::plan(options, cluster, plan).await.unzip();
-            if options.host.is_server {
+            if options.host.is_server && !inside::is_inside() {
                 let disk = config.capacity.ephemeral_storage_bytes;
                 config.eviction = kubelet_lite::eviction::Policy::of_server(disk);
                 config.reserve_memory();

@@ -8,6 +8,7 @@ use proxy::Published;
 use settings::cluster::Settings;
 use settings::cluster::node_flags::PublishedPort;
 
+use crate::endpoint::Address;
 use crate::supervisor::Stage;
 
 pub struct PublishedPorts {
@@ -59,18 +60,27 @@ impl PublishedPorts {
     fn bind_where(&self, is_wanted: impl Fn(&PublishedPort) -> bool) -> anyhow::Result<Bound> {
         let mut sockets = Vec::new();
         for port in self.relayed.iter().filter(|port| is_wanted(port)) {
-            let address =
-                SocketAddr::new(port.address.unwrap_or(self.bind_address), port.host_port);
-            let socket = Published::bind(address, port.protocol).with_context(|| {
-                format!(
-                    "cannot listen on {address} for --publish; choose a free port, 1024 or above \
-                     in rootless mode"
-                )
-            })?;
-            sockets.push((socket, port.node_port));
+            sockets.push((bind(port, self.bind_address)?, port.node_port));
         }
         Ok(Bound(sockets))
     }
+}
+
+pub fn bind(port: &PublishedPort, bind_address: IpAddr) -> anyhow::Result<Published> {
+    let address = SocketAddr::new(port.address.unwrap_or(bind_address), port.host_port);
+    Published::bind(address, port.protocol).with_context(|| {
+        format!(
+            "cannot listen on {address} for --publish; choose a free port, 1024 or above in rootless mode"
+        )
+    })
+}
+
+/// For `coracle status`.
+pub fn addresses(options: &Settings) -> impl Iterator<Item = Address> {
+    options.per_node.publish.iter().map(|port| {
+        let (host, target, node) = (port.host_port, port.node_port, port.node);
+        Address::new("published", format!("port {host} is forwarded to port {target} of node {node}"))
+    })
 }
 
 impl Bound {

@@ -72,7 +72,7 @@ pub async fn wait_for_node(
         .with_context(|| format!("node {name} runs, but was not ready; see the log for the cause"))
 }
 
-fn node_is_ready(node: &Node) -> bool {
+pub fn node_is_ready(node: &Node) -> bool {
     let taints = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
     node.is_ready() && node.spec.taints.iter().all(|own| taints.iter().all(|key| own.key != *key))
 }

@@ -37,7 +37,8 @@ pub async fn claim_volumes(
         done: CancellationToken::new(),
     };
     let done = claim.done.clone();
-    if claim.names.is_empty() {
+    // An isolated node has them at the same path wherever the directory is.
+    if claim.names.is_empty() || crate::isolated::inside::is_inside() {
         done.cancel();
     } else {
         space::now_or_later(stage, "relocation", claim, Claim::perform).await?;

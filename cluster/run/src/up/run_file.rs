@@ -2,7 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use local::data_dir::Entry;
 use serde::{Deserialize, Serialize};
+use settings::cluster::Settings;
+
+use super::listeners::Urls;
+use super::{identity, space};
+use crate::supervisor::Stage;
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct RunFile {
@@ -19,9 +25,30 @@ pub struct RunFile {
 }
 
 impl RunFile {
-    /// Writes the file atomically.
-    pub fn write(&self, path: &Path) -> anyhow::Result<()> {
-        let text = serde_json::to_vec(self)?;
-        local::reserve::spend_on(base::file::parent(path), || Ok(certs::write_public(path, &text)?))
+    pub fn new(urls: &Urls, registry: Option<String>, kubeconfig: PathBuf) -> Self {
+        let Urls { apiserver, client, peer } = urls.clone();
+        Self { pid: std::process::id(), apiserver, client, peer, registry, kubeconfig }
+    }
+
+    /// Writes the cluster's settings, its identity and this file. It is the last step of a start, so that wrong
+    /// settings do not replace those that have worked. Without space, jobs in `stage` do it later.
+    pub async fn record(
+        self,
+        stage: &Stage,
+        options: &Settings,
+        admin: kube::Client,
+        data_dir: &Path,
+    ) -> anyhow::Result<()> {
+        let with = (options.record.clone(), admin, data_dir.to_owned());
+        space::now_or_later(stage, "settings", with, |(record, admin, path)| async move {
+            record.write(&path)?;
+            identity::record(&admin, &path).await
+        })
+        .await?;
+        let with = (serde_json::to_vec(&self)?, data_dir.to_owned());
+        space::now_or_later(stage, "run-file", with, |(text, path)| async move {
+            local::reserve::spend_on(&path, || Ok(certs::write_public(&Entry::Run.at(&path), &text)?))
+        })
+        .await
     }
 }

@@ -164,7 +164,7 @@ impl Server<'_> {
         let with = (cluster.admin(), secret, file);
         now_or_later(&self.presence, "agent-token", with, |(admin, secret, file)| async move {
             if let Some(secret) = secret {
-                crate::bootstrap_token::ensure(&admin, &secret).await?;
+                run::bootstrap_token::ensure(&admin, &secret).await?;
             }
             let (path, token, authorities) = file;
             token.write(&path, &authorities)

@@ -170,7 +170,7 @@ impl Settings {
     /// True if the flags rule out real containers.
     pub fn is_simulated(&self) -> bool {
         match self.containers.kind(self.runtime) {
-            RuntimeKind::Auto => self.nodes > 1,
+            RuntimeKind::Auto => self.nodes > 1 && !self.is_isolated(),
             RuntimeKind::Hollow | RuntimeKind::None => true,
             RuntimeKind::Containers | RuntimeKind::Cri => false,
         }
@@ -178,11 +178,12 @@ impl Settings {
 
     /// True unless the flags rule out further nodes beside one with real containers.
     pub fn can_share_runtime(&self) -> bool {
-        !self.host.is_server && self.has_built_in_pods()
+        !self.host.is_server && !network::isolation::is_inside() && self.has_built_in_pods()
     }
 
     fn has_built_in_pods(&self) -> bool {
-        self.containers.kind(self.runtime) != RuntimeKind::Cri && self.network.cni().is_none()
+        let is_cri = self.containers.kind(self.runtime) == RuntimeKind::Cri;
+        self.is_isolated() || !is_cri && self.network.cni().is_none()
     }
 
     /// Address at which other hosts reach this one.
@@ -198,6 +199,7 @@ impl Settings {
         self.preload.check(self.containers.kind(self.runtime))?;
         self.containers.check(self.runtime)?;
         self.per_node.check(self.nodes)?;
+        self.check_isolation()?;
         self.check_nodes()?;
         self.check_lifetimes()?;
         self.parts.controllers.check_ranges(self.service_ranges.get().iter())?;
@@ -260,7 +262,10 @@ impl Settings {
         let is_on = !self.parts.no_local_volumes && !self.parts.no_controller_manager;
         is_on.then(|| LocalVolumes {
             node: self.host.name.clone(),
-            directory: data_dir.join("volumes"),
+            directory: match network::isolation::is_inside() {
+                true => local::isolated::VOLUMES.into(),
+                false => data_dir.join("volumes"),
+            },
         })
     }
 

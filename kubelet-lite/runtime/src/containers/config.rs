@@ -68,7 +68,7 @@ pub fn check() -> Result<(), String> {
         return Err("network namespaces and cgroups need root".to_owned());
     }
     // Without root, containers may do without limits.
-    if !network::node_netns::is_separate() {
+    if !network::isolation::is_rootless() {
         cgroup::check()?;
     }
     // On a thread of its own, which ends with the namespaces it has created.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use network::PodPorts;
 use network::nat::Masquerade;
+use network::{PodPorts, node_netns};
 
 use super::directory::SandboxRecord;
 use super::state::{Containers, blocking, failed};
@@ -17,7 +17,7 @@ impl Containers {
         let Some(ports) = pod_ports(record) else {
             return Ok(());
         };
-        if self.rootless.is_some() {
+        if node_netns::is_separate() {
             return self.proxy.open(&record.id, ports).await.map_err(failed(OPEN));
         }
         let (nat, id) = (self.nat.clone(), record.id.clone());
@@ -29,7 +29,7 @@ impl Containers {
         if pod_ports(record).is_none() {
             return Ok(());
         }
-        if self.rootless.is_some() {
+        if node_netns::is_separate() {
             self.proxy.close(&record.id);
             return Ok(());
         }
@@ -49,7 +49,7 @@ impl Containers {
                 Some((state.record.id.clone(), ports))
             })
             .collect();
-        if self.rootless.is_some() {
+        if node_netns::is_separate() {
             for (id, ports) in open {
                 if let Err(error) = self.proxy.open(&id, ports).await {
                     tracing::warn!(error, "a port of a running pod is not restored");

@@ -71,9 +71,10 @@ mod sysctl;
 mod user;
 mod volume;
 
-pub use cgroup::{MAX_PIDS, delegation};
+pub use cgroup::{MAX_PIDS, delegation, nest};
 pub use config::{ContainersConfig, OpenError, check};
 pub use handler::Handlers;
+pub use mount_tree::MountTree;
 pub use shim::shim_main;
 pub use state::Containers;
 pub(crate) use state::failed;

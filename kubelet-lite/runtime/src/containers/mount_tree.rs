@@ -28,10 +28,10 @@ struct Attributes {
     user_namespace: u64,
 }
 
-pub(crate) struct MountTree(File);
+pub struct MountTree(File);
 
 impl MountTree {
-    pub(crate) fn copy(source: &Path, propagation: Propagation) -> io::Result<Self> {
+    pub fn copy(source: &Path, propagation: Propagation) -> io::Result<Self> {
         let flags = OPEN_TREE_CLONE | libc::O_CLOEXEC | libc::AT_RECURSIVE;
         // SAFETY: the call reads one C string.
         let fd = Errno::result(source.with_nix_path(|path| unsafe {
@@ -64,7 +64,7 @@ impl MountTree {
         self.set(&Attributes { set: attributes, ..Attributes::default() }, 0)
     }
 
-    pub(crate) fn make_all_read_only(&self) -> io::Result<()> {
+    pub fn make_all_read_only(&self) -> io::Result<()> {
         let attributes = Attributes { set: MOUNT_ATTR_RDONLY, ..Attributes::default() };
         self.set(&attributes, libc::AT_RECURSIVE)
     }
@@ -87,7 +87,7 @@ impl MountTree {
     }
 
     /// The same for an absolute path that a container can change. A link on it is an error.
-    pub(crate) fn attach_without_links(self, target: &Path) -> io::Result<()> {
+    pub fn attach_without_links(self, target: &Path) -> io::Result<()> {
         let is_file = !self.0.metadata()?.is_dir();
         let mut place = rustix::fs::open("/", OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
         let mut names = target.iter().skip(1).peekable();

@@ -30,7 +30,7 @@ pub(crate) struct Rootless {
 impl Rootless {
     /// `None` with root's rights.
     pub(crate) fn detect() -> Option<Self> {
-        if !network::node_netns::is_separate() {
+        if !network::isolation::is_rootless() {
             return None;
         }
         let limits = cgroup::check_delegated();

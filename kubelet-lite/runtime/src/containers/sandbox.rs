@@ -173,7 +173,7 @@ impl Containers {
     async fn make_bridge(&self) -> Result<u32, Error> {
         let index = network::ensure_bridge(&self.names, self.config.pod_cidr).await;
         let index = index.map_err(failed(CREATE))?;
-        if self.rootless.is_some() {
+        if network::node_netns::is_separate() {
             return Ok(index); // `network::egress` is the way out.
         }
         let nat = self.nat.clone();

@@ -38,7 +38,7 @@ pub struct Containers {
     /// Index of the bridge. Created with the first pod, so that a start without pods costs nothing.
     pub(crate) bridge: Arc<OnceCell<u32>>,
     pub(crate) nat: Arc<NatTable>,
-    /// In place of `nat` on a node without root.
+    /// In place of `nat` on a node whose pods have a separate network.
     pub(crate) proxy: Arc<PortProxy>,
     pub(crate) rootless: Option<Rootless>,
     /// The place of shims and new pods under systemd.

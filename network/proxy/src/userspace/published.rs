@@ -1,12 +1,13 @@
 //! Ports of the host that lead to one port at a node's address, as a container's published ports do.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::OwnedFd;
 
 use http_server::budget::{Purpose, Room};
 use network::Protocol;
 use tokio::net::{TcpListener, UdpSocket};
+use tokio::sync::watch;
 
 use super::balancer::Balancer;
 use super::listeners::{MAX_SOCKETS, bind};
@@ -25,24 +26,59 @@ impl Published {
         Ok(Self { socket: bind(Frontend { address, protocol })?, protocol })
     }
 
+    /// `socket` listens already, and does not block.
+    pub fn of_listener(socket: OwnedFd) -> Self {
+        Self { socket, protocol: Protocol::Tcp }
+    }
+
     /// Relays to `target` in the pods' network until it is dropped. Pods see the node as their client.
     pub async fn serve(self, target: SocketAddr) -> io::Result<()> {
-        let port = ServicePort { cluster: vec![target], ..ServicePort::default() }.into();
-        let route = Route { exposure: Exposure::NodePort, policy: Policy::Cluster, port };
-        let mut balancer = Balancer::new(route, None);
+        let mut balancer = Balancer::new(route(&[target.ip()], target.port()), None);
         // While no pod has the target, it may be this very socket.
         balancer.refused = Some(target.ip());
+        self.relay(balancer, |_| async {}).await
+    }
+
+    /// Relays each new client to `port` of one of the present `hosts`, in turn.
+    pub async fn serve_among(
+        self,
+        mut hosts: watch::Receiver<Vec<IpAddr>>,
+        port: u16,
+    ) -> io::Result<()> {
+        let balancer = Balancer::new(route(&hosts.borrow_and_update(), port), None);
+        let follow = move |relay: Relay| async move {
+            while hosts.changed().await.is_ok() {
+                relay.balancer().route = route(&hosts.borrow_and_update(), port);
+            }
+        };
+        self.relay(balancer, follow).await
+    }
+
+    async fn relay<F: Future<Output = ()>>(
+        self,
+        balancer: Balancer,
+        beside: impl FnOnce(Relay) -> F,
+    ) -> io::Result<()> {
         let room = Room::new(Purpose::Services, 2, MAX_SOCKETS);
         let slot = room.take().await;
         let relay = Relay::new(balancer, room, Gate::open());
+        let beside = beside(relay.clone());
         match self.protocol {
             Protocol::Tcp => {
-                relay.serve_tcp(TcpListener::from_std(self.socket.into())?, slot).await;
+                let listener = TcpListener::from_std(self.socket.into())?;
+                tokio::join!(relay.serve_tcp(listener, slot), beside);
             }
             Protocol::Udp | Protocol::Sctp => {
-                relay.serve_udp(UdpSocket::from_std(self.socket.into())?, slot).await;
+                let socket = UdpSocket::from_std(self.socket.into())?;
+                tokio::join!(relay.serve_udp(socket, slot), beside);
             }
         }
         Ok(())
     }
+}
+
+fn route(hosts: &[IpAddr], port: u16) -> Route {
+    let cluster = hosts.iter().map(|host| SocketAddr::new(*host, port)).collect();
+    let port = ServicePort { cluster, ..ServicePort::default() }.into();
+    Route { exposure: Exposure::NodePort, policy: Policy::Cluster, port }
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use serde_json::{Value, json};
-use servers::bootstrap_token::{DEFAULT_GROUP, USAGES};
+use run::bootstrap_token::{DEFAULT_GROUP, USAGES};
 use settings::cluster_file;
 
 use super::{Configuration, Role, documents, set, yaml};

@@ -10,6 +10,5 @@ mod neighbourhood;
 mod places;
 mod running;
 
-pub use self::control::NodeControl;
 pub(super) use self::neighbourhood::Neighbourhood;
 pub(super) use self::running::Neighbours;

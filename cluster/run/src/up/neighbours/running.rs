@@ -14,12 +14,11 @@ use kubelet_lite::volume::setup::unmount_all;
 use kubelet_lite::{KubeletConfig, KubeletServer};
 use local::nodes::Neighbour;
 use network::{ipam, node_netns};
-use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use super::neighbourhood::Neighbourhood;
 use super::places;
-use crate::node_objects::{delete_objects, set_conditions};
+use crate::node_objects::{delete_objects, mark_stopped};
 use crate::supervisor::{Stage, Supervisor};
 use crate::up::kubelets::Launcher;
 use crate::up::published::PublishedPorts;
@@ -105,14 +104,8 @@ impl Neighbours {
         if stopped {
             return Ok(format!("node {name} is stopped already"));
         }
-        // Otherwise its pods would stay in their Services until the Lease has run out.
         let now = Time(self.template.clock.now().as_second());
-        let ready = json!({
-            "type": "Ready", "status": "False", "reason": "NodeStopped",
-            "message": format!("stopped; `coracle node start {name}` starts it"),
-            "lastHeartbeatTime": now, "lastTransitionTime": now,
-        });
-        set_conditions(&self.neighbourhood.admin, &name, &[ready])
+        mark_stopped(&self.neighbourhood.admin, &name, now)
             .await
             .context("the node is stopped, and its Node does not tell")?;
         Ok(format!("node {name} is stopped"))

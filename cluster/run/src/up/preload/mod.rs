@@ -11,4 +11,4 @@ mod start;
 mod tracker;
 
 pub use self::faults::Faults;
-pub use self::start::Preload;
+pub use self::start::{Preload, Target};

@@ -32,6 +32,27 @@ pub struct Preload {
     failed_images: Vec<Failed>,
 }
 
+/// The cluster that gets the manifests.
+pub struct Target {
+    pub connector: client::Connector,
+    /// The node that gets the events.
+    pub node: String,
+    /// See [`ControlPlane::ready`].
+    pub ready: CancellationToken,
+    pub is_read_only: bool,
+}
+
+impl Target {
+    pub fn of(cluster: &ControlPlane) -> Self {
+        Self {
+            connector: cluster.connector.clone(),
+            node: cluster.name.clone(),
+            ready: cluster.ready.clone(),
+            is_read_only: cluster.store.is_read_only(),
+        }
+    }
+}
+
 impl Preload {
     /// Loads the images. It has to come before this process enters a user namespace, in which Docker and Podman
     /// would take the user for root.
@@ -56,14 +77,14 @@ impl Preload {
     /// Applies the manifests, and starts the parts that follow them and the images. Returns notes about the faults.
     pub async fn apply(
         self,
-        cluster: &ControlPlane,
+        cluster: Target,
         stage: &Stage,
         events: EventRecorder,
         faults: Faults,
     ) -> anyhow::Result<Vec<String>> {
         let Self { data_dir, mut tracker, required, failed_images } = self;
         let reporter =
-            Reporter { faults: faults.clone(), events, node: node_reference(&cluster.name) };
+            Reporter { faults: faults.clone(), events, node: node_reference(&cluster.node) };
         images::follow(stage, failed_images, data_dir, reporter.clone());
         if !tracker.has_paths() {
             return Ok(faults.notes());
@@ -72,7 +93,7 @@ impl Preload {
         cluster.ready.cancel();
         match required {
             // A full cluster has to start, or nobody could make room in it.
-            Some(all) if cluster.store.is_read_only() => {
+            Some(all) if cluster.is_read_only => {
                 let reason = "it waits for room in the store";
                 tracker.keep_refused(all.into_iter().map(|one| (one, reason.to_owned())).collect());
             }

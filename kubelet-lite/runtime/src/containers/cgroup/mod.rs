@@ -7,6 +7,7 @@
 pub(crate) mod all_pods;
 pub mod delegation;
 pub(crate) mod huge_pages;
+pub mod nest;
 mod running;
 pub(crate) mod scope;
 mod statistics;

@@ -1,0 +1,7 @@
+//! `coracle node`.
+
+mod command;
+mod copy;
+mod enter;
+
+pub use self::command::{NodeArguments, run};

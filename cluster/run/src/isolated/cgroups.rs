@@ -1,0 +1,25 @@
+//! The names of the cgroups of a cluster's isolated nodes.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use container_runtime::containers::nest;
+
+/// By the directory's inode, so that a copy has other groups, and a directory that was moved the same.
+fn of_cluster(data_dir: &Path) -> std::io::Result<String> {
+    let directory = std::fs::metadata(data_dir)?;
+    Ok(format!("/coracle.{:x}.{:x}", directory.dev(), directory.ino()))
+}
+
+pub fn of_node(data_dir: &Path, number: u32) -> std::io::Result<String> {
+    Ok(format!("{}/node-{number}", of_cluster(data_dir)?))
+}
+
+/// Removes the groups of nodes that have ended, which is all that they leave. The caller holds the directory.
+pub fn sweep(data_dir: &Path) {
+    if let Ok(group) = of_cluster(data_dir)
+        && let Err(error) = nest::remove(&group)
+    {
+        tracing::warn!(%error, "the cgroup {group} stays");
+    }
+}

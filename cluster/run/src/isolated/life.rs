@@ -1,0 +1,221 @@
+//! The life of the machine's process: ports and switch first, then the nodes, and their stop in reverse.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::Context;
+use client::EventRecorder;
+use container_runtime::image::Store;
+use local::address::advertised_address;
+use local::data_dir::images_path;
+use local::files::{self, cannot};
+use local::nodes::Roster;
+use local::reserve;
+use local::service::{data_disk, notify};
+use network::node_netns;
+use network::switch::Switch;
+use nix::mount::MsFlags;
+use nix::sched::{CloneFlags, unshare};
+use settings::cluster::Settings;
+use tokio::sync::watch;
+
+use super::fleet::Fleet;
+use super::plan::{self, Plan};
+use super::ports::Ports;
+use super::{cgroups, choice, machine, root};
+use crate::checkup;
+use crate::endpoint::{Address, Endpoint, Facts, IsolatedFacts, NodeControl};
+use crate::host::signals::Signals;
+use crate::host::sudo_user::KubeconfigCopy;
+use crate::host::{rootless, runtime};
+use crate::local_registry::LocalRegistry;
+use crate::supervisor::{Stage, Supervisor};
+use crate::up::announce::Announcement;
+use crate::up::directory::DataDir;
+use crate::up::life::StoppedAtOnce;
+use crate::up::preload::{Faults, Preload, Target};
+use crate::up::run_file::RunFile;
+use crate::up::{identity, space};
+
+/// Runs the cluster until a signal comes or its control plane ends. Without root, the process is in its user
+/// namespace. Must be called before any thread exists.
+pub fn run(options: &Settings, data_dir: &DataDir, preload: Preload, started: Instant) -> anyhow::Result<()> {
+    let mut options = options.clone();
+    if !options.record.values.has("bind-address") {
+        options.bind_address = Ipv4Addr::LOCALHOST.into();
+    }
+    let roster = choice::settle(Roster::read(data_dir.path())?, &options)?;
+    enter(data_dir.path()).with_context(|| format!("cannot isolate nodes; {}", checkup::obstacle()))?;
+    let life = Life { options: &options, data_dir, started, supervisor: Supervisor::default() };
+    let result = runtime::serve_small(life.run(roster, preload));
+    cgroups::sweep(data_dir.path());
+    // `run.json` exists only while the cluster runs.
+    let _ = std::fs::remove_file(data_dir.run_file());
+    result
+}
+
+/// Gives the process the namespace of the switch, in mounts that end with it.
+fn enter(data_dir: &Path) -> anyhow::Result<()> {
+    rootless::refusal().map_or(Ok(()), |reason| Err(anyhow::anyhow!(reason)))?;
+    unshare(CloneFlags::CLONE_NEWNS).context("the kernel refuses a mount namespace")?;
+    root::propagate(MsFlags::MS_SLAVE)?;
+    let directory = plan::namespaces(data_dir);
+    root::mount_new("tmpfs", &directory, Some("mode=700"))?;
+    Ok(node_netns::separate(&directory)?)
+}
+
+struct Life<'a> {
+    options: &'a Settings,
+    data_dir: &'a DataDir,
+    started: Instant,
+    supervisor: Supervisor,
+}
+
+/// The parts of the machine's process.
+struct Parts {
+    stage: Stage,
+    endpoint: Endpoint,
+    ports: Ports,
+    registry: LocalRegistry,
+    copy: Option<KubeconfigCopy>,
+}
+
+impl Life<'_> {
+    async fn run(&self, roster: Roster, preload: Preload) -> anyhow::Result<()> {
+        let (options, path) = (self.options, self.data_dir.path());
+        let mut signals = Signals::install()?.with_hangup()?;
+        let mut parts = Parts {
+            stage: self.supervisor.stage(),
+            endpoint: Endpoint::start(path, &self.supervisor),
+            ports: Ports::bind(options, &self.data_dir.runtime()).await?,
+            registry: LocalRegistry::start(options.local_registry, path, self.supervisor.stage())?,
+            copy: KubeconfigCopy::for_sudo_user(path),
+        };
+        let mut fleet = self.fleet(roster, &parts.ports).await?;
+        machine::serve(&parts.stage, &plan::sockets(path), parts.registry.port()).await?;
+        parts.ports.serve(&parts.stage, &fleet.serving.subscribe());
+        let outcome = tokio::select! {
+            outcome = self.serve(&mut fleet, &parts, preload, &mut signals) => outcome,
+            failure = self.supervisor.failed() => Err(failure),
+        };
+        let stop = async {
+            fleet.halt_all().await;
+            parts.stage.stop().await;
+            parts.registry.stop().await;
+            parts.copy.iter().filter(|_| self.is_temporary()).for_each(KubeconfigCopy::remove);
+        };
+        tokio::select! {
+            () = stop => outcome,
+            signal = signals.next() => Err(StoppedAtOnce(signal).into()),
+        }
+    }
+
+    async fn fleet(&self, roster: Roster, ports: &Ports) -> anyhow::Result<Fleet> {
+        let (options, path) = (self.options, self.data_dir.path());
+        let offered = [options.bind_address, advertised_address(options.bind_address)];
+        let plan = Plan {
+            options: options.clone(),
+            data_dir: path.to_owned(),
+            program: std::env::current_exe().context("cannot find this program's own file")?,
+            ingress_ports: ports.ingress_flags.clone(),
+            api_addresses: offered.into_iter().filter(|one| !one.is_unspecified()).collect(),
+            pull_settings: pull_settings(),
+            resolver: std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default(),
+            seed: cgroups::of_node(path, 0)?,
+        };
+        // First, because it closes its directory to other users.
+        Store::open(images_path(path))?;
+        for mount in plan.shared().iter().filter(|mount| !mount.source.exists()) {
+            std::fs::create_dir_all(&mount.source).with_context(cannot("create", &mount.source))?;
+        }
+        cgroups::sweep(path);
+        identity::note_first_start(path)?;
+        if roster != Roster::read(path)? {
+            reserve::spend_on(path, || roster.write(path))?;
+        }
+        let is_dual_stack = options.service_ranges.get().v6().is_some()
+            || options.parts.controllers.pod_ranges().is_some_and(|ranges| ranges.ipv6.is_some());
+        Ok(Fleet {
+            plan,
+            switch: Switch::create(is_dual_stack).await.context("cannot create the nodes' network")?,
+            all: roster.isolated.context("the roster has no isolated nodes")?,
+            declared: roster.declared,
+            api_url: ports.urls.apiserver.clone(),
+            running: BTreeMap::new(),
+            serving: watch::Sender::default(),
+            states: watch::Sender::default(),
+        })
+    }
+
+    /// Announces the cluster once its nodes are ready, and returns when it is to stop.
+    async fn serve(
+        &self,
+        fleet: &mut Fleet,
+        parts: &Parts,
+        preload: Preload,
+        signals: &mut Signals,
+    ) -> anyhow::Result<()> {
+        let (path, faults) = (self.data_dir.path(), Faults::default());
+        let (control, orders) = NodeControl::channel();
+        let mut addresses = parts.ports.addresses.clone();
+        addresses.extend(parts.registry.address().map(|address| Address::new("registry", address)));
+        let control_planes = (1..=fleet.all.control_planes)
+            .map(|number| (fleet.all.name(number), fleet.all.kubelet(path, number)));
+        let isolated = IsolatedFacts { states: fleet.states.subscribe(), control_planes: control_planes.collect() };
+        parts.endpoint.tell(Facts {
+            addresses,
+            nodes: Some(control),
+            faults: faults.clone(),
+            isolated: Some(isolated),
+            ..Facts::default()
+        });
+        let of_node = signals.or_stop(fleet.start_all()).await?;
+        let mut notes = parts.ports.notes.clone();
+        notes.extend(checkup::notes(path).into_iter().filter(|note| !of_node.contains(note)));
+        let is_read_only = of_node.iter().any(|note| note == space::READ_ONLY);
+        notes.extend(of_node);
+        let admin = fleet.admission()?.admin;
+        notes.extend(parts.registry.announce(admin.clone()).await);
+        let (name, client) = (fleet.all.name(1), admin.clone());
+        let events = EventRecorder::start(admin.clone(), "coracle", &name, parts.stage.token());
+        let connector: client::Connector = std::sync::Arc::new(move |_| client.clone());
+        let target = Target { connector, node: name, ready: Default::default(), is_read_only };
+        notes.extend(signals.or_stop(preload.apply(target, &parts.stage, events, faults)).await?);
+        let kubeconfig = self.data_dir.kubeconfig();
+        let run_file = RunFile::new(&parts.ports.urls, parts.registry.address(), kubeconfig.clone());
+        run_file.record(&parts.stage, self.options, admin, path).await?;
+        parts.copy.iter().try_for_each(|copy| copy.refresh(&kubeconfig))?;
+        data_disk::remember(path);
+        let announcement = Announcement {
+            took: self.started.elapsed(),
+            kubeconfig: parts.copy.as_ref().map_or(&kubeconfig, |copy| &copy.path),
+            notes,
+            has_nodes: true,
+            persistent: !self.is_temporary(),
+            invitation: None,
+        };
+        announcement.print();
+        notify::ready();
+        tokio::select! {
+            signal = signals.next() => tracing::info!("received {signal}: stopping; repeat it to stop at once"),
+            failure = fleet.serve(orders) => return Err(failure),
+        }
+        Ok(())
+    }
+
+    fn is_temporary(&self) -> bool {
+        self.options.ephemeral || self.options.memory
+    }
+}
+
+/// The files of the machine that a pull reads unless flags name others.
+fn pull_settings() -> Vec<PathBuf> {
+    let variable = |name| std::env::var_os(name).map(PathBuf::from);
+    let docker = [variable("DOCKER_CONFIG"), variable("HOME").map(|home| home.join(".docker"))];
+    let usual = ["/etc/rancher/k3s/registries.yaml", "/etc/containerd/certs.d"].map(PathBuf::from);
+    let all = docker.into_iter().flatten().map(|directory| directory.join("config.json")).chain(usual);
+    let all = all.chain(["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().filter_map(variable));
+    all.filter(|path| path.is_absolute() && files::open(path).is_ok()).collect()
+}

@@ -1,0 +1,295 @@
+//! The command, the files and the mounts of each isolated node, from the settings of the cluster.
+
+use std::fmt::Write;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use base::file::{PRIVATE, PUBLIC};
+use local::data_dir::{self, BOOTSTRAP_KUBECONFIG, Entry};
+use local::isolated::{Isolated, KUBELET, VOLUMES};
+use local::nodes::MAX_NODES;
+use network::isolation::{self, MACHINE, MACHINE_NAMES, RESOLVERS};
+use objects::fields::text;
+use settings::cluster::Settings;
+use settings::cluster::isolation::FLAGS;
+use settings::kinds::Kind;
+use settings::{Role, Values};
+
+use super::init::{PROGRAM, Spec};
+use super::root::{File, Mount, Root};
+
+/// The ports of a control plane within its node.
+pub const API_PORT: u16 = 6443;
+pub const STORE_PORT: u16 = 2379;
+/// Settings that the machine's process carries out, or gives each node in another form.
+#[rustfmt::skip]
+const OF_MACHINE: [&str; 18] = [
+    "apply", "bind-address", "client-port", "config", "data-dir", "ephemeral", "image", "ingress-http-port",
+    "ingress-https-port", "mount", "node-label", "node-taint", "nodes", "peer-port", "publish", "registry",
+    "registry-port", "secure-port",
+];
+const OF_FIRST_NODE: [&str; 2] = ["ingress", "pod-manifest-path"];
+/// Settings whose paths are the node's own. All other paths are the machine's.
+const NODE_PATHS: [&str; 5] =
+    ["cni-bin-dir", "cni-conf-dir", "container-logs-dir", "pod-logs-dir", "subnet-file"];
+/// Has the directories of the files that a node writes to the machine, by their flags.
+const OUTPUTS: &str = "/run/coracle-outputs";
+const SERVER_TOKEN: &str = "/run/coracle-server-token";
+const SOCKETS: &str = "/run/coracle-machine";
+const PULL_RECORDS: &str = Entry::PullRecords.name();
+
+pub struct Plan {
+    pub options: Settings,
+    pub data_dir: PathBuf,
+    /// This binary.
+    pub program: PathBuf,
+    /// The flags with the ports that the Ingress has on the machine, and so on its node: redirects name them.
+    pub ingress_ports: Vec<String>,
+    /// The addresses at which the machine offers the API.
+    pub api_addresses: Vec<IpAddr>,
+    /// The machine's files that pulls read without a flag.
+    pub pull_settings: Vec<PathBuf>,
+    /// The machine's `resolv.conf`.
+    pub resolver: String,
+    /// For the nodes' machine ids.
+    pub seed: String,
+}
+
+/// The secret with which a node joins.
+pub enum Entrance {
+    /// It has joined before, or is the first.
+    None,
+    ServerToken(String),
+    Kubeconfig(String),
+}
+
+/// Has the network namespaces, as mounts that only the machine's process sees.
+pub fn namespaces(data_dir: &Path) -> PathBuf {
+    crate::host::rootless::network_directory(&data_dir::runtime_path(data_dir))
+}
+
+/// Has the sockets that the machine's process offers to nodes.
+pub fn sockets(data_dir: &Path) -> PathBuf {
+    data_dir::runtime_path(data_dir).join("machine")
+}
+
+pub fn api_url(number: u32) -> String {
+    format!("https://{}:{API_PORT}", isolation::address(number))
+}
+
+impl Plan {
+    /// The directories that all nodes have from the cluster's.
+    pub fn shared(&self) -> [Mount; 4] {
+        let (path, kubelet) = (&self.data_dir, Path::new(KUBELET));
+        [
+            Mount::writable(data_dir::images_path(path), data_dir::images_path(kubelet)),
+            Mount::writable(data_dir::runtime_path(path).join(PULL_RECORDS), kubelet.join(PULL_RECORDS)),
+            Mount::writable(Entry::Volumes.at(path), VOLUMES),
+            Mount::writable(sockets(path), SOCKETS),
+        ]
+    }
+
+    pub fn spec(&self, all: &Isolated, number: u32, cgroup: Option<String>, entrance: Entrance) -> Spec {
+        let role = match all.is_control_plane(number) {
+            true if all.control_planes == 1 => Role::Up,
+            true => Role::Server,
+            false => Role::Agent,
+        };
+        let (values, mut mounts) = self.values(role, number);
+        mounts.extend(self.pull_settings.iter().map(Mount::shown));
+        if role != Role::Agent {
+            let source = all.store_directory(&self.data_dir, number);
+            mounts.push(Mount::writable(source, self.data_dir_within(role, number)));
+        }
+        mounts.push(Mount { target: PROGRAM.into(), ..Mount::shown(&self.program) });
+        mounts.extend(self.shared());
+        mounts.extend(self.named_mounts(number));
+        let mut words = [vec![role.name().to_owned()], values.words(), self.words(role, all, number)].concat();
+        let mut files = self.files(all, number);
+        match entrance {
+            Entrance::None => {}
+            Entrance::ServerToken(text) => {
+                words.extend([format!("--server={}", api_url(1)), format!("--token-file={SERVER_TOKEN}")]);
+                files.push(File { path: SERVER_TOKEN.into(), text, mode: PRIVATE });
+            }
+            Entrance::Kubeconfig(text) => {
+                files.push(File { path: Path::new(KUBELET).join(BOOTSTRAP_KUBECONFIG), text, mode: PRIVATE });
+            }
+        }
+        let root = Root {
+            directory: all.root(&self.data_dir, number),
+            hidden: namespaces(&self.data_dir),
+            cgroup,
+            claimed: (role == Role::Agent).then(|| KUBELET.into()),
+            files,
+            mounts,
+        };
+        Spec { name: all.name(number), root, words }
+    }
+
+    /// The cluster's settings that hold for the node, and the mounts of the files that they name.
+    fn values(&self, role: Role, number: u32) -> (Values, Vec<Mount>) {
+        let (known, mut values) = (role.command(), self.options.record.values.clone());
+        values.retain(|name| {
+            known.get_arguments().any(|flag| flag.get_long() == Some(name))
+                && !OF_MACHINE.contains(&name)
+                && !FLAGS.contains(&name)
+                && (number == 1 || !OF_FIRST_NODE.contains(&name))
+        });
+        values.set("runtime", Kind::Plain, "containers");
+        let (mut mounts, given) = (Vec::new(), values.clone());
+        for (name, kind, items) in given.entries().filter(|(name, ..)| !NODE_PATHS.contains(name)) {
+            let paths = items.iter().map(|item| match kind {
+                Kind::Program => Path::new(item.rsplit('=').next().unwrap_or(item)),
+                _ => Path::new(item),
+            });
+            for path in paths.filter(|path| path.is_absolute()) {
+                match kind {
+                    Kind::Plain | Kind::Secret | Kind::Image => {}
+                    Kind::Output => {
+                        let file = path.file_name().unwrap_or_default();
+                        let place = if number == 1 { Path::new(OUTPUTS).join(name) } else { "/var/log".into() };
+                        values.set(name, kind, place.join(file).display());
+                        mounts.extend((number == 1).then(|| Mount::writable(base::file::parent(path), place)));
+                    }
+                    // The node's command names a file that is missing.
+                    _ => mounts.extend(path.exists().then(|| Mount::shown(path))),
+                }
+            }
+        }
+        (values, mounts)
+    }
+
+    fn data_dir_within(&self, role: Role, number: u32) -> &Path {
+        match role {
+            _ if number == 1 => &self.data_dir,
+            Role::Agent => Path::new(KUBELET),
+            _ => Path::new(data_dir::OF_ROOT),
+        }
+    }
+
+    fn words(&self, role: Role, all: &Isolated, number: u32) -> Vec<String> {
+        let data_dir = self.data_dir_within(role, number);
+        let mut words = vec![
+            format!("--data-dir={}", data_dir.display()),
+            format!("--node-name={}", all.name(number)),
+            format!("--node-ip={}", isolation::address(number)),
+        ];
+        words.extend(self.options.parts.marks.taints(number).iter().map(|taint| {
+            let [key, value, effect] = ["key", "value", "effect"].map(|field| text(taint, field));
+            format!("--node-taint={key}={value}:{effect}")
+        }));
+        if role != Role::Agent {
+            words.extend(self.api_addresses.iter().map(|address| format!("--tls-san={address}")));
+        }
+        if number == 1 {
+            words.extend(self.ingress_ports.iter().cloned());
+        }
+        words
+    }
+
+    /// Outer ones first.
+    fn named_mounts(&self, number: u32) -> Vec<Mount> {
+        let own = self.options.per_node.mount.iter().filter(|one| one.node.is_none_or(|of| of == number));
+        let mut mounts = Vec::from_iter(own.map(|one| Mount {
+            read_only: one.read_only,
+            ..Mount::writable(&one.host_path, &one.node_path)
+        }));
+        mounts.sort_by_key(|mount| mount.target.components().count());
+        mounts
+    }
+
+    fn files(&self, all: &Isolated, number: u32) -> Vec<File> {
+        let name = all.name(number);
+        let mut hosts = format!("127.0.0.1 localhost\n::1 localhost\n{MACHINE} {}\n", MACHINE_NAMES.join(" "));
+        // Also the nodes that may be added later.
+        for other in 1..=MAX_NODES {
+            let _ = writeln!(hosts, "{} {}", isolation::address(other), all.name(other));
+        }
+        let id = local::files::sha256(format!("{} {name}", self.seed).as_bytes());
+        let texts = [
+            ("hostname", format!("{name}\n")),
+            ("hosts", hosts),
+            ("resolv.conf", resolver(&self.resolver)),
+            ("machine-id", format!("{}\n", &id[..32])),
+            ("passwd", "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n".into()),
+            ("group", "root:x:0:\nnogroup:x:65534:\n".into()),
+        ];
+        texts.map(|(name, text)| File { path: Path::new("/etc").join(name), text, mode: PUBLIC }).into()
+    }
+}
+
+/// The machine's `resolv.conf`, with the addresses that stand for its name servers.
+fn resolver(of_machine: &str) -> String {
+    let is_of = |line: &str, words: &[&str]| line.split_whitespace().next().is_some_and(|first| words.contains(&first));
+    let count = of_machine.lines().filter(|line| is_of(line, &["nameserver"])).count();
+    let servers = RESOLVERS.iter().take(count.max(1)).map(|address| format!("nameserver {address}"));
+    let rest = of_machine.lines().filter(|line| is_of(line, &["search", "domain", "options"]));
+    servers.chain(rest.map(str::to_owned)).map(|line| line + "\n").collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use local::nodes::Roster;
+    use settings::Record;
+
+    use super::*;
+    use crate::isolated::choice::settle;
+    use crate::isolated::choice::tests::options;
+
+    fn specs(line: &str) -> Vec<Spec> {
+        let options = options(line);
+        let all = settle(Roster::default(), &options).expect("new").isolated.expect("isolated");
+        let plan = Plan {
+            options,
+            data_dir: "/data".into(),
+            program: "/bin/coracle".into(),
+            ingress_ports: vec![],
+            api_addresses: vec![],
+            pull_settings: vec![],
+            resolver: String::new(),
+            seed: String::new(),
+        };
+        all.nodes.keys().map(|number| plan.spec(&all, *number, None, Entrance::None)).collect()
+    }
+
+    #[test]
+    fn each_node_gets_the_settings_that_are_its_own_in_a_form_that_its_command_takes() {
+        let line = "--isolated --nodes 3 --control-planes 2 --ingress --max-pods 7 --publish 80:80 --registry \
+                    --node-taint a:NoSchedule@3 --audit-log-path /logs/audit.log --mount /proc:/m:ro@3";
+        let specs = specs(&line.split_whitespace().collect::<Vec<_>>().join(" "));
+        let expected = [
+            "server --audit-log-path=/run/coracle-outputs/audit-log-path/audit.log --ingress --max-pods=7 \
+             --runtime=containers --data-dir=/data --node-name=coracle-control-plane --node-ip=172.30.255.2",
+            "server --audit-log-path=/var/log/audit.log --max-pods=7 --runtime=containers \
+             --data-dir=/var/lib/coracle --node-name=coracle-control-plane2 --node-ip=172.30.255.3",
+            "agent --max-pods=7 --runtime=containers --data-dir=/var/lib/kubelet --node-name=coracle-worker \
+             --node-ip=172.30.255.4 --node-taint=a=:NoSchedule",
+        ];
+        for (spec, expected) in specs.iter().zip(expected) {
+            assert_eq!(spec.words.join(" "), expected);
+            let record = Record::unresolved(&spec.words, Path::new("/")).expect(expected);
+            record.check().expect(expected);
+        }
+        let has = |at: usize, source: &str| specs[at].root.mounts.iter().any(|one| one.source == Path::new(source));
+        assert_eq!([0, 1, 2].map(|at| has(at, "/data")), [true, false, false]);
+        assert_eq!([0, 1, 2].map(|at| has(at, "/logs")), [true, false, false]);
+        assert_eq!([0, 1, 2].map(|at| has(at, "/proc")), [false, false, true]);
+    }
+
+    #[test]
+    fn the_names_in_the_lists_are_flags() {
+        let up = Role::Up.command();
+        for name in OF_MACHINE.iter().chain(&OF_FIRST_NODE).chain(&NODE_PATHS).chain(&FLAGS) {
+            assert!(up.get_arguments().any(|flag| flag.get_long() == Some(name)), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_node_keeps_the_machines_search_path_and_not_its_servers() {
+        let machine = "# x\nnameserver 127.0.0.53\nsearch corp\nnameserver ::1\n";
+        let expected = "nameserver 172.30.254.53\nnameserver 172.30.254.54\nsearch corp\n";
+        assert_eq!(resolver(machine), expected);
+        assert_eq!(resolver(""), "nameserver 172.30.254.53\n");
+    }
+}

@@ -1,0 +1,95 @@
+//! The ports that an isolated cluster has on the machine, and their relays to the nodes.
+
+use std::net::{IpAddr, SocketAddr};
+use std::os::fd::OwnedFd;
+use std::path::Path;
+
+use anyhow::Context;
+use network::isolation::address;
+use proxy::Published;
+use settings::cluster::Settings;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+
+use super::plan::{API_PORT, STORE_PORT};
+use crate::data_plane::{INGRESS_HTTP, INGRESS_HTTPS, Legacy};
+use crate::endpoint::Address;
+use crate::supervisor::Stage;
+use crate::up::ingress_ports::IngressPorts;
+use crate::up::listeners::{Listeners, Urls};
+use crate::up::published;
+
+pub struct Ports {
+    pub urls: Urls,
+    pub notes: Vec<String>,
+    /// For `coracle status`.
+    pub addresses: Vec<Address>,
+    /// Flags that give the first node's Ingress the same ports.
+    pub ingress_flags: Vec<String>,
+    /// Each with its port at any control plane.
+    of_control_planes: Vec<(Published, u16)>,
+    of_nodes: Vec<(Published, SocketAddr)>,
+}
+
+impl Ports {
+    /// Takes all, so that a port in use changes nothing.
+    pub async fn bind(options: &Settings, runtime_dir: &Path) -> anyhow::Result<Self> {
+        let mut of_nodes = Vec::new();
+        for port in &options.per_node.publish {
+            let socket = published::bind(port, options.bind_address)?;
+            of_nodes.push((socket, (address(port.node), port.node_port).into()));
+        }
+        // No other store reaches the members.
+        let unshared = Settings { peer_port: Some(0), ..options.clone() };
+        let Listeners { apiserver, urls, etcd, mut notes, .. } = Listeners::bind(&unshared).await?;
+        let listeners = apiserver.map(|api| (api, API_PORT)).into_iter();
+        let listeners = listeners.chain(etcd.map(|etcd| (etcd.client, STORE_PORT)));
+        let relayed = |(listener, port): (TcpListener, u16)| {
+            anyhow::Ok((Published::of_listener(listener.into_std()?.into()), port))
+        };
+        let of_control_planes = listeners.map(relayed).collect::<Result<_, _>>()?;
+        let (mut addresses, mut ingress_flags) = (Vec::new(), Vec::new());
+        if options.services.ingress {
+            let ingress = IngressPorts::bind(options, runtime_dir, &mut Legacy::default()).await?;
+            for (name, scheme) in [(INGRESS_HTTP, "http"), (INGRESS_HTTPS, "https")] {
+                let socket = ingress.sockets.get(name).context("the Ingress has no port")?;
+                let listener = std::net::TcpListener::from(socket.try_clone()?);
+                let port = listener.local_addr()?.port();
+                ingress_flags.push(format!("--ingress-{scheme}-port={port}"));
+                let socket = Published::of_listener(OwnedFd::from(listener));
+                of_nodes.push((socket, (address(1), port).into()));
+            }
+            addresses.extend(ingress.urls.iter().map(|url| Address::new("Ingress", url)));
+            notes.extend(ingress.notes);
+        }
+        addresses.extend(published::addresses(options));
+        notes.push(exposure(options));
+        let urls = Urls { peer: None, ..urls };
+        Ok(Self { urls, notes, addresses, ingress_flags, of_control_planes, of_nodes })
+    }
+
+    /// `control_planes` has those that can answer.
+    pub fn serve(&mut self, stage: &Stage, control_planes: &watch::Receiver<Vec<IpAddr>>) {
+        for (socket, port) in self.of_control_planes.drain(..) {
+            let serve = socket.serve_among(control_planes.clone(), port);
+            stage.vital("published-port", |stop| stop.run_until_cancelled_owned(serve));
+        }
+        for (socket, target) in self.of_nodes.drain(..) {
+            stage.vital("published-port", |stop| stop.run_until_cancelled_owned(socket.serve(target)));
+        }
+    }
+}
+
+fn exposure(options: &Settings) -> String {
+    let is_open = |own: Option<IpAddr>| !own.unwrap_or(options.bind_address).is_loopback();
+    let published = options.per_node.publish.iter().filter(|port| is_open(port.address));
+    let open = [
+        is_open(None).then(|| "the API".to_owned()),
+        (is_open(None) && options.services.ingress).then(|| "the Ingress".to_owned()),
+    ];
+    let open = open.into_iter().flatten().chain(published.map(|port| format!("port {}", port.host_port)));
+    match Vec::from_iter(open).join(", ") {
+        open if open.is_empty() => "other machines reach nothing of the cluster".to_owned(),
+        open => format!("other machines reach {open}"),
+    }
+}

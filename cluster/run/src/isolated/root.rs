@@ -1,0 +1,218 @@
+//! The private root of an isolated node.
+//!
+//! Pods can write to it, so nothing in it is touched while the machine's files are within reach of a link: their
+//! mounts are copied first, and attached once the root has changed.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use base::file::{self, Survives};
+use container_runtime::containers::{MountTree, nest};
+use kubelet_lite::runtime::Propagation;
+use local::files::cannot;
+use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::sched::{CloneFlags, unshare};
+use nix::unistd::pivot_root;
+use serde::{Deserialize, Serialize};
+
+/// The machine's programs, for CNI plug-ins and `coracle node exec`, and what they need to run. A link is copied.
+#[rustfmt::skip]
+const OF_MACHINE: [&str; 17] = [
+    "/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/nix/store", "/etc/alternatives", "/etc/ld.so.cache",
+    "/etc/os-release", "/etc/protocols", "/etc/services", "/etc/ssl/certs", "/etc/ssl/cert.pem",
+    "/etc/ca-certificates", "/etc/pki/ca-trust", "/etc/pki/tls/certs",
+];
+/// Stays the node's own within the machine's `/usr`, because installers write there.
+const LOCAL: &str = "/usr/local";
+const DIRECTORIES: [&str; 8] =
+    ["/etc/cni/net.d", "/home", "/mnt", "/opt/cni/bin", "/root", "/usr/local/bin", "/var/log", "/var/tmp"];
+
+#[derive(Debug, Deserialize, Serialize)]
+pub struct Root {
+    pub directory: PathBuf,
+    /// A mount that the node must not hold on to.
+    pub hidden: PathBuf,
+    pub cgroup: Option<String>,
+    /// A data directory to mark before anything is mounted in it.
+    pub claimed: Option<PathBuf>,
+    pub files: Vec<File>,
+    /// In their order.
+    pub mounts: Vec<Mount>,
+}
+
+#[derive(Deserialize, Serialize)]
+pub struct File {
+    pub path: PathBuf,
+    pub text: String,
+    pub mode: u32,
+}
+
+impl std::fmt::Debug for File {
+    /// Without the text, which may be a token.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.path.fmt(f)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub struct Mount {
+    pub source: PathBuf,
+    pub target: PathBuf,
+    pub read_only: bool,
+}
+
+impl Mount {
+    pub fn writable(source: impl Into<PathBuf>, target: impl Into<PathBuf>) -> Self {
+        Self { source: source.into(), target: target.into(), read_only: false }
+    }
+
+    /// At the path that it has on the machine.
+    pub fn shown(path: impl Into<PathBuf>) -> Self {
+        let source = path.into();
+        Self { target: source.clone(), source, read_only: true }
+    }
+
+    fn take(&self) -> anyhow::Result<Piece> {
+        let copy = || {
+            let tree = MountTree::copy(&self.source, Propagation::HostToContainer)?;
+            if self.read_only { tree.make_all_read_only() } else { Ok(()) }.map(|()| tree)
+        };
+        let tree = copy().with_context(cannot("mount", &self.source))?;
+        Ok(Piece::Tree(tree, self.target.clone()))
+    }
+}
+
+/// Something of the machine on its way into the root, with its path there.
+enum Piece {
+    Tree(MountTree, PathBuf),
+    Link(PathBuf, PathBuf),
+}
+
+impl Piece {
+    fn of_machine(path: &Path) -> anyhow::Result<Self> {
+        match fs::read_link(path) {
+            Ok(target) => Ok(Self::Link(target, path.to_owned())),
+            Err(_) => Mount::shown(path).take(),
+        }
+    }
+
+    fn place(self) -> anyhow::Result<()> {
+        match self {
+            Self::Tree(tree, target) => (tree.attach_without_links(&resolved(&target)))
+                .with_context(cannot("mount at the node's", &target)),
+            Self::Link(_, path) if path.symlink_metadata().is_ok() => Ok(()),
+            Self::Link(target, path) => (fs::create_dir_all(file::parent(&path)))
+                .and_then(|()| symlink(target, &path))
+                .with_context(cannot("create the node's", &path)),
+        }
+    }
+}
+
+/// The path with the links of its existing part followed, as `/var/run` is one.
+fn resolved(path: &Path) -> PathBuf {
+    let mut found = path.ancestors().filter_map(|known| {
+        let rest = path.strip_prefix(known).ok()?.components();
+        Some(known.canonicalize().ok()?.components().chain(rest).collect())
+    });
+    found.next().unwrap_or_else(|| path.to_owned())
+}
+
+impl Root {
+    /// Moves this process into the root. Must be called before any thread exists, in the node's other namespaces.
+    pub fn enter(&self) -> anyhow::Result<()> {
+        unshare(CloneFlags::CLONE_NEWNS).context("the kernel refuses a mount namespace")?;
+        propagate(MsFlags::MS_SLAVE)?;
+        umount2(&self.hidden, MntFlags::MNT_DETACH).with_context(cannot("unmount", &self.hidden))?;
+        let cgroups = self.take_cgroups()?;
+        let present = OF_MACHINE.map(Path::new).into_iter().filter(|path| path.exists());
+        let system: Vec<Piece> = present.map(Piece::of_machine).collect::<Result<_, _>>()?;
+        let devices = Mount::writable("/dev", "/dev").take()?;
+        let named: Vec<Piece> = self.mounts.iter().map(Mount::take).collect::<Result<_, _>>()?;
+        let has_local = Path::new(LOCAL).is_dir();
+        self.pivot()?;
+
+        for directory in DIRECTORIES.map(Path::new) {
+            fs::create_dir_all(directory).with_context(cannot("create the node's", directory))?;
+        }
+        let local = has_local.then(|| Mount::writable(LOCAL, LOCAL).take()).transpose()?;
+        let run = Piece::Link("../run".into(), "/var/run".into());
+        system.into_iter().chain(local).chain([devices, run]).try_for_each(Piece::place)?;
+        for (place, mode) in [("/run", "755"), ("/dev/shm", "1777")] {
+            mount_new("tmpfs", Path::new(place), Some(&format!("mode={mode}")))?;
+        }
+        fs::create_dir_all("/tmp")?;
+        for place in ["/tmp", "/var/tmp"] {
+            fs::set_permissions(place, fs::Permissions::from_mode(0o1777))?;
+        }
+        mount_new("tmpfs", nest::place(), Some("mode=755"))?;
+        cgroups.into_iter().try_for_each(Piece::place)?;
+        if self.cgroup.is_some() {
+            nest::settle().context("cannot enter the node's cgroup")?;
+        }
+        self.claimed.iter().try_for_each(|path| local::data_dir::claim(path).map(drop))?;
+        self.files.iter().try_for_each(File::write)?;
+        named.into_iter().try_for_each(Piece::place)?;
+        // For volumes with Bidirectional propagation.
+        propagate(MsFlags::MS_SHARED)
+    }
+
+    fn take_cgroups(&self) -> anyhow::Result<Vec<Piece>> {
+        let place = nest::place();
+        let Some(group) = &self.cgroup else { return Ok(vec![Mount::shown(place).take()?]) };
+        let groups = nest::enter(group).context("cannot enter the node's cgroup")?;
+        let trees = groups.into_iter().map(|(group, place)| Mount::writable(group, place).take());
+        let entries = file::list(place)?.into_iter().map(|name| place.join(name));
+        let links = entries.filter(|path| path.is_symlink()).map(|path| Piece::of_machine(&path));
+        trees.chain(links).collect()
+    }
+
+    fn pivot(&self) -> anyhow::Result<()> {
+        let root = &self.directory;
+        fs::create_dir_all(root).with_context(cannot("create", root))?;
+        let bound = mount(Some(root), root, None::<&str>, MsFlags::MS_BIND, None::<&str>);
+        bound.with_context(cannot("mount", root))?;
+        // In a user namespace, the kernel gives these only while the machine's are in view.
+        for (kind, name) in [("proc", "proc"), ("sysfs", "sys")] {
+            let place = root.join(name);
+            ensure!(!place.is_symlink(), "{} is a link; remove it", place.display());
+            mount_new(kind, &place, None)?;
+        }
+        let change = || {
+            nix::unistd::chdir(root)?;
+            // The former root then lies on top of the new one.
+            pivot_root(".", ".")?;
+            umount2(".", MntFlags::MNT_DETACH)?;
+            nix::unistd::chdir("/")
+        };
+        change().with_context(cannot("change the root to", root))
+    }
+}
+
+impl File {
+    /// Only if it differs, because a node has to start on a full disk too.
+    fn write(&self) -> anyhow::Result<()> {
+        let Self { path, text, mode } = self;
+        if kubelet_lite::runtime::host::untrusted::holds(path, text.as_bytes()) {
+            return Ok(());
+        }
+        fs::create_dir_all(file::parent(path))
+            .and_then(|()| file::replace(path, text.as_bytes(), *mode, Survives::ProcessCrash))
+            .with_context(cannot("write the node's", path))
+    }
+}
+
+pub fn mount_new(kind: &str, place: &Path, options: Option<&str>) -> anyhow::Result<()> {
+    fs::create_dir_all(place).with_context(cannot("create", place))?;
+    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
+    let flags = if kind == "tmpfs" { flags } else { flags | MsFlags::MS_NOEXEC };
+    mount(Some(kind), place, Some(kind), flags, options)
+        .with_context(|| format!("the kernel refuses to mount {kind} at {}", place.display()))
+}
+
+/// Sets the propagation of all mounts.
+pub fn propagate(kind: MsFlags) -> anyhow::Result<()> {
+    mount(None::<&str>, "/", None::<&str>, kind | MsFlags::MS_REC, None::<&str>)
+        .context("cannot change the propagation of mounts")
+}

@@ -1,0 +1,239 @@
+//! Isolated nodes, with and without root. Each test has a network of its own.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tests::{Answer, Cluster, Up, as_nobody, coracle, eventually, get, run, until};
+
+use super::rootless::{Installed, prepare_host};
+use super::streams::sh;
+
+const NODES: [&str; 3] = ["coracle-control-plane", "coracle-worker", "coracle-worker2"];
+
+fn isolated(up: Up, flags: &[&str]) -> Up {
+    flags.iter().fold(up.arg("--isolated"), |up, flag| up.arg(*flag))
+}
+
+fn command(mut program: Command, cluster: &Cluster, words: &[&str]) -> Answer {
+    let (first, rest) = words.split_first().expect("a command");
+    run(program.arg(first).arg("--data-dir").arg(&cluster.data_dir).args(rest), "")
+}
+
+fn node(cluster: &Cluster, words: &[&str]) -> Answer {
+    command(coracle(), cluster, &[&["node"], words].concat())
+}
+
+fn create(cluster: &Cluster, object: &Value) {
+    cluster.kubectl_with(&["create", "-f", "-"], &object.to_string()).ok();
+}
+
+/// A pod with this name on a node. It has the label `app=NAME`, and `more` in its spec.
+fn start_pod(cluster: &Cluster, name: &str, node: &str, more: &Value) {
+    let volumes = more["volumes"].as_array().into_iter().flatten();
+    let mounts = volumes.map(|one| json!({"name": one["name"], "mountPath": format!("/{}", one["name"].as_str().expect("a name"))}));
+    let mut spec = more.clone();
+    spec["containers"] = json!([{"name": "main", "image": "coracle/hello:1", "volumeMounts": Vec::from_iter(mounts)}]);
+    spec["nodeSelector"] = json!({"kubernetes.io/hostname": node});
+    let metadata = json!({"name": name, "labels": {"app": name}});
+    create(cluster, &json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}));
+    cluster.kubectl(&["wait", "--for=condition=Ready", &format!("pod/{name}"), "--timeout=100s"]).ok();
+}
+
+fn expose(cluster: &Cluster, name: &str) {
+    cluster.kubectl(&["create", "service", "nodeport", name, "--tcp=80:8080", "--node-port=30080"]).ok();
+}
+
+fn answers(cluster: &Cluster, client: &str, address: &str, text: &str) -> bool {
+    sh(cluster, client, &format!("wget -T 2 -qO- {address}")).stdout.contains(text)
+}
+
+/// The processes in the namespaces of the cluster's nodes, now and later.
+fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
+    let namespace = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
+    let tasks = fs::read_dir(format!("/proc/{}/task", cluster.pid())).expect("it runs").flatten();
+    let children = String::from_iter(tasks.flat_map(|task| fs::read_to_string(task.path().join("children"))));
+    // Open, so that no other namespace gets the same number.
+    let held = Vec::from_iter(children.split_whitespace().filter_map(|pid| {
+        Some((namespace(pid)?, fs::File::open(format!("/proc/{pid}/ns/pid")).ok()?))
+    }));
+    move || {
+        let all = fs::read_dir("/proc").expect("mounted").flatten();
+        let is_alive = |entry: &fs::DirEntry| entry.path().join("exe").exists();
+        let spaces = all.filter(is_alive).filter_map(|entry| namespace(entry.file_name().to_str()?));
+        spaces.filter(|space| held.iter().any(|(own, _)| own == space)).count()
+    }
+}
+
+/// The interfaces and rules of the test's network.
+fn network() -> String {
+    run(Command::new("sh").args(["-c", "ip -o link; ip route; nft list ruleset"]), "").ok()
+}
+
+/// Checks three nodes, which publish the node port at 8081 and have `mounted` at `/mnt/named`.
+fn check_isolation(cluster: &Cluster, program: &dyn Fn() -> Command, mounted: &Path) {
+    assert_eq!(cluster.field(&["nodes"], "{.items[*].metadata.name}"), NODES.join(" "));
+    let volumes = json!([
+        {"name": "own", "hostPath": {"path": "/mnt/coracle-own", "type": "DirectoryOrCreate"}},
+        {"name": "named", "hostPath": {"path": "/mnt/named"}},
+        {"name": "logs", "hostPath": {"path": "/var/log"}},
+    ]);
+    // The same port on each node.
+    for name in NODES {
+        start_pod(cluster, name, name, &json!({"hostNetwork": true, "volumes": volumes}));
+        sh(cluster, name, &format!("touch /own/{name} /named/{name}")).ok();
+    }
+    for name in NODES {
+        assert_eq!(sh(cluster, name, "ls /own").ok().trim(), name);
+        let logs = sh(cluster, name, "ls /logs/containers").ok();
+        let pods = logs.lines().filter(|log| log.contains("_default_"));
+        assert_eq!(Vec::from_iter(pods.filter_map(|log| log.split('_').next())), [name]);
+        assert!(mounted.join(name).exists());
+        let address = cluster.field(&["node", name], "{.status.addresses[0].address}");
+        eventually("its server", || answers(cluster, NODES[1], &format!("{address}:8080"), name));
+    }
+    assert!(!Path::new("/mnt/coracle-own").exists() && get("127.0.0.1:8080").is_err());
+
+    start_pod(cluster, "web", NODES[2], &json!({}));
+    start_pod(cluster, "client", NODES[1], &json!({}));
+    expose(cluster, "web");
+    eventually("DNS and a Service across nodes", || answers(cluster, "client", "web", "web"));
+    eventually("the published port", || get("127.0.0.1:8081").is_ok_and(|page| page.body.contains("web")));
+    assert!(get("127.0.0.1:30080").is_err());
+    // The page of the published port, by way of the machine.
+    eventually("the way out", || answers(cluster, "client", "host.coracle.internal:8081", "web"));
+
+    let node = |words: &[&str]| command(program(), cluster, &[&["node"], words].concat());
+    assert_eq!(node(&["exec", "2", "sh", "-c", "uname -n; ls /mnt/coracle-own"]).ok(), format!("{0}\n{0}\n", NODES[1]));
+    assert_eq!(node(&["exec", "2", "--", "sh", "-c", "exit 7"]).code, Some(7));
+    let [sent, fetched] = ["sent", "fetched"].map(|name| mounted.join(name).display().to_string());
+    fs::write(&sent, "text").expect("written");
+    node(&["cp", &sent, "coracle-worker:/mnt/coracle-own"]).ok();
+    assert_eq!(sh(cluster, NODES[1], "cat /own/sent").ok(), "text");
+    node(&["cp", "2:/mnt/coracle-own", &fetched]).ok();
+    assert_eq!(fs::read_to_string(mounted.join("fetched/sent")).expect("copied"), "text");
+}
+
+fn three_nodes(up: Up, mounted: &Path) -> Up {
+    let mount = format!("--mount={}:/mnt/named", mounted.display());
+    isolated(up, &["--nodes=3", "--publish=0.0.0.0:8081:30080", &mount])
+}
+
+#[test]
+fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
+    let (up, mounted) = (Up::containers(), tempfile::tempdir().expect("a temporary directory"));
+    let before = network();
+    let mut cluster = three_nodes(up, mounted.path()).start();
+    check_isolation(&cluster, &coracle, mounted.path());
+    assert_eq!(network(), before);
+
+    for (fault, cure, state) in [("cut", "heal", "cut off"), ("pause", "resume", "paused")] {
+        node(&cluster, &[fault, "3"]).ok();
+        assert!(!answers(&cluster, "client", "web", "web"), "{fault}");
+        assert!(node(&cluster, &["ls"]).ok().contains(state));
+        assert!(command(coracle(), &cluster, &["status"]).stdout.contains(&format!("coracle node {cure}")));
+        node(&cluster, &[cure, "3"]).ok();
+        eventually("the pod again", || answers(&cluster, "client", "web", "web"));
+    }
+    node(&cluster, &["stop", "3"]).ok();
+    assert!(node(&cluster, &["exec", "3", "true"]).err().contains("is stopped"));
+    assert!(node(&cluster, &["stop", "1"]).err().contains("coracle down"));
+    assert_eq!(node(&cluster, &["add", "--label=new=yes"]).ok(), "node coracle-worker3 is ready\n");
+    assert_eq!(cluster.field(&["nodes", "-l", "new=yes"], "{.items[*].metadata.name}"), "coracle-worker3");
+    node(&cluster, &["rm", "4"]).ok();
+    assert!(!cluster.data_dir.join("nodes/coracle-worker3").exists());
+
+    let left = processes(&cluster);
+    node(&cluster, &["pause", "2"]).ok();
+    assert!(left() > 0);
+    assert_eq!((cluster.stop().code, left()), (Some(0), 0));
+    cluster.restart();
+    eventually("the node's files again", || sh(&cluster, NODES[1], "cat /own/sent").stdout == "text");
+    node(&cluster, &["start", "3"]).ok();
+    eventually("the pod after a restart", || answers(&cluster, "client", "web", "web"));
+}
+
+#[test]
+fn nodes_are_isolated_without_root_and_end_with_a_killed_process() {
+    prepare_host();
+    let (installed, mounted) = (Installed::new(), tempfile::tempdir().expect("a temporary directory"));
+    tests::give_to_nobody(mounted.path());
+    let mut cluster = three_nodes(Up::containers().as_nobody(installed.binary()), mounted.path()).start();
+    check_isolation(&cluster, &|| as_nobody(installed.binary()), mounted.path());
+    let left = processes(&cluster);
+    assert!(left() > 0);
+    cluster.kill();
+    eventually("the end of all processes", || left() == 0);
+    cluster.restart();
+    eventually("the pods after a kill", || answers(&cluster, "client", "web", "web"));
+}
+
+#[test]
+fn three_control_planes_go_on_without_any_one() {
+    let mut cluster = isolated(Up::containers(), &["--nodes=3", "--control-planes=3"]).start();
+    let write = |cluster: &Cluster, name: &str| {
+        until("a write", || {
+            let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+            let answer = cluster.kubectl_with(&["apply", "--request-timeout=10s", "-f", "-"], &object.to_string());
+            if answer.succeeded() { Ok(()) } else { Err(answer) }
+        });
+    };
+    for (number, fault, cure) in [("1", "cut", "heal"), ("2", "pause", "resume"), ("3", "stop", "start")] {
+        node(&cluster, &[fault, number]).ok();
+        write(&cluster, fault);
+        node(&cluster, &[cure, number]).ok();
+    }
+    assert!(node(&cluster, &["rm", "2"]).err().contains("control plane"));
+    cluster.kill();
+    cluster.restart();
+    cluster.kubectl(&["get", "configmaps", "cut", "pause", "stop"]).ok();
+
+    // The two others must not outvote the restored store.
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let backup = scratch.path().join("backup.tar.gz").display().to_string();
+    command(coracle(), &cluster, &["backup", &backup]).ok();
+    write(&cluster, "later");
+    cluster.stop();
+    command(coracle(), &cluster, &["restore", "--force", &backup]).ok();
+    cluster.restart();
+    node(&cluster, &["cut", "1"]).ok();
+    write(&cluster, "restored");
+    assert_eq!(cluster.field(&["configmaps"], "{.items[*].metadata.name}"), "cut kube-root-ca.crt pause restored stop");
+    cluster.stop();
+    command(coracle(), &cluster, &["rm", "--force"]).ok();
+}
+
+#[test]
+fn a_backup_brings_back_a_workers_volume_in_another_directory() {
+    let up = isolated(Up::containers(), &["--nodes=2"]);
+    let mut cluster = up.start();
+    let claim = json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "data"},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+    });
+    create(&cluster, &claim);
+    let volumes = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
+    start_pod(&cluster, "db", NODES[1], &json!({"volumes": volumes}));
+    sh(&cluster, "db", "touch /data/kept").ok();
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let [backup, restored] = ["backup.tar.gz", "restored"].map(|name| scratch.path().join(name));
+    command(coracle(), &cluster, &["backup", "--volumes", backup.to_str().expect("UTF-8")]).ok();
+    cluster.stop();
+    run(coracle().arg("restore").arg(&backup).arg("--data-dir").arg(&restored), "").ok();
+    // The directory knows that its nodes are isolated.
+    let restored = Up::containers().start_in(&restored);
+    eventually("the volume again", || sh(&restored, "db", "test -f /data/kept").succeeded());
+}
+
+#[test]
+fn a_node_that_cannot_start_fails_the_start_with_its_own_error() {
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let file = directory.path().join("policy.yaml");
+    fs::write(&file, "kind: Nonsense").expect("written");
+    let flag = format!("--scheduler-config={}", file.display());
+    let refusal = run(&mut isolated(Up::containers(), &[&flag]).command(&directory.path().join("data")), "").err();
+    let last = refusal.rsplit("error: ").next().expect("an error");
+    assert!(last.contains("coracle-control-plane") && last.contains("policy.yaml"), "{refusal}");
+    assert!(run(coracle().arg("node-init"), "").err().contains("only `coracle up --isolated`"));
+}
