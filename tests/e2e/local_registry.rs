@@ -8,7 +8,7 @@ use tests::{Cluster, Content, Up, coracle, hello_program, request, run, write_oc
 
 const HOSTING: [&str; 3] = ["--namespace=kube-public", "configmap", "local-registry-hosting"];
 
-fn address(cluster: &Cluster) -> String {
+pub fn address(cluster: &Cluster) -> String {
     cluster.addresses()["registry"].as_str().expect("run.json names it").to_owned()
 }
 
@@ -22,7 +22,7 @@ fn output_of(cluster: &Cluster, name: &str, image: &str, arguments: &[&str]) -> 
 }
 
 /// Pushes `app:TAG`, whose file `/tag` has the tag.
-fn push(cluster: &Cluster, tag: &str) {
+pub fn push(cluster: &Cluster, address: &str, tag: &str) {
     let (archive, program) =
         (cluster.data_dir.with_file_name("app.tar"), hello_program(&cluster.data_dir));
     let files = [
@@ -30,7 +30,7 @@ fn push(cluster: &Cluster, tag: &str) {
         Content { path: "tag", mode: 0o644, bytes: tag.as_bytes() },
     ];
     write_oci(&archive, "app", &json!({"Entrypoint": ["/hello"]}), &files).expect("writable");
-    let address = address(cluster).replace("localhost", "127.0.0.1");
+    let address = address.replace("localhost", "127.0.0.1");
     let mut archive = tar::Archive::new(File::open(archive).expect("written"));
     // The manifest is the last of the blobs.
     for entry in archive.entries().expect("an archive") {
@@ -61,8 +61,8 @@ fn a_pushed_image_survives_a_crash_runs_and_is_kept_while_it_is_used() {
     let expected = format!("host: \"{first}\"\nhostFromClusterNetwork: \"{for_pods}\"");
     assert_eq!(hosting.trim(), expected);
     output_of(&cluster, "seed", "coracle/hello:1", &["print", "x"]);
-    push(&cluster, "used");
-    push(&cluster, "unused");
+    push(&cluster, &first, "used");
+    push(&cluster, &first, "unused");
 
     cluster.kill();
     cluster.restart();

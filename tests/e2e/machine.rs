@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::process::Command;
 
 use nix::sched::CloneFlags;
-use tests::{Cluster, HOST_ADDRESS, Namespace, Up, get, ip, isolate_network, run, unshare, until};
+use tests::{Cluster, HOST_ADDRESS, Namespace, Up, as_nobody, coracle, eventually, get, ip, isolate_network, run, unshare, until};
 
+use super::local_registry::{address, push};
 use super::rootless::Installed;
 use super::streams::sh;
 
@@ -39,9 +40,34 @@ fn serve(address: &str, page: &'static str) -> u16 {
     port
 }
 
-fn start_pod(cluster: &Cluster, name: &str, spec: &str) {
+/// Answers each query for an address under `test` with 192.0.2.`last`, and any other with none.
+fn serve_names(address: &str, last: u8) {
+    let socket = UdpSocket::bind((address, 53)).expect("our own network");
+    std::thread::spawn(move || {
+        let mut query = [0; 512];
+        while let Ok((length, client)) = socket.recv_from(&mut query) {
+            let mut answer = query[..length].to_vec();
+            answer[2] |= 0x80;
+            if answer.ends_with(b"\x04test\0\0\x01\0\x01") {
+                answer[7] = 1;
+                answer.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 192, 0, 2, last]);
+            }
+            socket.send_to(&answer, client).expect("loopback");
+        }
+    });
+}
+
+fn create_pod(cluster: &Cluster, name: &str, image: &str, spec: &str) {
     let overrides = format!(r#"--overrides={{"spec": {{{spec}}}}}"#);
-    cluster.kubectl(&["run", name, "--image=coracle/hello:1", &overrides, "--", "pause"]).ok();
+    cluster.kubectl(&["run", name, "--image", image, &overrides, "--", "pause"]).ok();
+}
+
+fn start_pod(cluster: &Cluster, name: &str, spec: &str) {
+    create_pod(cluster, name, "coracle/hello:1", spec);
+    await_pod(cluster, name);
+}
+
+fn await_pod(cluster: &Cluster, name: &str) {
     cluster.kubectl(&["wait", "--for=condition=Ready", "pod", name, "--timeout=80s"]).ok();
 }
 
@@ -51,7 +77,7 @@ fn fetch(cluster: &Cluster, pod: &str, url: &str) -> Result<String, String> {
 }
 
 fn registry_port(cluster: &Cluster) -> String {
-    cluster.addresses()["registry"].as_str().expect("run.json names it").replace("localhost:", "")
+    address(cluster).replace("localhost:", "")
 }
 
 /// Starts the pods `app` and `host`, of which the second has its node's network.
@@ -90,4 +116,60 @@ fn roots_pods_reach_the_machine_and_a_registry_that_refuses_other_machines() {
 fn a_users_pods_reach_the_machine_and_its_registry() {
     let (_files, installed) = (prepare_machine(), Installed::new());
     pods_reach_the_machine_and_its_registry(installed.up());
+}
+
+/// `command` makes a command of the cluster's user.
+fn isolated_nodes_share_the_machine(up: Up, command: impl Fn() -> Command) {
+    serve_names("127.0.0.53", 1);
+    serve_names("::1", 2);
+    // As a registry of the user's own: its port is not the cluster's.
+    let other = Up::bare().arg("--registry").arg("--registry-port=0").start();
+    let up = up.arg("--isolated").arg("--nodes=2").arg("--node-prefix=t");
+    let cluster = pods_reach_the_machine_and_its_registry(up);
+    let own = format!("http://{NAME}:{}/v2/", registry_port(&other));
+    fetch(&cluster, "app", &own).expect_err("only pulls get there");
+
+    for (server, name, expected) in [("127.0.0.53", "a.test.", "192.0.2.1"), ("::1", "b.test.", "192.0.2.2")] {
+        fs::write("/etc/resolv.conf", format!("nameserver {server}\n")).expect("the test's own");
+        for pod in ["app", "host"] {
+            let found = sh(&cluster, pod, &format!("nslookup {name}")).ok();
+            assert!(found.contains(expected), "{pod}: {found}");
+        }
+    }
+
+    push(&cluster, &address(&cluster), "built-in");
+    push(&cluster, &address(&other), "own");
+    let images = [format!("{}/app:built-in", address(&cluster)), format!("{}/app:own", address(&other))];
+    let mut pods = vec![];
+    for (number, image) in images.iter().enumerate() {
+        for node in ["t-control-plane", "t-worker"] {
+            pods.push(format!("{node}-{number}"));
+            create_pod(&cluster, &pods[pods.len() - 1], image, &format!(r#""nodeName": "{node}""#));
+        }
+    }
+    pods.iter().for_each(|pod| await_pod(&cluster, pod));
+    let events = cluster.kubectl(&["get", "events", "--field-selector=reason=Failed", "-o=name"]);
+    assert_eq!(events.ok(), "");
+
+    let image = |arguments: &[&str]| {
+        run(command().arg("image").args(arguments).arg("--data-dir").arg(&cluster.data_dir), "").ok()
+    };
+    assert_eq!(image(&["ls"]).matches("/app:").count(), 2);
+    cluster.kubectl(&["delete", "pod", &pods[0], &pods[2], &pods[3], "--timeout=80s"]).ok();
+    eventually("the removal of the unused image", || {
+        image(&["prune", "--all"]).contains("app:own")
+    });
+    assert!(image(&["ls"]).contains("app:built-in"));
+}
+
+#[test]
+fn roots_isolated_nodes_share_the_machine() {
+    let _files = prepare_machine();
+    isolated_nodes_share_the_machine(Up::containers(), coracle);
+}
+
+#[test]
+fn a_users_isolated_nodes_share_the_machine() {
+    let (_files, installed) = (prepare_machine(), Installed::new());
+    isolated_nodes_share_the_machine(installed.up(), || as_nobody(installed.binary()));
 }

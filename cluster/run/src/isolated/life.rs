@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Instant;
 
 use anyhow::Context;
@@ -10,7 +10,7 @@ use client::EventRecorder;
 use container_runtime::image::Store;
 use local::address::advertised_address;
 use local::data_dir::images_path;
-use local::files::{self, cannot};
+use local::files::cannot;
 use local::nodes::Roster;
 use local::reserve;
 use local::service::{data_disk, notify};
@@ -41,13 +41,19 @@ use crate::up::{identity, space};
 
 /// Runs the cluster until a signal comes or its control plane ends. Without root, the process is in its user
 /// namespace. Must be called before any thread exists.
-pub fn run(options: &Settings, data_dir: &DataDir, preload: Preload, started: Instant) -> anyhow::Result<()> {
+pub fn run(
+    options: &Settings,
+    data_dir: &DataDir,
+    preload: Preload,
+    started: Instant,
+) -> anyhow::Result<()> {
     let mut options = options.clone();
     if !options.record.values.has("bind-address") {
         options.bind_address = Ipv4Addr::LOCALHOST.into();
     }
     let roster = choice::settle(Roster::read(data_dir.path())?, &options)?;
-    enter(data_dir.path()).with_context(|| format!("cannot isolate nodes; {}", checkup::obstacle()))?;
+    enter(data_dir.path())
+        .with_context(|| format!("cannot isolate nodes; {}", checkup::obstacle()))?;
     let life = Life { options: &options, data_dir, started, supervisor: Supervisor::default() };
     let result = runtime::serve_small(life.run(roster, preload));
     cgroups::sweep(data_dir.path());
@@ -121,7 +127,7 @@ impl Life<'_> {
             program: std::env::current_exe().context("cannot find this program's own file")?,
             ingress_ports: ports.ingress_flags.clone(),
             api_addresses: offered.into_iter().filter(|one| !one.is_unspecified()).collect(),
-            pull_settings: pull_settings(),
+            pull_settings: machine::pull_settings(options),
             resolver: std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default(),
             seed: cgroups::of_node(path, 0)?,
         };
@@ -139,7 +145,9 @@ impl Life<'_> {
             || options.parts.controllers.pod_ranges().is_some_and(|ranges| ranges.ipv6.is_some());
         Ok(Fleet {
             plan,
-            switch: Switch::create(is_dual_stack).await.context("cannot create the nodes' network")?,
+            switch: Switch::create(is_dual_stack)
+                .await
+                .context("cannot create the nodes' network")?,
             all: roster.isolated.context("the roster has no isolated nodes")?,
             declared: roster.declared,
             api_url: ports.urls.apiserver.clone(),
@@ -163,7 +171,10 @@ impl Life<'_> {
         addresses.extend(parts.registry.address().map(|address| Address::new("registry", address)));
         let control_planes = (1..=fleet.all.control_planes)
             .map(|number| (fleet.all.name(number), fleet.all.kubelet(path, number)));
-        let isolated = IsolatedFacts { states: fleet.states.subscribe(), control_planes: control_planes.collect() };
+        let isolated = IsolatedFacts {
+            states: fleet.states.subscribe(),
+            control_planes: control_planes.collect(),
+        };
         parts.endpoint.tell(Facts {
             addresses,
             nodes: Some(control),
@@ -184,7 +195,8 @@ impl Life<'_> {
         let target = Target { connector, node: name, ready: Default::default(), is_read_only };
         notes.extend(signals.or_stop(preload.apply(target, &parts.stage, events, faults)).await?);
         let kubeconfig = self.data_dir.kubeconfig();
-        let run_file = RunFile::new(&parts.ports.urls, parts.registry.address(), kubeconfig.clone());
+        let run_file =
+            RunFile::new(&parts.ports.urls, parts.registry.address(), kubeconfig.clone());
         run_file.record(&parts.stage, self.options, admin, path).await?;
         parts.copy.iter().try_for_each(|copy| copy.refresh(&kubeconfig))?;
         data_disk::remember(path);
@@ -208,14 +220,4 @@ impl Life<'_> {
     fn is_temporary(&self) -> bool {
         self.options.ephemeral || self.options.memory
     }
-}
-
-/// The files of the machine that a pull reads unless flags name others.
-fn pull_settings() -> Vec<PathBuf> {
-    let variable = |name| std::env::var_os(name).map(PathBuf::from);
-    let docker = [variable("DOCKER_CONFIG"), variable("HOME").map(|home| home.join(".docker"))];
-    let usual = ["/etc/rancher/k3s/registries.yaml", "/etc/containerd/certs.d"].map(PathBuf::from);
-    let all = docker.into_iter().flatten().map(|directory| directory.join("config.json")).chain(usual);
-    let all = all.chain(["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().filter_map(variable));
-    all.filter(|path| path.is_absolute() && files::open(path).is_ok()).collect()
 }

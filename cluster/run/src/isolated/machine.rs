@@ -1,9 +1,10 @@
-//! The machine's services to its isolated nodes: their way out, and their pulls from its loopback.
+//! The machine's services to its isolated nodes: their way out, and their pulls with its settings and from its loopback.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use network::{egress, isolation, loopback};
+use settings::cluster::Settings;
 
 use crate::host::socket;
 use crate::supervisor::Stage;
@@ -28,4 +29,22 @@ pub async fn serve(
         })
     });
     Ok(())
+}
+
+/// The files of the machine that a pull reads beside those that flags name, in the order of their mounts.
+pub fn pull_settings(options: &Settings) -> Vec<PathBuf> {
+    let variable = |name| std::env::var_os(name).map(PathBuf::from);
+    let docker = [variable("DOCKER_CONFIG"), variable("HOME").map(|home| home.join(".docker"))];
+    let named = (docker.into_iter().flatten().map(|directory| directory.join("config.json")))
+        .chain(["SSL_CERT_FILE", "SSL_CERT_DIR"].into_iter().filter_map(variable))
+        .chain(options.containers.registries.registries().paths())
+        .filter(|path| path.is_absolute() && local::files::open(path).is_ok());
+    let mut paths = Vec::new();
+    // The node may have the path already, as a link whose target it lacks.
+    for path in named.flat_map(|path| path.canonicalize().into_iter().chain([path])) {
+        if !paths.contains(&path) {
+            paths.push(path);
+        }
+    }
+    paths
 }

@@ -39,6 +39,22 @@ impl Registries {
         logging(|notes| self.open(notes)?.check(notes))
     }
 
+    /// The usual places, whether or not they exist, and the certificates and keys that the settings name now.
+    /// Faulty settings name none: [`Self::check`] reports them.
+    pub fn paths(&self) -> Vec<PathBuf> {
+        let usual =
+            HOSTS_DIRECTORIES.into_iter().chain([K3S_FILE]).filter(|_| self.reads_usual_places);
+        let (mut paths, mut notes) = (Vec::from_iter(usual.map(PathBuf::from)), vec![]);
+        let Ok(places) = self.open(&mut notes) else { return paths };
+        for name in places.names() {
+            for Endpoint { tls, .. } in places.endpoints(name, &mut notes).unwrap_or_default() {
+                paths.extend(tls.authorities);
+                paths.extend(tls.client.into_iter().flat_map(<[PathBuf; 2]>::from));
+            }
+        }
+        paths
+    }
+
     /// The endpoints of a registry, in the order in which they are asked.
     pub(in crate::image) fn endpoints(&self, registry: &str) -> Result<Vec<Endpoint>, Error> {
         logging(|notes| self.open(notes)?.endpoints(registry, notes))
@@ -93,10 +109,13 @@ pub(super) struct Places<'a> {
 }
 
 impl Places<'_> {
+    fn names(&self) -> BTreeSet<&str> {
+        self.file.names().chain(self.hosts.iter().map(|(name, _)| name.as_str())).collect()
+    }
+
     pub(super) fn check(&self, notes: &mut Vec<String>) -> Result<(), String> {
-        let directories = self.hosts.iter().map(|(name, _)| name.as_str());
         let mut findings = findings::Findings::default();
-        for name in self.file.names().chain(directories).collect::<BTreeSet<_>>() {
+        for name in self.names() {
             let endpoints = findings.check("", self.endpoints(name, notes)).unwrap_or_default();
             for endpoint in endpoints.iter().filter(|one| one.tls != Tls::default()) {
                 findings.check("", endpoint.clients());

@@ -227,3 +227,12 @@ fn faults_and_settings_without_effect_are_named_and_passwords_are_not() {
     let both = Node::with(&[(YAML, "mirrors: {a: {}}"), (TOML, "")]);
     assert_eq!(both.complaints(), "certs.d/a is not used: other settings for a come first");
 }
+
+#[test]
+fn the_paths_of_settings_are_their_certificates_and_keys() {
+    let node = Node::with(&[
+        ("registries.yaml", "configs: {a.test: {tls: {cert_file: /a.crt, key_file: /a.key}}}"),
+        ("certs.d/b.test/hosts.toml", "ca = '/b.crt'"),
+    ]);
+    assert_eq!(node.settings.paths(), ["/a.crt", "/a.key", "/b.crt"].map(std::path::PathBuf::from));
+}
