@@ -2,11 +2,15 @@
 
 use std::fs;
 use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::net::{Shutdown, TcpListener, TcpStream, UdpSocket};
 use std::process::Command;
+use std::sync::{Arc, Mutex, mpsc};
 
 use nix::sched::CloneFlags;
-use tests::{Cluster, HOST_ADDRESS, Namespace, Up, as_nobody, coracle, eventually, get, ip, isolate_network, run, unshare, until};
+use tests::{
+    Cluster, HOST_ADDRESS, Namespace, Up, as_nobody, coracle, eventually, get, ip, isolate_network,
+    run, unshare, until,
+};
 
 use super::local_registry::{address, push};
 use super::rootless::Installed;
@@ -129,7 +133,9 @@ fn isolated_nodes_share_the_machine(up: Up, command: impl Fn() -> Command) {
     let own = format!("http://{NAME}:{}/v2/", registry_port(&other));
     fetch(&cluster, "app", &own).expect_err("only pulls get there");
 
-    for (server, name, expected) in [("127.0.0.53", "a.test.", "192.0.2.1"), ("::1", "b.test.", "192.0.2.2")] {
+    for (server, name, expected) in
+        [("127.0.0.53", "a.test.", "192.0.2.1"), ("::1", "b.test.", "192.0.2.2")]
+    {
         fs::write("/etc/resolv.conf", format!("nameserver {server}\n")).expect("the test's own");
         for pod in ["app", "host"] {
             let found = sh(&cluster, pod, &format!("nslookup {name}")).ok();
@@ -139,7 +145,8 @@ fn isolated_nodes_share_the_machine(up: Up, command: impl Fn() -> Command) {
 
     push(&cluster, &address(&cluster), "built-in");
     push(&cluster, &address(&other), "own");
-    let images = [format!("{}/app:built-in", address(&cluster)), format!("{}/app:own", address(&other))];
+    let images =
+        [format!("{}/app:built-in", address(&cluster)), format!("{}/app:own", address(&other))];
     let mut pods = vec![];
     for (number, image) in images.iter().enumerate() {
         for node in ["t-control-plane", "t-worker"] {
@@ -152,7 +159,8 @@ fn isolated_nodes_share_the_machine(up: Up, command: impl Fn() -> Command) {
     assert_eq!(events.ok(), "");
 
     let image = |arguments: &[&str]| {
-        run(command().arg("image").args(arguments).arg("--data-dir").arg(&cluster.data_dir), "").ok()
+        run(command().arg("image").args(arguments).arg("--data-dir").arg(&cluster.data_dir), "")
+            .ok()
     };
     assert_eq!(image(&["ls"]).matches("/app:").count(), 2);
     cluster.kubectl(&["delete", "pod", &pods[0], &pods[2], &pods[3], "--timeout=80s"]).ok();
@@ -172,4 +180,56 @@ fn roots_isolated_nodes_share_the_machine() {
 fn a_users_isolated_nodes_share_the_machine() {
     let (_files, installed) = (prepare_machine(), Installed::new());
     isolated_nodes_share_the_machine(installed.up(), || as_nobody(installed.binary()));
+}
+
+/// Relays a free port to a registry, but for the first request for a blob, which is reported and gets no answer.
+fn stall_once(registry: String) -> (u16, mpsc::Receiver<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let (port, (stalled, report)) = (listener.local_addr().expect("bound").port(), mpsc::channel());
+    let stalled = Arc::new(Mutex::new(Some(stalled)));
+    let relay = move |mut client: TcpStream| -> std::io::Result<()> {
+        let (mut server, mut request) = (TcpStream::connect(&registry)?, [0; 4096]);
+        let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
+        std::thread::spawn(move || {
+            let _ = std::io::copy(&mut from, &mut to);
+            to.shutdown(Shutdown::Both)
+        });
+        while let length @ 1.. = client.read(&mut request)? {
+            let is_blob = request[..length].starts_with(b"GET /v2/app/blobs/");
+            match stalled.lock().expect("no panic").take_if(|_| is_blob) {
+                Some(stalled) => stalled.send(()).expect("the test waits"),
+                None => server.write_all(&request[..length])?,
+            }
+        }
+        Ok(())
+    };
+    std::thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let relay = relay.clone();
+            std::thread::spawn(move || relay(client));
+        }
+    });
+    (port, report)
+}
+
+#[test]
+fn a_paused_node_keeps_no_other_from_the_image_that_it_pulls() {
+    let _files = prepare_machine();
+    let up = Up::containers().arg("--isolated").arg("--nodes=2").arg("--node-prefix=t");
+    let cluster = up.arg("--registry").start();
+    start_pod(&cluster, "seed", r#""nodeName": "t-control-plane""#);
+    push(&cluster, &address(&cluster), "1");
+    let (port, stalled) = stall_once(address(&cluster));
+    let image = format!("localhost:{port}/app:1");
+    let node = |verb| {
+        run(coracle().args(["node", verb, "2", "--data-dir"]).arg(&cluster.data_dir), "").ok()
+    };
+
+    create_pod(&cluster, "first", &image, r#""nodeName": "t-worker""#);
+    until("the worker's download", || stalled.try_recv());
+    node("pause");
+    create_pod(&cluster, "second", &image, r#""nodeName": "t-control-plane""#);
+    await_pod(&cluster, "second");
+    node("resume");
+    await_pod(&cluster, "first");
 }

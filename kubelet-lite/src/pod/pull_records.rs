@@ -174,7 +174,7 @@ impl PullRecords {
     }
 
     /// Waits for other writers, of any process. Released when dropped.
-    fn lock(&self) -> io::Result<File> {
+    pub fn lock(&self) -> io::Result<File> {
         fs::create_dir_all(&self.directory)?;
         let directory = File::open(&self.directory)?;
         directory.lock()?;

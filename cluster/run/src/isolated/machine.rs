@@ -1,8 +1,13 @@
 //! The machine's services to its isolated nodes: their way out, and their pulls with its settings and from its loopback.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use container_runtime::image::{Lock, Store};
+use kubelet_lite::checkpoint::blocking;
+use kubelet_lite::pod::pull_records::PullRecords;
+use local::data_dir::{images_path, runtime_path};
 use network::{egress, isolation, loopback};
 use settings::cluster::Settings;
 
@@ -29,6 +34,13 @@ pub async fn serve(
         })
     });
     Ok(())
+}
+
+/// Takes the locks that every node needs to start a container, so that no node is paused with one of them.
+pub async fn hold_shared_locks(data_dir: &Path) -> anyhow::Result<(Lock, File)> {
+    let (images, records) = (images_path(data_dir), PullRecords::new(&runtime_path(data_dir)));
+    let locked = blocking(move || anyhow::Ok((Store::open(images)?.lock()?, records.lock()?)));
+    locked.await.context("cannot lock the nodes' images")
 }
 
 /// The files of the machine that a pull reads beside those that flags name, in the order of their mounts.

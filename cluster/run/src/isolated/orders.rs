@@ -47,15 +47,20 @@ impl Fleet {
             return self.add(labels.clone()).await;
         };
         let found = self.all.find(node);
-        let number = found.with_context(|| format!("this cluster has no node {node}; see `coracle node ls`"))?;
+        let number = found
+            .with_context(|| format!("this cluster has no node {node}; see `coracle node ls`"))?;
         let state = match request {
             NodeRequest::Locate { .. } => return Ok(self.node(number)?.process.pid.to_string()),
             NodeRequest::Start { .. } if self.running.contains_key(&number) => "runs already",
             NodeRequest::Add { .. } | NodeRequest::Start { .. } => self.start(number).await?,
             NodeRequest::Stop { .. } => self.stop(number).await?,
             NodeRequest::Remove { .. } => self.remove(number).await?,
-            NodeRequest::Pause { .. } => self.set_paused(number, true).await.map(|()| "is paused")?,
-            NodeRequest::Resume { .. } => self.set_paused(number, false).await.map(|()| "goes on")?,
+            NodeRequest::Pause { .. } => {
+                self.set_paused(number, true).await.map(|()| "is paused")?
+            }
+            NodeRequest::Resume { .. } => {
+                self.set_paused(number, false).await.map(|()| "goes on")?
+            }
             NodeRequest::Cut { .. } => self.set_cut(number, true).map(|()| "is cut off")?,
             NodeRequest::Heal { .. } => self.set_cut(number, false).map(|()| "is connected")?,
         };
@@ -65,7 +70,9 @@ impl Fleet {
     fn node(&mut self, number: u32) -> anyhow::Result<&mut Running> {
         let name = self.all.name(number);
         let node = self.running.get_mut(&number);
-        node.with_context(|| format!("node {name} is stopped; `coracle node start {name}` starts it"))
+        node.with_context(|| {
+            format!("node {name} is stopped; `coracle node start {name}` starts it")
+        })
     }
 
     async fn add(&mut self, labels: BTreeMap<String, String>) -> anyhow::Result<String> {
@@ -81,7 +88,8 @@ impl Fleet {
 
     async fn start(&mut self, number: u32) -> anyhow::Result<&'static str> {
         let others = self.serving.borrow().len();
-        let has_quorum = others + usize::from(self.all.is_control_plane(number)) > self.all.control_planes as usize / 2;
+        let has_quorum = others + usize::from(self.all.is_control_plane(number))
+            > self.all.control_planes as usize / 2;
         self.set_stopped(number, false)?;
         self.launch(number).await?;
         if !has_quorum {
@@ -105,7 +113,9 @@ impl Fleet {
         let (admin, now) = (self.admission()?.admin, Time(jiff::Timestamp::now().as_second()));
         match tokio::time::timeout(MARK_TIMEOUT, mark_stopped(&admin, &name, now)).await {
             Ok(Ok(())) => Ok("is stopped"),
-            Ok(Err(_)) | Err(_) => Ok("is stopped, and its Node does not tell, because the API takes no writes"),
+            Ok(Err(_)) | Err(_) => {
+                Ok("is stopped, and its Node does not tell, because the API takes no writes")
+            }
         }
     }
 
@@ -123,7 +133,8 @@ impl Fleet {
         let deleted = within_time(async { Ok(delete_objects(&admin, &name).await?) });
         deleted.await.context("cannot delete the Node and its pods")?;
         let directory = self.all.directory(&self.plan.data_dir, number);
-        let remove = move || remove_directory(&directory).with_context(cannot("remove", &directory));
+        let remove =
+            move || remove_directory(&directory).with_context(cannot("remove", &directory));
         tokio::task::spawn_blocking(remove).await??;
         let mut all = self.all.clone();
         all.nodes.remove(&number);
@@ -137,6 +148,10 @@ impl Fleet {
     }
 
     async fn set_paused(&mut self, number: u32, is_paused: bool) -> anyhow::Result<()> {
+        let _locks = match is_paused {
+            true => Some(super::machine::hold_shared_locks(&self.plan.data_dir).await?),
+            false => None,
+        };
         let node = self.node(number)?;
         node.process.order(if is_paused { Order::Pause } else { Order::Resume }).await?;
         node.is_paused = is_paused;

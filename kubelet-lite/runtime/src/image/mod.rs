@@ -58,5 +58,5 @@ pub use pull::pull;
 pub use registry::Credentials;
 pub use runtime_contract::{Reference, ReferenceError};
 pub use settings::Registries;
-pub use store::Store;
+pub use store::{Lock, Store};
 pub(crate) use tree::sync as sync_tree;

@@ -273,7 +273,7 @@ impl Store {
         }
         fs::create_dir_all(&dir).map_err(Error::io("create", &dir))?;
         let turn = File::open(&dir).map_err(Error::io("open", &dir))?;
-        turn.lock().map_err(Error::io("lock", &dir))?;
+        super::claim::await_layer(self, &turn).map_err(Error::io("lock", &dir))?;
         if self.counted.is_whole(&dir)? {
             return reuse();
         }
@@ -293,7 +293,7 @@ impl Store {
         tree::sync(kept).map_err(Error::io("sync", kept))?;
         let census = damage::census(file::parent(kept));
         let _lock = self.lock()?;
-        // A process of an earlier release takes no turn.
+        // A process of an earlier release takes no turn, and a node may have given up its wait.
         if !damage::is_marked(&dir) {
             let fresh = (!is_intact).then_some(upper.as_path());
             complete_layer(&dir, fresh, &census).map_err(Error::io("create", &target))?;
@@ -347,7 +347,7 @@ impl Store {
     }
 
     /// Waits for other processes that change the store. Released when dropped.
-    pub(super) fn lock(&self) -> Result<Lock, Error> {
+    pub fn lock(&self) -> Result<Lock, Error> {
         let path = self.root.join("lock");
         let file = File::create(&path).map_err(Error::io("create", &path))?;
         file.lock().map_err(Error::io("lock", path))?;
@@ -409,7 +409,8 @@ impl Store {
     }
 }
 
-pub(super) struct Lock {
+/// The right to change a store.
+pub struct Lock {
     _file: File,
 }
 

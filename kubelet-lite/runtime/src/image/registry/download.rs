@@ -39,7 +39,7 @@ pub(in crate::image) async fn download(
         Stored::FromRegistry if hosts.has_blob(&blob.digest).await => return Ok(()),
         Stored::FromRegistry | Stored::Unproven => {}
     }
-    let mut part = Part::open(&complete.with_extension("part")).await?;
+    let mut part = Part::open(store, &complete).await?;
     if complete.exists() || stored(store, source, blob)? == Stored::FromRepository {
         // It was completed before the lock was free.
         return fs::remove_file(&part.path).map_err(Error::io("remove", &part.path));
@@ -85,12 +85,20 @@ struct Part {
 }
 
 impl Part {
-    /// Opens and locks a partial download, once no other pull has it.
-    async fn open(path: &Path) -> Result<Self, Error> {
-        let mut file = claim(path).await?;
+    /// Opens and locks a partial download, once no other pull has it. Beside one that has stalled, it begins another.
+    async fn open(store: &Store, complete: &Path) -> Result<Self, Error> {
+        let (mut path, mut stalled) = (complete.with_extension("part"), 0);
+        // Ends, because each file that is given up has a pull of its own.
+        let mut file = loop {
+            if let Some(file) = claim(store, &path).await? {
+                break file;
+            }
+            stalled += 1;
+            path = complete.with_extension(format!("part{stalled}"));
+        };
         let mut hash = Sha256::new();
-        let length = digest::hash_rest(&mut file, &mut hash).map_err(Error::io("read", path))?;
-        Ok(Self { path: path.to_owned(), file, hash, length })
+        let length = digest::hash_rest(&mut file, &mut hash).map_err(Error::io("read", &path))?;
+        Ok(Self { path, file, hash, length })
     }
 
     /// Fetches what is missing and verifies the whole.
