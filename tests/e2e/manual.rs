@@ -201,7 +201,7 @@ fn the_tour_shows_pods_store_and_certificates() {
 
 #[test]
 fn a_user_of_kind_keeps_the_file() {
-    let results = [("kubectl get nodes", "node-2"), ("curl", "hello from hello-")];
+    let results = [("kubectl get nodes", "dev-worker"), ("curl", "hello from hello-")];
     follow(include_str!("../../docs/start/from-kind.md"), &results);
 }
 

@@ -79,26 +79,57 @@ fn the_user_behind_sudo_gets_the_context_and_root_follows_no_link_of_theirs() {
 }
 
 #[test]
-fn kind_loads_an_image_and_deletes_even_the_pods_of_a_killed_cluster() {
+fn kinds_file_gives_its_nodes_and_the_internal_kubeconfig_works_on_them() {
+    let shell = Shell::new();
+    shell.ok("printf 'kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\nnodes:
+- {role: worker, image: \"node:v1.20.0\", extraMounts: [{hostPath: ./new/dir, containerPath: /new}]}
+- role: control-plane' >kind.yaml");
+    shell.refuses("kind create cluster --config kind.yaml", "CORACLE_ANY_NODE_IMAGE=1");
+    shell.ok("test ! -e new; CORACLE_ANY_NODE_IMAGE=1 kind create cluster --config kind.yaml");
+    assert_eq!(shell.ok("kind get nodes"), "kind-control-plane\nkind-worker");
+    let taints = "kubectl get node kind-control-plane -o jsonpath={..taints[*].key}";
+    assert_eq!(shell.ok(taints), "node-role.kubernetes.io/control-plane");
+    shell.ok("kind get kubeconfig --internal >new/dir/config; cp $(command -v kubectl) new/dir");
+    shell.ok("coracle node exec kind-worker -- /new/kubectl --kubeconfig /new/config get nodes");
+    // The same file fits the cluster again, without the variable and without a restart.
+    assert!(shell.ok("coracle up -d --cluster kind --config kind.yaml").contains("runs already"));
+    assert_eq!(shell.ok("kind --version"), format!("kind version {}", shell.ok("kind version -q")));
+}
+
+#[test]
+fn a_removal_ends_the_pods_of_a_killed_cluster() {
+    let shell = Shell::new();
+    shell.ok(
+        "coracle up -d --cluster e2e --runtime containers; kubectl run web --image coracle/hello:1",
+    );
+    eventually("the pod", || {
+        shell.ok("kubectl get pod web -o jsonpath={.status.phase}") == "Running"
+    });
+    let data_dir = shell.home().join("clusters/e2e/data");
+    let tag = tag(&data_dir).expect("it has a pod network");
+    shell.ok("kill -9 $(cat clusters/e2e/data/lock); flock clusters/e2e/data/lock true");
+    assert_eq!(shims(&data_dir).len(), 1);
+    shell.ok(&format!("{FOREIGN_SHIM}\ncoracle rm e2e\n{ENDS_BY_SIGTERM}"));
+    assert_eq!(leftovers(&data_dir, &tag), Vec::<String>::new());
+}
+
+#[test]
+fn kind_loads_an_image_and_deletes_a_killed_cluster() {
     let shell = Shell::new();
     shell.refuses("kind create cluster --image kindest/node:v1.20.0", "1.20");
     shell.ok("KIND_CLUSTER_NAME=e2e kind create cluster --wait 1m");
     assert_eq!(shell.ok("kind get clusters; kubectl config current-context"), "e2e\nkind-e2e");
     assert_eq!(shell.run("kind create cluster --name e2e").code, Some(1));
     shell.ok(
-        "coracle image export coracle/hello:1 hello.tar; kind load image-archive hello.tar -n e2e",
+        "coracle image export coracle/hello:1 hello.tar; kind load image-archive hello.tar -n e2e --nodes=",
     );
     shell.ok("kubectl run web --image coracle/hello:1");
     eventually("the pod", || {
         shell.ok("kubectl get pod web -o jsonpath={.status.phase}") == "Running"
     });
 
-    let data_dir = shell.home().join("clusters/e2e/data");
-    let tag = tag(&data_dir).expect("it has a pod network");
     shell.ok("kill -9 $(cat clusters/e2e/data/lock); flock clusters/e2e/data/lock true");
-    assert_eq!(shims(&data_dir).len(), 1);
-    shell.ok(&format!("{FOREIGN_SHIM}\nkind delete cluster --name e2e\n{ENDS_BY_SIGTERM}"));
     shell.ok("kind delete cluster --name e2e");
-    assert_eq!(leftovers(&data_dir, &tag), Vec::<String>::new());
+    shell.ok("kind delete cluster --name e2e");
     assert_eq!(shell.ok("kind get clusters; kubectl config get-contexts -o name; ls clusters"), "");
 }

@@ -9,7 +9,8 @@ use crate::exit;
 
 /// Create and use clusters of Coracle with kind's commands
 #[derive(Parser)]
-#[command(name = "kind", version)]
+// clap puts the name before the version, and kind the word `version` too.
+#[command(name = "kind", display_name = "kind version", version = compat::kind::VERSION)]
 struct Kind {
     #[command(flatten)]
     arguments: compat::kind::Arguments,

@@ -51,7 +51,7 @@ pub(super) struct Creation {
     /// kind's configuration file, or a coracle.yaml; - is standard input
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// kind's node image, of which only the version of Kubernetes counts
+    /// kind's node image, of which only the version of Kubernetes counts; another needs $CORACLE_ANY_NODE_IMAGE=1
     #[arg(long)]
     pub image: Option<String>,
     /// Keep a cluster that does not start, with its log
@@ -118,7 +118,7 @@ pub(super) enum Export {
         #[command(flatten)]
         address: Address,
     },
-    /// Write the files of `coracle bundle` into a directory, and print its path
+    /// Write the logs of all containers and the files of `coracle bundle` into a directory, and print its path
     Logs {
         /// The directory [default: a new temporary one]
         directory: Option<PathBuf>,
@@ -129,7 +129,7 @@ pub(super) enum Export {
 
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum Load {
-    /// Load images from Docker, or from Podman if $KIND_EXPERIMENTAL_PROVIDER says so
+    /// Load images from Docker, or from Podman if there is no Docker or $KIND_EXPERIMENTAL_PROVIDER says so
     DockerImage(Loading),
     /// Load images from archives
     ImageArchive(Loading),
@@ -183,18 +183,13 @@ impl KubeconfigFile {
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Address {
-    /// Not supported: the nodes are not in a Docker network
+    /// Use the address that works on the nodes and in their pods; only for `get kubeconfig`
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     internal: Option<bool>,
 }
 
 impl Address {
-    pub fn require_external(&self) -> anyhow::Result<()> {
-        anyhow::ensure!(
-            self.internal != Some(true),
-            "--internal is not supported: the nodes are not in a Docker network; leave it out, and give \
-             the container this host's network"
-        );
-        Ok(())
+    pub fn is_internal(&self) -> bool {
+        self.internal == Some(true)
     }
 }

@@ -7,10 +7,10 @@ use local::choice::Places;
 use operate::cluster::{Cluster, Merge};
 
 use super::arguments::{Arguments, Command, Create, Delete, Export, Get, Load};
-use super::{create, transfer};
+use super::{create, logs, transfer};
 
 /// The release of kind whose command line this follows.
-const KIND_VERSION: &str = "0.33.0";
+pub const VERSION: &str = "0.33.0";
 
 /// One call of kind.
 pub(super) struct Call {
@@ -29,6 +29,15 @@ pub fn run(arguments: &Arguments) -> ExitCode {
 
 pub(super) fn context_of(name: &str) -> String {
     format!("kind-{name}")
+}
+
+/// The API's URL within the nodes' network.
+fn internal_url(cluster: &Cluster) -> anyhow::Result<String> {
+    ensure!(
+        local::nodes::Roster::read(&cluster.local.data_dir)?.isolated.is_some(),
+        "the nodes of this cluster have no network of their own; leave out --internal"
+    );
+    Ok(run::isolated::api_url(1))
 }
 
 impl Call {
@@ -55,27 +64,31 @@ impl Call {
                 self.list(&self.nodes(&[name.get().to_owned()])?, &none);
             }
             Command::Get(Get::Kubeconfig { name, address }) => {
-                address.require_external()?;
-                println!("{}", self.require(name.get())?.kubeconfig()?);
+                let cluster = self.require(name.get())?;
+                let server = address.is_internal().then(|| internal_url(&cluster)).transpose()?;
+                println!("{}", cluster.kubeconfig(server.as_deref())?);
             }
             Command::Export(Export::Kubeconfig { name, file, address }) => {
-                address.require_external()?;
+                ensure!(
+                    !address.is_internal(),
+                    "this machine does not reach the internal address; `kind get kubeconfig --internal` prints it"
+                );
                 let context = self.require(name.get())?.export_context(&file.merge())?;
                 self.say(&format!("Set kubectl context to {context:?}"));
             }
             Command::Export(Export::Logs { directory, name }) => {
-                transfer::export_logs(self, name.get(), directory.as_deref())?;
+                logs::export(self, name.get(), directory.as_deref())?;
             }
             Command::Load(Load::DockerImage(images)) => {
                 transfer::load(self, images, &["--from", transfer::engine()])?;
             }
             Command::Load(Load::ImageArchive(archives)) => transfer::load_archives(self, archives)?,
-            Command::Version if self.is_quiet => println!("{KIND_VERSION}"),
+            Command::Version if self.is_quiet => println!("{VERSION}"),
             Command::Version => {
                 let architecture =
                     std::env::consts::ARCH.replace("x86_64", "amd64").replace("aarch64", "arm64");
                 println!(
-                    "kind v{KIND_VERSION} coracle{} linux/{architecture}",
+                    "kind v{VERSION} coracle{} linux/{architecture}",
                     env!("CARGO_PKG_VERSION")
                 );
             }

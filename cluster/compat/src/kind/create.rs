@@ -4,21 +4,19 @@ use anyhow::{bail, ensure};
 use local::choice::parse_name;
 use operate::cluster::{Cluster, Merge, OnFailure, Request};
 use settings::Values;
-use settings::cluster_file::{self, Resolved};
+use settings::cluster_file;
 use settings::kinds::Kind;
 
 use super::arguments::Creation;
 use super::command::{Call, context_of};
-use super::node_image;
 
 pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
     let config = creation.config.as_deref().map(cluster_file::read).transpose()?;
-    let Resolved { name, record, mut warnings } = config.unwrap_or_default();
-    let name = parse_name(creation.name.or(name.as_deref())).map_err(anyhow::Error::msg)?;
-    if let Some(image) = creation.image.as_deref().filter(|image| !image.is_empty()) {
-        warnings.extend(node_image::check(image, apiserver::GIT_VERSION)?);
-    }
-    let flags = with_real_pods(record.values)?;
+    let mut resolved = config.unwrap_or_default();
+    let name =
+        parse_name(creation.name.or(resolved.name.as_deref())).map_err(anyhow::Error::msg)?;
+    resolved.follow_kind(&name, creation.image.as_deref().filter(|image| !image.is_empty()));
+    resolved.record.values = with_real_pods(resolved.record.values)?;
     let cluster = Cluster::new(call.places.named(&name));
     ensure!(
         call.find(&name)?.is_none(),
@@ -28,9 +26,8 @@ pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
         !cluster.exists(),
         "Coracle has a cluster {name:?} that was not created by kind; choose another --name"
     );
-    for warning in warnings {
-        eprintln!("warning: {}", local::output::error_text(&warning));
-    }
+    resolved.prepare(Some(&cluster.local))?;
+    resolved.warn();
 
     call.say(&format!("Creating cluster {name:?} ..."));
     let (context, merge) = (context_of(&name), creation.file.merge());
@@ -39,7 +36,8 @@ pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
         Merge::Saved | Merge::Usual | Merge::Default | Merge::Never => String::new(),
     };
     let on_failure = if creation.retain { OnFailure::Keep } else { OnFailure::Delete };
-    let request = Request { flags, context: Some(context), merge, on_failure };
+    let request =
+        Request { flags: resolved.record.values, context: Some(context), merge, on_failure };
     let started = cluster.create(request)?;
     let context = &started.context;
     for line in started.ready.iter().chain(&started.notes) {

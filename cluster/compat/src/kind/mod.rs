@@ -6,8 +6,8 @@
 mod arguments;
 mod command;
 mod create;
-mod node_image;
+mod logs;
 mod transfer;
 
 pub use self::arguments::Arguments;
-pub use self::command::run;
+pub use self::command::{VERSION, run};

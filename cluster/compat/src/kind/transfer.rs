@@ -1,6 +1,4 @@
-//! `kind load` and `kind export logs`, as `coracle image import` and `coracle bundle`.
-
-use std::path::Path;
+//! `kind load`, as `coracle image import`.
 
 use anyhow::{Context, ensure};
 use local::process::{coracle, output, own_binary};
@@ -8,10 +6,13 @@ use local::process::{coracle, output, own_binary};
 use super::arguments::Loading;
 use super::command::Call;
 
-/// The engine that `load docker-image` reads.
+/// The engine that `load docker-image` reads. Like kind's provider, it is Podman on a host without Docker.
 pub(super) fn engine() -> &'static str {
-    let provider = std::env::var_os("KIND_EXPERIMENTAL_PROVIDER");
-    if provider.is_some_and(|provider| provider == "podman") { "podman" } else { "docker" }
+    let provider = std::env::var_os("KIND_EXPERIMENTAL_PROVIDER").unwrap_or_default();
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let has = |program| std::env::split_paths(&path).any(|place| place.join(program).is_file());
+    let is_alone = provider.is_empty() && !has("docker") && has("podman");
+    if provider == "podman" || is_alone { "podman" } else { "docker" }
 }
 
 pub(super) fn load_archives(call: &Call, archives: &Loading) -> anyhow::Result<()> {
@@ -27,31 +28,21 @@ pub(super) fn load(call: &Call, loading: &Loading, flags: &[&str]) -> anyhow::Re
     let name = loading.name.get();
     call.require(name)?;
     let known = call.nodes(&[name.to_owned()])?;
-    for node in &loading.nodes {
+    // Scripts pass a variable that may be empty.
+    let chosen = Vec::from_iter(loading.nodes.iter().filter(|node| !node.is_empty()));
+    for node in &chosen {
         ensure!(
             known.contains(node),
             "unknown node: {node:?}; the cluster has {}",
             known.join(", ")
         );
     }
-    if !loading.nodes.is_empty() && !known.iter().all(|node| loading.nodes.contains(node)) {
+    if !chosen.is_empty() && !known.iter().all(|node| chosen.contains(&node)) {
         eprintln!("warning: all nodes get the images, whatever --nodes says: they share one store");
     }
     let mut import = coracle(&own_binary(), &["image", "import", "--cluster", name]);
     // An archive may be /dev/stdin.
     import.args(flags).arg("--").args(&loading.sources).stdin(std::process::Stdio::inherit());
     call.say(&output(&mut import).context("failed to load image")?);
-    Ok(())
-}
-
-pub(super) fn export_logs(call: &Call, name: &str, directory: Option<&Path>) -> anyhow::Result<()> {
-    let cluster = call.require(name)?;
-    let directory = match directory {
-        Some(directory) => directory.to_owned(),
-        None => tempfile::tempdir().context("cannot create a temporary directory")?.keep(),
-    };
-    operate::inspect::bundle::write_directory(&cluster.local, &directory)?;
-    call.say(&format!("Exporting logs for cluster {name:?} to:"));
-    println!("{}", directory.display());
     Ok(())
 }

@@ -139,13 +139,15 @@ pub fn run(arguments: &Arguments, host: &Host) -> anyhow::Result<()> {
     };
     match &arguments.command {
         Command::Create { name, merge, config, flags } => {
-            let resolved = resolve(config.as_deref(), flags, host)?;
-            let name = name.as_deref().or(resolved.name.as_deref()).unwrap_or("default");
-            let (cluster, flags, merge) = (named(name), resolved.record.values, merge.get());
+            let mut resolved = resolve(config.as_deref(), flags, host)?;
+            let name = name.clone().or(resolved.name.clone()).unwrap_or("default".to_owned());
+            let cluster = named(&name);
             ensure!(
                 !cluster.exists(),
                 "cluster {name} exists; `coracle cluster start {name}` starts it"
             );
+            resolved.prepare(Some(&cluster.local))?;
+            let (flags, merge) = (resolved.record.values, merge.get());
             let request = Request { flags, context: None, merge, on_failure: OnFailure::Delete };
             cluster.create(request).map(|started| announce(&cluster, &started))
         }
@@ -191,7 +193,9 @@ impl Change {
                 "cluster {name} has no --{flag}; `coracle cluster set {name}` prints its flags"
             );
         }
-        flags.overlay(resolve(self.config.as_deref(), &self.flags, host)?.record.values);
+        let mut resolved = resolve(self.config.as_deref(), &self.flags, host)?;
+        resolved.prepare(Some(&cluster.local))?;
+        flags.overlay(resolved.record.values);
         let outcome = (cluster.local.is_running(), cluster.change(&flags)?);
         let flags = flags.words();
         match outcome {

@@ -44,11 +44,14 @@ pub fn default_path() -> anyhow::Result<PathBuf> {
 }
 
 impl Cluster {
-    /// A kubeconfig with nothing but its context.
-    pub fn kubeconfig(&self) -> anyhow::Result<String> {
-        let name = self.context()?;
+    /// A kubeconfig with nothing but its context. `server` replaces the API's usual URL.
+    pub fn kubeconfig(&self, server: Option<&str>) -> anyhow::Result<String> {
+        let (name, mut admin) = (self.context()?, self.admin()?);
+        if let Some(server) = server {
+            admin["clusters"][0]["cluster"]["server"] = server.into();
+        }
         let mut config = json!({"apiVersion": "v1", "kind": "Config", "current-context": name});
-        add(&mut config, &self.admin()?, &name);
+        add(&mut config, &admin, &name);
         render(&config)
     }
 

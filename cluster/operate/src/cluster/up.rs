@@ -41,23 +41,24 @@ pub struct Launch {
 
 impl Launch {
     /// Starts the cluster in the background.
-    pub fn detach(mut self, resolved: Resolved) -> anyhow::Result<()> {
+    pub fn detach(mut self, mut resolved: Resolved) -> anyhow::Result<()> {
         if resolved.record.is_temporary() {
             anyhow::bail!(Usage(
                 "-d keeps the cluster's data; leave out -d, or memory and ephemeral in the file"
                     .to_owned()
             ));
         }
-        let (data_dir, flags) = self.split(resolved);
-        self.start(self.choose(data_dir)?, flags, Current::Switch)
+        let cluster = self.prepare(&mut resolved)?;
+        resolved.record.values.take("data-dir");
+        self.start(cluster, resolved.record.values, Current::Switch)
     }
 
-    /// The data directory, and the other settings. A file's name counts unless the cluster is chosen otherwise.
-    fn split(&mut self, Resolved { mut record, name, .. }: Resolved) -> (Option<PathBuf>, Values) {
-        let data_dir =
-            record.values.take("data-dir").and_then(|mut items| items.pop()).map(PathBuf::from);
-        self.cluster = self.cluster.take().or(name.filter(|_| data_dir.is_none()));
-        (data_dir, record.values)
+    /// Chooses the cluster, and fits the settings to it. A file's name counts unless it is chosen otherwise.
+    fn prepare(&mut self, resolved: &mut Resolved) -> anyhow::Result<Cluster> {
+        let data_dir = resolved.record.values.get("data-dir").map(PathBuf::from);
+        self.cluster = self.cluster.take().or(resolved.name.clone().filter(|_| data_dir.is_none()));
+        let cluster = self.choose(data_dir)?;
+        resolved.prepare(Some(&cluster.local)).map(|()| cluster)
     }
 
     fn start(&self, cluster: Cluster, flags: Values, current: Current) -> anyhow::Result<()> {
@@ -104,14 +105,14 @@ impl Launch {
     }
 
     /// The settings of a start in the foreground, with those that a name or saved settings add.
-    pub fn in_foreground(mut self, resolved: Resolved) -> anyhow::Result<Record> {
-        let plain = resolved.record.clone();
-        if plain.is_temporary() && self.cluster.is_none() {
-            return Ok(plain);
+    pub fn in_foreground(mut self, mut resolved: Resolved) -> anyhow::Result<Record> {
+        if resolved.record.is_temporary() && self.cluster.is_none() {
+            return resolved.prepare(None).map(|()| resolved.record);
         }
-        let (data_dir, given) = self.split(resolved);
+        let cluster = self.prepare(&mut resolved)?;
+        let (mut given, plain) = (resolved.record.values.clone(), resolved.record);
+        let data_dir = given.take("data-dir");
         let is_named = self.cluster.is_some() || data_dir.is_none() && is_set(CLUSTER_VARIABLE);
-        let cluster = self.choose(data_dir)?;
         let adds_settings = are_bare(&given) && cluster.settings_file().exists();
         if !is_named && !adds_settings {
             return Ok(plain);

@@ -366,7 +366,10 @@ impl Survey<'_, '_> {
                 Verdict::Broken(problem) => {
                     counts.broken += 1;
                     let owner = pod["metadata"]["generateName"].as_str();
-                    let owner = owner.unwrap_or(text(&pod, "/metadata/name"));
+                    // The mirror pods of a node's parts are down together with it.
+                    let is_mirror = pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string();
+                    let node = case.node.filter(|_| is_mirror).map(|node| node.subject.as_str());
+                    let owner = node.or(owner).unwrap_or(text(&pod, "/metadata/name"));
                     let kind = problem.reason.replace("ImagePullBackOff", "ErrImagePull");
                     let key =
                         [text(&pod, "/metadata/namespace").to_owned(), owner.to_owned(), kind];

@@ -27,3 +27,4 @@ mod root;
 pub use self::cgroups::sweep;
 pub(crate) use self::choice::choose;
 pub(crate) use self::life::run;
+pub use self::plan::api_url;

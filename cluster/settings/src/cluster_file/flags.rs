@@ -6,6 +6,7 @@ use clap::{Arg, ArgAction, Command};
 use findings::{Findings, Refusals};
 use serde_json::Value;
 
+use super::conventions::Conventions;
 use super::parts::Part;
 use crate::flags::{find, name_and_value};
 use crate::kinds::{Kind, anchored};
@@ -32,6 +33,7 @@ pub struct Flags {
     pub findings: Findings,
     /// Warnings about settings that have another effect here.
     pub(super) remarks: Vec<String>,
+    pub(super) conventions: Conventions,
 }
 
 pub struct Outcome {
@@ -56,6 +58,7 @@ impl Flags {
             kubelet_documents: Vec::new(),
             findings: Findings::default(),
             remarks: Vec::new(),
+            conventions: Conventions::default(),
         }
     }
 

@@ -44,16 +44,41 @@ const UNREAD_OF_KUBELET: [Unread; 7] = [
     Unread::tuning("rotate-server-certificates", "true false"),
 ];
 
-const UNREAD_OF_COMPONENTS: [Unread; 9] = [
+const UNREAD_OF_API: [Unread; 13] = [
+    Unread::tuning("audit-log-batch-", ""),
+    Unread::tuning("audit-webhook-batch-", ""),
+    Unread::behaviour("default-not-ready-toleration-seconds", "300", TOLERATION),
+    Unread::behaviour("default-unreachable-toleration-seconds", "300", TOLERATION),
+    Unread::tuning("default-watch-cache-size", "100"),
+    Unread::tuning("delete-collection-workers", "1"),
+    Unread::tuning("etcd-count-metric-poll-period", "1m"),
+    Unread::tuning("etcd-db-metric-poll-interval", "30s"),
+    Unread::tuning("goaway-chance", "0"),
+    Unread::tuning("http2-max-streams-per-connection", "0"),
+    Unread::tuning("kubelet-timeout", "5s"),
+    Unread::tuning("lease-reuse-duration-seconds", "60"),
+    Unread::tuning("watch-cache-sizes", ""),
+];
+const TOLERATION: &str = "the default tolerations cannot be chosen";
+
+const UNREAD_OF_COMPONENTS: [Unread; 17] = [
     Unread::behaviour("allocate-node-cidrs", "true", "each node gets a range of --cluster-cidr"),
     Unread::behaviour("secure-port", "10257 10259", "the usual port is taken, or a free one"),
+    Unread::tuning("attach-detach-reconcile-sync-period", "1m"),
     Unread::tuning("cluster-name", "kubernetes"),
     Unread::tuning("concurrent-", ""),
+    Unread::tuning("deployment-controller-sync-period", "30s"),
+    Unread::tuning("endpoint-updates-batch-period", ""),
+    Unread::tuning("endpointslice-updates-batch-period", ""),
     Unread::tuning("kube-api-", ""),
     // Servers always elect a leader, and `up` needs none.
     Unread::tuning("leader-elect", "true"),
     Unread::tuning("leader-elect-", ""),
+    Unread::tuning("min-resync-period", "12h"),
+    Unread::tuning("namespace-sync-period", "5m"),
     Unread::tuning("node-monitor-period", "5s"),
+    Unread::tuning("pvclaimbinder-sync-period", "15s"),
+    Unread::tuning("resource-quota-sync-period", "5m"),
     Unread::tuning("use-service-account-credentials", "true"),
 ];
 
@@ -77,7 +102,8 @@ impl Part {
         let own: &'static [Unread] = match self {
             Self::Kubelet => &UNREAD_OF_KUBELET,
             Self::Controllers | Self::Scheduler => &UNREAD_OF_COMPONENTS,
-            Self::ApiServer | Self::Proxy | Self::Store => &[],
+            Self::ApiServer => &UNREAD_OF_API,
+            Self::Proxy | Self::Store => &[],
         };
         let of_all: &'static [Unread] = &UNREAD;
         of_all
@@ -106,6 +132,16 @@ impl Flags {
             (Part::Store, _) => self.add_to_store(field, name, value),
             (_, "feature-gates") => self.findings.feature_gates(field, value),
             (Part::ApiServer, "runtime-config") => judge_versions(&mut self.findings, field, value),
+            // Its former name.
+            (Part::ApiServer, "service-account-api-audiences") => {
+                self.add_to_api(field, "api-audiences", value)
+            }
+            (Part::ApiServer, "enable-admission-plugins")
+                if value.contains("PodSecurityPolicy") =>
+            {
+                let reason = "Kubernetes has removed PodSecurityPolicy; use Pod Security admission";
+                self.findings.refuse(field, reason)
+            }
             (Part::Kubelet, "config") => self.add(field, "kubelet-config", value),
             (Part::Kubelet, _) => self.add_to_kubelet(field, name, value),
             (Part::ApiServer, _) => self.add_to_api(field, name, value),

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use local::exit::Usage;
 
+use super::conventions::Conventions;
 use super::flags::Flags;
 use super::translation::{is_cluster, is_of_kind, source, translate};
 use crate::kinds::Input;
@@ -48,6 +49,8 @@ pub struct Resolved {
     pub name: Option<String>,
     /// Settings that have no effect here.
     pub warnings: Vec<String>,
+    /// Those of kind, until [`Self::prepare`] has applied them.
+    pub conventions: Option<Conventions>,
 }
 
 impl Resolved {
@@ -136,6 +139,7 @@ pub fn for_service(
     directory: &Path,
 ) -> Result<(Resolved, Values), Usage> {
     let resolved = resolve(role, given.clone(), directory)?;
+    resolved.conventions.iter().try_for_each(Conventions::check_without_isolation)?;
     let is_lasting = |file: &str| {
         !crate::kinds::is_stream(Path::new(file))
             && Path::new(file).is_file()

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use local::choice::{LocalCluster, Places};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -25,15 +26,20 @@ fn directory() -> TempDir {
 
 /// The words and warnings that a command line becomes, or the refusal. `DIR/f` is the file with `content`.
 fn outcome(line: &str, content: &str) -> String {
+    outcome_for(None, line, content)
+}
+
+fn outcome_for(cluster: Option<&LocalCluster>, line: &str, content: &str) -> String {
     let root = directory();
     let path = root.path().display().to_string();
     std::fs::write(root.path().join("f"), content.replace("DIR", &path)).expect("written");
     let words = Vec::from_iter(line.split(' ').map(|word| word.replace("DIR", &path)));
-    let given = Record::unresolved(&words, root.path());
-    let told = match given
-        .and_then(|given| Ok(super::resolve(given.role, given.values, root.path())?))
-    {
-        Ok(super::Resolved { record, name, warnings }) => {
+    let resolved = Record::unresolved(&words, root.path()).and_then(|given| {
+        let mut resolved = super::resolve(given.role, given.values, root.path())?;
+        resolved.prepare(cluster).map(|()| resolved)
+    });
+    let told = match resolved {
+        Ok(super::Resolved { record, name, warnings, .. }) => {
             let head =
                 [Some(record.role.name().to_owned()), name.map(|name| format!("--cluster={name}"))];
             [head.into_iter().flatten().collect(), record.values.words(), warnings]
@@ -203,7 +209,7 @@ kubeadmConfigPatchesJSON6902:
    patch: "[{op: add, path: /apiServer/certSANs/-, value: docker}]"}
 nodes:
 - role: worker
-  image: kindest/node:v1.31.0
+  image: kindest/node:latest
   labels: {ready: true}
   kubeadmConfigPatches:
   - "{kind: JoinConfiguration, nodeRegistration: {taints: [{key: a, effect: NoSchedule}]}}"
@@ -234,20 +240,120 @@ nodes:
             "--mount=DIR:/node:ro@1 ",
             "--node-label=ingress-ready=true@1 ",
             "--audit-policy-file=DIR/policy.yaml ",
-            "no effect here: the image of nodes",
+            "the node image kindest/node:latest is not used",
         ],
     );
 }
 
 #[test]
 fn the_rest_of_kinds_file_is_refused_at_once() {
-    let file = "networking: {disableDefaultCNI: true, ipFamily: ipv6}\nfeatureGates: {Sideways: true}\n\
+    let file = "networking: {ipFamily: ipv6}\nfeatureGates: {Sideways: true}\n\
                 containerdConfigPatches: ['oom_score = 1']\nkubeadmConfigPatches: ['{kind: ClusterConfiguration, a: b}']\n\
-                nodes: [{rol: worker}, {role: control-plane, extraPortMappings: [{containerPort: 80}]}]";
+                nodes: [{rol: worker}, {role: master, extraPortMappings: [{containerPort: 80}]}]";
     assert_has(
         &outcome("up --config DIR/f", &format!("{KIND}{file}")),
-        &["8 settings", "nodes[0].rol", "nodes[1].role: one process", "give a hostPort", "[0].a: "],
+        &[
+            "7 settings",
+            "nodes[0].rol",
+            "nodes[1].role: control-plane or",
+            "give a hostPort",
+            "[0].a: ",
+        ],
     );
+}
+
+#[test]
+fn only_a_new_cluster_of_real_pods_gets_kinds_nodes() {
+    let root = directory();
+    let places =
+        Places { default_data_dir: root.path().join("up"), clusters_dir: root.path().to_owned() };
+    let (new, old, of_up) = (places.named("new"), places.named("old"), places.of_up());
+    std::fs::create_dir_all(&old.data_dir).expect("made");
+    std::fs::write(old.kubeconfig(), "").expect("written");
+    let with = |cluster, flags: &str, file: &str| {
+        outcome_for(Some(cluster), &format!("up --config DIR/f{flags}"), &format!("{KIND}{file}"))
+    };
+    let two = "nodes: [{role: worker}, {role: control-plane}]\n";
+    let plain = "up --node-label=node-role.kubernetes.io/control-plane=@1 --nodes=2 --runtime=";
+    assert_eq!(with(&old, "", two), format!("{plain}containers"));
+    assert_eq!(with(&new, " --runtime hollow", two), format!("{plain}hollow"));
+    let taint = "--node-taint=node-role.kubernetes.io/control-plane:NoSchedule@";
+    assert_has(
+        &with(&new, "", two),
+        &["--isolated-if-new", "--node-prefix=new", &format!("{taint}1")],
+    );
+    assert_has(&with(&of_up, "", two), &["--node-prefix=kind"]);
+    assert!(!with(&new, "", "").contains(taint));
+
+    let three = "nodes: [{role: worker}, {}, {}]\n\
+                 kubeadmConfigPatches: ['{kind: InitConfiguration, nodeRegistration: {taints: []}}']";
+    let found = with(&new, "", three);
+    assert_has(&found, &["--control-planes=2", &format!("{taint}2")]);
+    assert_eq!(found.matches(taint).count(), 1);
+    assert_has(&with(&old, "", three), &["refused: nodes: several control planes"]);
+
+    let cni = "networking: {disableDefaultCNI: true}";
+    assert_has(&with(&new, "", cni), &["--cni-conf-dir=/etc/cni/net.d"]);
+    assert_has(&with(&old, "", cni), &["refused: networking.disableDefaultCNI"]);
+
+    let pinned = "nodes: [{image: 'kindest/node:v1.20.0'}]";
+    assert_has(&with(&new, "", pinned), &["refused: ", "1.20", "CORACLE_ANY_NODE_IMAGE=1"]);
+    assert_has(&with(&old, "", pinned), &["up --node-label", "v1.20.0 is not used"]);
+
+    let folder = root.path().join("cache/db");
+    with(
+        &new,
+        "",
+        &format!("nodes: [{{extraMounts: [{{hostPath: {folder:?}, containerPath: /db}}]}}]"),
+    );
+    assert!(folder.is_dir());
+}
+
+#[test]
+fn harmless_patches_of_kind_get_a_warning_at_most() {
+    let root = directory();
+    for (name, text) in [("small", "resources: {}"), ("open", "command: [a]")] {
+        std::fs::create_dir(root.path().join(name)).expect("made");
+        std::fs::write(root.path().join(name).join("etcd.yaml"), text).expect("written");
+    }
+    let api =
+        |flag: &str| format!("kind: ClusterConfiguration, apiServer: {{extraArgs: {{{flag}}}}}");
+    let (policy, former) =
+        (api("enable-admission-plugins: PodSecurityPolicy"), "apiVersion: kubeadm.k8s.io/v1beta2");
+    for (patch, expected) in [
+        (api("service-account-signing-key-file: /etc/kubernetes/pki/sa.key"), "no effect here"),
+        (api("service-account-signing-key-file: /node/sa.key"), "refused"),
+        (api("service-account-api-audiences: a"), "--api-audiences=a"),
+        (api("goaway-chance: \"0.01\""), "no effect here"),
+        (api("feature-gates: EphemeralContainers=true"), "--runtime=containers"),
+        (api("feature-gates: EphemeralContainers=false"), "refused"),
+        (format!("{former}, {policy}"), "(kind skips kubeadm.k8s.io/v1beta2 too)"),
+        (format!("{former}, {}", api("api-audiences: a")), "--api-audiences=a"),
+        (policy, "has removed PodSecurityPolicy"),
+        ("kind: ClusterConfiguration, controllerManager: {extraArgs: {namespace-sync-period: 9s}}".into(), "no effect here"),
+        ("kind: InitConfiguration, patches: {directory: /node/small}".into(), "no effect here"),
+        ("kind: InitConfiguration, patches: {directory: /node/open}".into(), "etcd.yaml may set flags"),
+    ] {
+        let file = format!(
+            "{KIND}nodes: [{{extraMounts: [{{hostPath: {:?}, containerPath: /node}}]}}]\nkubeadmConfigPatches: ['{{{patch}}}']",
+            root.path()
+        );
+        assert_has(&outcome("up --config DIR/f", &file), &[expected]);
+    }
+}
+
+#[test]
+fn a_patch_on_each_node_is_told_once_and_only_if_a_node_lacks_it() {
+    let patch =
+        "kubeadmConfigPatches: ['{kind: KubeletConfiguration, maxPods: 5, syncFrequency: 9s}']";
+    for (last, remarks) in [(patch, 0), ("", 1)] {
+        let file = format!(
+            "{KIND}nodes: [{{{patch}}}, {{role: worker, {patch}}}, {{role: worker, {last}}}]"
+        );
+        let found = outcome("up --config DIR/f", &file);
+        let counts = ["syncFrequency", "for all nodes"].map(|part| found.matches(part).count());
+        assert_eq!(counts, [1, remarks], "{found}");
+    }
 }
 
 #[test]

@@ -84,6 +84,7 @@ pub(super) fn translate(
     let (document, is_kinds, mut named) = (only.object, is_of_kind(source), None);
     // kind takes paths from the working directory, and its users' files rely on that.
     let directory = if is_kinds { working_directory } else { base::file::parent(path) };
+    let mut conventions = None;
     resolved.add_below(&origin, directory, |flags| {
         flags.needs_inputs = true;
         for field in &only.duplicate_fields {
@@ -106,6 +107,9 @@ pub(super) fn translate(
         }
         named = name(&document["name"], flags);
         read(&document, flags);
+        if is_kinds && flags.role == Role::Up {
+            conventions = Some(std::mem::take(&mut flags.conventions));
+        }
         if flags.role == Role::Test {
             named.iter().for_each(|_| flags.findings.ignore("name"));
         } else if ["runtime", "container-runtime-endpoint"]
@@ -115,7 +119,7 @@ pub(super) fn translate(
             flags.add("runtime", "runtime", "containers");
         }
     })?;
-    resolved.name = named;
+    (resolved.name, resolved.conventions) = (named, conventions);
     Ok(())
 }
 
@@ -145,10 +149,17 @@ fn name(value: &Value, flags: &mut Flags) -> Option<String> {
 pub fn validate(source: &str, path: &Path) -> anyhow::Result<()> {
     let mut resolved = Resolved::default();
     translate(source, path, Path::new("."), &mut resolved)?;
+    let folders =
+        resolved.fit(None).map_err(|error| Usage(format!("{}: {error:#}", label(path))))?;
     resolved.warn();
     let Resolved { name, record, .. } = resolved;
+    let mut checked = record.clone();
+    if !folders.is_empty() {
+        // A start makes them.
+        checked.values.0.retain(|name, _| !matches!(name.as_str(), "mount" | "registry-hosts-dir"));
+    }
     let check = || {
-        let settings = Settings::of(&record)?;
+        let settings = Settings::of(&checked)?;
         settings.parts.scheduler()?;
         settings.preload.require_archives()?;
         anyhow::Ok(settings.preload.manifests.read()?)

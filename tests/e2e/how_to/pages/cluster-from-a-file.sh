@@ -18,4 +18,4 @@ prints 'write addons.ingress' '! coracle config validate coracle.yaml'
 coracle rm shop
 cp examples/kind.yaml .
 run 'kind.yaml'
-kubectl get node node-2
+kubectl get node kind-worker

@@ -7,27 +7,23 @@ use findings::LetterCase;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::containerd;
 use super::kubeadm::{JsonPatch, Patches};
+use super::{containerd, gates};
+use crate::Role;
 use crate::cluster_file::flags::Flags;
+use crate::cluster_file::node_image;
 use crate::cluster_file::parts::Part;
 
 pub const API_VERSION: &str = "kind.x-k8s.io/v1alpha4";
 
 /// kind's ranges of pods and of Services for dual stack.
 const DUAL_STACK: [&str; 2] = ["10.244.0.0/16,fd00:10:244::/56", "10.96.0.0/16,fd00:10:96::/112"];
-/// Places that the programs of a node read. Here a mount changes only where the volumes of pods lead.
-const OF_PROGRAMS: [&str; 9] = [
-    "/etc/cni",
-    "/etc/containerd",
-    "/etc/ssl",
-    "/opt/cni",
-    "/usr/local/share/ca-certificates",
-    "/var/lib/containerd",
-    "/var/lib/etcd",
-    "/var/lib/kubelet",
-    "/var/local-path-provisioner",
-];
+/// Directories of programs that a node does not run.
+const OF_PROGRAMS: [&str; 3] = ["/etc/containerd", "/var/lib/containerd", "/var/lib/etcd"];
+const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+const CNI_NEEDS_ISOLATION: &str = "networking.disableDefaultCNI: without isolated nodes a CNI add-on would change \
+    this host itself; leave it out, since the built-in network enforces network policies, or allow that with \
+    --cni-conf-dir";
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
@@ -80,7 +76,7 @@ pub(super) struct Mount {
     read_only: bool,
     #[serde(default)]
     selinux_relabel: bool,
-    /// A pod's volume is the host's directory itself, so the pod's own setting decides.
+    /// Only the pod's own setting counts.
     #[serde(default, rename = "propagation")]
     _propagation: String,
 }
@@ -124,28 +120,42 @@ pub fn translate(document: &Value, flags: &mut Flags) {
     }
     let nodes = numbered(&cluster.nodes, flags);
     let (count, mounts) = (nodes.len(), &nodes[0].1.extra_mounts[..]);
+    let control_planes = nodes.iter().filter(|(_, node)| node.role != "worker").count();
     flags.add("nodes", "nodes", &count.to_string());
-    flags.add("nodes", "node-label", "node-role.kubernetes.io/control-plane=@1");
+    for number in 1..=control_planes {
+        flags.add("nodes", "node-label", &format!("{CONTROL_PLANE}=@{number}"));
+    }
     cluster.networking.translate(flags);
     for (gate, is_on) in &cluster.feature_gates {
-        flags.findings.feature_gates("featureGates", &format!("{gate}={is_on}"));
+        gates::judge("featureGates", &format!("{gate}={is_on}"), &mut flags.findings);
     }
     for (key, value) in &cluster.runtime_config {
         let entry = format!("{key}={}", findings::as_flag(value));
         crate::api::features::judge_versions(&mut flags.findings, "runtimeConfig", &entry);
     }
-    Patches { flags: &mut *flags, numbers: 1..=count, count, mounts }.read(
-        "",
-        &cluster.kubeadm_config_patches,
-        &cluster.kubeadm_json_patches,
-    );
+    let mut patches = Patches::new(flags, count, mounts);
+    patches.read("", 1..=count, &cluster.kubeadm_config_patches, &cluster.kubeadm_json_patches);
     for (number, (index, node)) in (1..).zip(&nodes) {
         let place = format!("nodes[{index}].");
-        node.translate(&place, number, flags);
-        Patches { flags: &mut *flags, numbers: number..=number, count, mounts }.read(
+        node.translate(&place, number, patches.flags);
+        patches.read(
             &place,
+            number..=number,
             &node.kubeadm_config_patches,
             &node.kubeadm_json_patches,
+        );
+    }
+    let with_own_taints = patches.finish();
+    // A flag may have left no worker.
+    if flags.value("nodes").and_then(|nodes| nodes.parse().ok()) > Some(control_planes) {
+        let tainted = (1..=control_planes).filter(|number| !with_own_taints.contains(number));
+        let taint = |number| format!("--node-taint={CONTROL_PLANE}:NoSchedule@{number}");
+        flags.conventions.flags.extend(tainted.map(taint));
+    }
+    if control_planes > 1 {
+        flags.conventions.flags.push(format!("--control-planes={control_planes}"));
+        flags.conventions.need_of_isolation = Some(
+            "nodes: several control planes need a new cluster with isolated nodes; write worker, or use `coracle server` on several hosts",
         );
     }
     for (index, patch) in cluster.containerd_config_patches.iter().enumerate() {
@@ -157,16 +167,17 @@ pub fn translate(document: &Value, flags: &mut Flags) {
     }
 }
 
-/// The nodes with their indexes in the file, the control plane first.
+/// The nodes with their indexes in the file, the control planes first.
 fn numbered<'a>(nodes: &'a [Node], flags: &mut Flags) -> Vec<(usize, &'a Node)> {
     let mut all: Vec<(usize, &Node)> = nodes.iter().enumerate().collect();
     all.sort_by_key(|(_, node)| node.role == "worker");
     for (at, (index, node)) in all.iter().enumerate() {
         let reason = match (at, node.role.as_str()) {
             (0, "" | "control-plane") | (1.., "worker") => continue,
+            (_, "" | "control-plane") if matches!(flags.role, Role::Up | Role::Test) => continue,
             (0, "worker") => "one node has to be a control-plane",
             (_, "" | "control-plane") => {
-                "one process has one control plane; write worker, or use `coracle server` on several hosts"
+                "a server is one control plane; write worker, and run `coracle server` on each host"
             }
             _ => "control-plane or worker is expected",
         };
@@ -177,9 +188,9 @@ fn numbered<'a>(nodes: &'a [Node], flags: &mut Flags) -> Vec<(usize, &'a Node)> 
 
 impl Node {
     fn translate(&self, place: &str, number: usize, flags: &mut Flags) {
-        if !self.image.is_empty() {
-            let own = apiserver::GIT_VERSION;
-            flags.findings.ignore(format!("the image of nodes (this is Kubernetes {own})"));
+        if !self.image.is_empty() && !flags.conventions.images.contains(&self.image) {
+            flags.conventions.images.push(self.image.clone());
+            flags.remarks.extend(node_image::remark(&self.image));
         }
         for (key, value) in &self.labels {
             let field = format!("{place}labels.{key}");
@@ -219,8 +230,7 @@ impl Mount {
         let Self { container_path, host_path, .. } = self;
         let (source, place) = (flags.path(host_path), Path::new(container_path));
         if !source.exists() {
-            let reason = format!("{} does not exist; create it", source.display());
-            return flags.findings.refuse(field, reason);
+            flags.conventions.folders.push(source);
         }
         if self.selinux_relabel {
             flags.findings.ignore(format!("{field}.selinuxRelabel"));
@@ -229,9 +239,10 @@ impl Mount {
             return flags.add(field, "registry-hosts-dir", host_path);
         }
         if OF_PROGRAMS.iter().any(|directory| place.starts_with(directory)) {
-            flags.remarks.push(format!(
-                "{field}: only the hostPath volumes of pods see {container_path}, the node itself does not"
-            ));
+            let remark = format!(
+                "extraMounts: only pods use {container_path}; a node has neither containerd nor etcd"
+            );
+            flags.remarks.extend((!flags.remarks.contains(&remark)).then_some(remark));
         }
         let mode = if self.read_only { ":ro" } else { "" };
         flags.add(field, "mount", &format!("{host_path}:{container_path}{mode}@{number}"));
@@ -273,11 +284,14 @@ impl Networking {
             mode => flags.add_argument(field, Part::Proxy, "proxy-mode", mode),
         }
         if self.disable_default_cni && flags.value("cni-conf-dir").is_none() {
-            flags.findings.refuse(
-                "networking.disableDefaultCNI",
-                "a CNI add-on would change this host itself; leave it out, since the built-in network enforces \
-                 network policies, or allow that with --cni-conf-dir",
-            );
+            match flags.role {
+                Role::Up => {
+                    flags.conventions.flags.push("--cni-conf-dir=/etc/cni/net.d".to_owned());
+                    flags.conventions.need_of_isolation = Some(CNI_NEEDS_ISOLATION);
+                }
+                Role::Test => flags.findings.ignore("networking.disableDefaultCNI"),
+                Role::Server | Role::Agent => flags.findings.refuse("", CNI_NEEDS_ISOLATION),
+            }
         }
         match self.dns_search.as_deref() {
             None => {}

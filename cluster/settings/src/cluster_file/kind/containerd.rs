@@ -30,6 +30,8 @@ pub(super) fn translate(field: &str, patch: &str, mounts: &[Mount], flags: &mut 
         let own = format!("{field}: {}", path.join("."));
         match path[..] {
             ["version"] => {}
+            // The built-in runtime always reads CDI files.
+            [.., "enable_cdi"] if value.as_bool() == Some(true) => {}
             ["plugins", _, "registry", "mirrors", registry, "endpoint"] => {
                 for address in as_flag(value).split(',').filter(|address| !address.is_empty()) {
                     remark_on_container(field, address, flags);

@@ -1,5 +1,6 @@
 //! The patches of kubeadm's documents in kind's file.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use findings::{Findings, as_flag};
@@ -9,6 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::cluster::{Mount, on_host, redirected};
+use super::{defaults, gates, static_pods};
 use crate::cluster_file::flags::Flags;
 use crate::cluster_file::parts::{OF_STORE, Part};
 use crate::documents::decode_all;
@@ -26,10 +28,12 @@ const PLAIN: [(&str, &str); 4] = [
     ("networking.podSubnet", "cluster-cidr"),
     ("networking.serviceSubnet", "service-cluster-ip-range"),
 ];
-/// Settings of things that are not there, such as images.
-const MOOT: [&str; 11] = [
+/// Settings of things that are not there, such as images, and fields that kubeadm itself no longer reads.
+const MOOT: [&str; 14] = [
     "apiServer.timeoutForControlPlane",
+    "apiServerExtraArgs",
     "clusterName",
+    "controllerManagerExtraArgs",
     "dns.imageRepository",
     "dns.imageTag",
     "imageRepository",
@@ -38,8 +42,11 @@ const MOOT: [&str; 11] = [
     "nodeRegistration.ignorePreflightErrors",
     "nodeRegistration.imagePullPolicy",
     "nodeRegistration.name",
+    "schedulerExtraArgs",
     "timeouts",
 ];
+/// kind skips patches for these versions with any Kubernetes since 1.23.
+const FORMER_VERSIONS: [&str; 2] = ["kubeadm.k8s.io/v1beta1", "kubeadm.k8s.io/v1beta2"];
 
 #[derive(Deserialize)]
 pub(super) struct JsonPatch {
@@ -47,24 +54,51 @@ pub(super) struct JsonPatch {
     patch: String,
 }
 
-/// The patches of the cluster, or of one node.
+/// The reader of the patches of the cluster and of its nodes.
 pub(super) struct Patches<'a> {
     pub flags: &'a mut Flags,
-    /// The nodes that they are for.
-    pub numbers: RangeInclusive<usize>,
+    /// The nodes that the current patches are for.
+    numbers: RangeInclusive<usize>,
     /// Number of all nodes.
-    pub count: usize,
-    /// Those of the control plane's node.
-    pub mounts: &'a [Mount],
+    count: usize,
+    /// Those of the first control plane.
+    mounts: &'a [Mount],
+    /// The nodes whose taints a patch gives, which replace the control plane's.
+    with_own_taints: BTreeSet<usize>,
+    /// Each setting of kubelets, with its first field and the nodes that ask for it.
+    of_kubelets: BTreeMap<String, (String, BTreeSet<usize>)>,
 }
 
-impl Patches<'_> {
-    pub(super) fn read(&mut self, place: &str, merged: &[String], by_path: &[JsonPatch]) {
+impl<'a> Patches<'a> {
+    pub(super) fn new(flags: &'a mut Flags, count: usize, mounts: &'a [Mount]) -> Self {
+        let (with_own_taints, of_kubelets) = Default::default();
+        Self { flags, numbers: 1..=count, count, mounts, with_own_taints, of_kubelets }
+    }
+
+    /// Returns the nodes that have taints of their own.
+    pub(super) fn finish(self) -> BTreeSet<usize> {
+        let partial = self.of_kubelets.values().filter(|(_, nodes)| nodes.len() < self.count);
+        let fields = Vec::from_iter(partial.map(|(field, _)| field.as_str())).join(", ");
+        if !fields.is_empty() {
+            let remark = "these settings hold for all nodes, whose kubelets share one set of flags";
+            self.flags.remarks.push(format!("{remark}: {fields}"));
+        }
+        self.with_own_taints
+    }
+
+    pub(super) fn read(
+        &mut self,
+        place: &str,
+        numbers: RangeInclusive<usize>,
+        merged: &[String],
+        by_path: &[JsonPatch],
+    ) {
+        self.numbers = numbers;
         for (index, patch) in merged.iter().enumerate() {
             let field = format!("{place}kubeadmConfigPatches[{index}]");
             for document in self.flags.findings.check(&field, decode_all(patch)).unwrap_or_default()
             {
-                self.document(&field, text(&document.object, "kind"), &document.object);
+                self.merged(&field, &document.object);
             }
         }
         for (index, JsonPatch { kind, patch }) in by_path.iter().enumerate() {
@@ -81,6 +115,21 @@ impl Patches<'_> {
         }
     }
 
+    /// A patch for a former version counts if all of it can. kind skips it, so it is no reason for a refusal.
+    fn merged(&mut self, field: &str, document: &Value) {
+        let (kind, version) = (text(document, "kind"), text(document, "apiVersion"));
+        if FORMER_VERSIONS.contains(&version) {
+            let mut trial = Flags::new(self.flags.role, &self.flags.path("."));
+            let mut patches = Patches::new(&mut trial, self.count, self.mounts);
+            patches.numbers = self.numbers.clone();
+            patches.document(field, kind, document);
+            if trial.findings.has_refusals() {
+                return self.flags.findings.ignore(format!("{field} (kind skips {version} too)"));
+            }
+        }
+        self.document(field, kind, document);
+    }
+
     fn document(&mut self, field: &str, kind: &str, document: &Value) {
         let (first, last) = (*self.numbers.start(), *self.numbers.end());
         let head = json!({"apiVersion": null, "kind": null, "metadata": null});
@@ -88,11 +137,7 @@ impl Patches<'_> {
         let nodes = match kind {
             "InitConfiguration" | "ClusterConfiguration" => first..=1,
             "JoinConfiguration" => first.max(2)..=last,
-            "KubeletConfiguration" => {
-                self.remark_unless_all(field, &self.numbers.clone());
-                let beside = self.flags.path("kind.yaml");
-                return self.flags.add_kubelet_document(field, body, &beside);
-            }
+            "KubeletConfiguration" => return self.kubelet_document(field, body),
             "KubeProxyConfiguration" => return self.proxy(field, body),
             _ => {
                 let reason =
@@ -122,6 +167,7 @@ impl Patches<'_> {
             (Some(_), "extraVolumes", _) => {}
             _ if path == "nodeRegistration.kubeletExtraArgs" => self.kubelet(&field, nodes, value),
             _ if path == "nodeRegistration.taints" => {
+                self.with_own_taints.extend(nodes.clone());
                 for taint in items(value, "") {
                     let [key, value, effect] = ["key", "value", "effect"].map(|it| text(taint, it));
                     self.add_to_nodes(
@@ -135,6 +181,12 @@ impl Patches<'_> {
             _ if path == "skipPhases" && as_flag(value) == "addon/kube-proxy" => {
                 self.flags.add(&field, "no-proxy", "true")
             }
+            _ if path == "patches.directory" => match on_host(self.mounts, &as_flag(value)) {
+                Some(source) => static_pods::judge(&field, &self.flags.path(&source), self.flags),
+                None => {
+                    self.flags.findings.refuse(field, "mount it on the first node with extraMounts")
+                }
+            },
             _ if path == "etcd.local" => self.store(&field, value),
             _ if MOOT.contains(&path) => self.flags.findings.ignore(field),
             (_, _, Value::Object(entries)) => {
@@ -177,8 +229,14 @@ impl Patches<'_> {
             let volumes = items(component, "extraVolumes").iter();
             let volumes = volumes.map(|one| (text(one, "mountPath"), text(one, "hostPath")));
             let on_node = redirected(volumes, &value).unwrap_or(value);
-            let value = self.host_value(&field, &name, on_node);
-            self.flags.add_argument(&field, part, &name, &value);
+            if defaults::is_default(&name, &on_node) && on_host(self.mounts, &on_node).is_none() {
+                self.flags.findings.ignore(field);
+            } else if name == "feature-gates" {
+                gates::judge(&field, &on_node, &mut self.flags.findings);
+            } else {
+                let value = self.host_value(&field, &name, on_node);
+                self.flags.add_argument(&field, part, &name, &value);
+            }
         }
     }
 
@@ -222,12 +280,15 @@ impl Patches<'_> {
             let flag = match name.as_str() {
                 "node-labels" => "node-label",
                 "register-with-taints" => "node-taint",
+                "feature-gates" => {
+                    gates::judge(&field, &value, &mut self.flags.findings);
+                    continue;
+                }
                 _ => {
                     let value = self.host_value(&field, &name, value);
-                    let is_new = self.flags.value(&name).is_none();
                     self.flags.add_argument(&field, Part::Kubelet, &name, &value);
-                    if is_new && self.flags.value(&name).is_some() {
-                        self.remark_unless_all(&field, nodes);
+                    if self.flags.value(&name).is_some() {
+                        self.note_kubelets(&field, name, nodes.clone());
                     }
                     continue;
                 }
@@ -250,12 +311,20 @@ impl Patches<'_> {
         }
     }
 
-    fn remark_unless_all(&mut self, field: &str, nodes: &RangeInclusive<usize>) {
-        if *nodes != (1..=self.count) {
-            self.flags.remarks.push(format!(
-                "{field} holds for all nodes: their kubelets share one set of flags"
-            ));
+    fn note_kubelets(&mut self, field: &str, setting: String, nodes: RangeInclusive<usize>) {
+        let new = (field.to_owned(), BTreeSet::new());
+        self.of_kubelets.entry(setting).or_insert(new).1.extend(nodes);
+    }
+
+    fn kubelet_document(&mut self, field: &str, mut body: Value) {
+        if let Some(all) = body.get_mut("featureGates").and_then(Value::as_object_mut) {
+            all.retain(|name, value| !gates::is_graduated(&format!("{name}={value}")));
         }
+        self.note_kubelets(field, body.to_string(), self.numbers.clone());
+        // Files repeat a patch for each node.
+        self.flags.kubelet_documents.retain(|(_, other, _)| *other != body);
+        let beside = self.flags.path("kind.yaml");
+        self.flags.add_kubelet_document(field, body, &beside);
     }
 
     fn proxy(&mut self, field: &str, body: Value) {

@@ -2,6 +2,9 @@
 
 mod cluster;
 mod containerd;
+mod defaults;
+mod gates;
 mod kubeadm;
+mod static_pods;
 
 pub(super) use self::cluster::{API_VERSION, translate};
