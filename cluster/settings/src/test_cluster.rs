@@ -126,9 +126,9 @@ mod tests {
         let mut refused = Vec::from_iter(server.get_arguments().filter_map(clap::Arg::get_long));
         refused.retain(|name| find(&own, name).is_none() && !has_no_effect(name, "", None));
         refused.sort_unstable();
-        let expected = "etcd-cafile etcd-certfile etcd-keyfile etcd-prefix etcd-servers hardened insecure-port \
-            node-name profiling replace runtime server service-account-extend-token-expiration \
-            service-account-lookup token token-file vip witness";
+        let expected = "control-planes etcd-cafile etcd-certfile etcd-keyfile etcd-prefix etcd-servers hardened \
+            insecure-port isolated isolated-if-new node-name node-prefix profiling replace runtime server \
+            service-account-extend-token-expiration service-account-lookup token token-file vip witness";
         assert_eq!(refused.join(" "), expected);
     }
 }
