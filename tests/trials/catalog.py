@@ -56,6 +56,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
     availability = (HERE / "availability/run", tested, f"--checker={checker}")
     return [
         Trial("conformance", [*suite, f"--out={logs}/conformance"], SUITE),
+        Trial("isolated", [*suite, "--isolated", "--nodes=3", f"--out={logs}/isolated"], SUITE),
         Trial("kind", [*suite, "--selection=kind", f"--out={logs}/kind"], [*SUITE, "wget", "conntrack"]),
         Trial("hosts", [HERE / "hosts/run", f"--logs={logs}/hosts"], MACHINES),
         Trial("week", [HERE / "hosts/week/run", f"--logs={logs}/week"], [*MACHINES, "mmdebstrap", "curl"]),

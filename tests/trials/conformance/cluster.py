@@ -24,6 +24,9 @@ def start(lab, options, runtime=runtimes.containers):
         node = Node(lab, f"host-{number}", number, options.binary, local=number == 1)
         node.launch(*registry.command(lab.work), name=f"{node.name}-registry")
         flags = runtime(node, options)
+        if options.isolated:
+            cluster.up(node, *flags, "--isolated", "--nodes", str(options.nodes))
+            break
         if number == 1:
             cluster.up(node, *flags, "--bind-address", node.address)
             continue

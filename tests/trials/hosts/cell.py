@@ -17,7 +17,11 @@ from lab.vm.machine import PREPARE_TIMEOUT, Machine
 from lab.vm.terminal import Terminal
 
 # Those in containers run on the host "docker" only.
-ACCOUNTS = ("user", "root", "container-user", "container-root", "container-unprivileged")
+ACCOUNTS = (
+    *("user", "isolated-user", "root", "isolated-root"),
+    *("container-user", "container-root", "container-unprivileged"),
+)
+ISOLATED = " --isolated --nodes 3 --publish 30080:30080"
 RELOADS = {"ufw": "ufw reload", "docker+ufw": "ufw reload", "firewalld": "firewall-cmd --reload"}
 TERMINAL_SCOPE = "systemd-run --user --scope --quiet"
 SSH_PORT, CONTAINER_SSH_PORT = 22, 2222
@@ -36,6 +40,10 @@ class Cell:
     @property
     def name(self) -> str:
         return f"debian-{self.release}-{self.host}-{self.account}"
+
+    @property
+    def is_isolated(self) -> bool:
+        return self.account.startswith("isolated-")
 
     def log(self, text: str) -> None:
         with (self.logs / f"{self.name}.log").open("a") as log:
@@ -67,7 +75,7 @@ class Cell:
             self.log(f"FAILED harness\n{failure}")
 
     def _on_host(self, machine: Machine) -> None:
-        prefix = "sudo" if self.account == "root" else ""
+        prefix = "sudo" if self.account.endswith("root") else ""
         with self._cluster(machine, TERMINAL_SCOPE, prefix, "") as cluster:
             if cluster:
                 self._first_steps(cluster)
@@ -91,6 +99,9 @@ class Cell:
         # Without these, each further check would only wait for its time limit.
         if all(self._check_all(cluster, [step]) for step in (checks.real_pods, checks.deployment, checks.more_pods)):
             network = [*checks.NETWORK, *([checks.node_port_from_outside] if self.account.endswith("root") else [])]
+            if self.is_isolated:
+                # Only the published node port leads to such nodes, and only from the machine.
+                network = [step for step in checks.NETWORK if step != checks.host_port]
             working = self._check_all(cluster, network)
             self._check_all(cluster, [checks.logs])
             # The user in the container has no subordinate ids.
@@ -116,7 +127,7 @@ class Cell:
             cluster = Cluster(machine, terminal, prefix, port)
             before = terminal.cgroup()
             self.log(f"The terminal's cgroup: {before}")
-            terminal.type(f"{prefix.replace('exec', 'exec -it')} coracle up\n")
+            terminal.type(f"{prefix.replace('exec', 'exec -it')} coracle up{ISOLATED if self.is_isolated else ''}\n")
             failures = len(self.failed)
             started = self.check(label + "start", cluster.connect)
             yield cluster if started else None
