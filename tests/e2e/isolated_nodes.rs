@@ -143,6 +143,7 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
     assert_eq!(cluster.field(&["nodes", "-l", "new=yes"], "{.items[*].metadata.name}"), "coracle-worker3");
     node(&cluster, &["rm", "4"]).ok();
     assert!(!cluster.data_dir.join("nodes/coracle-worker3").exists());
+    assert_eq!(node(&cluster, &["add"]).ok(), "node coracle-worker3 is ready\n");
 
     let left = processes(&cluster);
     node(&cluster, &["pause", "2"]).ok();

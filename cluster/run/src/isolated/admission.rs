@@ -5,16 +5,17 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use certs::node::{HOST_KEY, fingerprint};
+use certs::x509::{KeyAlgorithm, PrivateKey};
 use certs::{Credentials, Kubeconfig};
 use client::light::Node;
 use kubelet_lite::rest::{self, PatchKind};
 use local::data_dir::Entry;
 use serde_json::{Value, json};
 
-use super::plan::api_url;
+use super::plan::{Entrance, api_url};
 use crate::bootstrap_token::{self, DEFAULT_GROUP, Token};
 use crate::node::dns_service;
-use crate::node_objects::set_conditions;
 use crate::up::ready::node_is_ready;
 
 /// Time for a node to become ready, and the lifetime of its token.
@@ -42,16 +43,19 @@ impl Admission {
         }
     }
 
-    /// A bootstrap kubeconfig for a worker without keys, which leads to the control plane with this number.
-    pub async fn invite(&self, name: &str, control_plane: u32) -> anyhow::Result<String> {
-        // After a restore, the Node holds the name for a kubelet and a key that are gone.
-        let silent = json!({"type": "Ready", "status": "Unknown", "reason": "NodeReplaced"});
-        set_conditions(&self.admin, name, &[silent]).await?;
-        let unbound = json!({"metadata": {"annotations": {certs::node::HOST_KEY: null}}});
-        match self.patch(name, &unbound).await {
-            Err(error) if !rest::is_not_found(&error) => return Err(error.into()),
-            _ => {}
+    /// Binds the name of a worker without keys to a new host key, and lets it join at the control plane with this
+    /// number. The key decides, whatever a restored Node or an earlier worker of that name has left.
+    pub async fn invite(&self, name: &str, taints: &[Value], control_plane: u32) -> anyhow::Result<Entrance> {
+        let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256)?;
+        let metadata = json!({"name": name, "annotations": {HOST_KEY: fingerprint(key.public_key_der())}});
+        match self.patch(name, &json!({"metadata": metadata})).await {
+            Err(error) if rest::is_not_found(&error) => {
+                let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {"taints": taints}});
+                rest::create::<Value>(&self.admin, "/api/v1/nodes", &node).await.map(drop)
+            }
+            patched => patched,
         }
+        .context("cannot write its Node")?;
         let (token, end) = (Token::random(), bootstrap_token::expiration(TIMEOUT)?);
         let description = format!("for the isolated node {name}");
         let secret = token.to_secret(end.as_deref(), &[DEFAULT_GROUP.to_owned()], Some(&description));
@@ -64,7 +68,7 @@ impl Admission {
             authorities: &self.kubeconfig.authority_pem()?,
             credentials: Credentials::Token(&token.reveal()),
         };
-        Ok(kubeconfig.render())
+        Ok(Entrance::Invitation { kubeconfig: kubeconfig.render(), host_key: key.to_pem()? })
     }
 
     /// With the administrator's rights, because a kubelet may not give itself a role.

@@ -25,7 +25,7 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
     let is_isolated = match has_run {
         true if options.isolation.isolated && roster.isolated.is_none() => bail!(Usage(format!(
             "the cluster of {} has run without --isolated, and its pods and volumes are bound to this \
-             machine: leave out the flag, or create another cluster",
+             machine: leave out the flag, or create another cluster with --cluster NAME",
             data_dir.display()
         ))),
         true => roster.isolated.is_some(),

@@ -147,8 +147,8 @@ impl Fleet {
             true => Entrance::ServerToken(base::textfile::read(&Entry::ServerToken.at(data_dir))?),
             false => {
                 let (admission, name) = (self.admission()?, all.name(number));
-                let invitation = admission.invite(&name, self.require_api()?);
-                Entrance::Kubeconfig(within_time(invitation).await?)
+                let taints = self.plan.options.parts.marks.taints(number);
+                within_time(admission.invite(&name, &taints, self.require_api()?)).await?
             }
         };
         files::private_directory(&all.directory(data_dir, number))?;

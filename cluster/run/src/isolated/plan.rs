@@ -60,7 +60,7 @@ pub enum Entrance {
     /// It has joined before, or is the first.
     None,
     ServerToken(String),
-    Kubeconfig(String),
+    Invitation { kubeconfig: String, host_key: String },
 }
 
 /// Has the network namespaces, as mounts that only the machine's process sees.
@@ -112,8 +112,10 @@ impl Plan {
                 words.extend([format!("--server={}", api_url(1)), format!("--token-file={SERVER_TOKEN}")]);
                 files.push(File { path: SERVER_TOKEN.into(), text, mode: PRIVATE });
             }
-            Entrance::Kubeconfig(text) => {
-                files.push(File { path: Path::new(KUBELET).join(BOOTSTRAP_KUBECONFIG), text, mode: PRIVATE });
+            Entrance::Invitation { kubeconfig, host_key } => {
+                for (name, text) in [(BOOTSTRAP_KUBECONFIG, kubeconfig), ("pki/host.key", host_key)] {
+                    files.push(File { path: Path::new(KUBELET).join(name), text, mode: PRIVATE });
+                }
             }
         }
         let root = Root {
