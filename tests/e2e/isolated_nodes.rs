@@ -1,6 +1,7 @@
 //! Isolated nodes, with and without root. Each test has a network of its own.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
@@ -64,6 +65,12 @@ fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
         let spaces = all.filter(is_alive).filter_map(|entry| namespace(entry.file_name().to_str()?));
         spaces.filter(|space| held.iter().any(|(own, _)| own == space)).count()
     }
+}
+
+fn has_cgroups(cluster: &Cluster) -> bool {
+    let directory = fs::metadata(&cluster.data_dir).expect("it exists");
+    let name = format!("coracle.{:x}.{:x}", directory.dev(), directory.ino());
+    ["/sys/fs/cgroup", "/sys/fs/cgroup/pids"].iter().any(|root| Path::new(root).join(&name).exists())
 }
 
 /// The interfaces and rules of the test's network.
@@ -148,7 +155,11 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
     let left = processes(&cluster);
     node(&cluster, &["pause", "2"]).ok();
     assert!(left() > 0);
+    assert!(has_cgroups(&cluster));
     assert_eq!((cluster.stop().code, left()), (Some(0), 0));
+    assert!(!has_cgroups(&cluster));
+    let server = run(coracle().args(["server", "--data-dir"]).arg(&cluster.data_dir), "");
+    assert!(server.err().contains("are isolated"));
     cluster.restart();
     eventually("the node's files again", || sh(&cluster, NODES[1], "cat /own/sent").stdout == "text");
     node(&cluster, &["start", "3"]).ok();
@@ -223,8 +234,58 @@ fn a_backup_brings_back_a_workers_volume_in_another_directory() {
     cluster.stop();
     run(coracle().arg("restore").arg(&backup).arg("--data-dir").arg(&restored), "").ok();
     // The directory knows that its nodes are isolated.
-    let restored = Up::containers().start_in(&restored);
+    let mut restored = Up::containers().start_in(&restored);
     eventually("the volume again", || sh(&restored, "db", "test -f /data/kept").succeeded());
+    restored.stop();
+
+    // The worker of another cluster has keys that do not fit.
+    let mut other = up.start();
+    other.stop();
+    command(coracle(), &other, &["restore", "--force", backup.to_str().expect("UTF-8")]).ok();
+    other.restart();
+    eventually("the volume in its place", || sh(&other, "db", "test -f /data/kept").succeeded());
+}
+
+#[test]
+fn a_cni_plugin_of_the_users_own_connects_the_nodes() {
+    let plugins = tests::require_cni_plugins();
+    let cluster = isolated(Up::containers(), &["--nodes=2", "--cni-conf-dir"]).start();
+    let ranges = [0, 1].map(|at| cluster.field(&["node", NODES[at]], "{.spec.podCIDR}"));
+    for (own, other) in [(0, 1), (1, 0)] {
+        for name in ["ptp", "host-local"] {
+            let program = plugins.join(name).display().to_string();
+            node(&cluster, &["cp", &program, &format!("{}:/opt/cni/bin", NODES[own])]).ok();
+        }
+        let ipam = json!({"type": "host-local", "subnet": ranges[own], "routes": [{"dst": "0.0.0.0/0"}]});
+        let list = json!({"cniVersion": "1.0.0", "name": "own", "plugins": [{"type": "ptp", "ipam": ipam}]});
+        let address = cluster.field(&["node", NODES[other]], "{.status.addresses[0].address}");
+        let script = format!("echo '{list}' >/etc/cni/net.d/own.conflist; ip route add {} via {address}", ranges[other]);
+        node(&cluster, &["exec", NODES[own], "sh", "-ec", &script]).ok();
+    }
+    start_pod(&cluster, "web", NODES[0], &json!({}));
+    start_pod(&cluster, "client", NODES[1], &json!({}));
+    expose(&cluster, "web");
+    eventually("DNS and a Service across nodes", || answers(&cluster, "client", "web", "web"));
+    node(&cluster, &["exec", "2", "test", "-d", "/var/lib/cni/networks/own"]).ok();
+}
+
+#[test]
+fn a_service_stops_the_pods_of_its_workers_with_their_hooks() {
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let socket = scratch.path().join("notify");
+    let _manager = std::os::unix::net::UnixDatagram::bind(&socket).expect("bound");
+    let mount = format!("--mount={}:/mnt/out", scratch.path().display());
+    let mut cluster = isolated(Up::containers(), &["--nodes=2", &mount]).env("NOTIFY_SOCKET", socket).start();
+    let container = json!({
+        "name": "main", "image": "coracle/hello:1", "volumeMounts": [{"name": "out", "mountPath": "/out"}],
+        "lifecycle": {"preStop": {"exec": {"command": ["touch", "/out/hook"]}}},
+    });
+    let volumes = json!([{"name": "out", "hostPath": {"path": "/mnt/out"}}]);
+    let spec = json!({"nodeName": NODES[1], "containers": [container], "volumes": volumes});
+    create(&cluster, &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}));
+    cluster.kubectl(&["wait", "--for=condition=Ready", "pod/db", "--timeout=100s"]).ok();
+    cluster.stop();
+    assert!(scratch.path().join("hook").exists());
 }
 
 #[test]

@@ -30,6 +30,11 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let started = Instant::now();
     let ServerSettings { flags, up: mut options } = ServerSettings::of(record)?;
     let data_dir = DataDir::open(&options)?;
+    ensure!(
+        run::isolated::inside::is_inside() || !local::data_dir::is_isolated(data_dir.path()),
+        "the nodes of {} are isolated, and a server would run their pods on this machine; start it with `coracle up`",
+        data_dir.path().display()
+    );
     options.harden_in(data_dir.path())?;
     settings::cluster::service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = crate::life::name(options.node_name.as_deref(), data_dir.path())?;

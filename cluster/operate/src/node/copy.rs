@@ -4,7 +4,7 @@
 //! are then the node's, and relative ones the machine's.
 
 use std::fs::{self, File};
-use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
@@ -36,7 +36,7 @@ pub fn run(cluster: &LocalCluster, source: &str, destination: &str) -> anyhow::R
     super::enter::enter(cluster, node)?;
     nix::unistd::fchdir(&directory)?;
     let (from, to) = if is_upload { (outer, &*inner) } else { (&*inner, outer) };
-    let name = Path::new(source.rsplit(':').next().unwrap_or(source)).file_name();
+    let name = if is_upload { Path::new(source) } else { &inner }.file_name();
     let to = match name.filter(|_| to.is_dir() && !source.ends_with("/.")) {
         Some(name) => to.join(name),
         None => to.to_owned(),
@@ -52,6 +52,9 @@ pub fn run(cluster: &LocalCluster, source: &str, destination: &str) -> anyhow::R
 fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
     ensure!(depth < MAX_DEPTH, "{} has more than {MAX_DEPTH} levels of directories", from.display());
     let entry = from.symlink_metadata().with_context(cannot("read", from))?;
+    // A mount shows one file at two paths.
+    let is_same = |other: fs::Metadata| (other.dev(), other.ino()) == (entry.dev(), entry.ino());
+    ensure!(!to.symlink_metadata().is_ok_and(is_same), "{} would be copied onto itself", from.display());
     if to.is_symlink() || entry.is_symlink() && to.is_file() {
         files::remove(to)?;
     }
@@ -89,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_link_that_an_earlier_copy_has_left_leads_no_write_elsewhere() -> anyhow::Result<()> {
+    fn no_link_leads_a_write_elsewhere_or_onto_its_source() -> anyhow::Result<()> {
         let scratch = tempfile::tempdir()?;
         let [from, to, other] = ["from", "to", "other"].map(|name| scratch.path().join(name));
         for directory in [&from.join("d"), &to, &other] {
@@ -101,6 +104,9 @@ mod tests {
         copy(&from, &to, 0)?;
         assert_eq!(fs::read_dir(&other)?.count(), 0);
         assert_eq!(fs::metadata(to.join("d/file"))?.permissions().mode() & 0o7777, 0o755);
+        fs::hard_link(from.join("d/file"), other.join("same"))?;
+        assert!(copy(&from.join("d/file"), &other.join("same"), 0).is_err());
+        assert_eq!(fs::read_to_string(from.join("d/file"))?, "text");
         Ok(())
     }
 

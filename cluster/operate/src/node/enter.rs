@@ -28,6 +28,9 @@ pub fn enter(cluster: &LocalCluster, node: &str) -> anyhow::Result<()> {
         | CloneFlags::CLONE_NEWIPC;
     kinds.set(CloneFlags::CLONE_NEWUSER, users(&pid) != users("self"));
     let enter = || {
+        if nix::unistd::geteuid().is_root() {
+            nix::unistd::setgroups(&[])?;
+        }
         let init = Pid::from_raw(pid.parse()?).context("it has no process")?;
         setns(pidfd_open(init, PidfdFlags::empty())?, kinds)?;
         // Root may enter a user's node, and must not keep its own rights there.

@@ -21,7 +21,7 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
     let mut record = record.clone();
     let options: Settings = record.settings()?;
     let mut roster = Roster::read(data_dir)?;
-    let has_run = has_run(data_dir) && !options.memory;
+    let has_run = has_run(data_dir);
     let is_isolated = match has_run {
         true if options.isolation.isolated && roster.isolated.is_none() => bail!(Usage(format!(
             "the cluster of {} has run without --isolated, and its pods and volumes are bound to this \
@@ -32,6 +32,9 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
         // Where no container runs, a cluster that has not asked for them simulates its pods.
         false => options.isolation.isolated || options.is_isolated() && can_run_containers(),
     };
+    if options.isolation.isolated_if_new && !is_isolated && !has_run && !options.is_simulated() {
+        tracing::warn!("the nodes are not isolated: with these settings, or on this host, they cannot be");
+    }
     // What a first start has left that failed.
     if !has_run && roster.isolated.take().is_some() {
         roster.write(data_dir)?;
@@ -127,6 +130,7 @@ pub(super) mod tests {
         };
         std::fs::write(local::data_dir::Entry::Identity.at(path), "uid").expect("written");
         assert_eq!(chosen("--isolated-if-new --node-prefix a --ingress"), Ok("--ingress".into()));
+        assert!(chosen("--isolated --memory").is_err());
         assert!(chosen("--isolated").expect_err("refused").contains("without --isolated"));
         let roster = settle(Roster::default(), &options("--isolated")).expect("new");
         roster.write(path).expect("written");

@@ -17,10 +17,12 @@ use tokio::sync::watch;
 
 use super::admission::{self, Admission};
 use super::cgroups;
+use super::init::Order;
 use super::plan::{Entrance, Plan};
 use super::process::{Launch, Process};
 use crate::endpoint::NodeState;
 use crate::host::rootless;
+use crate::up::identity;
 use crate::up::space::READ_ONLY;
 
 const ROLE_LABEL: &str = "node-role.kubernetes.io/control-plane";
@@ -60,7 +62,7 @@ impl Fleet {
             self.launch(*number).await?;
         }
         let announced = members.iter().map(|number| self.announced(*number));
-        let notes = try_join_all(announced).await?.swap_remove(0);
+        let mut notes = try_join_all(announced).await?.swap_remove(0);
         if notes.iter().any(|note| note == READ_ONLY) {
             // No node can join or turn ready, and the start has to end so that somebody can make room.
             for number in workers.into_iter().filter(|number| self.has_joined(*number)).collect::<Vec<_>>() {
@@ -76,10 +78,18 @@ impl Fleet {
         if !workers.is_empty() {
             self.admission()?.await_dns().await;
         }
+        let mut failures = Vec::new();
         for number in &workers {
-            self.launch(*number).await?;
+            failures.extend(self.launch(*number).await.err());
         }
-        try_join_all(self.running.keys().map(|number| self.await_ready(*number))).await?;
+        let ready = join_all(self.running.keys().map(|number| self.await_ready(*number))).await;
+        for failure in failures.into_iter().chain(ready.into_iter().filter_map(Result::err)) {
+            // A cluster that has run needs its API all the more.
+            if !identity::has_run(&self.plan.data_dir) {
+                return Err(failure);
+            }
+            notes.push(format!("{failure:#}").replace('\n', "; "));
+        }
         Ok(notes)
     }
 
@@ -198,18 +208,18 @@ impl Fleet {
 
     /// Ends a node and its pods. Idempotent.
     pub async fn halt(&mut self, number: u32) {
-        if let Some(mut node) = self.running.remove(&number) {
+        if let Some(node) = self.running.remove(&number) {
             self.publish();
-            node.process.stop().await;
+            node.process.stop(Order::Stop).await;
             self.release(number).await;
         }
     }
 
     /// The workers first, while they still reach the API.
-    pub async fn halt_all(&mut self) {
+    pub async fn halt_all(&mut self, order: Order) {
         let workers = self.running.split_off(&(self.all.control_planes + 1));
-        for mut nodes in [workers, std::mem::take(&mut self.running)] {
-            join_all(nodes.values_mut().map(|node| node.process.stop())).await;
+        for nodes in [workers, std::mem::take(&mut self.running)] {
+            join_all(nodes.values().map(|node| node.process.stop(order))).await;
             join_all(nodes.keys().map(|number| self.release(*number))).await;
         }
     }

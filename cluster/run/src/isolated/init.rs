@@ -19,13 +19,14 @@ use nix::sys::wait::{WaitStatus, wait};
 use nix::unistd::{Pid, sethostname, setsid};
 use serde::{Deserialize, Serialize};
 
+use super::inside::HALTING;
 use super::root::Root;
 
 /// The hidden command of this process.
 pub const COMMAND: &str = "node-init";
 /// This binary within a node.
 pub(super) const PROGRAM: &str = "/usr/local/bin/coracle";
-/// A command that has run for so long is started again when it ends. Otherwise the node ends.
+/// A command that ends sooner ends its node.
 const SHORTEST_RUN: Duration = Duration::from_secs(10);
 /// For the first process of a PID namespace, this means all others in it.
 const ALL_OTHERS: Pid = Pid::from_raw(-1);
@@ -42,15 +43,19 @@ pub(super) struct Spec {
 pub(super) enum Order {
     Pause,
     Resume,
+    /// The command has started, and is started again if it ends.
+    Keep,
     Stop,
+    /// As `Stop`, with the hooks and grace periods of pods.
+    Halt,
 }
 
 struct State {
     command: Option<Pid>,
-    is_stopping: bool,
+    is_kept: bool,
 }
 
-static STATE: Mutex<State> = Mutex::new(State { command: None, is_stopping: false });
+static STATE: Mutex<State> = Mutex::new(State { command: None, is_kept: false });
 
 fn state() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -77,7 +82,7 @@ fn serve() -> anyhow::Result<ExitCode> {
     sethostname(&spec.name).context("cannot set the host name")?;
     spec.root.enter()?;
     let Spec { words, .. } = spec;
-    start(&words)?;
+    start(&words, &mut state())?;
     writeln!(&socket)?;
     std::thread::spawn(move || {
         for line in lines.map_while(Result::ok) {
@@ -90,14 +95,10 @@ fn serve() -> anyhow::Result<ExitCode> {
     keep_running(&words)
 }
 
-fn start(words: &[String]) -> anyhow::Result<bool> {
-    let mut state = state();
-    if !state.is_stopping {
-        let mut command = Command::new(PROGRAM);
-        let child = command.arg0("coracle").args(words).stdin(Stdio::null()).spawn();
-        state.command = Some(Pid::from_raw(child.context("cannot run the node")?.id().try_into()?));
-    }
-    Ok(!state.is_stopping)
+fn start(words: &[String], state: &mut State) -> anyhow::Result<()> {
+    let child = Command::new(PROGRAM).arg0("coracle").args(words).stdin(Stdio::null()).spawn();
+    state.command = Some(Pid::from_raw(child.context("cannot run the node")?.id().try_into()?));
+    Ok(())
 }
 
 fn obey(order: Order) {
@@ -106,8 +107,14 @@ fn obey(order: Order) {
     let _ = match order {
         Order::Pause => kill(ALL_OTHERS, Signal::SIGSTOP),
         Order::Resume => kill(ALL_OTHERS, Signal::SIGCONT),
-        Order::Stop => {
-            state.is_stopping = true;
+        Order::Keep => return state.is_kept = true,
+        Order::Stop | Order::Halt => {
+            state.is_kept = false;
+            if matches!(order, Order::Halt)
+                && let Err(error) = std::fs::write(HALTING, "")
+            {
+                eprintln!("pods are stopped without their hooks: {HALTING}: {error}");
+            }
             let _ = kill(ALL_OTHERS, Signal::SIGCONT);
             state.command.map_or(Ok(()), |command| kill(command, Signal::SIGTERM))
         }
@@ -121,16 +128,18 @@ fn keep_running(words: &[String]) -> anyhow::Result<ExitCode> {
             Err(Errno::EINTR) => continue,
             status => status?,
         };
-        if state().command.take_if(|command| Some(*command) == status.pid()).is_none() {
+        let mut state = state();
+        if state.command.take_if(|command| Some(*command) == status.pid()).is_none() {
             continue;
         }
-        if started.elapsed() < SHORTEST_RUN || !start(words)? {
+        if started.elapsed() < SHORTEST_RUN || !state.is_kept {
             return Ok(match status {
                 WaitStatus::Exited(_, 0) => ExitCode::SUCCESS,
                 _ => ExitCode::FAILURE,
             });
         }
         eprintln!("the node's process has ended ({status:?}), and is started again");
+        start(words, &mut state)?;
         started = Instant::now();
     }
 }

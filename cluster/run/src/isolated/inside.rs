@@ -7,6 +7,13 @@ pub use network::isolation::is_inside;
 /// Set for the first node, to the URL of the API on the machine.
 pub(super) const API_VARIABLE: &str = "CORACLE_ISOLATED_API";
 
+/// Exists once the node is to stop as a host does that goes down.
+pub(super) const HALTING: &str = "/run/coracle-halting";
+
+pub fn is_halting() -> bool {
+    is_inside() && Path::new(HALTING).exists()
+}
+
 /// The URL for the administrator's kubeconfig, if this is the first node.
 pub fn api_url() -> Option<String> {
     std::env::var(API_VARIABLE).ok()

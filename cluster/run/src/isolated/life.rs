@@ -22,6 +22,7 @@ use settings::cluster::Settings;
 use tokio::sync::watch;
 
 use super::fleet::Fleet;
+use super::init::Order;
 use super::plan::{self, Plan};
 use super::ports::Ports;
 use super::{cgroups, choice, machine, root};
@@ -107,7 +108,9 @@ impl Life<'_> {
             failure = self.supervisor.failed() => Err(failure),
         };
         let stop = async {
-            fleet.halt_all().await;
+            // As in any `up`: Ctrl-C and `down` do not wait for grace periods, and a service does.
+            let order = if notify::variable().is_some() { Order::Halt } else { Order::Stop };
+            fleet.halt_all(order).await;
             parts.stage.stop().await;
             parts.registry.stop().await;
             parts.copy.iter().filter(|_| self.is_temporary()).for_each(KubeconfigCopy::remove);
@@ -133,8 +136,8 @@ impl Life<'_> {
         };
         // First, because it closes its directory to other users.
         Store::open(images_path(path))?;
-        for mount in plan.shared().iter().filter(|mount| !mount.source.exists()) {
-            std::fs::create_dir_all(&mount.source).with_context(cannot("create", &mount.source))?;
+        for directory in plan.directories() {
+            std::fs::create_dir_all(&directory).with_context(cannot("create", &directory))?;
         }
         cgroups::sweep(path);
         identity::note_first_start(path)?;
@@ -184,6 +187,9 @@ impl Life<'_> {
         });
         let of_node = signals.or_stop(fleet.start_all()).await?;
         let mut notes = parts.ports.notes.clone();
+        if self.options.peer_port.is_some_and(|port| port != 0) {
+            notes.push("--peer-port has no effect: only isolated nodes reach the store's peer port".to_owned());
+        }
         notes.extend(checkup::notes(path).into_iter().filter(|note| !of_node.contains(note)));
         let is_read_only = of_node.iter().any(|note| note == space::READ_ONLY);
         notes.extend(of_node);

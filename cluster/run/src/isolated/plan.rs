@@ -78,8 +78,14 @@ pub fn api_url(number: u32) -> String {
 }
 
 impl Plan {
+    /// The machine's directories that have to exist before a node starts.
+    pub fn directories(&self) -> impl Iterator<Item = PathBuf> {
+        let outputs = self.values(Role::Up, 1).1.into_iter().filter(|mount| !mount.read_only);
+        outputs.chain(self.shared()).map(|mount| mount.source)
+    }
+
     /// The directories that all nodes have from the cluster's.
-    pub fn shared(&self) -> [Mount; 4] {
+    fn shared(&self) -> [Mount; 4] {
         let (path, kubelet) = (&self.data_dir, Path::new(KUBELET));
         [
             Mount::writable(data_dir::images_path(path), data_dir::images_path(kubelet)),
@@ -132,6 +138,9 @@ impl Plan {
     /// The cluster's settings that hold for the node, and the mounts of the files that they name.
     fn values(&self, role: Role, number: u32) -> (Values, Vec<Mount>) {
         let (known, mut values) = (role.command(), self.options.record.values.clone());
+        let mut variables = values.left_to_environment(&Role::Up.command());
+        variables.retain(|name| !NODE_PATHS.contains(&name));
+        values.overlay(variables);
         values.retain(|name| {
             known.get_arguments().any(|flag| flag.get_long() == Some(name))
                 && !OF_MACHINE.contains(&name)
@@ -149,10 +158,10 @@ impl Plan {
                 match kind {
                     Kind::Plain | Kind::Secret | Kind::Image => {}
                     Kind::Output => {
-                        let file = path.file_name().unwrap_or_default();
-                        let place = if number == 1 { Path::new(OUTPUTS).join(name) } else { "/var/log".into() };
-                        values.set(name, kind, place.join(file).display());
-                        mounts.extend((number == 1).then(|| Mount::writable(base::file::parent(path), place)));
+                        let (place, file) = (Path::new(OUTPUTS).join(name), path.file_name().unwrap_or_default());
+                        let own = if number == 1 { String::new() } else { format!("{number}-") };
+                        values.set(name, kind, format!("{}/{own}{}", place.display(), file.display()));
+                        mounts.push(Mount::writable(base::file::parent(path), place));
                     }
                     // The node's command names a file that is missing.
                     _ => mounts.extend(path.exists().then(|| Mount::shown(path))),
@@ -263,8 +272,8 @@ mod tests {
         let expected = [
             "server --audit-log-path=/run/coracle-outputs/audit-log-path/audit.log --ingress --max-pods=7 \
              --runtime=containers --data-dir=/data --node-name=coracle-control-plane --node-ip=172.30.255.2",
-            "server --audit-log-path=/var/log/audit.log --max-pods=7 --runtime=containers \
-             --data-dir=/var/lib/coracle --node-name=coracle-control-plane2 --node-ip=172.30.255.3",
+            "server --audit-log-path=/run/coracle-outputs/audit-log-path/2-audit.log --max-pods=7 \
+             --runtime=containers --data-dir=/var/lib/coracle --node-name=coracle-control-plane2 --node-ip=172.30.255.3",
             "agent --max-pods=7 --runtime=containers --data-dir=/var/lib/kubelet --node-name=coracle-worker \
              --node-ip=172.30.255.4 --node-taint=a=:NoSchedule",
         ];
@@ -275,7 +284,7 @@ mod tests {
         }
         let has = |at: usize, source: &str| specs[at].root.mounts.iter().any(|one| one.source == Path::new(source));
         assert_eq!([0, 1, 2].map(|at| has(at, "/data")), [true, false, false]);
-        assert_eq!([0, 1, 2].map(|at| has(at, "/logs")), [true, false, false]);
+        assert_eq!([0, 1, 2].map(|at| has(at, "/logs")), [true, true, false]);
         assert_eq!([0, 1, 2].map(|at| has(at, "/proc")), [false, false, true]);
     }
 

@@ -15,14 +15,16 @@ use serde::Serialize;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::init::{COMMAND, Order, Spec};
 use super::inside::API_VARIABLE;
 
-/// Time for a node to stop in order, after which it is killed.
-const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+/// Time for a node to stop in order, after which it is killed. A halt takes up to 70 s by default.
+const STOP_TIMEOUT: Duration = Duration::from_secs(80);
+/// The kernel holds back a node's end until `coracle node exec` has collected its command, which a suspended one does not.
+const COLLECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A longer line of a node's log is passed on in pieces.
 const MAX_LINE_BYTES: u64 = 16 << 10;
 /// The most of an error's text that is kept.
@@ -44,7 +46,7 @@ pub struct Launch {
 
 pub struct Process {
     pub pid: u32,
-    orders: BufReader<UnixStream>,
+    orders: Mutex<UnixStream>,
     /// The notes of its start, once it has announced itself.
     notes: watch::Receiver<Option<Vec<String>>>,
     /// The cause of its end, once all its processes are gone.
@@ -75,7 +77,7 @@ impl Launch {
         let ((ended, end), kill) = (watch::channel(None), CancellationToken::new());
         let errors = child.stderr.take().context("it has no log")?;
         tokio::spawn(follow(child, errors, log, kill.clone(), ended));
-        let mut process = Process { pid, orders: BufReader::new(ours), notes, end, kill };
+        let process = Process { pid, orders: Mutex::new(ours), notes, end, kill };
         process.send(&self.spec).await?;
         Ok(process)
     }
@@ -98,15 +100,16 @@ impl Launch {
 }
 
 impl Process {
-    pub async fn order(&mut self, order: Order) -> anyhow::Result<()> {
+    pub async fn order(&self, order: Order) -> anyhow::Result<()> {
         self.send(&order).await
     }
 
-    async fn send(&mut self, message: &impl Serialize) -> anyhow::Result<()> {
+    async fn send(&self, message: &impl Serialize) -> anyhow::Result<()> {
         let line = serde_json::to_string(message)? + "\n";
         let exchange = async {
-            self.orders.get_mut().write_all(line.as_bytes()).await?;
-            self.orders.read_u8().await
+            let mut orders = self.orders.lock().await;
+            orders.write_all(line.as_bytes()).await?;
+            orders.read_u8().await
         };
         match exchange.await {
             Ok(_) => Ok(()),
@@ -118,7 +121,7 @@ impl Process {
     pub async fn announced(&self) -> anyhow::Result<Vec<String>> {
         let notes = self.notes.clone().wait_for(Option::is_some).await.map(|notes| notes.clone());
         match notes {
-            Ok(notes) => Ok(notes.unwrap_or_default()),
+            Ok(notes) => self.order(Order::Keep).await.map(|()| notes.unwrap_or_default()),
             Err(_) => bail!("{}", self.ended().await),
         }
     }
@@ -132,10 +135,11 @@ impl Process {
         }
     }
 
-    pub async fn stop(&mut self) {
+    /// `order` is [`Order::Stop`] or [`Order::Halt`].
+    pub async fn stop(&self, order: Order) {
         let stop = async {
             // It fails for a node that has ended already.
-            let _ = self.order(Order::Stop).await;
+            let _ = self.order(order).await;
             self.ended().await
         };
         if tokio::time::timeout(STOP_TIMEOUT, stop).await.is_err() {
@@ -155,13 +159,18 @@ fn open_log(path: &Path) -> anyhow::Result<std::fs::File> {
     file.with_context(cannot("write", path))
 }
 
-/// A control plane's announcement ends with an empty line. An agent's is one line.
+/// Takes the announcement out of the node's output, and passes on the rest, such as an audit log. A control plane's
+/// ends with an empty line, and an agent's is one line.
 async fn read_notes(output: ChildStdout, announced: watch::Sender<Option<Vec<String>>>) {
-    let (mut lines, mut notes) = (BufReader::new(output).lines(), Vec::new());
+    let (mut lines, mut notes) = (BufReader::new(output).lines(), None::<Vec<String>>);
     while let Ok(Some(line)) = lines.next_line().await {
-        notes.extend(line.strip_prefix("note: ").map(str::to_owned));
-        if line.is_empty() || line.starts_with("node ") {
-            announced.send_replace(Some(std::mem::take(&mut notes)));
+        match &mut notes {
+            Some(_) if line.is_empty() => _ = announced.send_replace(notes.take()),
+            Some(notes) => notes.extend(line.strip_prefix("note: ").map(str::to_owned)),
+            None if line.starts_with("ready in ") => notes = Some(Vec::new()),
+            None if line.starts_with("node ") => _ = announced.send_replace(Some(Vec::new())),
+            // A closed pipe must not stop the cluster.
+            None => _ = writeln!(std::io::stdout(), "{line}"),
         }
     }
 }
@@ -188,14 +197,20 @@ async fn follow(
             line.clear();
         }
     };
-    let wait = async {
-        if kill.run_until_cancelled(child.wait()).await.is_none() {
+    {
+        let mut copy = std::pin::pin!(copy);
+        if kill.run_until_cancelled(&mut copy).await.is_none() {
             let _ = child.start_kill(); // Fails if it has just ended.
+            let _ = tokio::time::timeout(COLLECT_TIMEOUT, copy).await;
         }
-        child.wait().await
+    }
+    let status = match tokio::time::timeout(COLLECT_TIMEOUT, child.wait()).await {
+        Ok(status) => status.map_or_else(|error| error.to_string(), |status| status.to_string()),
+        Err(_) => {
+            tracing::warn!("a node's namespaces stay until a suspended `coracle node exec` goes on");
+            "an unknown status".to_owned()
+        }
     };
-    let ((), status) = tokio::join!(copy, wait);
-    let status = status.map_or_else(|error| error.to_string(), |status| status.to_string());
     let cause = error.map_or(format!("it has ended with {status}"), |text| text.trim().to_owned());
     ended.send_replace(Some(cause));
 }

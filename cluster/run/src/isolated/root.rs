@@ -19,11 +19,14 @@ use serde::{Deserialize, Serialize};
 
 /// The machine's programs, for CNI plug-ins and `coracle node exec`, and what they need to run. A link is copied.
 #[rustfmt::skip]
-const OF_MACHINE: [&str; 17] = [
+const OF_MACHINE: [&str; 20] = [
     "/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/nix/store", "/etc/alternatives", "/etc/ld.so.cache",
     "/etc/os-release", "/etc/protocols", "/etc/services", "/etc/ssl/certs", "/etc/ssl/cert.pem",
-    "/etc/ca-certificates", "/etc/pki/ca-trust", "/etc/pki/tls/certs",
+    "/etc/ca-certificates", "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/apparmor", "/etc/apparmor.d",
+    "/etc/cdi",
 ];
+/// The machine's devices, and the place where AppArmor's profiles are listed and loaded.
+const OF_KERNEL: [&str; 2] = ["/dev", "/sys/kernel/security"];
 /// Stays the node's own within the machine's `/usr`, because installers write there.
 const LOCAL: &str = "/usr/local";
 const DIRECTORIES: [&str; 8] =
@@ -128,7 +131,8 @@ impl Root {
         let cgroups = self.take_cgroups()?;
         let present = OF_MACHINE.map(Path::new).into_iter().filter(|path| path.exists());
         let system: Vec<Piece> = present.map(Piece::of_machine).collect::<Result<_, _>>()?;
-        let devices = Mount::writable("/dev", "/dev").take()?;
+        let present = OF_KERNEL.into_iter().filter(|path| Path::new(path).exists());
+        let kernel: Vec<Piece> = present.map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
         let named: Vec<Piece> = self.mounts.iter().map(Mount::take).collect::<Result<_, _>>()?;
         let has_local = Path::new(LOCAL).is_dir();
         self.pivot()?;
@@ -138,7 +142,7 @@ impl Root {
         }
         let local = has_local.then(|| Mount::writable(LOCAL, LOCAL).take()).transpose()?;
         let run = Piece::Link("../run".into(), "/var/run".into());
-        system.into_iter().chain(local).chain([devices, run]).try_for_each(Piece::place)?;
+        system.into_iter().chain(local).chain(kernel).chain([run]).try_for_each(Piece::place)?;
         for (place, mode) in [("/run", "755"), ("/dev/shm", "1777")] {
             mount_new("tmpfs", Path::new(place), Some(&format!("mode={mode}")))?;
         }

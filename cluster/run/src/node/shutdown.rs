@@ -30,6 +30,9 @@ impl RealNodes {
         if self.0.borrow().is_empty() {
             return false;
         }
+        if crate::isolated::inside::is_inside() {
+            return crate::isolated::inside::is_halting();
+        }
         let query = tokio::task::spawn_blocking(local::systemd::is_shutting_down);
         matches!(tokio::time::timeout(QUERY_TIMEOUT, query).await, Ok(Ok(true)))
     }

@@ -222,7 +222,8 @@ impl Life<'_> {
             notes: std::mem::take(notes),
             has_nodes: nodes.names().next().is_some(),
             persistent: options.etcd.is_external() || !self.is_temporary(),
-            invitation: role.invitation(cluster),
+            // The machine's process takes the empty line for the end.
+            invitation: inside::is_inside().then(|| "\n".to_owned()).or(role.invitation(cluster)),
         };
         data_disk::remember(data_dir.path());
         announcement.print();
