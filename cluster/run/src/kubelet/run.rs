@@ -259,7 +259,11 @@ impl Node<'_> {
         config.certificates.server = owned(&self.options.tls_cert_file).or(requested);
         config.certificates.client = Some(Store::client(&self.paths.certificates).current_path());
         config.labels = self.options.labels();
-        config.local_volumes = std::path::absolute(config.root_dir.join("volumes"))
+        let volumes = match inside::is_inside() {
+            true => local::isolated::VOLUMES.into(),
+            false => config.root_dir.join("volumes"),
+        };
+        config.local_volumes = std::path::absolute(volumes)
             .ok()
             .filter(|_| !self.options.no_local_volumes);
         config.taints = self.options.register_with_taints.clone();
