@@ -1,6 +1,6 @@
 //! The proxy's task. Changes that arrive during a sync go into the next one together.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -16,11 +16,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::{Config, Mode};
 use crate::health::{Health, Pages};
-use crate::model::{Claims, Endpoint, Frontend, Locality, Plan};
+use crate::model::{Claims, Endpoint, Frontend, Locality, MAX_PAIRS, Plan};
+use crate::notices::{Fault, Reported};
 use crate::objects::{self, addresses, label};
 use crate::sources::Sources;
 use crate::userspace::Listeners;
-use crate::views::ServiceCidr;
+use crate::views::{Service, ServiceCidr};
 use crate::{Dataplane, Embedding, Error, LocalDns, Notices, Settings, program};
 
 /// The user that the proxy acts as.
@@ -50,6 +51,8 @@ struct Proxy {
     claims: Claims,
     /// Frontends whose change has not been carried out.
     pending: BTreeSet<Frontend>,
+    /// The Services that are served in part only.
+    too_large: HashMap<ObjectKey, Reported>,
     dataplane: Arc<Mutex<Dataplane>>,
     listeners: Listeners,
     health: Health,
@@ -152,6 +155,7 @@ impl Proxy {
             here: Locality::default(),
             claims: Claims::default(),
             pending: BTreeSet::new(),
+            too_large: HashMap::new(),
             dataplane: Arc::default(),
             listeners: Listeners::default(),
             health,
@@ -238,12 +242,30 @@ impl Proxy {
             cluster.dns.redirect(&mut endpoints, &self.sources.built_in_dns().0);
         }
         let service = self.sources.services.get(&key);
-        let plan = service.map(|service| Plan::of(&service, &endpoints)).unwrap_or_default();
+        let plan =
+            service.as_ref().map(|service| Plan::of(service, &endpoints)).unwrap_or_default();
+        self.report_size(&key, service, &plan);
         self.pending.extend(self.claims.set(&key, plan.routes));
         match plan.health_check {
             Some(check) => self.health.state().checks.insert(key, check),
             None => self.health.state().checks.remove(&key),
         };
+    }
+
+    fn report_size(&mut self, key: &ObjectKey, service: Option<Arc<Service>>, plan: &Plan) {
+        let ports = plan.cut_at.map(|port| {
+            format!("its ports from {port} on are not served; give it fewer ports, addresses, source ranges or endpoints")
+        });
+        let endpoints = self.sources.has_too_many_endpoints(key).then(|| {
+            format!("only {MAX_PAIRS} pairs of a port and an endpoint get traffic; split it into several Services")
+        });
+        let fault = |message| Some(Fault { object: service.clone()?, reason: "TooLarge", message });
+        let faults: Vec<_> = ports.into_iter().chain(endpoints).filter_map(fault).collect();
+        if faults.is_empty() {
+            self.too_large.remove(key);
+        } else {
+            self.too_large.entry(key.clone()).or_default().update(&self.options.notices, faults);
+        }
     }
 
     /// Node ports are bound before they get rules; other addresses can be bound only once they exist.

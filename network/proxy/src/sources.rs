@@ -104,6 +104,14 @@ impl Sources {
         let slices = lock(&self.index).slices.get(service).cloned().unwrap_or_default();
         Endpoint::of_slices(slices.values().map(Arc::as_ref), here)
     }
+
+    pub fn has_too_many_endpoints(&self, service: &ObjectKey) -> bool {
+        let index = lock(&self.index);
+        index
+            .slices
+            .get(service)
+            .is_some_and(|slices| Endpoint::are_too_many(slices.values().map(Arc::as_ref)))
+    }
 }
 
 impl Index {

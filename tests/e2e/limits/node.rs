@@ -84,6 +84,14 @@ fn policy() -> Value {
         "spec": {"podSelector": {}, "ingress": [{"from": peers, "ports": ports}]}})
 }
 
+/// Each port costs 6,016.
+fn service() -> Value {
+    let ranges = many(3000, |at| json!(format!("10.{}.{}.0/24", at / 256, at % 256)));
+    let ports = many(100, |at| json!({"name": format!("p{at}"), "port": at + 1}));
+    json!({"metadata": {"name": "ranges"}, "spec": {"type": "LoadBalancer", "ports": ports,
+        "allocateLoadBalancerNodePorts": false, "loadBalancerSourceRanges": ranges}})
+}
+
 #[test]
 fn pods_that_multiply_their_input_leave_a_real_node_in_bounded_memory() {
     let mut cluster = Up::containers().start();
@@ -98,6 +106,9 @@ fn pods_that_multiply_their_input_leave_a_real_node_in_bounded_memory() {
     let policies = "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies";
     expect(&proxy, &post(policies, policy()), 201, "");
     await_event(&cluster, "pairs", "TooManyRules");
+    let services = "/api/v1/namespaces/default/services";
+    expect(&proxy, &post(services, service()), 201, "");
+    await_event(&cluster, "ranges", "TooLarge its ports from 84 on are not served");
     drop(proxy);
     // The pods are still there for the next start.
     for name in ["before", "after"] {

@@ -9,7 +9,7 @@ use crate::objects::port_number;
 use crate::views::{self, EndpointSlice, Hint, Port};
 
 /// Pairs of a port and an endpoint that are read for one Service. A single slice can have 20 million.
-const MAX_PAIRS: usize = 1 << 18;
+pub const MAX_PAIRS: usize = 1 << 18;
 
 /// This node's place in the topology.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,15 +47,23 @@ impl Endpoint {
         Self { address, port_name, protocol, ready: true, local: true, draining: false, hints }
     }
 
-    /// A slice of names has none. The API does not judge a name that looks like an address.
+    /// Reads [`MAX_PAIRS`] at most.
     pub fn of_slices<'a>(
         slices: impl Iterator<Item = &'a EndpointSlice>,
         here: &Locality,
     ) -> Vec<Self> {
-        let pairs = slices.filter(|slice| &*slice.address_type != "FQDN").flat_map(|slice| {
+        let pairs = slices.filter(|slice| has_addresses(slice)).flat_map(|slice| {
             slice.ports.iter().flat_map(|port| slice.endpoints.iter().map(move |one| (one, port)))
         });
         pairs.take(MAX_PAIRS).filter_map(|(one, port)| Self::read(one, port, here)).collect()
+    }
+
+    /// True if [`Self::of_slices`] leaves some out.
+    pub fn are_too_many<'a>(slices: impl Iterator<Item = &'a EndpointSlice>) -> bool {
+        let pairs = slices
+            .filter(|slice| has_addresses(slice))
+            .map(|slice| slice.ports.len() * slice.endpoints.len());
+        pairs.sum::<usize>() > MAX_PAIRS
     }
 
     fn read(endpoint: &views::Endpoint, port: &Port, here: &Locality) -> Option<Self> {
@@ -95,6 +103,11 @@ impl Endpoint {
     }
 }
 
+/// A slice of names has none. The API does not judge a name that looks like an address.
+fn has_addresses(slice: &EndpointSlice) -> bool {
+    &*slice.address_type != "FQDN"
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -126,6 +139,7 @@ mod tests {
             json!({"metadata": {}, "endpoints": endpoints, "ports": vec![json!({"port": 80}); 300]}),
         );
         assert_eq!(read(&slice, &Locality::default()).len(), MAX_PAIRS);
+        assert!(Endpoint::are_too_many([&slice].into_iter()));
     }
 
     #[test]

@@ -8,7 +8,7 @@ mod service;
 
 pub(crate) use claims::Claims;
 pub(crate) use counted::Counted;
-pub(crate) use endpoints::{Endpoint, Locality};
+pub(crate) use endpoints::{Endpoint, Locality, MAX_PAIRS};
 pub use route::{Change, Exposure, Family, Frontend, Policy, Route, ServicePort};
 pub(crate) use route::{digest, octets};
 pub(crate) use service::{HealthCheck, Plan, protocol};

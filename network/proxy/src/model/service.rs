@@ -23,6 +23,8 @@ const FRONTEND_COST: usize = 8;
 pub struct Plan {
     pub routes: Vec<(Frontend, Route)>,
     pub health_check: Option<HealthCheck>,
+    /// The first port that is over [`MAX_COST`]. Neither it nor later ones are served in that family.
+    pub cut_at: Option<i32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +42,7 @@ impl Plan {
         for endpoint in endpoints {
             by_port.entry(&endpoint.port_name).or_default().push(endpoint);
         }
-        let mut routes = vec![];
+        let (mut routes, mut cut_at) = (vec![], None);
         for cluster_ip in addresses::<IpAddr>(&spec.cluster_ips) {
             let (family, mut cost) = (Family::of(cluster_ip), 0_usize);
             let frontends = 2 + external.iter().filter(|(_, ip)| Family::of(*ip) == family).count();
@@ -50,8 +52,7 @@ impl Plan {
                 let each = FRONTEND_COST + own.count() + spec.load_balancer_source_ranges.len();
                 cost = cost.saturating_add(each.saturating_mul(frontends));
                 if cost > MAX_COST {
-                    let port = entry.port;
-                    tracing::warn!(service = %key, port, "the Service is too large; its ports from this one on are not served");
+                    cut_at = cut_at.or(Some(entry.port));
                     break;
                 }
                 let port = Arc::new(service_port(&key, spec, entry, family, endpoints));
@@ -70,7 +71,7 @@ impl Plan {
         }
         let health_check = port_number(spec.health_check_node_port)
             .map(|port| HealthCheck { port, local_endpoints: local_pods(endpoints) });
-        Self { routes, health_check }
+        Self { routes, health_check, cut_at }
     }
 }
 
@@ -147,7 +148,8 @@ mod tests {
         let ports: Vec<_> = (1..=1000).map(|port| json!({"port": port})).collect();
         let spec = json!({"clusterIPs": ["10.96.0.5"], "externalIPs": ips, "ports": ports});
         let service = crate::objects::of(json!({"metadata": {}, "spec": spec, "status": {}}));
-        assert_eq!(Plan::of(&service, &[]).routes.len(), 62 * 999);
+        let plan = Plan::of(&service, &[]);
+        assert_eq!((plan.routes.len(), plan.cut_at), (62 * 999, Some(63)));
     }
 
     #[test]

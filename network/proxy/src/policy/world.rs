@@ -89,13 +89,12 @@ impl World<'_> {
         let mut is_whole = true;
         for rule in direction.either(&spec.egress, &spec.ingress) {
             let peers = direction.either(&rule.to[..], &rule.from[..]);
-            // A rule that is left out leaves the budget to later ones.
-            let mut left = *budget;
-            let Some(allowed) = self.rule(policy, &subjects, peers, &rule.ports, &mut left) else {
+            let make =
+                |budget: &mut Budget| self.rule(policy, &subjects, peers, &rule.ports, budget);
+            let Some(allowed) = budget.attempt(make) else {
                 is_whole = false;
                 continue;
             };
-            *budget = left;
             chain.allowed.push(allowed);
             if direction == Direction::Egress {
                 let ports =
