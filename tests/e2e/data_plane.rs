@@ -208,6 +208,38 @@ impl Drop for Hosts {
 }
 
 #[test]
+fn an_address_has_one_holder_after_a_partition_of_stopped_nodes() {
+    isolate_network();
+    let directory = tempfile::tempdir().expect("a directory");
+    let (binary, second) = (install(directory.path()), Namespace::host(2));
+    let hosts = Hosts { directory, second, binary };
+    let mut nodes = [hosts.server(), hosts.agent()];
+    hosts.kubectl("create service loadbalancer web --tcp=8080");
+    eventually("both nodes to stand for the address", || {
+        let links = hosts.kubectl("get nodes -ojsonpath={.items[*].metadata.annotations}");
+        links.matches("load-balancer-links").count() == 2
+    });
+    let holders = || hosts.lifetimes().map(|lifetime| lifetime.is_some());
+    hosts.await_renewal();
+    eventually("one holder", || holders()[0] != holders()[1]);
+    for node in &mut nodes {
+        node.end(Signal::SIGTERM);
+    }
+
+    ip("link set host2 down");
+    eventually("a holder on each side of the partition", || holders() == [true; 2]);
+    ip("link set host2 up");
+    eventually("one holder again", || holders()[0] != holders()[1]);
+    hosts.await_renewal();
+    assert_ne!(holders(), [true; 2]);
+
+    let status = run(&mut hosts.command("status --data-dir=server"), "");
+    assert!(status.stdout.contains("its data plane does"), "{status:?}");
+    let refusal = run(&mut hosts.command("server --data-dir=other --ingress"), "").err();
+    assert!(refusal.contains(&format!("clean --data-dir {}`", hosts.path("server").display())), "{refusal}");
+}
+
+#[test]
 fn no_lookup_or_request_fails_while_servers_and_agents_restart() {
     isolate_network();
     let directory = tempfile::tempdir().expect("a directory");

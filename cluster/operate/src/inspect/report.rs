@@ -151,7 +151,11 @@ impl Survey<'_, '_> {
                 format!("coracle {command} --data-dir {directory}  # with the flags that it had")
             }
         };
-        self.add(role, "Stopped", "it does not run", &start);
+        let mut message = "it does not run".to_owned();
+        if run::data_plane::of_stopped_nodes().contains(self.path) {
+            message += "; its data plane does, and keeps its ports until `coracle clean --data-dir` ends it with the pods";
+        }
+        self.add(role, "Stopped", &message, &start);
     }
 
     fn running(&mut self) {
@@ -210,7 +214,8 @@ impl Survey<'_, '_> {
             let (reason, message) = match alarm {
                 AlarmKind::NoSpace => (
                     "NOSPACE",
-                    "it is read-only, because a disk or its quota is full: free space or delete objects",
+                    "it is read-only, because a disk or its quota is full: remove files from the disk, such as those \
+                     of a persistent volume, or delete objects to get below the quota",
                 ),
                 AlarmKind::Corrupt => (
                     "CORRUPT",

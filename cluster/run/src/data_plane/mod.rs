@@ -26,5 +26,5 @@ pub use self::log::TARGET as LOG_TARGET;
 pub use self::messages::{INGRESS_HTTP, INGRESS_HTTPS, User};
 pub use self::parts::{Dns, Plan};
 pub use self::paths::sockets;
-pub use self::peers::{Legacy, await_orphans, end, end_unless_known_to};
+pub use self::peers::{Legacy, await_orphans, end, end_unless_known_to, of_stopped_nodes};
 pub use self::process::{COMMAND, run};

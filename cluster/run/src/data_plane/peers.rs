@@ -1,7 +1,10 @@
 //! The data planes that run for a runtime directory, as other processes find, retire and end them.
 
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -107,19 +110,29 @@ pub fn end_unless_known_to(binary: &Path, runtime_dir: &Path) {
 /// in a container may have the same command line.
 pub async fn await_orphans(runtime_dir: &Path) {
     let Ok(directory) = std::path::absolute(runtime_dir) else { return };
-    let line = format!("coracle\0{COMMAND}\0{}\0", directory.display());
-    let has_orphan = || {
-        let mut processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-        processes.any(|one| {
-            std::fs::read(one.path().join("cmdline")).is_ok_and(|own| own == line.as_bytes())
-        })
-    };
+    let has_orphan = || runtime_directories().contains(&directory);
     let ended = async {
         while paths::sockets(runtime_dir).is_empty() && has_orphan() {
             tokio::time::sleep(super::link::PAUSE).await;
         }
     };
     let _ = tokio::time::timeout(TIMEOUT, ended).await; // It is another cluster's then.
+}
+
+/// The data directories of stopped nodes whose data planes still run, and hold their ports.
+pub fn of_stopped_nodes() -> BTreeSet<PathBuf> {
+    let data_dirs = runtime_directories().into_iter().map(|one| base::file::parent(&one).to_owned());
+    data_dirs.filter(|one| local::data_dir::holder(one).is_none()).collect()
+}
+
+/// Those in the command lines of all data planes that this process sees.
+fn runtime_directories() -> BTreeSet<PathBuf> {
+    let start = format!("coracle\0{COMMAND}\0");
+    let directory = |process: std::fs::DirEntry| {
+        let line = std::fs::read(process.path().join("cmdline")).ok()?;
+        Some(OsStr::from_bytes(line.strip_prefix(start.as_bytes())?.strip_suffix(b"\0")?).into())
+    };
+    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(directory).collect()
 }
 
 fn end_all(runtime_dir: &Path) -> Vec<i32> {

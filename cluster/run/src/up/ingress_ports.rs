@@ -90,7 +90,7 @@ impl Port {
             return Ok(socket);
         }
         let (address, port) = (wanted.ip(), wanted.port());
-        let failure = || format!("cannot listen on port {port} (choose with {flag})");
+        let failure = || format!("cannot listen on port {port} (choose with {flag}{})", holders());
         let error = match listen(address, port).await {
             // Clients of servers count on the same port at each.
             Err(error) if self.given.is_none() && !all.host.is_server => error,
@@ -110,6 +110,15 @@ impl Port {
             .push(format!("port {port} {cause}: Ingresses have port {} ({flag})", socket.1.port()));
         Ok(socket)
     }
+}
+
+/// A hint at the stopped nodes that may have the port.
+fn holders() -> String {
+    let hint = |data_dir: std::path::PathBuf| {
+        let data_dir = local::quote(&local::output::printable(&data_dir.to_string_lossy())).to_string();
+        format!("; a stopped node's data plane may have it, which `coracle clean --data-dir {data_dir}` ends with its pods")
+    };
+    data_plane::of_stopped_nodes().into_iter().map(hint).collect()
 }
 
 async fn listen(address: IpAddr, port: u16) -> std::io::Result<Socket> {

@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::allocator::{self, allocated};
 use super::election::{Candidate, Claim, LINKS, Reply, claim, links_of, rank};
+use super::rivals::Rivals;
 use crate::Notices;
 use crate::model::Locality;
 use crate::objects::{self, patch_status};
@@ -33,7 +34,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(1500);
 /// A renewal also corrects neighbours that have listened to another node during a partition.
 const RENEW_PERIOD: Duration = Duration::from_secs(2);
 /// Time after which the kernel removes the addresses of a process that was killed.
-const LIFETIME: Duration = Duration::from_secs(10);
+pub(super) const LIFETIME: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Least time between two rounds.
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
@@ -62,6 +63,7 @@ struct Announcer<'a> {
     nodes: Cache<Node>,
     sources: Sources,
     tenure: &'a Tenure,
+    rivals: &'a Rivals,
     held: &'a mut Held,
     failed: BTreeSet<IpAddr>,
     /// True if the other nodes see this one as not ready, which its own caches cannot tell.
@@ -82,7 +84,7 @@ pub async fn announce(
     let _caches = stop.clone().drop_guard();
     let wake = Arc::<Notify>::default();
     let services = allocator::watch(&client, &wake, &stop);
-    let mut held = Held::new();
+    let (mut held, rivals) = (Held::new(), Rivals::default());
     let rounds = async {
         services.synced().await;
         loop {
@@ -100,6 +102,7 @@ pub async fn announce(
                 nodes: objects::watch(&client, Selectors::default(), &wake, &caches),
                 sources: Sources::start(&client, Selectors::default(), &Arc::default(), &caches),
                 tenure: &tenure,
+                rivals: &rivals,
                 held: &mut held,
                 failed: BTreeSet::new(),
                 is_given_up: false,
@@ -108,7 +111,8 @@ pub async fn announce(
             caches.cancel();
         }
     };
-    stop.run_until_cancelled(tenure.handover.retired.run_until_cancelled(rounds)).await;
+    let work = async { tokio::join!(rounds, rivals.follow(&tenure, &wake)) };
+    stop.run_until_cancelled(tenure.handover.retired.run_until_cancelled(work)).await;
     if tenure.handover.retired.is_cancelled() {
         held.into_values().for_each(|(floating, _)| floating.leave());
     }
@@ -122,7 +126,7 @@ impl Tenure {
         self.handover.serving.cancel();
     }
 
-    fn has(&self, address: IpAddr) -> bool {
+    pub(super) fn has(&self, address: IpAddr) -> bool {
         self.addresses.borrow().contains(&address)
     }
 }
@@ -196,6 +200,7 @@ impl Announcer<'_> {
         }
         let silent = probe(doubtful).await.into_iter().filter(|(_, reply)| *reply == Reply::Silent);
         wanted.extend(silent.map(|(address, _)| address.ip()));
+        wanted.retain(|address| !self.rivals.hold(*address));
         wanted
     }
 

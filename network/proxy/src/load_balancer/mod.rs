@@ -8,6 +8,7 @@ mod allocator;
 mod announcer;
 mod election;
 mod pool;
+mod rivals;
 mod wish;
 
 pub use allocator::allocate;
