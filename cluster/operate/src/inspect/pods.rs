@@ -118,12 +118,24 @@ impl Case<'_> {
             "" if state["terminated"]["exitCode"].as_i64().is_some_and(|code| code != 0) => {
                 Some(self.crash(status, &state["terminated"]))
             }
-            "" if is_shaky && last["exitCode"] != 0 && state["running"].is_object() => {
+            "" if is_shaky && self.is_own_failure(last) && state["running"].is_object() => {
                 Some(self.crash(status, last))
             }
             "" | "ContainerCreating" | "PodInitializing" => None,
             _ => Some(self.described(reason, &format!("container {name} cannot start: {message}"))),
         }
+    }
+
+    /// False for a run that has ended with its node's process or its host, and so before the pod's present sandbox.
+    fn is_own_failure(&self, end: &Value) -> bool {
+        let sandbox = since(
+            condition(self.pod, "PodReadyToStartContainers"),
+            "/lastTransitionTime",
+            self.now,
+        );
+        let is_earlier = sandbox.is_some() && since(end, "/finishedAt", self.now) > sandbox;
+        let is_lost = matches!(text(end, "/reason"), "Unknown" | "ContainerStatusUnknown");
+        end["exitCode"] != 0 && !is_earlier && !is_lost
     }
 
     fn image(&self, status: &Value, reason: &str, message: &str) -> Problem {
@@ -316,6 +328,10 @@ mod tests {
         let event = |reason: &str, message: &str| json!({"reason": reason, "message": message});
         let crashed = |end| with(json!({"waiting": {"reason": "CrashLoopBackOff"}}), end);
         let again = with(json!({"running": {}}), json!({"exitCode": 3, "finishedAt": CREATED}));
+        let killed = json!({"exitCode": 255, "reason": "Unknown", "finishedAt": CREATED});
+        let killed = with(json!({"running": {}}), killed);
+        let mut rebooted = again.clone();
+        rebooted["conditions"] = json!([{"type": "PodReadyToStartContainers", "lastTransitionTime": "2030-01-01T00:00:09Z"}]);
         let full = json!({"conditions": [{
             "type": "PodScheduled", "status": "False", "reason": "Unschedulable",
             "message": "1 Insufficient cpu. preemption: no victims",
@@ -358,6 +374,8 @@ mod tests {
             ),
             (&again, &none, 10, "-c app --previous"),
             (&again, &none, 70, "Starting"),
+            (&killed, &none, 10, "Starting"),
+            (&rebooted, &none, 10, "Starting"),
             (&running, &probe, 5, "Starting"),
             (&running, &probe, 30, "is not ready: Readiness probe failed: 500"),
             (&evicted, &none, 1, "Evicted: its node has ended it: low on memory"),
