@@ -127,6 +127,24 @@ fn pods_are_not_simulated_unasked_on_a_server_or_where_they_were_real() {
 
 /// Needs root.
 #[test]
+fn a_cluster_that_has_run_does_not_begin_anew_without_its_store() {
+    let shell = Shell::new();
+    let data_dir = shell.home().join("data");
+    Up::bare().start_in(&data_dir).stop();
+    shell.ok("mv data/store away; mkdir data/store");
+    for role in ["up", "server"] {
+        shell.refuses(&format!("timeout 60 coracle {role} --runtime none --data-dir data"), "has no store now");
+    }
+    shell.ok("rm data/cluster-id");
+    Up::bare().start_in(&data_dir).stop();
+
+    shell.ok("coracle up -d --cluster x --runtime none; coracle down x; rm -r clusters/x/data/*");
+    shell.refuses("coracle start x", "mount its disk");
+    shell.ok("coracle rm x; test ! -e clusters/x");
+}
+
+/// Needs root.
+#[test]
 fn a_service_that_has_had_data_does_not_begin_anew_without_it() {
     let shell = Shell::new().with_data_dir("disk/data");
     shell.ok("mkdir /var/lib/{upper,work}

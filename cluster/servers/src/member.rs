@@ -50,6 +50,7 @@ pub async fn open(
         })
         .await;
     }
+    local::service::data_disk::check_store(data_dir.path())?;
     let urls = config.peer_urls.clone();
     let store = Embedded::open(config).await.context("cannot open the store")?;
     let is_alone = *store.ready().borrow() && store.known_members().len() == 1;

@@ -87,15 +87,22 @@ pub fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     if !std::fs::metadata(path)?.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
-    Ok(files_below(path, MAX_DEPTH)?)
+    Ok(files_below(path, &[])?)
 }
 
-fn files_below(directory: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
-    if depth == 0 {
+/// `above` has the real paths of the directories that lead to this one.
+fn files_below(directory: &Path, above: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
+    let real = directory.canonicalize()?;
+    if above.contains(&real) {
+        return Ok(Vec::new()); // A link leads back, to files that are read anyway.
+    }
+    if above.len() == MAX_DEPTH {
+        let directory = directory.display();
         return Err(io::Error::other(format!(
-            "it has more than {MAX_DEPTH} levels of directories"
+            "it has more than {MAX_DEPTH} levels of directories at {directory}"
         )));
     }
+    let above = [above, &[real]].concat();
     let entries = std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.path()));
     let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
     entries.retain(|path| !path.file_name().unwrap_or_default().to_string_lossy().starts_with('.'));
@@ -103,7 +110,7 @@ fn files_below(directory: &Path, depth: usize) -> io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for path in entries {
         if path.is_dir() {
-            found.extend(files_below(&path, depth - 1)?);
+            found.extend(files_below(&path, &above)?);
         } else if is_manifest(&path) && (path.is_file() || !path.exists()) {
             // A pipe would block its reader, and a broken link is reported when it is read.
             found.push(path);
@@ -194,6 +201,14 @@ mod tests {
             (".git/d.yaml", "[".to_owned()),
         ]);
         assert_eq!(found, "b/x.YML: Namespace n\na.yaml: Pod a\nb/x.YML: Pod b\nc.json: Secret c");
+    }
+
+    #[test]
+    fn a_link_that_leads_back_is_not_followed() {
+        let root = tempfile::tempdir().expect("a directory");
+        std::fs::write(root.path().join("a.yaml"), "").expect("written");
+        std::os::unix::fs::symlink(".", root.path().join("current")).expect("made");
+        assert_eq!(files(root.path()).expect("listed"), [root.path().join("a.yaml")]);
     }
 
     #[test]

@@ -40,6 +40,20 @@ pub fn check(data_dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Refuses to found a store in a directory whose cluster has been ready. The store may have a disk of its own.
+pub fn check_store(data_dir: &Path) -> anyhow::Result<()> {
+    let store = crate::data_dir::store_path(data_dir);
+    ensure!(
+        store::Embedded::exists_in(&store) || crate::data_dir::identity(data_dir).is_none(),
+        "{} has had a cluster, and {} has no store now: mount its disk, or restore a backup. To begin anew \
+         there, remove {}",
+        data_dir.display(),
+        store.display(),
+        Entry::Identity.at(data_dir).display()
+    );
+    Ok(())
+}
+
 /// Records the directory if a service runs it. A start goes on if that fails, as on a read-only `/etc`.
 pub fn remember(data_dir: &Path) {
     let Some(record) = Service::of_directory(data_dir).as_ref().map(record) else { return };

@@ -143,6 +143,14 @@ impl Cluster {
     /// Goes back to the former flags if the cluster does not start with new ones.
     fn launch(&self, settings: &mut Saved) -> anyhow::Result<()> {
         let (log, name) = (&self.local.log, self.title());
+        // The port is noted once the cluster has been ready.
+        ensure!(
+            settings.port == 0 || self.local.exists(),
+            "cluster {name} has had data in {}, and has none now: mount its disk, or restore a backup. To begin \
+             anew, run {} first",
+            self.local.data_dir.display(),
+            self.command("rm")
+        );
         files::optional(fs::rename(log, format!("{}.1", log.display())))?;
         let mut command = process::coracle(&std::env::current_exe()?, &[]);
         command.args(self.record(settings)?.command_line(&self.local.data_dir).0).current_dir("/");

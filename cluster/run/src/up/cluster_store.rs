@@ -23,6 +23,9 @@ impl ClusterStore {
         if options.etcd.is_external() {
             return options.etcd.connect().await.map(Self::External);
         }
+        if !options.memory {
+            local::service::data_disk::check_store(data_dir.path())?;
+        }
         let config = member_config(options, data_dir, urls.client.clone(), urls.peer.clone());
         let store = Embedded::open(config).await.context("cannot open the store")?;
         if !*store.ready().borrow() && store.logged_voters() != Some(vec![store.member_id()]) {
