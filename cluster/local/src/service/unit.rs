@@ -95,6 +95,11 @@ impl Service {
     }
 }
 
+/// The names of the system's services that can run pods.
+pub fn of_nodes() -> Vec<String> {
+    ROLES.into_iter().chain(["kubelet"]).map(|role| Service::of_system(role).unit.name).collect()
+}
+
 /// The line by which a unit waits for the mounts that hold `path`.
 pub fn mount(path: &Path) -> String {
     let plain = path.components().collect::<PathBuf>();

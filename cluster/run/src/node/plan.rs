@@ -129,6 +129,9 @@ pub async fn containers_node(
     /// As upstream's kubelet: the kernel kills every pod before this process.
     const OOM_SCORE: i32 = -999;
     base::oom::set_score("self", OOM_SCORE);
+    if base::oom::score("self") != Some(OOM_SCORE) && !network::node_netns::is_separate() {
+        tracing::info!("this process keeps its oom_score_adj: lowering it needs CAP_SYS_RESOURCE");
+    }
     if kind == RuntimeKind::Cri {
         return super::cri::cri_node(runtime, name, runtime_dir, assigned, options).await;
     }
@@ -148,6 +151,7 @@ pub async fn containers_node(
     let runtime = match Containers::open(ContainersConfig {
         cni: options.cni(),
         ipv6: network.ipv6,
+        services: local::service::unit::of_nodes(),
         ..config
     })
     .await

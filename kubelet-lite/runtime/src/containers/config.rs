@@ -25,6 +25,8 @@ pub struct ContainersConfig {
     pub shim_exe: PathBuf,
     pub handlers: super::Handlers,
     pub registries: crate::image::Registries,
+    /// The systemd services that may adopt the pods later. The order of a running scope cannot be changed.
+    pub services: Vec<String>,
 }
 
 impl ContainersConfig {
@@ -45,6 +47,7 @@ impl ContainersConfig {
             shim_exe: shim_exe.into(),
             handlers: super::Handlers::default(),
             registries: crate::image::Registries::default(),
+            services: Vec::new(),
         }
     }
 }

@@ -229,8 +229,9 @@ impl Containers {
         let Some(scope) = self.scope.clone() else { return Ok(()) };
         let (template, sandbox) = (template.clone(), sandbox.clone());
         let (root, group) = (self.config.root.clone(), self.pods_cgroup.clone());
+        let services = self.config.services.clone();
         let place = move |pid| {
-            scope.enter(pid, &root)?;
+            scope.enter(pid, &root, &services)?;
             group.cpu_shares().map_or(Ok(()), |shares| scope.set_cpu_shares(shares))
         };
         blocking(CREATE, move || template.start_in(sandbox.path(), place).map_err(failed(CREATE)))

@@ -25,13 +25,6 @@ use super::{directory, is_populated, is_unified, kill_all, remove_tree, weight};
 pub(crate) const SOCKET: &str = "/run/systemd/private";
 pub(crate) const SUFFIX: &str = ".scope";
 const SHIMS: &str = "shims";
-/// The services that may adopt the pods later. The order of a running scope cannot be changed.
-const SERVICES: [&str; 4] = [
-    "coracle-server.service",
-    "coracle-agent.service",
-    "coracle-up.service",
-    "coracle-kubelet.service",
-];
 /// Time between SIGTERM and SIGKILL for what the node has left at a shutdown of the host.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause after a refusal, which is mostly for a scope of this name that is just ending.
@@ -80,8 +73,14 @@ impl Scope {
         directory(Path::new(&self.unit))
     }
 
-    /// Moves a process to the shims. The scope is stopped before the disk of `runtime_dir` is unmounted. Blocking.
-    pub(crate) fn enter(&self, pid: u32, runtime_dir: &Path) -> io::Result<()> {
+    /// Moves a process to the shims. The scope is stopped after `services`, and before the disk of `runtime_dir` is
+    /// unmounted. Blocking.
+    pub(crate) fn enter(
+        &self,
+        pid: u32,
+        runtime_dir: &Path,
+        services: &[String],
+    ) -> io::Result<()> {
         let _entering = ENTERING.lock().unwrap_or_else(PoisonError::into_inner);
         let deadline = Instant::now() + SCOPE_TIMEOUT;
         let mut request = None;
@@ -98,7 +97,7 @@ impl Scope {
             }
             match request {
                 Some(Ok(())) => std::thread::sleep(SCOPE_POLL_INTERVAL),
-                Some(Err(_)) | None => request = Some(self.request(pid, runtime_dir)),
+                Some(Err(_)) | None => request = Some(self.request(pid, runtime_dir, services)),
             }
         }
         let shims = self.directory().join(SHIMS);
@@ -107,12 +106,13 @@ impl Scope {
         moved.map_err(|error| named(&shims, &error))
     }
 
-    fn request(&self, pid: u32, runtime_dir: &Path) -> io::Result<()> {
+    fn request(&self, pid: u32, runtime_dir: &Path, services: &[String]) -> io::Result<()> {
         // A stale group with controllers for its children would take no process.
         let _ = remove_tree(&self.directory());
         let (groups, disk) =
             (fs::read_to_string("/proc/self/cgroup")?, runtime_dir.canonicalize()?);
-        let nodes: Vec<&str> = SERVICES.into_iter().chain(unit_in(&groups)).collect();
+        let nodes: Vec<&str> =
+            services.iter().map(String::as_str).chain(unit_in(&groups)).collect();
         let disk = disk.to_str();
         let properties = [
             ("Description", Variant::Text("Coracle's pods")),

@@ -95,12 +95,11 @@ fn move_processes(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Creates a group below `root`, with controllers at each level above it, and sets its limits.
 pub(super) fn create(root: &Path, path: &str, resources: &Resources) -> io::Result<()> {
-    let mut group = root.to_owned();
+    let (mut group, mut hugetlb) = (root.to_owned(), Ok(()));
     for part in path.trim_matches('/').split('/') {
         enable_controllers(&group)?;
         if !resources.huge_page_limits.is_empty() {
-            // Refused where the kernel or the parent does not provide it.
-            let _ = fs::write(group.join(SUBTREE_CONTROL), "+hugetlb");
+            hugetlb = hugetlb.and_then(|()| fs::write(group.join(SUBTREE_CONTROL), "+hugetlb"));
         }
         group.push(part);
         match fs::create_dir(&group) {
@@ -109,6 +108,9 @@ pub(super) fn create(root: &Path, path: &str, resources: &Resources) -> io::Resu
             }
             _ => {}
         }
+    }
+    if let Err(error) = hugetlb {
+        tracing::info!(%error, cgroup = path, "huge pages are not limited without the controller hugetlb");
     }
     let limits_cpu = has_cpu(root);
     let possible = |(file, _): &(&str, String)| limits_cpu || !file.starts_with(CPU);

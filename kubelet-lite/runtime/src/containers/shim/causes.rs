@@ -20,6 +20,8 @@ use tracing::{Event, Level, Metadata, Subscriber};
 const OF_FORK: &str = "error in executing process : ";
 /// Beginnings of events that only pass an error on.
 const RELAYS: [&str; 3] = ["failed to initialize", "failed to run", "failed to wait"];
+/// Beginning of the debug event with the arguments of each hook. Another has its variables, and is not used.
+const HOOK_START: &str = "run_hooks arg0: ";
 const LAST_ERRNO: i32 = 133;
 
 /// Runs a call of libcontainer for a process with this working directory.
@@ -49,6 +51,11 @@ struct Note {
 /// The error, the steps that have failed from the outermost to the innermost, and the errno.
 fn describe(error: &str, notes: &[Note], working_directory: &Path) -> String {
     let mut text = error.rsplit(OF_FORK).next().unwrap_or(error).to_owned();
+    let (hooks, notes): (Vec<_>, Vec<_>) = notes.iter().partition(|note| note.text.starts_with("run_hooks"));
+    let words = hooks.iter().rev().find_map(|note| note.text.strip_prefix(HOOK_START));
+    if let Some((words, failure)) = words.zip(notes.iter().find(|note| note.text.contains(" hooks"))) {
+        return format!("hook {words}: {}", hook_cause(failure));
+    }
     let own = notes.iter().filter(|note| !RELAYS.iter().any(|relay| note.text.starts_with(relay)));
     let steps = own.clone().rev().map(|note| step(&note.text, working_directory));
     let mut causes = own.map(|note| &note.cause).filter(|cause| !cause.is_empty());
@@ -61,6 +68,16 @@ fn describe(error: &str, notes: &[Note], working_directory: &Path) -> String {
         }
     }
     text
+}
+
+fn hook_cause(failure: &Note) -> String {
+    let Note { text, cause } = failure;
+    match (cause.strip_prefix("NonZeroExitCode("), errno(cause)) {
+        (Some(code), _) => format!("exit code {}", code.trim_end_matches(')')),
+        (None, Some(errno)) => errno.to_string(),
+        (None, None) if cause.is_empty() => text.clone(),
+        (None, None) => cause.to_lowercase(),
+    }
 }
 
 fn step(text: &str, working_directory: &Path) -> String {
@@ -100,7 +117,7 @@ struct Recorder(File);
 
 impl Subscriber for Recorder {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.is_event() && *metadata.level() == Level::ERROR
+        metadata.is_event() && (*metadata.level() == Level::ERROR || metadata.target() == "libcontainer::hooks")
     }
 
     fn event(&self, event: &Event<'_>) {

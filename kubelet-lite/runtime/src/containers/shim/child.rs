@@ -65,7 +65,8 @@ impl Child<'_> {
             .as_sibling(false);
         let built = causes::explained(working_directory(&spec), || builder.build());
         drop(writer);
-        let mut container = built.map_err(|reason| reported_error(&errors).unwrap_or(reason))?;
+        let explain = |reason| reported_error(&errors).unwrap_or_else(|| with_output(reason, &output.shim));
+        let mut container = built.map_err(explain)?;
         let pid = container.pid().ok_or("libcontainer did not return a pid")?;
         if let Some(score) = self.oom_score_adj {
             oom::set_score(&pid.to_string(), score);
@@ -245,6 +246,19 @@ fn restrict_devices(spec: &Spec) -> Result<(), String> {
         }
         Some(group) => device_filter::deny_console(group, assigned),
         None => Ok(()),
+    }
+}
+
+/// Adds what a hook has written to the container's standard error, which gets no log.
+fn with_output(reason: String, ends: &ShimEnds) -> String {
+    let mut bytes = vec![];
+    for (end, _) in ends.streams.iter().filter(|(_, name)| *name == "stderr") {
+        // The pipe does not block, and so ends with an error while a hook has it open.
+        let _ = end.try_clone().and_then(|end| File::from(end).take(ERROR_LIMIT).read_to_end(&mut bytes));
+    }
+    match String::from_utf8_lossy(&bytes).trim() {
+        "" => reason,
+        text => format!("{reason}: {text}"),
     }
 }
 

@@ -23,14 +23,27 @@ impl LogFile {
     }
 
     /// Appends whole lines.
-    pub(super) fn append(&mut self, lines: &[u8]) -> io::Result<()> {
-        // Lines that are longer than the limit get a file of their own, and no file is left empty.
-        let is_full = self.size + lines.len() as u64 > self.limits.file_bytes;
-        if is_full && self.size > 0 && !lines.is_empty() {
-            self.rotate()?;
+    pub(super) fn append(&mut self, mut lines: &[u8]) -> io::Result<()> {
+        while !lines.is_empty() {
+            let room = self.limits.file_bytes.saturating_sub(self.size).try_into().unwrap_or(usize::MAX);
+            let is_end = |byte: &u8| *byte == b'\n';
+            let fitting = match lines.get(..room) {
+                Some(part) if room < lines.len() => part.iter().rposition(is_end).map(|at| at + 1),
+                Some(_) | None => Some(lines.len()),
+            };
+            let length = match fitting {
+                Some(length) => length,
+                // A line that is longer than the limit gets a file of its own, and no file is left empty.
+                None if self.size == 0 => lines.iter().position(is_end).map_or(lines.len(), |at| at + 1),
+                None => {
+                    self.rotate()?;
+                    continue;
+                }
+            };
+            self.file.write_all(&lines[..length])?;
+            self.size += length as u64;
+            lines = &lines[length..];
         }
-        self.file.write_all(lines)?;
-        self.size += lines.len() as u64;
         Ok(())
     }
 
@@ -67,5 +80,15 @@ mod tests {
             assert_eq!(kept.join(" "), expected);
             assert_eq!(fs::read_dir(directory.path()).unwrap().count(), kept.len());
         }
+    }
+
+    #[test]
+    fn a_burst_is_divided_between_lines() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("0.log");
+        let mut log = LogFile::open(&path, LogLimits { file_bytes: 5, files: 9 }).unwrap();
+        log.append(b"a\nb\nc\nlonger\nd\n").unwrap();
+        let kept: Vec<String> = generations(&path).iter().flat_map(fs::read_to_string).collect();
+        assert_eq!(kept, ["d\n", "longer\n", "c\n", "a\nb\n"]);
     }
 }

@@ -37,12 +37,14 @@ async fn hooks_run_in_order(node: &Node) {
     assert_eq!(Vec::from_iter(stages.lines()), HookStage::ALL.map(HookStage::name));
 
     let hanging = Hook { timeout_seconds: 1, ..hook(HookStage::CreateContainer, "exec sleep 600") };
-    for failing in [hook(HookStage::CreateContainer, "exit 3"), hanging] {
+    let loud = hook(HookStage::CreateContainer, "echo no driver $((6 * 7)) >&2; exit 3");
+    for (failing, cause) in [(loud, "no driver 42"), (hanging, "time"), (hook(HookStage::Prestart, "exit 4"), " 4")] {
         let mut config = node.container_config("failing", &["exit", "0"]);
         config.hooks = vec![failing];
         let id = node.runtime.create_container(&sandbox.id, config).await.expect("a container");
         let refusal = node.runtime.start_container(&id).await.expect_err("no start");
-        assert!(refusal.to_string().contains("hook"), "{refusal}");
+        let refusal = refusal.to_string();
+        assert!(refusal.contains("hook") && refusal.contains(cause), "{refusal}");
     }
 }
 
