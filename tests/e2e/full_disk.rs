@@ -126,8 +126,8 @@ fn a_server_is_read_only_on_a_full_disk_starts_there_and_goes_on() {
     outlasts_a_full_disk("server");
 }
 
-#[test]
-fn a_pod_that_fills_the_disk_is_evicted_alone_and_the_cluster_goes_on() {
+/// `script` fills the disk.
+fn evicts_the_filler_alone(script: &str) {
     isolate_network();
     isolate_run();
     let (disk, cache) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
@@ -142,7 +142,16 @@ fn a_pod_that_fills_the_disk_is_evicted_alone_and_the_cluster_goes_on() {
         eventually("a pod", || ask(&["run", name, "--image=coracle/hello:1"]).succeeded());
         ask(&["wait", "--for=condition=Ready", "pod", name, "--timeout=80s"]).ok();
     }
-    assert!(!ask(&["exec", "filler", "--", "sh", "-c", "cat /dev/zero >/file"]).succeeded());
+    // The host's own files come first, for which no pod has to go.
+    let of_host = disk.path().join("filler");
+    let room = nix::sys::statvfs::statvfs(disk.path()).expect("a disk");
+    let length = room.blocks_available() * room.fragment_size() - (56 << 20);
+    let mut file = File::create(&of_host).expect("made");
+    io::copy(&mut io::Read::take(io::repeat(1), length), &mut file).expect("there is room");
+    eventually("the event", || ask(&["get", "events"]).stdout.contains("NothingToEvict"));
+    drop(file);
+    fs::remove_file(of_host).expect("removed");
+    ask(&["exec", "filler", "--", "sh", "-c", script]);
     // The store notices the full disk at a write, unless the eviction has come first.
     ask(&["create", "configmap", "meanwhile"]);
     ask(&["wait", "--for=jsonpath={.status.reason}=Evicted", "pod/filler", "--timeout=80s"]).ok();
@@ -152,6 +161,16 @@ fn a_pod_that_fills_the_disk_is_evicted_alone_and_the_cluster_goes_on() {
     ask(&["exec", "bystander", "--", "sh", "-c", "echo alive >/file"]).ok();
     stop(process, &data_dir);
     run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
+}
+
+#[test]
+fn a_pod_that_fills_the_disk_is_evicted_alone_and_the_cluster_goes_on() {
+    evicts_the_filler_alone("cat /dev/zero >/file");
+}
+
+#[test]
+fn a_pod_that_fills_the_disk_with_a_deleted_file_is_evicted_alone() {
+    evicts_the_filler_alone("{ rm /file; cat /dev/zero; sleep 1000; } >/file 2>/dev/null &");
 }
 
 #[test]

@@ -50,8 +50,8 @@ fn pods(shell: &Shell) -> Value {
     ]})
 }
 
-/// `setup` sets `$NODE`. `last_stop` leads up to the stop that ends the pods.
-fn halts_in_order(setup: &str, last_stop: &str) {
+/// `setup` sets `$NODE`. `last_stop` leads up to the stop that ends the pods, and `boot` to the next start.
+fn halts_in_order(setup: &str, last_stop: &str, boot: &str) {
     let shell = Shell::new();
     std::fs::write(shell.home().join("pods.json"), pods(&shell).to_string()).expect("written");
     shell.ok(&format!(
@@ -67,8 +67,9 @@ fn halts_in_order(setup: &str, last_stop: &str) {
         test "$(grep -v task hooks/order | xargs)" = "app sidecar driver"
         grep task hooks/order
         test -z "$(grep -al "shim.$HOME/[da]" /proc/[0-9]*/cmdline 2>/dev/null)"
+        {boot}
         start
-        has task '{{.status.phase}} {{.status.reason}}' 'Failed Terminated'
+        within has task '{{.status.phase}} {{.status.reason}}' 'Failed Terminated'
         within has app '{{.status.containerStatuses[0].restartCount}} {{.status.containerStatuses[0].ready}}' '1 true'
         kubectl exec app -c app -- cat /own/kept"#
     ));
@@ -83,18 +84,30 @@ const RESTART_THEN_SHUTDOWN: &str = "
 
 #[test]
 fn a_server_stops_its_pods_in_order_at_a_shutdown_alone() {
-    halts_in_order("NODE='coracle server --data-dir data'", RESTART_THEN_SHUTDOWN);
+    halts_in_order("NODE='coracle server --data-dir data'", RESTART_THEN_SHUTDOWN, "");
 }
+
+const AGENT: &str = r#"
+    serve() {
+        coracle server --data-dir data --runtime none --node-name s >server.log 2>&1 </dev/null & server=$!
+        within grep '^ready in' server.log
+    }
+    serve
+    NODE="coracle agent --data-dir agent --server https://127.0.0.1:6443 --token-file data/agent-token --port 0""#;
 
 #[test]
 fn an_agent_stops_its_pods_in_order_at_a_shutdown_alone() {
-    let setup = r#"coracle server --data-dir data --runtime none --node-name s >server.log 2>&1 </dev/null &
-        within grep '^ready in' server.log
-        NODE="coracle agent --data-dir agent --server https://127.0.0.1:6443 --token-file data/agent-token --port 0""#;
-    halts_in_order(setup, RESTART_THEN_SHUTDOWN);
+    halts_in_order(AGENT, RESTART_THEN_SHUTDOWN, "");
+}
+
+#[test]
+fn a_task_fails_also_if_the_server_has_gone_down_first() {
+    let last_stop =
+        "echo '7 shutdown.target start waiting' >jobs; kill $server; wait $server; rm server.log";
+    halts_in_order(AGENT, last_stop, "serve");
 }
 
 #[test]
 fn up_as_a_service_stops_its_pods_in_order_at_any_stop() {
-    halts_in_order("NODE='env NOTIFY_SOCKET=/run/none coracle up --data-dir data'", "");
+    halts_in_order("NODE='env NOTIFY_SOCKET=/run/none coracle up --data-dir data'", "", "");
 }

@@ -63,8 +63,13 @@ mod tests {
             let now = start + Duration::from_secs(second);
             let pods = uids.split_whitespace().map(|uid| (uid.to_owned(), Duration::from_secs(60)));
             leaving.update(pods.collect(), now);
-            let shortage =
-                |is_soft| Shortage { signal: Signal::Disk, is_soft, threshold: 1, available: 0 };
+            let shortage = |is_soft| Shortage {
+                signal: Signal::Disk,
+                is_soft,
+                spares_small_pods: false,
+                threshold: 1,
+                available: 0,
+            };
             let found = [false, true].map(|is_soft| leaving.delays(shortage(is_soft), now));
             assert_eq!(found, [delays_hard, delays_soft], "at {second} s");
         }
@@ -73,7 +78,13 @@ mod tests {
     #[test]
     fn a_pod_within_its_request_waits_longer_for_one_that_is_slow_to_leave() {
         let (mut leaving, start) = (Leaving::default(), Instant::now());
-        let hard = Shortage { signal: Signal::Memory, is_soft: false, threshold: 1, available: 0 };
+        let hard = Shortage {
+            signal: Signal::Memory,
+            is_soft: false,
+            spares_small_pods: false,
+            threshold: 1,
+            available: 0,
+        };
         assert!(!leaving.delays_within_request(hard, start));
         leaving.update(vec![("a".to_owned(), Duration::ZERO)], start);
         for (second, delays) in [(64, true), (299, true), (300, false)] {

@@ -11,6 +11,7 @@ mod policy;
 mod rank;
 mod signal;
 mod tracker;
+mod unlinked;
 
 pub use monitor::run;
 pub use policy::{Amount, Policy, Threshold};

@@ -9,6 +9,7 @@ use client::EventType::Warning;
 use super::disk::PodUsage;
 use super::leaving::Leaving;
 use super::tracker::{Shortage, Tracker};
+use super::unlinked::Unlinked;
 use super::{REASON, Signal, limits, rank};
 use crate::checkpoint::blocking;
 use crate::node::registration::reference;
@@ -46,7 +47,7 @@ async fn relieve_pressure(shared: &Shared) {
         }
         if let Some(first) = shortage.filter(|first| !leaving.delays(*first, Instant::now()))
             && !reclaim(shared, first).await
-            && let Some((handle, used)) = choose(shared, first.signal).await
+            && let Some((handle, used)) = choose(shared, first).await
             && !(rank::is_within_request(&handle.pod(), first.signal, used)
                 && leaving.delays_within_request(first, Instant::now()))
             // Images have gone meanwhile, and measuring the pods takes time.
@@ -113,16 +114,28 @@ async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
 }
 
 /// The pod that goes first, and its use of the resource.
-async fn choose(shared: &Shared, signal: Signal) -> Option<(Arc<Handle>, u64)> {
-    let mut ranked = Vec::new();
+async fn choose(shared: &Shared, shortage: Shortage) -> Option<(Arc<Handle>, u64)> {
+    let (signal, root, mut ranked) = (shortage.signal, shared.layout.root().to_owned(), Vec::new());
+    let unlinked = match signal {
+        Signal::Disk => blocking(move || Unlinked::on_disk_of(&root)).await,
+        Signal::Memory | Signal::Inodes | Signal::Pids => Unlinked::default(),
+    };
     for (handle, pod) in candidates(shared) {
-        // A pod that cannot be measured is still a candidate, or the shortage would never end.
         let used = usage(shared, &pod, signal).await.unwrap_or_else(|error| {
             tracing::warn!(pod = pod.key(), %error, "pod not measured");
-            0
+            0 // It stays a candidate, or the shortage might never end.
         });
+        let used = used.saturating_add(unlinked.bytes_of(pod.uid()));
         ranked.push((rank::rank(&pod, signal, used), handle, used));
     }
+    let least = rank::least_use(shortage, &Vec::from_iter(ranked.iter().map(|(.., used)| *used)));
+    if least > 0 && ranked.iter().all(|(.., used)| *used < least) {
+        let message = "No pod is evicted, because none would free much of the disk: remove files from persistent \
+                       volumes or from the host";
+        let node = reference(&shared.config.node_name);
+        shared.events.event_about(node, Warning, "NothingToEvict", message.to_owned());
+    }
+    ranked.retain(|(.., used)| *used >= least);
     ranked.into_iter().min_by_key(|(rank, ..)| *rank).map(|(_, handle, used)| (handle, used))
 }
 

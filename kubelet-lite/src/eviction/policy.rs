@@ -34,6 +34,8 @@ pub struct Threshold {
     pub reclaim: Amount,
     /// Time for which a soft threshold must be met; `None` for a hard one.
     pub grace_period: Option<Duration>,
+    /// True if no pod is evicted that would free little. Thresholds from flags are upstream's, and spare none.
+    pub spares_small_pods: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -53,9 +55,12 @@ impl Policy {
     /// evict every pod from a large disk with tens of gigabytes to spare.
     pub fn keeping_free(disk_bytes: u64, most: u64) -> Self {
         let least = STORE_FREE_DISK_BYTES.min(disk_bytes / 4);
+        let disk =
+            Threshold::hard(Signal::Disk, Amount::Absolute(most.min(disk_bytes / 20).max(least)));
         let thresholds = vec![
             Threshold::hard(Signal::Memory, Amount::Absolute(100 << 20)),
-            Threshold::hard(Signal::Disk, Amount::Absolute(most.min(disk_bytes / 20).max(least))),
+            // Persistent volumes and the host's programs share the disk, and no eviction frees their files.
+            Threshold { spares_small_pods: true, ..disk },
             Threshold::hard(Signal::Inodes, Amount::Percent(1.0)),
             Threshold::hard(Signal::Pids, Amount::Percent(5.0)),
         ];
@@ -70,7 +75,13 @@ impl Policy {
 
 impl Threshold {
     pub fn hard(signal: Signal, minimum: Amount) -> Self {
-        Self { signal, minimum, reclaim: Amount::Absolute(0), grace_period: None }
+        Self {
+            signal,
+            minimum,
+            reclaim: Amount::Absolute(0),
+            grace_period: None,
+            spares_small_pods: false,
+        }
     }
 }
 
@@ -112,6 +123,7 @@ mod tests {
         {
             let policy = Policy::of_server(disk_mib << 20);
             let wanted = Threshold::hard(Signal::Disk, Amount::Absolute(free_mib << 20));
+            let wanted = Threshold { spares_small_pods: true, ..wanted };
             assert!(policy.thresholds.contains(&wanted), "{disk_mib} MiB: {policy:?}");
         }
     }

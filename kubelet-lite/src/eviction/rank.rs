@@ -7,14 +7,27 @@ use super::tracker::Shortage;
 use crate::pod::qos;
 use crate::pod::types::Pod;
 
+/// A pod is small if it uses less than the threshold divided by this.
+const SMALL_DIVISOR: u64 = 10;
+
+/// The least use for which a pod is evicted, given the use of each. Small pods go only if there are no others, and
+/// if they fill the threshold together.
+pub fn least_use(shortage: Shortage, uses: &[u64]) -> u64 {
+    let large = shortage.threshold / SMALL_DIVISOR;
+    let are_the_cause = uses.iter().all(|used| *used < large)
+        && uses.iter().copied().fold(0, u64::saturating_add) >= shortage.threshold;
+    if shortage.spares_small_pods && !are_the_cause { large } else { 0 }
+}
+
 /// The least goes first: pods that use more than they request, by priority, then by the excess.
 pub fn rank(pod: &Pod, signal: Signal, used: u64) -> (bool, i32, i64) {
     let spare = qos::requested(pod, signal.resource()).saturating_sub_unsigned(used);
     (spare >= 0, pod.spec.priority, spare)
 }
 
+/// Also true for process ids, which no pod can request.
 pub fn is_within_request(pod: &Pod, signal: Signal, used: u64) -> bool {
-    rank(pod, signal, used).0
+    signal == Signal::Pids || rank(pod, signal, used).0
 }
 
 pub fn message(pod: &Pod, shortage: Shortage, used: u64) -> String {
@@ -52,5 +65,31 @@ mod tests {
             rank(&pod.expect("a pod"), Signal::Memory, used)
         });
         assert!(ranks.is_sorted_by(|a, b| a < b), "{ranks:?}");
+    }
+
+    #[test]
+    fn no_pod_is_over_a_request_of_process_ids() {
+        let within = [Signal::Pids, Signal::Memory]
+            .map(|signal| is_within_request(&Pod::default(), signal, 3));
+        assert_eq!(within, [true, false]);
+    }
+
+    #[test]
+    fn small_pods_go_only_if_they_are_the_cause() {
+        for (spares_small_pods, uses, least) in [
+            (true, vec![1, 9], 10),
+            (true, vec![1, 500], 10),
+            (true, vec![9; 12], 0),
+            (false, vec![1, 9], 0),
+        ] {
+            let shortage = Shortage {
+                signal: Signal::Disk,
+                is_soft: false,
+                spares_small_pods,
+                threshold: 100,
+                available: 0,
+            };
+            assert_eq!(least_use(shortage, &uses), least, "{uses:?}");
+        }
     }
 }

@@ -19,6 +19,7 @@ pub struct Tracker {
 pub struct Shortage {
     pub signal: Signal,
     pub is_soft: bool,
+    pub spares_small_pods: bool,
     pub threshold: u64,
     pub available: u64,
 }
@@ -49,6 +50,7 @@ impl Tracker {
                 shortages.push(Shortage {
                     signal,
                     is_soft: rule.grace_period.is_some(),
+                    spares_small_pods: rule.spares_small_pods,
                     threshold,
                     available,
                 });

@@ -8,13 +8,13 @@ use super::plan::{self, Action, Failure, MIN_GRACE_SECONDS, Plan, Stage};
 use super::qos;
 use super::shared::Shared;
 use super::status::Condition;
-use super::time::Time;
-use super::types::Pod;
+use super::time::{Time, holds_within};
+use super::types::{Pod, RestartPolicy};
 use crate::eviction;
 use crate::node::observed::{Observed, Pressure};
 
-/// Interval at which disrupted pods are checked for their end.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// `status.reason` of a pod that a shutdown has ended.
+const SHUTDOWN_REASON: &str = "Terminated";
 
 #[derive(Debug)]
 pub struct Disruption {
@@ -35,6 +35,15 @@ impl Disruption {
             max_grace_seconds,
             is_blameless: true,
         }
+    }
+
+    pub fn by_shutdown(max_grace_seconds: i64) -> Self {
+        let message = "Pod was terminated in response to imminent node shutdown.";
+        Self::by_node(SHUTDOWN_REASON, message.to_owned(), max_grace_seconds)
+    }
+
+    pub fn is_shutdown(&self) -> bool {
+        self.failure.reason == SHUTDOWN_REASON
     }
 
     /// True if the pod also loses its containers' files and logs.
@@ -64,6 +73,14 @@ impl Disruption {
             message: Some(self.failure.message.to_string()),
         })
     }
+}
+
+/// True if a halt interrupts a task, which must not count as done if it answers SIGTERM with the exit code 0.
+/// A pod whose `usual` plan ends it keeps that end, also while its sidecars still run.
+pub(super) fn interrupts_task(usual: &Plan, input: plan::Input<'_>) -> bool {
+    usual.stage == Stage::Run
+        && input.pod.spec.restart_policy != RestartPolicy::Always
+        && input.actual.running().next().is_some()
 }
 
 /// The plan of a [halted](Handle::halt) pod, in place of `usual`. Unless the pod ends anyway, it never counts as
@@ -110,12 +127,7 @@ pub async fn ended(shared: &Shared, handles: &[Arc<Handle>], timeout: Duration) 
         let pod = handle.pod();
         (pod.status.is_terminal() || handle.is_gone()) && !shared.layout.volumes(pod.uid()).exists()
     };
-    let all = async {
-        while !handles.iter().all(has_ended) {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    if tokio::time::timeout(timeout, all).await.is_err() {
+    if !holds_within(timeout, || std::future::ready(handles.iter().all(has_ended))).await {
         tracing::warn!("disrupted pods have not ended within {timeout:?}");
     }
 }

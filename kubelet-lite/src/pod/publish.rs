@@ -13,6 +13,19 @@ pub fn differs(have: &PodStatus, want: &PodStatus) -> bool {
     conditions_differ || obsolete(have, want).next().is_some() || rest(have) != rest(want)
 }
 
+/// A status that was made before the API had `have`, with the times of the transitions that `have` shows already.
+/// `None` if it is not to be written: it is no news, or the pod has ended meanwhile.
+pub fn rebase(have: &PodStatus, mut want: PodStatus) -> Option<PodStatus> {
+    for condition in &mut want.conditions {
+        if let Some(same) =
+            have.condition(&condition.kind).filter(|old| old.status == condition.status)
+        {
+            condition.last_transition_time = same.last_transition_time;
+        }
+    }
+    (!have.is_terminal() && differs(have, &want)).then_some(want)
+}
+
 /// Conditions of the kubelet that are removed when they no longer hold.
 fn obsolete(have: &PodStatus, want: &PodStatus) -> impl Iterator<Item = &'static str> {
     [PENDING, IN_PROGRESS]
@@ -134,5 +147,23 @@ mod tests {
                 "conditions": [{"type": "Ready", "status": "True", "reason": null}]
             }})
         );
+    }
+
+    #[test]
+    fn a_status_that_has_waited_repeats_no_transition_and_revives_no_pod() {
+        let status = |phase, ready, second| {
+            let last_transition_time = Some(crate::pod::time::Time(second));
+            let conditions =
+                vec![Condition { last_transition_time, ..condition("Ready", ready, None) }];
+            PodStatus { phase: Some(phase), conditions, ..Default::default() }
+        };
+        for (have, ready, is_written) in [
+            (Phase::Running, "True", false),
+            (Phase::Running, "False", true),
+            (Phase::Failed, "False", false),
+        ] {
+            let want = status(Phase::Running, ready, 2);
+            assert_eq!(rebase(&status(have, "True", 1), want.clone()), is_written.then_some(want));
+        }
     }
 }

@@ -18,6 +18,7 @@ use super::env::{self, Values};
 use super::handle::Handle;
 use super::types::Pod;
 use super::worker::Scope;
+use crate::volume::spec::Volume;
 
 /// Timeout of the first read of an object, as upstream.
 const FIRST_ANSWER: Duration = Duration::from_secs(1);
@@ -53,11 +54,7 @@ pub fn referenced_by(pod: &Pod) -> Objects {
 /// The objects that the pod's volumes and variables refer to.
 pub fn read_by_containers(pod: &Pod) -> Objects {
     let mut wanted = Objects::new();
-    let mut add = |kind: Kind, name: &str| {
-        if !name.is_empty() {
-            wanted.insert((kind, name.to_owned()));
-        }
-    };
+    let mut add = |kind: Kind, name: &str| wanted.extend(named(kind, name));
     for container in pod.spec.all_containers().chain(&pod.spec.ephemeral_containers) {
         for from in &container.env_from {
             from.config_map_ref.iter().for_each(|target| add(Kind::ConfigMap, &target.name));
@@ -68,7 +65,14 @@ pub fn read_by_containers(pod: &Pod) -> Objects {
             source.secret_key_ref.iter().for_each(|target| add(Kind::Secret, &target.name));
         }
     }
-    for volume in &pod.spec.volumes {
+    wanted.extend(read_by_volumes(&pod.spec.volumes));
+    wanted
+}
+
+pub fn read_by_volumes<'a>(volumes: impl IntoIterator<Item = &'a Volume>) -> Objects {
+    let mut wanted = Objects::new();
+    let mut add = |kind: Kind, name: &str| wanted.extend(named(kind, name));
+    for volume in volumes {
         volume.config_map.iter().for_each(|source| add(Kind::ConfigMap, &source.name));
         volume.secret.iter().for_each(|source| add(Kind::Secret, &source.secret_name));
         for source in volume.projected.iter().flat_map(|projected| &projected.sources) {
@@ -77,6 +81,10 @@ pub fn read_by_containers(pod: &Pod) -> Objects {
         }
     }
     wanted
+}
+
+fn named(kind: Kind, name: &str) -> Option<(Kind, String)> {
+    (!name.is_empty()).then(|| (kind, name.to_owned()))
 }
 
 type Key = (Kind, String, String);

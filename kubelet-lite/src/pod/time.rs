@@ -64,6 +64,20 @@ pub fn nanos_after(nanos: i64, span: std::time::Duration) -> i64 {
     nanos.saturating_add(i64::try_from(span.as_nanos()).unwrap_or(i64::MAX))
 }
 
+/// Asks until `holds` is true. False if that takes longer than `timeout`.
+pub async fn holds_within<F: Future<Output = bool>>(
+    timeout: std::time::Duration,
+    holds: impl Fn() -> F,
+) -> bool {
+    const POLL_INTERVAL: std::time::Duration = std::time::Duration::from_millis(100);
+    let wait = async {
+        while !holds().await {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    tokio::time::timeout(timeout, wait).await.is_ok()
+}
+
 /// Waits until [`now_nanos`] has reached `nanos`.
 pub fn sleep_until_nanos(clock: &Clock, nanos: i64) -> impl Future<Output = ()> + Send + '_ {
     let time = jiff::Timestamp::from_nanosecond(nanos.into()).unwrap_or(jiff::Timestamp::MAX);

@@ -5,13 +5,11 @@
 
 use std::time::Duration;
 
-use super::stages::MESSAGE;
 use crate::NodeHandle;
-use crate::pod::disruption::Disruption;
 use crate::pod::handle::Handle;
 use crate::pod::plan::MIN_GRACE_SECONDS;
-use crate::pod::types::RestartPolicy;
-use crate::runtime::{ContainerState, SandboxState};
+use crate::pod::time::holds_within;
+use crate::runtime::SandboxState;
 
 struct Stage {
     has_critical: bool,
@@ -27,20 +25,19 @@ const STAGES: [Stage; 2] = [
 const CLEANUP_SECONDS: i64 = MIN_GRACE_SECONDS + 2;
 /// The API server may be down already.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Stops all pods with their hooks and grace periods, and starts none again. The kubelets have to run meanwhile.
 pub async fn halt(nodes: &[NodeHandle]) {
     for stage in &STAGES {
         let timeout = base::time::seconds(i64::from(stage.max_grace_seconds) + CLEANUP_SECONDS);
-        if !poll(timeout, async || stage.halt(nodes).await).await {
+        if !holds_within(timeout, || stage.halt(nodes)).await {
             tracing::warn!("some pods have not stopped within {timeout:?}");
         }
     }
     let [.., last] = &STAGES;
     let are_reported =
         || nodes.iter().flat_map(|node| node.pods.all()).all(|one| is_reported(&one));
-    poll(STATUS_TIMEOUT, async || last.halt(nodes).await && are_reported()).await;
+    holds_within(STATUS_TIMEOUT, || async { last.halt(nodes).await && are_reported() }).await;
 }
 
 impl Stage {
@@ -49,32 +46,15 @@ impl Stage {
         all.filter(|handle| self.has_critical || !handle.pod().is_critical())
     }
 
-    /// A task that answers SIGTERM with the exit code 0 must not count as done.
-    fn fail_if_finite(&self, handle: &Handle) {
-        let pod = handle.pod();
-        let is_spared = pod.is_deleted() || handle.is_gone() || handle.disruption().is_some();
-        if pod.spec.restart_policy != RestartPolicy::Always && !is_spared {
-            let message = MESSAGE.to_owned();
-            handle.disrupt(Disruption::by_node(
-                "Terminated",
-                message,
-                self.max_grace_seconds.into(),
-            ));
-        }
-    }
-
     /// Also halts the pods that have come since the last call. Returns true once all have stopped.
     async fn halt(&self, nodes: &[NodeHandle]) -> bool {
         let mut have_stopped = true;
         for node in nodes {
             for handle in self.pods(node) {
+                handle.halt(self.max_grace_seconds);
                 let found = node.runtime.pod(handle.pod().uid()).await;
                 have_stopped &= found.is_ok();
-                let (sandboxes, containers) = found.unwrap_or_default();
-                if containers.iter().any(|one| one.state == ContainerState::Running) {
-                    self.fail_if_finite(&handle);
-                }
-                handle.halt(self.max_grace_seconds);
+                let (sandboxes, _) = found.unwrap_or_default();
                 have_stopped &= sandboxes.iter().all(|one| one.state != SandboxState::Ready);
             }
         }
@@ -87,13 +67,4 @@ fn is_reported(handle: &Handle) -> bool {
     let status = &handle.pod().status;
     let has_exits = status.container_statuses.iter().all(|one| one.state.running.is_none());
     handle.is_gone() || status.is_terminal() || has_exits && handle.disruption().is_none()
-}
-
-async fn poll(timeout: Duration, is_done: impl AsyncFn() -> bool) -> bool {
-    let wait = async {
-        while !is_done().await {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    tokio::time::timeout(timeout, wait).await.is_ok()
 }

@@ -12,7 +12,6 @@ use crate::pod::disruption::{Disruption, ended};
 use crate::pod::shared::Shared;
 
 const RETRY: Bounds = Bounds { base: Duration::from_secs(1), max: Duration::from_secs(300) };
-pub(super) const MESSAGE: &str = "Pod was terminated in response to imminent node shutdown.";
 /// Part of a stage that is left after SIGKILL, to unmount volumes and write statuses.
 const CLEANUP_SECONDS: i64 = 1;
 
@@ -66,7 +65,7 @@ async fn end_pods(shared: &Shared, stages: &BTreeMap<i32, u32>) {
         });
         for handle in &handles {
             let grace = i64::from(seconds) - CLEANUP_SECONDS;
-            handle.disrupt(Disruption::by_node("Terminated", MESSAGE.to_owned(), grace));
+            handle.disrupt(Disruption::by_shutdown(grace));
         }
         ended(shared, &handles, Duration::from_secs(seconds.into())).await;
     }

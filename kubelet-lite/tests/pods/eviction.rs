@@ -127,3 +127,20 @@ async fn pods_that_fill_their_cgroup_are_evicted_on_a_host_with_room() {
         evicted(&cluster, "p", &format!("low on resource: {resource}")).await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_under_pressure_refuses_a_pod_only_after_a_measurement() {
+    let cluster = Cluster::with(Arc::new(Recorder::new())).await;
+    let start = cluster.kubelet_with(|config| {
+        config.eviction.interval = Duration::from_secs(3600);
+        config.eviction.thresholds = vec![Threshold::hard(Signal::Disk, Amount::Absolute(1 << 60))];
+    });
+    let _kubelet = start.await;
+    let has_pressure = |node: &Value| condition(node, "DiskPressure")["status"] == "True";
+    cluster.until("/api/v1/nodes/n1", "under pressure", has_pressure).await;
+    cluster.pod("waits", json!({}), json!({})).await;
+    cluster.pod("critical", json!({}), json!({"priorityClassName": "system-node-critical"})).await;
+    cluster.until_phase("critical", "Running").await;
+    cluster.until_phase("waits", "Pending").await;
+    cluster.remove_pod("waits").await;
+}

@@ -119,6 +119,15 @@ async fn an_image_that_a_service_accounts_token_pulled_is_for_its_pods_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pod_has_its_address_while_its_image_is_pulled() {
+    let cluster = Cluster::with(Arc::new(Recorder::new())).await;
+    let _kubelet = cluster.kubelet().await;
+    let spec = json!({"containers": [{"name": "c", "image": "missing-for-ever:1"}]});
+    cluster.pod("p", json!({}), spec).await;
+    cluster.until_pod("p", "with an address", |pod| pod["status"]["podIP"].is_string()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_pod_stays_ready_when_it_gets_an_image_that_the_node_has() {
     use kubelet_lite::rest::{PatchKind, patch_request};
 

@@ -12,7 +12,7 @@
 //! The loop is in `round`. Each other file has a type that owns one part of the worker's state, with its
 //! tasks. The pod's files, volumes and images belong to its [`PodProvider`](crate::provider::PodProvider).
 
-mod evicted;
+mod disrupted;
 pub(crate) mod resize;
 mod round;
 mod sandbox_starts;

@@ -8,7 +8,7 @@ use client::backoff::{Backoff, Bounds};
 use futures::FutureExt;
 use tracing::Instrument;
 
-use super::evicted::Evicted;
+use super::disrupted::Disrupted;
 use super::resize::{Resize, Resized};
 use super::sandbox_starts::SandboxStarts;
 use super::scope::Scope;
@@ -18,10 +18,11 @@ use super::stops::Stops;
 use crate::device::holdings;
 use crate::metrics::PodProgress;
 use crate::pod::actual::Actual;
+use crate::pod::disruption::Disruption;
 use crate::pod::handle::Desired;
 use crate::pod::plan::{self, Action, Plan, Stage};
 use crate::pod::status::PodStatus;
-use crate::pod::time::{Time, sleep_until_nanos};
+use crate::pod::time::{Time, nanos_after, sleep_until_nanos};
 use crate::pod::types::{Pod, PullPolicy};
 use crate::pod::{disruption, rejection, report};
 use crate::probe::results::ProbeResults;
@@ -47,11 +48,13 @@ struct Worker {
     starts: Starts,
     stops: Stops,
     resize: Resize,
-    evicted: Evicted,
+    disrupted: Disrupted,
     probers: Probers,
     status: StatusWriter,
     progress: PodProgress,
     start_time: Option<Time>,
+    /// The time at which a new pod is refused if the node is still under pressure.
+    refuse_at: Option<i64>,
     release_failures: u32,
     /// Time of the last round by the wall clock.
     last_round: i64,
@@ -97,11 +100,12 @@ impl Worker {
             starts: Starts::default(),
             stops: Stops::default(),
             resize: Resize::default(),
-            evicted: Evicted::default(),
+            disrupted: Disrupted::default(),
             probers: Probers::new(scope.shared.clone(), scope.handle.clone()),
             status: StatusWriter::default(),
             progress: PodProgress::new(&scope.handle.unpack()),
             start_time: None,
+            refuse_at: None,
             release_failures: 0,
             last_round: 0,
             scope,
@@ -181,8 +185,8 @@ impl Worker {
                 return self.pause(RETRY_SECONDS);
             }
         };
-        if let Err(error) = self.evicted.follow(&self.scope, &pod).await {
-            tracing::warn!(%error, "cannot tell whether the pod was evicted");
+        if let Err(error) = self.disrupted.follow(&self.scope, &pod).await {
+            tracing::warn!(%error, "cannot tell whether the pod was evicted or shut down");
             return self.pause(RETRY_SECONDS);
         }
         self.follow_clock();
@@ -202,7 +206,9 @@ impl Worker {
         let now = self.scope.shared.now();
         self.sandbox.end_wait(now);
         self.starts.end_waits(now);
-        let start_time = self.admit(&pod, gone, &actual, now);
+        let Some(start_time) = self.admit(&pod, gone, &actual, now) else {
+            return Next::Sleep(self.refuse_at);
+        };
         self.probers.sync(&pod, gone, &actual);
         let mut probe_results = self.probers.probe_results();
         self.provider.complete_probes(&pod, &actual, now, &mut probe_results);
@@ -230,15 +236,11 @@ impl Worker {
         self.status.send_events(&self.scope, &pod, &plan);
         let reports = self.scope.shared.provider.profile().reports_steps || self.waits(&plan);
         let reports = reports && !self.replaces_at_once(&pod, &actual, &plan).await;
-        // A start may pull for minutes, and a write under way would keep the pod ready for that long.
-        if reports && restarts_a_ready_container(&pod, &plan) && self.status.await_write().await {
-            return Next::Again;
-        }
         let published = gone
             || reports && {
                 let mut want = self.report(&pod, &actual, &plan, probe_results, start_time);
                 if plan.failure.as_ref().is_some_and(|failure| failure.reason == eviction::REASON) {
-                    want = self.evicted.status(want);
+                    want = self.disrupted.status(want);
                 }
                 self.progress.reported(&self.scope.shared.metrics, &want);
                 self.status.publish(&self.scope, &pod, want)
@@ -330,16 +332,23 @@ impl Worker {
     }
 
     /// Returns the pod's start time. A pod that is new to the node is refused if that cannot take it.
-    fn admit(&mut self, pod: &Pod, gone: bool, actual: &Actual, now: i64) -> Time {
+    ///
+    /// Under pressure it first waits for one measurement, with `None`. The Node may not have its taint yet, and a
+    /// controller would replace each refused pod at once.
+    fn admit(&mut self, pod: &Pod, gone: bool, actual: &Actual, now: i64) -> Option<Time> {
         let known = self.start_time.or(pod.status.start_time);
         if known.is_none()
             && !gone
             && actual.is_empty()
             && let Some(refusal) = disruption::refusal(pod, &self.scope.shared.observed.borrow())
         {
+            let due = nanos_after(now, self.scope.shared.config.eviction.interval);
+            if refusal.is_eviction() && !self.scope.handle.is_ending() && now < *self.refuse_at.get_or_insert(due) {
+                return None;
+            }
             self.scope.handle.disrupt(refusal);
         }
-        *self.start_time.insert(known.unwrap_or(Time::from_nanos(now)))
+        Some(*self.start_time.insert(known.unwrap_or(Time::from_nanos(now))))
     }
 
     /// The status that the API should have.
@@ -382,6 +391,9 @@ impl Worker {
             None => plan::plan(input),
         };
         if let Some(seconds) = self.scope.handle.halt_grace_seconds() {
+            if disruption::interrupts_task(&plan, input) {
+                self.scope.handle.disrupt(Disruption::by_shutdown(seconds.into()));
+            }
             plan = disruption::halted(plan, input, seconds.into());
         }
         if plan.stage == Stage::Run
@@ -545,12 +557,4 @@ impl Worker {
             }
         })
     }
-}
-
-/// True if the status says of a container that is about to start that it is ready.
-fn restarts_a_ready_container(pod: &Pod, plan: &Plan) -> bool {
-    plan.actions.iter().any(|action| {
-        matches!(action, Action::StartContainer { name, .. }
-            if pod.status.container(name).is_some_and(|status| status.ready))
-    })
 }

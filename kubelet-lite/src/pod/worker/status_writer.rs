@@ -1,9 +1,10 @@
 //! Events and status updates of a pod's worker.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use client::EventType::Warning;
+use futures::FutureExt;
 use http::Request;
 
 use super::scope::Scope;
@@ -23,9 +24,56 @@ const RETRY: Duration = Duration::from_secs(1);
 /// The resource version after a write, and what was written.
 type Written = (u64, Arc<PodStatus>);
 
+/// The status that follows a write under way. It does not wait for the worker, which may pull an image for minutes.
+#[derive(Default)]
+struct Backlog(Mutex<Waiting>);
+
+#[derive(Default)]
+enum Waiting {
+    #[default]
+    Nothing,
+    Newest(Arc<PodStatus>),
+    /// The task writes no more.
+    Closed,
+}
+
+impl Backlog {
+    /// False if it comes too late.
+    fn offer(&self, status: &Arc<PodStatus>) -> bool {
+        let mut waiting = self.lock();
+        let is_open = !matches!(*waiting, Waiting::Closed);
+        if is_open {
+            *waiting = Waiting::Newest(status.clone());
+        }
+        is_open
+    }
+
+    /// Takes the newest status as `adapt` returns it. `None` closes the backlog.
+    fn take(
+        &self,
+        adapt: impl FnOnce(Arc<PodStatus>) -> Option<Arc<PodStatus>>,
+    ) -> Option<Arc<PodStatus>> {
+        let mut waiting = self.lock();
+        let next = match std::mem::take(&mut *waiting) {
+            Waiting::Newest(status) => adapt(status),
+            Waiting::Nothing | Waiting::Closed => None,
+        };
+        if next.is_none() {
+            *waiting = Waiting::Closed;
+        }
+        next
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Waiting> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 #[derive(Default)]
 pub struct StatusWriter {
     write: Task<kube::Result<Written>>,
+    /// That of `write`.
+    backlog: Option<Arc<Backlog>>,
     last_write: Option<Written>,
     has_failed: bool,
     /// Containers whose back-off has had its event.
@@ -55,20 +103,27 @@ impl StatusWriter {
         }
     }
 
-    /// Starts to write the status if it has changed. True if the API has it already.
+    /// Starts to write the status if it has changed, after any write under way. True if the API has it already.
     pub fn publish(&mut self, scope: &Scope, pod: &Pod, want: PodStatus) -> bool {
+        let want = Arc::new(want);
+        // Also one that the API has now, since the write under way changes that.
+        let is_queued = self.backlog.as_ref().is_some_and(|backlog| backlog.offer(&want));
         if !publish::differs(&pod.status, &want) {
             self.last_write = None;
             return true;
         }
         if pod.is_static {
-            scope.handle.set_reported(Arc::new(want.clone()));
-            let mut next = Pod { status: want, ..Pod::clone(pod) };
+            scope.handle.set_reported(want.clone());
+            let mut next = Pod { status: PodStatus::clone(&want), ..Pod::clone(pod) };
             next.metadata.resource_version = Some((pod.resource_version() + 1).to_string());
             scope.handle.update(Arc::new(next));
             scope.shared.mirrors.send_modify(|_| ());
             return true;
         }
+        if is_queued {
+            return false; // The worker is woken when the writes have ended.
+        }
+        self.finished().now_or_never();
         // The API stored something else than was written: do not write it again.
         let published = self.last_write.as_ref().is_some_and(|(version, status)| {
             *version == pod.resource_version() && !publish::differs(status, &want)
@@ -76,44 +131,28 @@ impl StatusWriter {
         if published {
             return true;
         }
-        if self.write.is_running() {
-            return false; // The worker is woken when the write has ended.
+        // A write may have ended during this round. Its version has woken the worker.
+        let newest = scope.handle.pod();
+        let want = match newest.resource_version() == pod.resource_version() {
+            true => Some(want),
+            false => publish::rebase(&newest.status, Arc::unwrap_or_clone(want)).map(Arc::new),
+        };
+        if let Some(want) = want {
+            let backlog = self.backlog.insert(Arc::default()).clone();
+            self.write.start(write_all(scope.clone(), want, backlog));
         }
-        let request = status_request(pod, &want);
-        let want = Arc::new(want);
-        scope.handle.set_reported(want.clone());
-        let (client, handle) = (scope.shared.client.clone(), scope.handle.clone());
-        self.write.start(async move {
-            let result =
-                async { take_answer(&handle, &client.request_text(request?).await?).await };
-            let result = result.await;
-            if result.is_err() {
-                // The end of this task wakes the worker, which writes again.
-                tokio::time::sleep(RETRY).await;
-            }
-            Ok((result?, want))
-        });
         false
     }
 
     /// Waits until the write has ended; for ever if there is none. Cancel safe.
     pub async fn finished(&mut self) {
-        let Some(result) = self.write.finished().await else { return };
-        self.has_failed = false;
-        match result {
-            Ok(written) => self.last_write = Some(written),
-            // Deleted meanwhile; the watch reports it.
-            Err(error) if matches!(rest::code(&error), Some(404 | 409)) => {}
-            Err(error) => {
-                tracing::warn!(%error, "pod status not written");
-                self.has_failed = true;
-            }
+        let result = self.write.finished().await;
+        self.backlog = None;
+        let Some(result) = result else { return };
+        self.has_failed = result.as_ref().is_err_and(|error| !is_deleted(error));
+        if let Ok(written) = result {
+            self.last_write = Some(written);
         }
-    }
-
-    /// True if a write was under way and has ended. Gives up soon, since the API may be away.
-    pub async fn await_write(&mut self) -> bool {
-        self.is_writing() && tokio::time::timeout(2 * WATCH_DELAY, self.finished()).await.is_ok()
     }
 
     pub fn is_writing(&self) -> bool {
@@ -124,6 +163,43 @@ impl StatusWriter {
     pub fn has_failed(&self) -> bool {
         self.has_failed
     }
+}
+
+/// Writes `want`, and then the newest status for as long as there is one. Returns the last outcome.
+async fn write_all(
+    scope: Scope,
+    mut want: Arc<PodStatus>,
+    backlog: Arc<Backlog>,
+) -> kube::Result<Written> {
+    let Scope { shared, handle } = &scope;
+    loop {
+        let request = status_request(&handle.pod(), &want);
+        handle.set_reported(want.clone());
+        let result =
+            async { take_answer(handle, &shared.client.request_text(request?).await?).await };
+        let result = result.await;
+        if let Err(error) = &result {
+            if !is_deleted(error) {
+                tracing::warn!(%error, "pod status not written");
+            }
+            tokio::time::sleep(RETRY).await;
+        }
+        let next = backlog.take(|newest| {
+            let pod = handle.pod();
+            let newest = publish::rebase(&pod.status, Arc::unwrap_or_clone(newest))?;
+            (result.is_err() || publish::differs(&want, &newest)).then(|| Arc::new(newest))
+        });
+        match next {
+            Some(next) => want = next,
+            // The end of this task wakes the worker, which writes again if it has to.
+            None => return Ok((result?, want)),
+        }
+    }
+}
+
+/// The watch reports the deletion.
+fn is_deleted(error: &kube::Error) -> bool {
+    matches!(rest::code(error), Some(404 | 409))
 }
 
 fn status_request(pod: &Pod, want: &PodStatus) -> kube::Result<Request<Vec<u8>>> {
@@ -153,8 +229,6 @@ fn version_of(object: &str) -> Option<u64> {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt;
-
     use super::*;
 
     const ANSWER: &str = r#"{"metadata":{"name":"answered","resourceVersion":"7"}}"#;

@@ -1,5 +1,6 @@
 //! The volumes of one pod: setup, refresh and removal.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use super::images::Images;
 use crate::checkpoint::{blocking, failed};
 use crate::metrics::volumes::plugin;
 use crate::pod::env;
-use crate::pod::references::Subscriptions;
+use crate::pod::references::{Subscriptions, read_by_volumes};
 use crate::pod::time::Time;
 use crate::pod::types::{Container, Pod};
 use crate::pod::worker::Scope;
@@ -84,9 +85,38 @@ impl Volumes {
             && let Err(message) = self.set_up(scope, images, pod).await
         {
             scope.shared.event(pod, Warning, "FailedMount", message);
+            if let Err(error) = self.renew_issued(scope, pod).await {
+                tracing::debug!(error, "tokens and certificates not renewed");
+            }
             self.refresh = Refresh::At(scope.after(REFRESH_RETRY_SECONDS));
         }
         self.refresh_at()
+    }
+
+    /// Writes only the volumes with tokens and certificates. They expire, so no other fault may hold them back.
+    async fn renew_issued(&mut self, scope: &Scope, pod: &Arc<Pod>) -> Result<(), String> {
+        let fetched = self.fetch_issued(scope, pod).await?;
+        let issued = self.issued.current.clone();
+        let mut volumes = pod.spec.used_volumes();
+        let names: BTreeSet<&str> = issued.keys().map(|(name, _)| name.as_str()).collect();
+        volumes.retain(|volume| names.contains(volume.name.as_str()));
+        let wanted = read_by_volumes(volumes.iter().copied());
+        let read = self.subscriptions.read_some(scope, pod, wanted).await;
+        let references = env::References { issued, ..read.map_err(|error| error.to_string())? };
+        write_volumes(scope, pod, &volumes, references).await.and(fetched)
+    }
+
+    /// The outer error means that nothing may be written. After the inner one, the source that has failed has its
+    /// earlier files.
+    async fn fetch_issued(
+        &mut self,
+        scope: &Scope,
+        pod: &Pod,
+    ) -> Result<Result<(), String>, String> {
+        let now = Time::from_nanos(scope.shared.now());
+        let fetched = self.issued.refresh(&scope.shared.client, pod, now).await;
+        let fetched = fetched.map_err(|error| error.to_string());
+        if self.is_ready { Ok(fetched) } else { fetched.map(Ok) }
     }
 
     fn refresh_at(&self) -> Option<i64> {
@@ -123,13 +153,7 @@ impl Volumes {
     ) -> Result<(), String> {
         let shared = &scope.shared;
         let mut references = self.references(scope, pod).await?;
-        let now = Time::from_nanos(shared.now());
-        let refreshed = self.issued.refresh(&shared.client, pod, now).await;
-        let refreshed = refreshed.map_err(|error| error.to_string());
-        if !self.is_ready {
-            // Later, a source that fails has its earlier files, and the others are written.
-            refreshed.clone()?;
-        }
+        let refreshed = self.fetch_issued(scope, pod).await?;
         references.issued = self.issued.current.clone();
         for volume in pod.spec.used_volumes() {
             let path = shared.layout.volume(pod.uid(), volume);
@@ -140,7 +164,7 @@ impl Volumes {
                     .map_err(failed)?;
             }
         }
-        write_volumes(scope, pod, references).await?;
+        write_volumes(scope, pod, &pod.spec.used_volumes(), references).await?;
         let upkeep = self.set_up_external(scope, pod).await? == Upkeep::Periodic;
         let upkeep = upkeep.then(|| scope.after(UPKEEP_SECONDS));
         (self.is_ready, self.used) = (true, pod.spec.used_volumes().len());
@@ -236,8 +260,10 @@ async fn provide_image(
 async fn write_volumes(
     scope: &Scope,
     pod: &Arc<Pod>,
+    volumes: &[&Volume],
     references: env::References,
 ) -> Result<(), String> {
+    let volumes: Vec<Volume> = volumes.iter().copied().cloned().collect();
     let (shared, pod) = (scope.shared.clone(), pod.clone());
     let stamp = stamp(shared.now());
     let work = move || {
@@ -248,10 +274,7 @@ async fn write_volumes(
             .mode(0o700)
             .create(shared.layout.pod(pod.uid()))
             .map_err(|error| error.to_string())?;
-        // Tokens first: they expire, so another volume's fault must not hold them back.
-        let mut volumes = pod.spec.used_volumes();
-        volumes.sort_by_cached_key(|one| !references.issued.contains_key(&(one.name.clone(), 0)));
-        volumes.into_iter().try_for_each(|volume| {
+        volumes.iter().try_for_each(|volume| {
             let begun = Instant::now();
             let host_path = volume.host_path.as_ref().map(|own| shared.config.mounts.resolve(own));
             let on_host = Volume { host_path, ..volume.clone() };
