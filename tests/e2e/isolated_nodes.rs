@@ -38,12 +38,19 @@ fn start_pod(cluster: &Cluster, name: &str, node: &str, more: &Value) {
     spec["containers"] = json!([{"name": "main", "image": "coracle/hello:1", "volumeMounts": Vec::from_iter(mounts)}]);
     spec["nodeSelector"] = json!({"kubernetes.io/hostname": node});
     let metadata = json!({"name": name, "labels": {"app": name}});
-    create(cluster, &json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}));
-    cluster.kubectl(&["wait", "--for=condition=Ready", &format!("pod/{name}"), "--timeout=100s"]).ok();
+    create(
+        cluster,
+        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}),
+    );
+    cluster
+        .kubectl(&["wait", "--for=condition=Ready", &format!("pod/{name}"), "--timeout=100s"])
+        .ok();
 }
 
 fn expose(cluster: &Cluster, name: &str) {
-    cluster.kubectl(&["create", "service", "nodeport", name, "--tcp=80:8080", "--node-port=30080"]).ok();
+    cluster
+        .kubectl(&["create", "service", "nodeport", name, "--tcp=80:8080", "--node-port=30080"])
+        .ok();
 }
 
 fn answers(cluster: &Cluster, client: &str, address: &str, text: &str) -> bool {
@@ -54,7 +61,8 @@ fn answers(cluster: &Cluster, client: &str, address: &str, text: &str) -> bool {
 fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
     let namespace = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
     let tasks = fs::read_dir(format!("/proc/{}/task", cluster.pid())).expect("it runs").flatten();
-    let children = String::from_iter(tasks.flat_map(|task| fs::read_to_string(task.path().join("children"))));
+    let children =
+        String::from_iter(tasks.flat_map(|task| fs::read_to_string(task.path().join("children"))));
     // Open, so that no other namespace gets the same number.
     let held = Vec::from_iter(children.split_whitespace().filter_map(|pid| {
         Some((namespace(pid)?, fs::File::open(format!("/proc/{pid}/ns/pid")).ok()?))
@@ -62,7 +70,8 @@ fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
     move || {
         let all = fs::read_dir("/proc").expect("mounted").flatten();
         let is_alive = |entry: &fs::DirEntry| entry.path().join("exe").exists();
-        let spaces = all.filter(is_alive).filter_map(|entry| namespace(entry.file_name().to_str()?));
+        let spaces =
+            all.filter(is_alive).filter_map(|entry| namespace(entry.file_name().to_str()?));
         spaces.filter(|space| held.iter().any(|(own, _)| own == space)).count()
     }
 }
@@ -70,7 +79,9 @@ fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
 fn has_cgroups(cluster: &Cluster) -> bool {
     let directory = fs::metadata(&cluster.data_dir).expect("it exists");
     let name = format!("coracle.{:x}.{:x}", directory.dev(), directory.ino());
-    ["/sys/fs/cgroup", "/sys/fs/cgroup/pids"].iter().any(|root| Path::new(root).join(&name).exists())
+    ["/sys/fs/cgroup", "/sys/fs/cgroup/pids"]
+        .iter()
+        .any(|root| Path::new(root).join(&name).exists())
 }
 
 /// The interfaces and rules of the test's network.
@@ -106,13 +117,18 @@ fn check_isolation(cluster: &Cluster, program: &dyn Fn() -> Command, mounted: &P
     start_pod(cluster, "client", NODES[1], &json!({}));
     expose(cluster, "web");
     eventually("DNS and a Service across nodes", || answers(cluster, "client", "web", "web"));
-    eventually("the published port", || get("127.0.0.1:8081").is_ok_and(|page| page.body.contains("web")));
+    eventually("the published port", || {
+        get("127.0.0.1:8081").is_ok_and(|page| page.body.contains("web"))
+    });
     assert!(get("127.0.0.1:30080").is_err());
     // The page of the published port, by way of the machine.
     eventually("the way out", || answers(cluster, "client", "host.coracle.internal:8081", "web"));
 
     let node = |words: &[&str]| command(program(), cluster, &[&["node"], words].concat());
-    assert_eq!(node(&["exec", "2", "sh", "-c", "uname -n; ls /mnt/coracle-own"]).ok(), format!("{0}\n{0}\n", NODES[1]));
+    assert_eq!(
+        node(&["exec", "2", "sh", "-c", "uname -n; ls /mnt/coracle-own"]).ok(),
+        format!("{0}\n{0}\n", NODES[1])
+    );
     assert_eq!(node(&["exec", "2", "--", "sh", "-c", "exit 7"]).code, Some(7));
     let [sent, fetched] = ["sent", "fetched"].map(|name| mounted.join(name).display().to_string());
     fs::write(&sent, "text").expect("written");
@@ -139,7 +155,11 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
         node(&cluster, &[fault, "3"]).ok();
         assert!(!answers(&cluster, "client", "web", "web"), "{fault}");
         assert!(node(&cluster, &["ls"]).ok().contains(state));
-        assert!(command(coracle(), &cluster, &["status"]).stdout.contains(&format!("coracle node {cure}")));
+        assert!(
+            command(coracle(), &cluster, &["status"])
+                .stdout
+                .contains(&format!("coracle node {cure}"))
+        );
         node(&cluster, &[cure, "3"]).ok();
         eventually("the pod again", || answers(&cluster, "client", "web", "web"));
     }
@@ -147,7 +167,10 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
     assert!(node(&cluster, &["exec", "3", "true"]).err().contains("is stopped"));
     assert!(node(&cluster, &["stop", "1"]).err().contains("coracle down"));
     assert_eq!(node(&cluster, &["add", "--label=new=yes"]).ok(), "node coracle-worker3 is ready\n");
-    assert_eq!(cluster.field(&["nodes", "-l", "new=yes"], "{.items[*].metadata.name}"), "coracle-worker3");
+    assert_eq!(
+        cluster.field(&["nodes", "-l", "new=yes"], "{.items[*].metadata.name}"),
+        "coracle-worker3"
+    );
     node(&cluster, &["rm", "4"]).ok();
     assert!(!cluster.data_dir.join("nodes/coracle-worker3").exists());
     assert_eq!(node(&cluster, &["add"]).ok(), "node coracle-worker3 is ready\n");
@@ -161,7 +184,9 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
     let server = run(coracle().args(["server", "--data-dir"]).arg(&cluster.data_dir), "");
     assert!(server.err().contains("are isolated"));
     cluster.restart();
-    eventually("the node's files again", || sh(&cluster, NODES[1], "cat /own/sent").stdout == "text");
+    eventually("the node's files again", || {
+        sh(&cluster, NODES[1], "cat /own/sent").stdout == "text"
+    });
     node(&cluster, &["start", "3"]).ok();
     eventually("the pod after a restart", || answers(&cluster, "client", "web", "web"));
 }
@@ -169,9 +194,11 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
 #[test]
 fn nodes_are_isolated_without_root_and_end_with_a_killed_process() {
     prepare_host();
-    let (installed, mounted) = (Installed::new(), tempfile::tempdir().expect("a temporary directory"));
+    let (installed, mounted) =
+        (Installed::new(), tempfile::tempdir().expect("a temporary directory"));
     tests::give_to_nobody(mounted.path());
-    let mut cluster = three_nodes(Up::containers().as_nobody(installed.binary()), mounted.path()).start();
+    let mut cluster =
+        three_nodes(Up::containers().as_nobody(installed.binary()), mounted.path()).start();
     check_isolation(&cluster, &|| as_nobody(installed.binary()), mounted.path());
     let left = processes(&cluster);
     assert!(left() > 0);
@@ -186,12 +213,16 @@ fn three_control_planes_go_on_without_any_one() {
     let mut cluster = isolated(Up::containers(), &["--nodes=3", "--control-planes=3"]).start();
     let write = |cluster: &Cluster, name: &str| {
         until("a write", || {
-            let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
-            let answer = cluster.kubectl_with(&["apply", "--request-timeout=10s", "-f", "-"], &object.to_string());
+            let object =
+                json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
+            let answer = cluster
+                .kubectl_with(&["apply", "--request-timeout=10s", "-f", "-"], &object.to_string());
             if answer.succeeded() { Ok(()) } else { Err(answer) }
         });
     };
-    for (number, fault, cure) in [("1", "cut", "heal"), ("2", "pause", "resume"), ("3", "stop", "start")] {
+    for (number, fault, cure) in
+        [("1", "cut", "heal"), ("2", "pause", "resume"), ("3", "stop", "start")]
+    {
         node(&cluster, &[fault, number]).ok();
         write(&cluster, fault);
         node(&cluster, &[cure, number]).ok();
@@ -211,7 +242,10 @@ fn three_control_planes_go_on_without_any_one() {
     cluster.restart();
     node(&cluster, &["cut", "1"]).ok();
     write(&cluster, "restored");
-    assert_eq!(cluster.field(&["configmaps"], "{.items[*].metadata.name}"), "cut kube-root-ca.crt pause restored stop");
+    assert_eq!(
+        cluster.field(&["configmaps"], "{.items[*].metadata.name}"),
+        "cut kube-root-ca.crt pause restored stop"
+    );
     cluster.stop();
     command(coracle(), &cluster, &["rm", "--force"]).ok();
 }
@@ -256,10 +290,14 @@ fn a_cni_plugin_of_the_users_own_connects_the_nodes() {
             let program = plugins.join(name).display().to_string();
             node(&cluster, &["cp", &program, &format!("{}:/opt/cni/bin", NODES[own])]).ok();
         }
-        let ipam = json!({"type": "host-local", "subnet": ranges[own], "routes": [{"dst": "0.0.0.0/0"}]});
+        let ipam =
+            json!({"type": "host-local", "subnet": ranges[own], "routes": [{"dst": "0.0.0.0/0"}]});
         let list = json!({"cniVersion": "1.0.0", "name": "own", "plugins": [{"type": "ptp", "ipam": ipam}]});
         let address = cluster.field(&["node", NODES[other]], "{.status.addresses[0].address}");
-        let script = format!("echo '{list}' >/etc/cni/net.d/own.conflist; ip route add {} via {address}", ranges[other]);
+        let script = format!(
+            "echo '{list}' >/etc/cni/net.d/own.conflist; ip route add {} via {address}",
+            ranges[other]
+        );
         node(&cluster, &["exec", NODES[own], "sh", "-ec", &script]).ok();
     }
     start_pod(&cluster, "web", NODES[0], &json!({}));
@@ -275,14 +313,18 @@ fn a_service_stops_the_pods_of_its_workers_with_their_hooks() {
     let socket = scratch.path().join("notify");
     let _manager = std::os::unix::net::UnixDatagram::bind(&socket).expect("bound");
     let mount = format!("--mount={}:/mnt/out", scratch.path().display());
-    let mut cluster = isolated(Up::containers(), &["--nodes=2", &mount]).env("NOTIFY_SOCKET", socket).start();
+    let mut cluster =
+        isolated(Up::containers(), &["--nodes=2", &mount]).env("NOTIFY_SOCKET", socket).start();
     let container = json!({
         "name": "main", "image": "coracle/hello:1", "volumeMounts": [{"name": "out", "mountPath": "/out"}],
         "lifecycle": {"preStop": {"exec": {"command": ["touch", "/out/hook"]}}},
     });
     let volumes = json!([{"name": "out", "hostPath": {"path": "/mnt/out"}}]);
     let spec = json!({"nodeName": NODES[1], "containers": [container], "volumes": volumes});
-    create(&cluster, &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}));
+    create(
+        &cluster,
+        &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "db"}, "spec": spec}),
+    );
     cluster.kubectl(&["wait", "--for=condition=Ready", "pod/db", "--timeout=100s"]).ok();
     cluster.stop();
     assert!(scratch.path().join("hook").exists());
@@ -294,7 +336,9 @@ fn a_node_that_cannot_start_fails_the_start_with_its_own_error() {
     let file = directory.path().join("policy.yaml");
     fs::write(&file, "kind: Nonsense").expect("written");
     let flag = format!("--scheduler-config={}", file.display());
-    let refusal = run(&mut isolated(Up::containers(), &[&flag]).command(&directory.path().join("data")), "").err();
+    let refusal =
+        run(&mut isolated(Up::containers(), &[&flag]).command(&directory.path().join("data")), "")
+            .err();
     let last = refusal.rsplit("error: ").next().expect("an error");
     assert!(last.contains("coracle-control-plane") && last.contains("policy.yaml"), "{refusal}");
     assert!(run(coracle().arg("node-init"), "").err().contains("only `coracle up --isolated`"));

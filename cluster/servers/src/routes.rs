@@ -22,12 +22,12 @@ use run::control::{PREFIX, Refusal, mount};
 use serde_json::json;
 use tower::ServiceExt;
 
-use run::bootstrap_token::Token as BootstrapToken;
 use crate::membership::Membership;
 use crate::protocol::{AUTHORITY, Authority, Keys, SHARED_FILES, refused};
 use crate::roster::catch_up;
 use crate::token::{SERVER_FILE, Token, is_same};
 use crate::{returning, rotation};
+use run::bootstrap_token::Token as BootstrapToken;
 
 const MAX_BODY_BYTES: usize = 16 * 1024;
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);

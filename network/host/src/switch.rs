@@ -10,7 +10,8 @@ use crate::link::{self, Netlink};
 use crate::{Error, LinkOptions, Names, PodLink, attach_pod, detach_pod, ipam, ipv6, netns};
 
 /// The nodes' addresses in a dual-stack cluster.
-const NODES_V6: Ipv6Net = Ipv6Net::new_assert(Ipv6Addr::new(0xfd00, 0xc07a, 0xc1e, 0, 0, 0, 0, 0), 64);
+const NODES_V6: Ipv6Net =
+    Ipv6Net::new_assert(Ipv6Addr::new(0xfd00, 0xc07a, 0xc1e, 0, 0, 0, 0, 0), 64);
 /// A bridge that stays down, and so drops all that its ports receive.
 const DEAD_END: &str = "dead-end";
 

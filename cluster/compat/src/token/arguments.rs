@@ -8,8 +8,8 @@ use std::time::Duration;
 use local::choice::{ClusterChoice, Intent};
 use local::exit::Usage;
 use local::output::OutputFlag;
-use servers::Rotate;
 use run::bootstrap_token::{DEFAULT_GROUP, Token, USAGES};
+use servers::Rotate;
 use settings::flags::duration_or_zero;
 
 #[derive(Debug, clap::Args)]

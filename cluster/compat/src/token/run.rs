@@ -9,8 +9,8 @@ use comfy_table::Table;
 use kube::Api;
 use kube::api::{DeleteParams, ListParams};
 use local::output::{self, OutputFlag};
-use serde_json::json;
 use run::bootstrap_token::{GROUP_PREFIX, Token};
+use serde_json::json;
 
 use super::arguments::{Arguments, Command, Create, ids};
 use crate::kubeadm::join_command;
@@ -65,8 +65,7 @@ async fn create_token(
     } else {
         token.reveal()
     };
-    let expiration =
-        run::bootstrap_token::expiration(create.ttl).context("--ttl is too long")?;
+    let expiration = run::bootstrap_token::expiration(create.ttl).context("--ttl is too long")?;
     let mut object =
         token.to_secret(expiration.as_deref(), &create.groups, create.description.as_deref());
     run::bootstrap_token::set_usages(&mut object, &create.usages);
@@ -80,8 +79,7 @@ async fn list(
     files: &[[String; 3]],
     format: OutputFlag,
 ) -> anyhow::Result<()> {
-    let selected =
-        ListParams::default().fields(&format!("type={}", run::bootstrap_token::TYPE));
+    let selected = ListParams::default().fields(&format!("type={}", run::bootstrap_token::TYPE));
     let tokens = secrets.list(&selected).await.context("cannot list tokens")?;
     let mut rows = Vec::new();
     for found in tokens {

@@ -143,7 +143,10 @@ fn part(name: &str, known: &[String]) -> Result<String, Usage> {
 }
 
 /// The word by which a node's lines are found, unless they are all lines, and its log, unless that is the cluster's.
-fn node<'a>(name: &'a str, cluster: &LocalCluster) -> anyhow::Result<(Option<&'a str>, Option<std::path::PathBuf>)> {
+fn node<'a>(
+    name: &'a str,
+    cluster: &LocalCluster,
+) -> anyhow::Result<(Option<&'a str>, Option<std::path::PathBuf>)> {
     if let Some(all) = local::nodes::Roster::read(&cluster.data_dir)?.isolated
         && let Some(number) = all.find(name)
     {

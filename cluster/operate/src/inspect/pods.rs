@@ -203,7 +203,8 @@ impl Case<'_> {
             text(stop, "/message").starts_with(&start)
                 && text(stop, "/lastTimestamp") >= text(end, "/startedAt")
         })?;
-        let tells_more = ["Liveness probe", "Startup probe"].iter().any(|it| warning.starts_with(it));
+        let tells_more =
+            ["Liveness probe", "Startup probe"].iter().any(|it| warning.starts_with(it));
         Some(if tells_more { warning } else { text(stop, "/message") })
     }
 
@@ -268,7 +269,13 @@ mod tests {
         verdict_with(status, event, age, &[], None)
     }
 
-    fn verdict_with(status: &Value, event: &Value, age: i64, probe_stops: &[Value], node: Option<&Problem>) -> String {
+    fn verdict_with(
+        status: &Value,
+        event: &Value,
+        age: i64,
+        probe_stops: &[Value],
+        node: Option<&Problem>,
+    ) -> String {
         let pod = json!({
             "metadata": {"name": "web", "namespace": "shop", "creationTimestamp": CREATED},
             "spec": {"nodeName": "n", "containers": [{"name": "app", "image": "app:dev"}]},
@@ -299,7 +306,9 @@ mod tests {
         let failed = json!({"reason": "Unhealthy", "message": "Liveness probe failed: 500"});
         let stop = |container: &str, second: u8| {
             let message = format!("Container {container} failed liveness probe, will be restarted");
-            vec![json!({"message": message, "lastTimestamp": format!("2030-01-01T00:00:{second:02}Z")})]
+            vec![
+                json!({"message": message, "lastTimestamp": format!("2030-01-01T00:00:{second:02}Z")}),
+            ]
         };
         for (stops, expected) in [
             (vec![], "): exit code 1 ->"),

@@ -271,7 +271,12 @@ impl Survey<'_, '_> {
             let mut node = api.get(&format!("/api/v1/nodes/{name}"))?;
             (self.filter)(&mut node);
             self.node(&node);
-            return self.pods(api, &format!("?fieldSelector=spec.nodeName%3D{name}"), &events, &stops);
+            return self.pods(
+                api,
+                &format!("?fieldSelector=spec.nodeName%3D{name}"),
+                &events,
+                &stops,
+            );
         }
         self.each(api, "/api/v1/nodes", |survey, node| survey.node(&node))?;
         self.each(api, "/api/v1/events?fieldSelector=type%3DWarning", |_, event| {
@@ -285,7 +290,10 @@ impl Survey<'_, '_> {
         })?;
         self.each(api, "/api/v1/events?fieldSelector=reason%3DKilling", |_, event| {
             if is_probe_stop(&event) {
-                stops.entry(text(&event, "/involvedObject/uid").to_owned()).or_default().push(event);
+                stops
+                    .entry(text(&event, "/involvedObject/uid").to_owned())
+                    .or_default()
+                    .push(event);
             }
         })?;
         self.pods(api, "", &events, &stops)?;
@@ -372,7 +380,8 @@ impl Survey<'_, '_> {
                     counts.broken += 1;
                     let owner = pod["metadata"]["generateName"].as_str();
                     // The mirror pods of a node's parts are down together with it.
-                    let is_mirror = pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string();
+                    let is_mirror =
+                        pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string();
                     let node = case.node.filter(|_| is_mirror).map(|node| node.subject.as_str());
                     let owner = node.or(owner).unwrap_or(text(&pod, "/metadata/name"));
                     let kind = problem.reason.replace("ImagePullBackOff", "ErrImagePull");

@@ -42,7 +42,9 @@ pub fn run(cluster: &LocalCluster, source: &str, destination: &str) -> anyhow::R
         None => to.to_owned(),
     };
     ensure!(
-        !destination.ends_with('/') || from.is_dir() || files::parent(&to).is_dir() && to.file_name() == name,
+        !destination.ends_with('/')
+            || from.is_dir()
+            || files::parent(&to).is_dir() && to.file_name() == name,
         "{destination} is no directory; create it first"
     );
     copy(from, &to, 0)
@@ -50,11 +52,19 @@ pub fn run(cluster: &LocalCluster, source: &str, destination: &str) -> anyhow::R
 
 /// Links are copied and never followed, so that none of a node's leads a write to another place of the machine.
 fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
-    ensure!(depth < MAX_DEPTH, "{} has more than {MAX_DEPTH} levels of directories", from.display());
+    ensure!(
+        depth < MAX_DEPTH,
+        "{} has more than {MAX_DEPTH} levels of directories",
+        from.display()
+    );
     let entry = from.symlink_metadata().with_context(cannot("read", from))?;
     // A mount shows one file at two paths.
     let is_same = |other: fs::Metadata| (other.dev(), other.ino()) == (entry.dev(), entry.ino());
-    ensure!(!to.symlink_metadata().is_ok_and(is_same), "{} would be copied onto itself", from.display());
+    ensure!(
+        !to.symlink_metadata().is_ok_and(is_same),
+        "{} would be copied onto itself",
+        from.display()
+    );
     if to.is_symlink() || entry.is_symlink() && to.is_file() {
         files::remove(to)?;
     }
@@ -71,7 +81,11 @@ fn copy(from: &Path, to: &Path, depth: usize) -> anyhow::Result<()> {
             let name = child?.file_name();
             copy(&from.join(&name), &to.join(&name), depth + 1)?;
         }
-        if is_new { fs::set_permissions(to, mode).with_context(cannot("write", to)) } else { Ok(()) }
+        if is_new {
+            fs::set_permissions(to, mode).with_context(cannot("write", to))
+        } else {
+            Ok(())
+        }
     } else if entry.is_file() {
         let mut source = files::open(from)?;
         let mut write = || {

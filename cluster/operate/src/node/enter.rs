@@ -19,7 +19,8 @@ const KEPT_VARIABLES: [&str; 3] = ["TERM", "COLORTERM", "LANG"];
 pub fn enter(cluster: &LocalCluster, node: &str) -> anyhow::Result<()> {
     // Fails if the cluster's process ids are not ours, as in a container.
     local::process::find(&cluster.data_dir)?;
-    let pid = NodeClient::open(&cluster.data_dir)?.send(&NodeRequest::Locate { node: node.to_owned() })?;
+    let pid = NodeClient::open(&cluster.data_dir)?
+        .send(&NodeRequest::Locate { node: node.to_owned() })?;
     let users = |pid: &str| std::fs::read_link(format!("/proc/{pid}/ns/user")).ok();
     let mut kinds = CloneFlags::CLONE_NEWNS
         | CloneFlags::CLONE_NEWNET
@@ -43,14 +44,16 @@ pub fn enter(cluster: &LocalCluster, node: &str) -> anyhow::Result<()> {
 /// Runs the command, or a shell, and returns its exit code as a shell tells it.
 pub fn exec(cluster: &LocalCluster, node: &str, words: &[OsString]) -> anyhow::Result<u8> {
     enter(cluster, node)?;
-    let shell = ["/bin/bash", "/bin/sh"].into_iter().find(|path| std::fs::exists(path).unwrap_or(false));
+    let shell =
+        ["/bin/bash", "/bin/sh"].into_iter().find(|path| std::fs::exists(path).unwrap_or(false));
     let shell = OsString::from(shell.unwrap_or("sh"));
     let (program, arguments) = words.split_first().unwrap_or((&shell, &[]));
     let mut command = Command::new(program);
     command.args(arguments).env_clear().envs([("PATH", local::isolated::PATH), ("HOME", "/root")]);
     command.envs(KEPT_VARIABLES.iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
     let child = command.spawn();
-    let mut child = child.with_context(|| format!("cannot run {} on node {node}", program.display()))?;
+    let mut child =
+        child.with_context(|| format!("cannot run {} on node {node}", program.display()))?;
     // The terminal sends them to the command too, which decides.
     SigSet::from_iter([Signal::SIGINT, Signal::SIGQUIT]).thread_block()?;
     let status = child.wait()?;

@@ -24,16 +24,34 @@ pub struct LogQuery {
 /// A node is named by its name or its number.
 #[derive(Deserialize, Serialize)]
 pub enum NodeRequest {
-    Add { labels: BTreeMap<String, String> },
-    Start { node: String },
-    Stop { node: String },
-    Remove { node: String },
-    Pause { node: String },
-    Resume { node: String },
-    Cut { node: String },
-    Heal { node: String },
+    Add {
+        labels: BTreeMap<String, String>,
+    },
+    Start {
+        node: String,
+    },
+    Stop {
+        node: String,
+    },
+    Remove {
+        node: String,
+    },
+    Pause {
+        node: String,
+    },
+    Resume {
+        node: String,
+    },
+    Cut {
+        node: String,
+    },
+    Heal {
+        node: String,
+    },
     /// Answered with the id of the node's first process.
-    Locate { node: String },
+    Locate {
+        node: String,
+    },
 }
 
 impl NodeRequest {

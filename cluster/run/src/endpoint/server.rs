@@ -53,7 +53,8 @@ impl IsolatedFacts {
     ) -> anyhow::Result<T> {
         let runs = |name: &String| self.states.borrow().get(name) == Some(&NodeState::Running);
         let first = self.control_planes.iter().find(|(name, _)| runs(name));
-        let (_, directory) = first.cloned().ok_or_else(|| anyhow::anyhow!("no control plane runs"))?;
+        let (_, directory) =
+            first.cloned().ok_or_else(|| anyhow::anyhow!("no control plane runs"))?;
         tokio::task::spawn_blocking(move || question(&directory)).await?
     }
 }
@@ -108,7 +109,9 @@ impl Server {
     fn routes(self) -> Router {
         type Shared = extract::State<Arc<Server>>;
         let state = |server: Shared| async move { Json(server.state().await) };
-        let log = |server: Shared, query: Query<LogQuery>| async move { server.log(query.from).await.map(Json) };
+        let log = |server: Shared, query: Query<LogQuery>| async move {
+            server.log(query.from).await.map(Json)
+        };
         let has_nodes = |server: Shared| async move { server.nodes().map(|_| Json(())) };
         let change_nodes = |server: Shared, body: Bytes| async move {
             let request = serde_json::from_slice(&body).map_err(Refusal::bad_request)?;
@@ -128,13 +131,16 @@ impl Server {
     async fn log(&self, from: usize) -> Result<Excerpt, Refusal> {
         let isolated = self.facts.borrow().isolated.clone();
         match isolated {
-            Some(isolated) => Ok(isolated.ask(move |directory| super::log(directory, from)).await?),
+            Some(isolated) => {
+                Ok(isolated.ask(move |directory| super::log(directory, from)).await?)
+            }
             None => Ok(RECENT.since(from)),
         }
     }
 
     async fn state(&self) -> State {
-        let Facts { addresses, store, memory_budget, faults, isolated, .. } = self.facts.borrow().clone();
+        let Facts { addresses, store, memory_budget, faults, isolated, .. } =
+            self.facts.borrow().clone();
         let mut state = State {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: self.started.as_second(),

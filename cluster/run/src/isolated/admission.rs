@@ -39,15 +39,23 @@ impl Admission {
     pub async fn await_dns(&self) {
         let is_there = async || dns_service::get(&self.admin).await.is_ok();
         if tokio::time::timeout(DNS_TIMEOUT, until(is_there)).await.is_err() {
-            tracing::warn!("there is no Service kube-dns, so the workers' pods use the machine's name servers");
+            tracing::warn!(
+                "there is no Service kube-dns, so the workers' pods use the machine's name servers"
+            );
         }
     }
 
     /// Binds the name of a worker without keys to a new host key, and lets it join at the control plane with this
     /// number. The key decides, whatever a restored Node or an earlier worker of that name has left.
-    pub async fn invite(&self, name: &str, taints: &[Value], control_plane: u32) -> anyhow::Result<Entrance> {
+    pub async fn invite(
+        &self,
+        name: &str,
+        taints: &[Value],
+        control_plane: u32,
+    ) -> anyhow::Result<Entrance> {
         let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256)?;
-        let metadata = json!({"name": name, "annotations": {HOST_KEY: fingerprint(key.public_key_der())}});
+        let metadata =
+            json!({"name": name, "annotations": {HOST_KEY: fingerprint(key.public_key_der())}});
         match self.patch(name, &json!({"metadata": metadata})).await {
             Err(error) if rest::is_not_found(&error) => {
                 let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {"taints": taints}});
@@ -58,7 +66,8 @@ impl Admission {
         .context("cannot write its Node")?;
         let (token, end) = (Token::random(), bootstrap_token::expiration(TIMEOUT)?);
         let description = format!("for the isolated node {name}");
-        let secret = token.to_secret(end.as_deref(), &[DEFAULT_GROUP.to_owned()], Some(&description));
+        let secret =
+            token.to_secret(end.as_deref(), &[DEFAULT_GROUP.to_owned()], Some(&description));
         bootstrap_token::create(&self.admin, &secret).await.context("cannot create its token")?;
         let kubeconfig = Kubeconfig {
             cluster: "coracle",

@@ -33,7 +33,9 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
         false => options.isolation.isolated || options.is_isolated() && can_run_containers(),
     };
     if options.isolation.isolated_if_new && !is_isolated && !has_run && !options.is_simulated() {
-        tracing::warn!("the nodes are not isolated: with these settings, or on this host, they cannot be");
+        tracing::warn!(
+            "the nodes are not isolated: with these settings, or on this host, they cannot be"
+        );
     }
     // What a first start has left that failed.
     if !has_run && roster.isolated.take().is_some() {

@@ -52,7 +52,8 @@ impl Fleet {
     /// Starts the nodes that are not stopped, and returns the first one's notes once all are ready.
     pub async fn start_all(&mut self) -> anyhow::Result<Vec<String>> {
         self.set_former_members_aside()?;
-        let wanted = self.all.nodes.iter().filter(|(_, node)| !node.stopped).map(|(number, _)| *number);
+        let wanted =
+            self.all.nodes.iter().filter(|(_, node)| !node.stopped).map(|(number, _)| *number);
         let (control_planes, workers): (Vec<_>, Vec<_>) =
             wanted.partition(|number| self.all.is_control_plane(*number));
         let (members, new): (Vec<_>, Vec<_>) =
@@ -65,7 +66,9 @@ impl Fleet {
         let mut notes = try_join_all(announced).await?.swap_remove(0);
         if notes.iter().any(|note| note == READ_ONLY) {
             // No node can join or turn ready, and the start has to end so that somebody can make room.
-            for number in workers.into_iter().filter(|number| self.has_joined(*number)).collect::<Vec<_>>() {
+            for number in
+                workers.into_iter().filter(|number| self.has_joined(*number)).collect::<Vec<_>>()
+            {
                 self.launch(number).await?;
             }
             return Ok(notes);
@@ -104,7 +107,11 @@ impl Fleet {
             if own.exists() {
                 let aside = own.with_extension(format!("replaced-{}", local::output::stamp()));
                 files::rename(&own, &aside)?;
-                tracing::warn!("the former store of {} is in {}", self.all.name(number), aside.display());
+                tracing::warn!(
+                    "the former store of {} is in {}",
+                    self.all.name(number),
+                    aside.display()
+                );
             }
         }
         Ok(())
@@ -167,7 +174,10 @@ impl Fleet {
         }
         let group = cgroups::of_node(data_dir, number)?;
         let cgroup = (rootless::is_root() || nest::is_delegated()).then_some(group);
-        cgroup.iter().try_for_each(|group| nest::create(group)).context("cannot create its cgroup")?;
+        cgroup
+            .iter()
+            .try_for_each(|group| nest::create(group))
+            .context("cannot create its cgroup")?;
         self.switch.attach(number)?;
         let launch = Launch {
             number,
@@ -203,7 +213,8 @@ impl Fleet {
             outcome = within_time(ready) => outcome,
             cause = process.ended() => Err(anyhow!(cause)),
         };
-        outcome.with_context(|| format!("node {name} is not ready (see `coracle logs --node {name}`)"))
+        outcome
+            .with_context(|| format!("node {name} is not ready (see `coracle logs --node {name}`)"))
     }
 
     /// Ends a node and its pods. Idempotent.
@@ -252,7 +263,8 @@ impl Fleet {
     /// The file comes first: the next start makes the rest agree with it.
     pub fn commit(&mut self, all: Isolated) -> anyhow::Result<()> {
         if all != self.all {
-            let roster = Roster { declared: self.declared, neighbours: vec![], isolated: Some(all.clone()) };
+            let roster =
+                Roster { declared: self.declared, neighbours: vec![], isolated: Some(all.clone()) };
             reserve::spend_on(&self.plan.data_dir, || roster.write(&self.plan.data_dir))?;
             self.all = all;
             self.publish();
@@ -262,7 +274,8 @@ impl Fleet {
 
     /// Tells the relays and `coracle status` of a change.
     pub fn publish(&self) {
-        self.serving.send_replace(self.control_planes().map(|number| address(number).into()).collect());
+        self.serving
+            .send_replace(self.control_planes().map(|number| address(number).into()).collect());
         let state = |number: &u32| match self.running.get(number) {
             None => NodeState::Stopped,
             Some(node) if node.is_paused => NodeState::Paused,
@@ -270,7 +283,8 @@ impl Fleet {
             Some(_) => NodeState::Running,
         };
         let numbers = self.all.nodes.keys();
-        self.states.send_replace(numbers.map(|number| (self.all.name(*number), state(number))).collect());
+        self.states
+            .send_replace(numbers.map(|number| (self.all.name(*number), state(number))).collect());
     }
 }
 

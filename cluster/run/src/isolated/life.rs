@@ -188,7 +188,10 @@ impl Life<'_> {
         let of_node = signals.or_stop(fleet.start_all()).await?;
         let mut notes = parts.ports.notes.clone();
         if self.options.peer_port.is_some_and(|port| port != 0) {
-            notes.push("--peer-port has no effect: only isolated nodes reach the store's peer port".to_owned());
+            notes.push(
+                "--peer-port has no effect: only isolated nodes reach the store's peer port"
+                    .to_owned(),
+            );
         }
         notes.extend(checkup::notes(path).into_iter().filter(|note| !of_node.contains(note)));
         let is_read_only = of_node.iter().any(|note| note == space::READ_ONLY);

@@ -60,7 +60,10 @@ pub enum Entrance {
     /// It has joined before, or is the first.
     None,
     ServerToken(String),
-    Invitation { kubeconfig: String, host_key: String },
+    Invitation {
+        kubeconfig: String,
+        host_key: String,
+    },
 }
 
 /// Has the network namespaces, as mounts that only the machine's process sees.
@@ -89,13 +92,22 @@ impl Plan {
         let (path, kubelet) = (&self.data_dir, Path::new(KUBELET));
         [
             Mount::writable(data_dir::images_path(path), data_dir::images_path(kubelet)),
-            Mount::writable(data_dir::runtime_path(path).join(PULL_RECORDS), kubelet.join(PULL_RECORDS)),
+            Mount::writable(
+                data_dir::runtime_path(path).join(PULL_RECORDS),
+                kubelet.join(PULL_RECORDS),
+            ),
             Mount::writable(Entry::Volumes.at(path), VOLUMES),
             Mount::writable(sockets(path), SOCKETS),
         ]
     }
 
-    pub fn spec(&self, all: &Isolated, number: u32, cgroup: Option<String>, entrance: Entrance) -> Spec {
+    pub fn spec(
+        &self,
+        all: &Isolated,
+        number: u32,
+        cgroup: Option<String>,
+        entrance: Entrance,
+    ) -> Spec {
         let role = match all.is_control_plane(number) {
             true if all.control_planes == 1 => Role::Up,
             true => Role::Server,
@@ -110,16 +122,21 @@ impl Plan {
         mounts.push(Mount { target: PROGRAM.into(), ..Mount::shown(&self.program) });
         mounts.extend(self.shared());
         mounts.extend(self.named_mounts(number));
-        let mut words = [vec![role.name().to_owned()], values.words(), self.words(role, all, number)].concat();
+        let mut words =
+            [vec![role.name().to_owned()], values.words(), self.words(role, all, number)].concat();
         let mut files = self.files(all, number);
         match entrance {
             Entrance::None => {}
             Entrance::ServerToken(text) => {
-                words.extend([format!("--server={}", api_url(1)), format!("--token-file={SERVER_TOKEN}")]);
+                words.extend([
+                    format!("--server={}", api_url(1)),
+                    format!("--token-file={SERVER_TOKEN}"),
+                ]);
                 files.push(File { path: SERVER_TOKEN.into(), text, mode: PRIVATE });
             }
             Entrance::Invitation { kubeconfig, host_key } => {
-                for (name, text) in [(BOOTSTRAP_KUBECONFIG, kubeconfig), ("pki/host.key", host_key)] {
+                for (name, text) in [(BOOTSTRAP_KUBECONFIG, kubeconfig), ("pki/host.key", host_key)]
+                {
                     files.push(File { path: Path::new(KUBELET).join(name), text, mode: PRIVATE });
                 }
             }
@@ -158,9 +175,14 @@ impl Plan {
                 match kind {
                     Kind::Plain | Kind::Secret | Kind::Image => {}
                     Kind::Output => {
-                        let (place, file) = (Path::new(OUTPUTS).join(name), path.file_name().unwrap_or_default());
+                        let (place, file) =
+                            (Path::new(OUTPUTS).join(name), path.file_name().unwrap_or_default());
                         let own = if number == 1 { String::new() } else { format!("{number}-") };
-                        values.set(name, kind, format!("{}/{own}{}", place.display(), file.display()));
+                        values.set(
+                            name,
+                            kind,
+                            format!("{}/{own}{}", place.display(), file.display()),
+                        );
                         mounts.push(Mount::writable(base::file::parent(path), place));
                     }
                     // The node's command names a file that is missing.
@@ -201,7 +223,8 @@ impl Plan {
 
     /// Outer ones first.
     fn named_mounts(&self, number: u32) -> Vec<Mount> {
-        let own = self.options.per_node.mount.iter().filter(|one| one.node.is_none_or(|of| of == number));
+        let own =
+            self.options.per_node.mount.iter().filter(|one| one.node.is_none_or(|of| of == number));
         let mut mounts = Vec::from_iter(own.map(|one| Mount {
             read_only: one.read_only,
             ..Mount::writable(&one.host_path, &one.node_path)
@@ -212,7 +235,8 @@ impl Plan {
 
     fn files(&self, all: &Isolated, number: u32) -> Vec<File> {
         let name = all.name(number);
-        let mut hosts = format!("127.0.0.1 localhost\n::1 localhost\n{MACHINE} {}\n", MACHINE_NAMES.join(" "));
+        let mut hosts =
+            format!("127.0.0.1 localhost\n::1 localhost\n{MACHINE} {}\n", MACHINE_NAMES.join(" "));
         // Also the nodes that may be added later.
         for other in 1..=MAX_NODES {
             let _ = writeln!(hosts, "{} {}", isolation::address(other), all.name(other));
@@ -223,18 +247,26 @@ impl Plan {
             ("hosts", hosts),
             ("resolv.conf", resolver(&self.resolver)),
             ("machine-id", format!("{}\n", &id[..32])),
-            ("passwd", "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n".into()),
+            (
+                "passwd",
+                "root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534::/:/bin/false\n".into(),
+            ),
             ("group", "root:x:0:\nnogroup:x:65534:\n".into()),
         ];
-        texts.map(|(name, text)| File { path: Path::new("/etc").join(name), text, mode: PUBLIC }).into()
+        texts
+            .map(|(name, text)| File { path: Path::new("/etc").join(name), text, mode: PUBLIC })
+            .into()
     }
 }
 
 /// The machine's `resolv.conf`, with the addresses that stand for its name servers.
 fn resolver(of_machine: &str) -> String {
-    let is_of = |line: &str, words: &[&str]| line.split_whitespace().next().is_some_and(|first| words.contains(&first));
+    let is_of = |line: &str, words: &[&str]| {
+        line.split_whitespace().next().is_some_and(|first| words.contains(&first))
+    };
     let count = of_machine.lines().filter(|line| is_of(line, &["nameserver"])).count();
-    let servers = RESOLVERS.iter().take(count.max(1)).map(|address| format!("nameserver {address}"));
+    let servers =
+        RESOLVERS.iter().take(count.max(1)).map(|address| format!("nameserver {address}"));
     let rest = of_machine.lines().filter(|line| is_of(line, &["search", "domain", "options"]));
     servers.chain(rest.map(str::to_owned)).map(|line| line + "\n").collect()
 }
@@ -282,7 +314,9 @@ mod tests {
             let record = Record::unresolved(&spec.words, Path::new("/")).expect(expected);
             record.check().expect(expected);
         }
-        let has = |at: usize, source: &str| specs[at].root.mounts.iter().any(|one| one.source == Path::new(source));
+        let has = |at: usize, source: &str| {
+            specs[at].root.mounts.iter().any(|one| one.source == Path::new(source))
+        };
         assert_eq!([0, 1, 2].map(|at| has(at, "/data")), [true, false, false]);
         assert_eq!([0, 1, 2].map(|at| has(at, "/logs")), [true, true, false]);
         assert_eq!([0, 1, 2].map(|at| has(at, "/proc")), [false, false, true]);

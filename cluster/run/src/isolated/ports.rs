@@ -75,7 +75,9 @@ impl Ports {
             stage.vital("published-port", |stop| stop.run_until_cancelled_owned(serve));
         }
         for (socket, target) in self.of_nodes.drain(..) {
-            stage.vital("published-port", |stop| stop.run_until_cancelled_owned(socket.serve(target)));
+            stage.vital("published-port", |stop| {
+                stop.run_until_cancelled_owned(socket.serve(target))
+            });
         }
     }
 }
@@ -87,7 +89,8 @@ fn exposure(options: &Settings) -> String {
         is_open(None).then(|| "the API".to_owned()),
         (is_open(None) && options.services.ingress).then(|| "the Ingress".to_owned()),
     ];
-    let open = open.into_iter().flatten().chain(published.map(|port| format!("port {}", port.host_port)));
+    let open =
+        open.into_iter().flatten().chain(published.map(|port| format!("port {}", port.host_port)));
     match Vec::from_iter(open).join(", ") {
         open if open.is_empty() => "other machines reach nothing of the cluster".to_owned(),
         open => format!("other machines reach {open}"),

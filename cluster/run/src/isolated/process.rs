@@ -64,13 +64,17 @@ impl Launch {
         let (ours, theirs) = UnixStream::pair()?;
         let theirs = theirs.into_std()?;
         theirs.set_nonblocking(false)?;
-        let (mut command, runtime) = (self.command(theirs.into()), tokio::runtime::Handle::current());
+        let (mut command, runtime) =
+            (self.command(theirs.into()), tokio::runtime::Handle::current());
         let spawn = move || {
-            unshare(CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC)?;
+            unshare(
+                CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC,
+            )?;
             let _context = runtime.enter();
             command.spawn()
         };
-        let mut child = switch.within(self.number, spawn)?.with_context(cannot("run", &self.program))?;
+        let mut child =
+            switch.within(self.number, spawn)?.with_context(cannot("run", &self.program))?;
         let pid = child.id().context("it has ended at once")?;
         let (announced, notes) = watch::channel(None);
         tokio::spawn(read_notes(child.stdout.take().context("it has no output")?, announced));
@@ -186,7 +190,12 @@ async fn follow(
     let (mut errors, mut error) = (BufReader::new(errors), None::<String>);
     let copy = async {
         let mut line = Vec::new();
-        while (&mut errors).take(MAX_LINE_BYTES).read_until(b'\n', &mut line).await.is_ok_and(|n| n > 0) {
+        while (&mut errors)
+            .take(MAX_LINE_BYTES)
+            .read_until(b'\n', &mut line)
+            .await
+            .is_ok_and(|n| n > 0)
+        {
             let _ = log.write_all(&line); // A full disk or a closed terminal must not stop the node.
             let text = String::from_utf8_lossy(&line);
             match (text.strip_prefix("error: "), &mut error) {
@@ -207,7 +216,9 @@ async fn follow(
     let status = match tokio::time::timeout(COLLECT_TIMEOUT, child.wait()).await {
         Ok(status) => status.map_or_else(|error| error.to_string(), |status| status.to_string()),
         Err(_) => {
-            tracing::warn!("a node's namespaces stay until a suspended `coracle node exec` goes on");
+            tracing::warn!(
+                "a node's namespaces stay until a suspended `coracle node exec` goes on"
+            );
             "an unknown status".to_owned()
         }
     };

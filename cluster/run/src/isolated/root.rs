@@ -29,8 +29,16 @@ const OF_MACHINE: [&str; 20] = [
 const OF_KERNEL: [&str; 2] = ["/dev", "/sys/kernel/security"];
 /// Stays the node's own within the machine's `/usr`, because installers write there.
 const LOCAL: &str = "/usr/local";
-const DIRECTORIES: [&str; 8] =
-    ["/etc/cni/net.d", "/home", "/mnt", "/opt/cni/bin", "/root", "/usr/local/bin", "/var/log", "/var/tmp"];
+const DIRECTORIES: [&str; 8] = [
+    "/etc/cni/net.d",
+    "/home",
+    "/mnt",
+    "/opt/cni/bin",
+    "/root",
+    "/usr/local/bin",
+    "/var/log",
+    "/var/tmp",
+];
 
 #[derive(Debug, Deserialize, Serialize)]
 pub struct Root {
@@ -127,12 +135,14 @@ impl Root {
     pub fn enter(&self) -> anyhow::Result<()> {
         unshare(CloneFlags::CLONE_NEWNS).context("the kernel refuses a mount namespace")?;
         propagate(MsFlags::MS_SLAVE)?;
-        umount2(&self.hidden, MntFlags::MNT_DETACH).with_context(cannot("unmount", &self.hidden))?;
+        umount2(&self.hidden, MntFlags::MNT_DETACH)
+            .with_context(cannot("unmount", &self.hidden))?;
         let cgroups = self.take_cgroups()?;
         let present = OF_MACHINE.map(Path::new).into_iter().filter(|path| path.exists());
         let system: Vec<Piece> = present.map(Piece::of_machine).collect::<Result<_, _>>()?;
         let present = OF_KERNEL.into_iter().filter(|path| Path::new(path).exists());
-        let kernel: Vec<Piece> = present.map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
+        let kernel: Vec<Piece> =
+            present.map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
         let named: Vec<Piece> = self.mounts.iter().map(Mount::take).collect::<Result<_, _>>()?;
         let has_local = Path::new(LOCAL).is_dir();
         self.pivot()?;

@@ -263,9 +263,8 @@ impl Node<'_> {
             true => local::isolated::VOLUMES.into(),
             false => config.root_dir.join("volumes"),
         };
-        config.local_volumes = std::path::absolute(volumes)
-            .ok()
-            .filter(|_| !self.options.no_local_volumes);
+        config.local_volumes =
+            std::path::absolute(volumes).ok().filter(|_| !self.options.no_local_volumes);
         config.taints = self.options.register_with_taints.clone();
         config
     }

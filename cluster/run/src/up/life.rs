@@ -200,8 +200,12 @@ impl Life<'_> {
             notes.extend(registry.announce(cluster.admin()).await);
         }
         services.start(cluster, &ports.exposure, nodes.dns.take()).await;
-        let applied =
-            preload.apply(Target::of(cluster), &maintenance.stage, maintenance.events.clone(), faults.clone());
+        let applied = preload.apply(
+            Target::of(cluster),
+            &maintenance.stage,
+            maintenance.events.clone(),
+            faults.clone(),
+        );
         notes.extend(signals.or_stop(applied).await?);
         let kubeconfig = data_dir.kubeconfig();
         if !inside::is_first() {

@@ -46,7 +46,8 @@ pub fn start(
         // Thousands of simulated nodes are not worth another cache of them.
         are_expected: plans.len() <= 1 && options.network.cni().is_none(),
         // Isolated nodes have to know their backend when they join.
-        is_first: (own.is_none() || options.host.ranges.is_none()) && !network::isolation::is_inside(),
+        is_first: (own.is_none() || options.host.ranges.is_none())
+            && !network::isolation::is_inside(),
         own,
         overlay,
     };

@@ -79,7 +79,10 @@ pub fn bind(port: &PublishedPort, bind_address: IpAddr) -> anyhow::Result<Publis
 pub fn addresses(options: &Settings) -> impl Iterator<Item = Address> {
     options.per_node.publish.iter().map(|port| {
         let (host, target, node) = (port.host_port, port.node_port, port.node);
-        Address::new("published", format!("port {host} is forwarded to port {target} of node {node}"))
+        Address::new(
+            "published",
+            format!("port {host} is forwarded to port {target} of node {node}"),
+        )
     })
 }
 

@@ -47,7 +47,9 @@ impl RunFile {
         .await?;
         let with = (serde_json::to_vec(&self)?, data_dir.to_owned());
         space::now_or_later(stage, "run-file", with, |(text, path)| async move {
-            local::reserve::spend_on(&path, || Ok(certs::write_public(&Entry::Run.at(&path), &text)?))
+            local::reserve::spend_on(&path, || {
+                Ok(certs::write_public(&Entry::Run.at(&path), &text)?)
+            })
         })
         .await
     }

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use anyhow::Context;
-use serde_json::{Value, json};
 use run::bootstrap_token::{DEFAULT_GROUP, USAGES};
+use serde_json::{Value, json};
 use settings::cluster_file;
 
 use super::{Configuration, Role, documents, set, yaml};

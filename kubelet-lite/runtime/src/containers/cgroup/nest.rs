@@ -24,9 +24,13 @@ pub fn create(path: &str) -> io::Result<()> {
     if is_unified() {
         unified::create(root(), path, &Resources::default())?;
         let own = join(root(), path);
-        let above = Vec::from_iter(own.ancestors().skip(1).take_while(|one| one.starts_with(root())));
+        let above =
+            Vec::from_iter(own.ancestors().skip(1).take_while(|one| one.starts_with(root())));
         // Refused where the kernel or the parent lacks it. A pod that needs it gets the error.
-        above.iter().rev().for_each(|group| _ = fs::write(group.join("cgroup.subtree_control"), "+hugetlb"));
+        above
+            .iter()
+            .rev()
+            .for_each(|group| _ = fs::write(group.join("cgroup.subtree_control"), "+hugetlb"));
         return Ok(());
     }
     for mut group in mounted() {
