@@ -150,6 +150,11 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
     let mut cluster = three_nodes(up, mounted.path()).start();
     check_isolation(&cluster, &coracle, mounted.path());
     assert_eq!(network(), before);
+    // As a pod of another cluster, at an address that no node of this one has.
+    run(Command::new("ip").args(["address", "add", "10.244.99.2/32", "dev", "lo"]), "").ok();
+    assert!(
+        get("10.244.99.2:8081").is_ok() && !answers(&cluster, "client", "10.244.99.2:8081", "web")
+    );
 
     for (fault, cure, state) in [("cut", "heal", "cut off"), ("pause", "resume", "paused")] {
         node(&cluster, &[fault, "3"]).ok();

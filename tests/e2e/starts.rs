@@ -133,7 +133,10 @@ fn a_cluster_that_has_run_does_not_begin_anew_without_its_store() {
     Up::bare().start_in(&data_dir).stop();
     shell.ok("mv data/store away; mkdir data/store");
     for role in ["up", "server"] {
-        shell.refuses(&format!("timeout 60 coracle {role} --runtime none --data-dir data"), "has no store now");
+        shell.refuses(
+            &format!("timeout 60 coracle {role} --runtime none --data-dir data"),
+            "has no store now",
+        );
     }
     shell.ok("rm data/cluster-id");
     Up::bare().start_in(&data_dir).stop();

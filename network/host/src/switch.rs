@@ -2,12 +2,13 @@
 
 use std::net::Ipv6Addr;
 
-use ipnet::{IpNet, Ipv6Net};
+use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use nix::libc;
 
 use crate::isolation::{NODES, address};
 use crate::link::{self, Netlink};
-use crate::{Error, LinkOptions, Names, PodLink, attach_pod, detach_pod, ipam, ipv6, netns};
+use crate::netlink::{CREATE, REPLACE};
+use crate::{Error, LinkOptions, Names, PodLink, attach_pod, detach_pod, ipam, ipv6, netns, route};
 
 /// The nodes' addresses in a dual-stack cluster.
 const NODES_V6: Ipv6Net =
@@ -31,6 +32,12 @@ impl Switch {
             Netlink::open()?.address(bridge, own)?;
         }
         Ok(Self { bridge, is_dual_stack })
+    }
+
+    /// Keeps packets for unassigned addresses of a range from the machine, where another cluster may have them.
+    pub fn contain(self, range: Ipv4Net) -> Result<(), Error> {
+        let route = route::to_link(range.into(), self.bridge, CREATE | REPLACE);
+        Netlink::open()?.execute("add a route to", &range.to_string(), route)
     }
 
     /// Creates the node's namespace too.

@@ -121,7 +121,8 @@ pub async fn await_orphans(runtime_dir: &Path) {
 
 /// The data directories of stopped nodes whose data planes still run, and hold their ports.
 pub fn of_stopped_nodes() -> BTreeSet<PathBuf> {
-    let data_dirs = runtime_directories().into_iter().map(|one| base::file::parent(&one).to_owned());
+    let data_dirs =
+        runtime_directories().into_iter().map(|one| base::file::parent(&one).to_owned());
     data_dirs.filter(|one| local::data_dir::holder(one).is_none()).collect()
 }
 

@@ -14,6 +14,7 @@ use local::files::cannot;
 use local::nodes::Roster;
 use local::reserve;
 use local::service::{data_disk, notify};
+use network::cidr::DEFAULT_CLUSTER_CIDR;
 use network::node_netns;
 use network::switch::Switch;
 use nix::mount::MsFlags;
@@ -71,6 +72,15 @@ fn enter(data_dir: &Path) -> anyhow::Result<()> {
     let directory = plan::namespaces(data_dir);
     root::mount_new("tmpfs", &directory, Some("mode=700"))?;
     Ok(node_netns::separate(&directory)?)
+}
+
+async fn switch(options: &Settings) -> Result<Switch, network::Error> {
+    let pods = options.parts.controllers.pod_ranges().unwrap_or(DEFAULT_CLUSTER_CIDR.into());
+    let switch = Switch::create(pods.ipv6.or(options.service_ranges.get().v6()).is_some()).await?;
+    [pods.ipv4, options.service_ranges.v4()]
+        .into_iter()
+        .try_for_each(|range| switch.contain(range))?;
+    Ok(switch)
 }
 
 struct Life<'a> {
@@ -132,6 +142,7 @@ impl Life<'_> {
             api_addresses: offered.into_iter().filter(|one| !one.is_unspecified()).collect(),
             pull_settings: machine::pull_settings(options),
             resolver: std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default(),
+            hosts: std::fs::read_to_string("/etc/hosts").unwrap_or_default(),
             seed: cgroups::of_node(path, 0)?,
         };
         // First, because it closes its directory to other users.
@@ -144,13 +155,9 @@ impl Life<'_> {
         if roster != Roster::read(path)? {
             reserve::spend_on(path, || roster.write(path))?;
         }
-        let is_dual_stack = options.service_ranges.get().v6().is_some()
-            || options.parts.controllers.pod_ranges().is_some_and(|ranges| ranges.ipv6.is_some());
         Ok(Fleet {
             plan,
-            switch: Switch::create(is_dual_stack)
-                .await
-                .context("cannot create the nodes' network")?,
+            switch: switch(options).await.context("cannot create the nodes' network")?,
             all: roster.isolated.context("the roster has no isolated nodes")?,
             declared: roster.declared,
             api_url: ports.urls.apiserver.clone(),

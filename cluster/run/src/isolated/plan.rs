@@ -51,6 +51,8 @@ pub struct Plan {
     pub pull_settings: Vec<PathBuf>,
     /// The machine's `resolv.conf`.
     pub resolver: String,
+    /// The machine's `hosts`, which may have the names of registries.
+    pub hosts: String,
     /// For the nodes' machine ids.
     pub seed: String,
 }
@@ -241,6 +243,7 @@ impl Plan {
         for other in 1..=MAX_NODES {
             let _ = writeln!(hosts, "{} {}", isolation::address(other), all.name(other));
         }
+        hosts.push_str(&self.hosts);
         let id = local::files::sha256(format!("{} {name}", self.seed).as_bytes());
         let texts = [
             ("hostname", format!("{name}\n")),
@@ -291,6 +294,7 @@ mod tests {
             api_addresses: vec![],
             pull_settings: vec![],
             resolver: String::new(),
+            hosts: String::new(),
             seed: String::new(),
         };
         all.nodes.keys().map(|number| plan.spec(&all, *number, None, Entrance::None)).collect()

@@ -115,8 +115,11 @@ impl Port {
 /// A hint at the stopped nodes that may have the port.
 fn holders() -> String {
     let hint = |data_dir: std::path::PathBuf| {
-        let data_dir = local::quote(&local::output::printable(&data_dir.to_string_lossy())).to_string();
-        format!("; a stopped node's data plane may have it, which `coracle clean --data-dir {data_dir}` ends with its pods")
+        let data_dir =
+            local::quote(&local::output::printable(&data_dir.to_string_lossy())).to_string();
+        format!(
+            "; a stopped node's data plane may have it, which `coracle clean --data-dir {data_dir}` ends with its pods"
+        )
     };
     data_plane::of_stopped_nodes().into_iter().map(hint).collect()
 }

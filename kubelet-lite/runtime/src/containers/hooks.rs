@@ -11,7 +11,8 @@ pub(super) fn add(config: &mut Value, hooks: &[Hook]) {
         let mut entry =
             json!({"path": hook.path.to_string_lossy(), "timeout": hook.timeout_seconds});
         // Never empty: a failed hook is known by them.
-        entry["args"] = if hook.args.is_empty() { json!([entry["path"]]) } else { json!(hook.args) };
+        entry["args"] =
+            if hook.args.is_empty() { json!([entry["path"]]) } else { json!(hook.args) };
         // Never empty: runc would pass on the container's, whose LD_PRELOAD the host's root then obeys.
         entry["env"] = if hook.env.is_empty() { json!([DEFAULT_ENV]) } else { json!(hook.env) };
         match &mut config["hooks"][hook.stage.name()] {

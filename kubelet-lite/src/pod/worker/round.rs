@@ -343,7 +343,10 @@ impl Worker {
             && let Some(refusal) = disruption::refusal(pod, &self.scope.shared.observed.borrow())
         {
             let due = nanos_after(now, self.scope.shared.config.eviction.interval);
-            if refusal.is_eviction() && !self.scope.handle.is_ending() && now < *self.refuse_at.get_or_insert(due) {
+            if refusal.is_eviction()
+                && !self.scope.handle.is_ending()
+                && now < *self.refuse_at.get_or_insert(due)
+            {
                 return None;
             }
             self.scope.handle.disrupt(refusal);

@@ -51,9 +51,12 @@ struct Note {
 /// The error, the steps that have failed from the outermost to the innermost, and the errno.
 fn describe(error: &str, notes: &[Note], working_directory: &Path) -> String {
     let mut text = error.rsplit(OF_FORK).next().unwrap_or(error).to_owned();
-    let (hooks, notes): (Vec<_>, Vec<_>) = notes.iter().partition(|note| note.text.starts_with("run_hooks"));
+    let (hooks, notes): (Vec<_>, Vec<_>) =
+        notes.iter().partition(|note| note.text.starts_with("run_hooks"));
     let words = hooks.iter().rev().find_map(|note| note.text.strip_prefix(HOOK_START));
-    if let Some((words, failure)) = words.zip(notes.iter().find(|note| note.text.contains(" hooks"))) {
+    if let Some((words, failure)) =
+        words.zip(notes.iter().find(|note| note.text.contains(" hooks")))
+    {
         return format!("hook {words}: {}", hook_cause(failure));
     }
     let own = notes.iter().filter(|note| !RELAYS.iter().any(|relay| note.text.starts_with(relay)));
@@ -117,7 +120,8 @@ struct Recorder(File);
 
 impl Subscriber for Recorder {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.is_event() && (*metadata.level() == Level::ERROR || metadata.target() == "libcontainer::hooks")
+        metadata.is_event()
+            && (*metadata.level() == Level::ERROR || metadata.target() == "libcontainer::hooks")
     }
 
     fn event(&self, event: &Event<'_>) {

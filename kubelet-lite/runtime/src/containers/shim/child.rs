@@ -65,7 +65,8 @@ impl Child<'_> {
             .as_sibling(false);
         let built = causes::explained(working_directory(&spec), || builder.build());
         drop(writer);
-        let explain = |reason| reported_error(&errors).unwrap_or_else(|| with_output(reason, &output.shim));
+        let explain =
+            |reason| reported_error(&errors).unwrap_or_else(|| with_output(reason, &output.shim));
         let mut container = built.map_err(explain)?;
         let pid = container.pid().ok_or("libcontainer did not return a pid")?;
         if let Some(score) = self.oom_score_adj {
@@ -254,7 +255,9 @@ fn with_output(reason: String, ends: &ShimEnds) -> String {
     let mut bytes = vec![];
     for (end, _) in ends.streams.iter().filter(|(_, name)| *name == "stderr") {
         // The pipe does not block, and so ends with an error while a hook has it open.
-        let _ = end.try_clone().and_then(|end| File::from(end).take(ERROR_LIMIT).read_to_end(&mut bytes));
+        let _ = end
+            .try_clone()
+            .and_then(|end| File::from(end).take(ERROR_LIMIT).read_to_end(&mut bytes));
     }
     match String::from_utf8_lossy(&bytes).trim() {
         "" => reason,

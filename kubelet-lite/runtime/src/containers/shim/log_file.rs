@@ -25,7 +25,8 @@ impl LogFile {
     /// Appends whole lines.
     pub(super) fn append(&mut self, mut lines: &[u8]) -> io::Result<()> {
         while !lines.is_empty() {
-            let room = self.limits.file_bytes.saturating_sub(self.size).try_into().unwrap_or(usize::MAX);
+            let room =
+                self.limits.file_bytes.saturating_sub(self.size).try_into().unwrap_or(usize::MAX);
             let is_end = |byte: &u8| *byte == b'\n';
             let fitting = match lines.get(..room) {
                 Some(part) if room < lines.len() => part.iter().rposition(is_end).map(|at| at + 1),
@@ -34,7 +35,9 @@ impl LogFile {
             let length = match fitting {
                 Some(length) => length,
                 // A line that is longer than the limit gets a file of its own, and no file is left empty.
-                None if self.size == 0 => lines.iter().position(is_end).map_or(lines.len(), |at| at + 1),
+                None if self.size == 0 => {
+                    lines.iter().position(is_end).map_or(lines.len(), |at| at + 1)
+                }
                 None => {
                     self.rotate()?;
                     continue;

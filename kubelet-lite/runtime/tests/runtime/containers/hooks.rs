@@ -38,7 +38,9 @@ async fn hooks_run_in_order(node: &Node) {
 
     let hanging = Hook { timeout_seconds: 1, ..hook(HookStage::CreateContainer, "exec sleep 600") };
     let loud = hook(HookStage::CreateContainer, "echo no driver $((6 * 7)) >&2; exit 3");
-    for (failing, cause) in [(loud, "no driver 42"), (hanging, "time"), (hook(HookStage::Prestart, "exit 4"), " 4")] {
+    for (failing, cause) in
+        [(loud, "no driver 42"), (hanging, "time"), (hook(HookStage::Prestart, "exit 4"), " 4")]
+    {
         let mut config = node.container_config("failing", &["exit", "0"]);
         config.hooks = vec![failing];
         let id = node.runtime.create_container(&sandbox.id, config).await.expect("a container");
