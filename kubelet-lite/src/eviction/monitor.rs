@@ -35,7 +35,7 @@ async fn relieve_pressure(shared: &Shared) {
     loop {
         // Before the measurement, which must show the effect of each eviction that counts as done.
         leaving.update(unfinished_evictions(shared).await, Instant::now());
-        let shortage = tracker.update(policy, &measure, Instant::now());
+        let shortages = tracker.update(policy, &measure, Instant::now());
         let pressure = tracker.pressure();
         if shared.observe(|node| node.pressure = pressure) {
             tracing::warn!(
@@ -45,16 +45,21 @@ async fn relieve_pressure(shared: &Shared) {
                 "the node's resource pressure has changed"
             );
         }
-        if let Some(first) = shortage.filter(|first| !leaving.delays(*first, Instant::now()))
-            && !reclaim(shared, first).await
-            && let Some((handle, used)) = choose(shared, first).await
-            && !(rank::is_within_request(&handle.pod(), first.signal, used)
-                && leaving.delays_within_request(first, Instant::now()))
+        for first in shortages {
+            if leaving.delays(first, Instant::now()) || reclaim(shared, first).await {
+                break;
+            }
+            // A shortage that no eviction relieves must not hide the next one.
+            let Some((handle, used)) = choose(shared, first).await else { continue };
+            let waits = rank::is_within_request(&handle.pod(), first.signal, used)
+                && leaving.delays_within_request(first, Instant::now());
             // Images have gone meanwhile, and measuring the pods takes time.
-            && let Some(shortage) = tracker.update(policy, &measure, Instant::now())
-            && shortage.signal == first.signal
-        {
-            evict(shared, &handle, shortage, used);
+            let present = tracker.update(policy, &measure, Instant::now());
+            if let Some(shortage) = present.iter().find(|one| !waits && one.signal == first.signal)
+            {
+                evict(shared, &handle, *shortage, used);
+            }
+            break;
         }
         tokio::time::sleep(policy.interval).await;
     }

@@ -10,12 +10,12 @@ use crate::pod::types::Pod;
 /// A pod is small if it uses less than the threshold divided by this.
 const SMALL_DIVISOR: u64 = 10;
 
-/// The least use for which a pod is evicted, given the use of each. Small pods go only if there are no others, and
-/// if they fill the threshold together.
+/// The least use for which a pod is evicted, given the use of each. Small pods go only if they fill the threshold
+/// together.
 pub fn least_use(shortage: Shortage, uses: &[u64]) -> u64 {
     let large = shortage.threshold / SMALL_DIVISOR;
-    let are_the_cause = uses.iter().all(|used| *used < large)
-        && uses.iter().copied().fold(0, u64::saturating_add) >= shortage.threshold;
+    let small = uses.iter().copied().filter(|used| *used < large);
+    let are_the_cause = small.fold(0, u64::saturating_add) >= shortage.threshold;
     if shortage.spares_small_pods && !are_the_cause { large } else { 0 }
 }
 
@@ -80,6 +80,7 @@ mod tests {
             (true, vec![1, 9], 10),
             (true, vec![1, 500], 10),
             (true, vec![9; 12], 0),
+            (true, [vec![9; 12], vec![11]].concat(), 0),
             (false, vec![1, 9], 0),
         ] {
             let shortage = Shortage {

@@ -25,13 +25,13 @@ pub struct Shortage {
 }
 
 impl Tracker {
-    /// Returns the most urgent shortage: memory first, hard before soft.
+    /// Returns the shortages by their urgency: memory first. Of a signal's, a hard one stands for the others.
     pub fn update(
         &mut self,
         policy: &Policy,
         measure: &dyn Fn(Signal) -> Option<Reading>,
         now: Instant,
-    ) -> Option<Shortage> {
+    ) -> Vec<Shortage> {
         self.last_met.retain(|_, last| now - *last < policy.transition_period);
         let mut shortages = Vec::new();
         for (index, rule) in policy.thresholds.iter().enumerate() {
@@ -56,7 +56,9 @@ impl Tracker {
                 });
             }
         }
-        shortages.into_iter().min_by_key(|shortage| (shortage.signal, shortage.is_soft))
+        shortages.sort_by_key(|shortage| (shortage.signal, shortage.is_soft));
+        shortages.dedup_by_key(|shortage| shortage.signal);
+        shortages
     }
 
     pub fn pressure(&self) -> Pressure {
@@ -99,7 +101,7 @@ mod tests {
         ] {
             let measure = |_| Some(Reading { available, capacity: 1000 });
             let shortage = tracker.update(&policy, &measure, start + Duration::from_secs(second));
-            let found = (shortage.map(|one| one.is_soft), tracker.pressure().disk);
+            let found = (shortage.first().map(|one| one.is_soft), tracker.pressure().disk);
             assert_eq!(found, (is_soft, has_pressure), "at {second} s");
         }
     }

@@ -129,7 +129,7 @@ async fn pods_that_fill_their_cgroup_are_evicted_on_a_host_with_room() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_under_pressure_refuses_a_pod_only_after_a_measurement() {
+async fn a_node_under_pressure_lets_a_pod_wait_for_its_next_measurement() {
     let cluster = Cluster::with(Arc::new(Recorder::new())).await;
     let start = cluster.kubelet_with(|config| {
         config.eviction.interval = Duration::from_secs(3600);
@@ -143,4 +143,21 @@ async fn a_node_under_pressure_refuses_a_pod_only_after_a_measurement() {
     cluster.until_phase("critical", "Running").await;
     cluster.until_phase("waits", "Pending").await;
     cluster.remove_pod("waits").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_full_disk_without_a_pod_to_evict_hides_no_other_shortage() {
+    let cluster = Cluster::with(Arc::new(Recorder::new())).await;
+    let first = cluster.kubelet_with(|_| {}).await;
+    cluster.pod("small", json!({}), json!({})).await;
+    cluster.until_phase("small", "Running").await;
+    first.stop().await;
+    let start = cluster.kubelet_with(|config| {
+        config.eviction.interval = Duration::from_millis(20);
+        let [disk, pids] = [Signal::Disk, Signal::Pids]
+            .map(|signal| Threshold::hard(signal, Amount::Absolute(1 << 60)));
+        config.eviction.thresholds = vec![Threshold { spares_small_pods: true, ..disk }, pids];
+    });
+    let _kubelet = start.await;
+    evicted(&cluster, "small", "low on resource: pids").await;
 }
