@@ -196,3 +196,10 @@ fn no_lock_of_another_user_keeps_a_cluster_from_starting() {
         assert_eq!(std::os::unix::fs::MetadataExt::mode(&file) & 0o077, 0, "{name}");
     }
 }
+
+#[test]
+fn a_store_in_memory_leaves_no_claim_on_its_directory() {
+    let mut first = Up::bare().arg("--memory").start();
+    first.stop();
+    Up::bare().start_in(&first.data_dir).kubectl(&["get", "namespace", "default"]).ok();
+}

@@ -97,6 +97,12 @@ impl Isolated {
     }
 }
 
+/// The prefix for a cluster's name, which may be longer and end in any character.
+pub fn prefix_of(name: &str) -> String {
+    let short = String::from_iter(name.chars().take(MAX_PREFIX_BYTES));
+    short.trim_end_matches(['-', '.']).to_owned()
+}
+
 /// Parser of `--node-prefix`, for clap.
 pub fn prefix(text: &str) -> Result<String, String> {
     match names::dns1123_subdomain(text).is_empty() && text.len() <= MAX_PREFIX_BYTES {
@@ -123,6 +129,13 @@ mod tests {
         assert_eq!([1, 2, 3, 4].map(|number| two.name(number)), names);
         let found = ["kind-worker", "4", "kind-worker3", "5"].map(|node| two.find(node));
         assert_eq!(found, [Some(3), Some(4), None, None]);
+    }
+
+    #[test]
+    fn any_name_of_a_cluster_gives_a_prefix() {
+        for name in ["v1.30-".to_owned(), "a".repeat(63), format!("{}-b", "a".repeat(47))] {
+            assert!(prefix(&prefix_of(&name)).is_ok(), "{name}");
+        }
     }
 
     #[test]

@@ -107,7 +107,11 @@ impl Launch {
     /// The settings of a start in the foreground, with those that a name or saved settings add.
     pub fn in_foreground(mut self, mut resolved: Resolved) -> anyhow::Result<Record> {
         if resolved.record.is_temporary() && self.cluster.is_none() {
-            return resolved.prepare(None).map(|()| resolved.record);
+            match resolved.record.values.has("data-dir") {
+                true => drop(self.prepare(&mut resolved)?),
+                false => resolved.prepare(None)?,
+            }
+            return Ok(resolved.record);
         }
         let cluster = self.prepare(&mut resolved)?;
         let (mut given, plain) = (resolved.record.values.clone(), resolved.record);

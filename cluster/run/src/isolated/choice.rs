@@ -32,6 +32,13 @@ pub fn choose(record: &Record, data_dir: &Path) -> anyhow::Result<Record> {
         // Where no container runs, a cluster that has not asked for them simulates its pods.
         false => options.isolation.isolated || options.is_isolated() && can_run_containers(),
     };
+    if options.isolation.isolated_if_new && !is_isolated && options.network.cni().is_some() {
+        bail!(Usage(
+            "disableDefaultCNI and --cni-conf-dir are meant for isolated nodes here, which this cluster cannot \
+             have: a plug-in would change this machine's network"
+                .to_owned()
+        ));
+    }
     if options.isolation.isolated_if_new && !is_isolated && !has_run && !options.is_simulated() {
         tracing::warn!(
             "the nodes are not isolated: with these settings, or on this host, they cannot be"
@@ -133,6 +140,7 @@ pub(super) mod tests {
         std::fs::write(local::data_dir::Entry::Identity.at(path), "uid").expect("written");
         assert_eq!(chosen("--isolated-if-new --node-prefix a --ingress"), Ok("--ingress".into()));
         assert!(chosen("--isolated --memory").is_err());
+        assert!(chosen("--isolated-if-new --cni-conf-dir").is_err());
         assert!(chosen("--isolated").expect_err("refused").contains("without --isolated"));
         let roster = settle(Roster::default(), &options("--isolated")).expect("new");
         roster.write(path).expect("written");

@@ -42,7 +42,11 @@ impl RunFile {
         let with = (options.record.clone(), admin, data_dir.to_owned());
         space::now_or_later(stage, "settings", with, |(record, admin, path)| async move {
             record.write(&path)?;
-            identity::record(&admin, &path).await
+            // The directory's identity is that of the store in it.
+            match record.values.has("memory") {
+                true => Ok(()),
+                false => identity::record(&admin, &path).await,
+            }
         })
         .await?;
         let with = (serde_json::to_vec(&self)?, data_dir.to_owned());

@@ -69,7 +69,7 @@ impl Resolved {
             None => {
                 let name = cluster.and_then(|cluster| cluster.name.as_deref());
                 let name = name.filter(|name| *name != DEFAULT_NAME).or(self.name.as_deref());
-                Some(name.unwrap_or(PREFIX).to_owned())
+                Some(local::isolated::prefix_of(name.unwrap_or(PREFIX)))
             }
         };
         match prefix.map(|prefix| self.isolated(&conventions, &prefix)).transpose()? {
