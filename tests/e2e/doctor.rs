@@ -35,7 +35,7 @@ fn checks(data_dir: &Path, arguments: &[&str]) -> (Option<i32>, impl Fn(&str) ->
 
 #[test]
 fn a_healthy_cluster_passes_and_keeps_nothing_of_it() {
-    let cluster = Up::containers().start();
+    let cluster = Up::containers().arg("--hardened").start();
     let (code, check) = checks(&cluster.data_dir, &[]);
     for name in [
         "kernel",

@@ -168,6 +168,28 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
         node(&cluster, &[cure, "3"]).ok();
         eventually("the pod again", || answers(&cluster, "client", "web", "web"));
     }
+    node(&cluster, &["exec", "3", "mkdir", "-p", "/usr/libexec/kubernetes"]).ok();
+    let scratch = tempfile::tempdir().expect("a temporary directory");
+    let bundle = scratch.path().join("bundle.tar.gz").display().to_string();
+    command(coracle(), &cluster, &["bundle", &bundle]).ok();
+    assert!(
+        run(Command::new("tar").args(["-tf", &bundle]), "").ok().contains("coracle-worker2.log")
+    );
+    run(
+        Command::new("pkill").args([
+            "-KILL",
+            "-f",
+            "-P",
+            &cluster.pid().to_string(),
+            "node-init coracle-worker2",
+        ]),
+        "",
+    )
+    .ok();
+    eventually("a node that has ended", || {
+        command(coracle(), &cluster, &["status"]).stdout.contains("Ended")
+    });
+    node(&cluster, &["start", "3"]).ok();
     node(&cluster, &["stop", "3"]).ok();
     assert!(node(&cluster, &["exec", "3", "true"]).err().contains("is stopped"));
     assert!(node(&cluster, &["stop", "1"]).err().contains("coracle down"));
@@ -243,6 +265,7 @@ fn three_control_planes_go_on_without_any_one() {
     command(coracle(), &cluster, &["backup", &backup]).ok();
     write(&cluster, "later");
     cluster.stop();
+    assert!(command(coracle(), &cluster, &["backup", &backup]).err().contains("must run"));
     command(coracle(), &cluster, &["restore", "--force", &backup]).ok();
     cluster.restart();
     node(&cluster, &["cut", "1"]).ok();

@@ -99,6 +99,11 @@ fn save_stopped(path: &Path, file: &Path, format: SnapshotFormat) -> anyhow::Res
         "{} has none; with an external etcd the cluster must run",
         path.display()
     );
+    let isolated = local::nodes::Roster::read(path)?.isolated;
+    ensure!(
+        isolated.is_none_or(|nodes| nodes.control_planes == 1),
+        "a cluster with several control planes must run, because its first one may have missed writes"
+    );
     let lock = data_dir::lock(path)?;
     for directory in ["", "wal", "snap"] {
         copy_files(&original.join(directory), &copy.path().join(directory))?;

@@ -79,7 +79,9 @@ fn examine(path: &Path, report: &mut dyn FnMut(Finding)) -> anyhow::Result<bool>
         judge_nodes(elements(&nodes["items"]), &local::node_name::node_name_of(path));
     report(finding);
     let Some(node) = real else { return Ok(false) };
-    let namespace = json!({"metadata": {"generateName": "coracle-doctor-"}});
+    // The default of a hardened cluster refuses root, which may be the only user of a rootless one.
+    let labels = json!({"pod-security.kubernetes.io/enforce": "baseline"});
+    let namespace = json!({"metadata": {"generateName": "coracle-doctor-", "labels": labels}});
     let namespace = api.post(NAMESPACES, &namespace).context("cannot create a namespace")?;
     let base = format!("{NAMESPACES}/{}", text(&namespace, "/metadata/name"));
     let result = Trial { api: &api, base: &base, node }.run(report);

@@ -178,6 +178,13 @@ impl Bundle {
     }
 
     fn logs(&mut self, cluster: &LocalCluster, report: &Report) -> anyhow::Result<()> {
+        let nodes = local::nodes::list(cluster)?.into_iter();
+        for node in nodes.filter(|node| node.log != cluster.log && node.log.exists()) {
+            let mut source = Source::File { path: node.log, offset: 0 };
+            let lines = logs::tail(&mut source, MAX_LOG_LINES, &|_| true)?;
+            let text = lines.iter().map(|line| printable(&line.text) + "\n").collect();
+            self.texts.insert(format!("logs/nodes/{}.log", node.name), text);
+        }
         let mut sources: Vec<Source> = Source::lasting(cluster).into_iter().collect();
         sources.extend(Source::memory(cluster));
         ensure!(!sources.is_empty(), "no log: it went to the terminal that ran the cluster");

@@ -195,10 +195,13 @@ impl Survey<'_, '_> {
             let reason = if part.running { "Restarted" } else { "Down" };
             self.add(&format!("part {}", part.name), reason, &message, &self.logs(&part.name));
         }
+        let (roster, is_ready) =
+            (Roster::read(self.path).unwrap_or_default(), data_dir::running(self.path).is_some());
         for (name, state) in &state.nodes {
             let (reason, verb) = match state {
                 NodeState::Paused => ("Paused", "resume"),
                 NodeState::Cut => ("CutOff", "heal"),
+                NodeState::Stopped if is_ready && !roster.is_stopped(name) => ("Ended", "start"),
                 // Its Node tells.
                 NodeState::Running | NodeState::Stopped => continue,
             };

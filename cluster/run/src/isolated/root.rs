@@ -19,22 +19,23 @@ use serde::{Deserialize, Serialize};
 
 /// The machine's programs, for CNI plug-ins and `coracle node exec`, and what they need to run. A link is copied.
 #[rustfmt::skip]
-const OF_MACHINE: [&str; 20] = [
+const OF_MACHINE: [&str; 22] = [
     "/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/nix/store", "/etc/alternatives", "/etc/ld.so.cache",
     "/etc/os-release", "/etc/protocols", "/etc/services", "/etc/ssl/certs", "/etc/ssl/cert.pem",
     "/etc/ca-certificates", "/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/apparmor", "/etc/apparmor.d",
-    "/etc/cdi",
+    "/etc/cdi", "/etc/localtime", "/etc/timezone",
 ];
 /// The machine's devices, and the place where AppArmor's profiles are listed and loaded.
 const OF_KERNEL: [&str; 2] = ["/dev", "/sys/kernel/security"];
-/// Stays the node's own within the machine's `/usr`, because installers write there.
-const LOCAL: &str = "/usr/local";
-const DIRECTORIES: [&str; 8] = [
+/// Stay the node's own within the machine's `/usr`, because installers write there.
+const OWN_IN_USR: [&str; 2] = ["/usr/local", "/usr/libexec"];
+const DIRECTORIES: [&str; 9] = [
     "/etc/cni/net.d",
     "/home",
     "/mnt",
     "/opt/cni/bin",
     "/root",
+    "/usr/libexec",
     "/usr/local/bin",
     "/var/log",
     "/var/tmp",
@@ -144,15 +145,16 @@ impl Root {
         let kernel: Vec<Piece> =
             present.map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
         let named: Vec<Piece> = self.mounts.iter().map(Mount::take).collect::<Result<_, _>>()?;
-        let has_local = Path::new(LOCAL).is_dir();
+        let own = Vec::from_iter(OWN_IN_USR.into_iter().filter(|path| Path::new(path).is_dir()));
         self.pivot()?;
 
         for directory in DIRECTORIES.map(Path::new) {
             fs::create_dir_all(directory).with_context(cannot("create the node's", directory))?;
         }
-        let local = has_local.then(|| Mount::writable(LOCAL, LOCAL).take()).transpose()?;
+        let own: Vec<Piece> =
+            own.iter().map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
         let run = Piece::Link("../run".into(), "/var/run".into());
-        system.into_iter().chain(local).chain(kernel).chain([run]).try_for_each(Piece::place)?;
+        system.into_iter().chain(own).chain(kernel).chain([run]).try_for_each(Piece::place)?;
         for (place, mode) in [("/run", "755"), ("/dev/shm", "1777")] {
             mount_new("tmpfs", Path::new(place), Some(&format!("mode={mode}")))?;
         }

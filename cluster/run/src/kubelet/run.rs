@@ -190,7 +190,7 @@ impl Node<'_> {
         } else {
             crate::data_plane::end(&runtime).await;
         }
-        if runs_containers {
+        if runs_containers && !inside::is_inside() {
             tracing::info!("other machines reach {}", crate::node::exposure::workloads());
         }
         let kubelet = Kubelet::new(config);
