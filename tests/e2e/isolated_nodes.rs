@@ -5,6 +5,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tests::{Answer, Cluster, Up, as_nobody, coracle, eventually, get, run, until};
 
@@ -57,15 +59,20 @@ fn answers(cluster: &Cluster, client: &str, address: &str, text: &str) -> bool {
     sh(cluster, client, &format!("wget -T 2 -qO- {address}")).stdout.contains(text)
 }
 
-/// The processes in the namespaces of the cluster's nodes, now and later.
-fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
-    let namespace = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
+/// The first process of each node.
+fn inits(cluster: &Cluster) -> Vec<i32> {
     let tasks = fs::read_dir(format!("/proc/{}/task", cluster.pid())).expect("it runs").flatten();
     let children =
         String::from_iter(tasks.flat_map(|task| fs::read_to_string(task.path().join("children"))));
+    children.split_whitespace().flat_map(str::parse).collect()
+}
+
+/// The processes in the namespaces of the cluster's nodes, now and later.
+fn processes(cluster: &Cluster) -> impl Fn() -> usize + use<> {
+    let namespace = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/pid")).ok();
     // Open, so that no other namespace gets the same number.
-    let held = Vec::from_iter(children.split_whitespace().filter_map(|pid| {
-        Some((namespace(pid)?, fs::File::open(format!("/proc/{pid}/ns/pid")).ok()?))
+    let held = Vec::from_iter(inits(cluster).into_iter().filter_map(|pid| {
+        Some((namespace(&pid.to_string())?, fs::File::open(format!("/proc/{pid}/ns/pid")).ok()?))
     }));
     move || {
         let all = fs::read_dir("/proc").expect("mounted").flatten();
@@ -175,17 +182,11 @@ fn each_node_is_a_host_and_the_machine_stays_as_it_was() {
     assert!(
         run(Command::new("tar").args(["-tf", &bundle]), "").ok().contains("coracle-worker2.log")
     );
-    run(
-        Command::new("pkill").args([
-            "-KILL",
-            "-f",
-            "-P",
-            &cluster.pid().to_string(),
-            "node-init coracle-worker2",
-        ]),
-        "",
-    )
-    .ok();
+    let is_third = |pid: &&i32| {
+        fs::read_to_string(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.contains(NODES[2]))
+    };
+    let init = *inits(&cluster).iter().find(is_third).expect("it runs");
+    kill(Pid::from_raw(init), Signal::SIGKILL).expect("root may");
     eventually("a node that has ended", || {
         command(coracle(), &cluster, &["status"]).stdout.contains("Ended")
     });

@@ -303,12 +303,15 @@ mod tests {
     #[test]
     fn each_node_gets_the_settings_that_are_its_own_in_a_form_that_its_command_takes() {
         let line = "--isolated --nodes 3 --control-planes 2 --ingress --max-pods 7 --publish 80:80 --registry \
-                    --node-taint a:NoSchedule@3 --audit-log-path /logs/audit.log --mount /proc:/m:ro@3";
+                    --node-taint a:NoSchedule@3 --audit-log-path /logs/audit.log \
+                    --audit-policy-file /policy --mount /proc:/m:ro@3";
         let specs = specs(&line.split_whitespace().collect::<Vec<_>>().join(" "));
         let expected = [
-            "server --audit-log-path=/run/coracle-outputs/audit-log-path/audit.log --ingress --max-pods=7 \
+            "server --audit-log-path=/run/coracle-outputs/audit-log-path/audit.log --audit-policy-file=/policy \
+             --ingress --max-pods=7 \
              --runtime=containers --data-dir=/data --node-name=coracle-control-plane --node-ip=172.30.255.2",
-            "server --audit-log-path=/run/coracle-outputs/audit-log-path/2-audit.log --max-pods=7 \
+            "server --audit-log-path=/run/coracle-outputs/audit-log-path/2-audit.log --audit-policy-file=/policy \
+             --max-pods=7 \
              --runtime=containers --data-dir=/var/lib/coracle --node-name=coracle-control-plane2 --node-ip=172.30.255.3",
             "agent --max-pods=7 --runtime=containers --data-dir=/var/lib/kubelet --node-name=coracle-worker \
              --node-ip=172.30.255.4 --node-taint=a=:NoSchedule",
