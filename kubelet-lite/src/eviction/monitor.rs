@@ -55,8 +55,7 @@ async fn relieve_pressure(shared: &Shared) {
                 && leaving.delays_within_request(first, Instant::now());
             // Images have gone meanwhile, and measuring the pods takes time.
             let present = tracker.update(policy, &measure, Instant::now());
-            if let Some(shortage) = present.iter().find(|one| !waits && one.signal == first.signal)
-            {
+            if let Some(shortage) = present.iter().find(|one| !waits && one.is_like(&first)) {
                 evict(shared, &handle, *shortage, used);
             }
             break;

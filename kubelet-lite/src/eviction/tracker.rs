@@ -24,8 +24,15 @@ pub struct Shortage {
     pub available: u64,
 }
 
+impl Shortage {
+    /// True if the same pods are evicted for both.
+    pub fn is_like(&self, other: &Self) -> bool {
+        (self.signal, self.spares_small_pods) == (other.signal, other.spares_small_pods)
+    }
+}
+
 impl Tracker {
-    /// Returns the shortages by their urgency: memory first. Of a signal's, a hard one stands for the others.
+    /// Returns the shortages by their urgency: memory first. A hard one stands for the soft ones of its kind.
     pub fn update(
         &mut self,
         policy: &Policy,
@@ -57,7 +64,14 @@ impl Tracker {
             }
         }
         shortages.sort_by_key(|shortage| (shortage.signal, shortage.is_soft));
-        shortages.dedup_by_key(|shortage| shortage.signal);
+        shortages.dedup_by(|later, first| later.is_like(first));
+        // XFS and ZFS make inodes from free blocks, so a disk without any lacks inodes too.
+        if shortages
+            .iter()
+            .any(|one| one.signal == Signal::Disk && one.available < one.threshold / 10)
+        {
+            shortages.retain(|one| one.signal != Signal::Inodes);
+        }
         shortages
     }
 
@@ -77,6 +91,23 @@ mod tests {
 
     use super::super::{Amount, Threshold};
     use super::*;
+
+    #[test]
+    fn each_kind_of_shortage_is_told_but_inodes_on_a_full_disk() {
+        let hard = |signal| Threshold::hard(signal, Amount::Absolute(100));
+        let soft = Threshold { grace_period: Some(Duration::ZERO), ..hard(Signal::Disk) };
+        let sparing = Threshold { spares_small_pods: true, ..hard(Signal::Disk) };
+        let thresholds = vec![hard(Signal::Pids), hard(Signal::Inodes), soft, sparing];
+        let policy = Policy { thresholds, ..Policy::keeping_free(0, 0) };
+        for (available, expected) in [
+            (50, &[Signal::Disk, Signal::Disk, Signal::Inodes, Signal::Pids][..]),
+            (0, &[Signal::Disk, Signal::Disk, Signal::Pids]),
+        ] {
+            let measure = |_| Some(Reading { available, capacity: 1000 });
+            let shortages = Tracker::default().update(&policy, &measure, Instant::now());
+            assert_eq!(Vec::from_iter(shortages.iter().map(|one| one.signal)), expected);
+        }
+    }
 
     #[test]
     fn a_soft_threshold_waits_reclaims_and_lingers() {
