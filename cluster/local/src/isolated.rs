@@ -97,10 +97,10 @@ impl Isolated {
     }
 }
 
-/// The prefix for a cluster's name, which may be longer and end in any character.
+/// The prefix for a cluster's name, which may be longer and need not be a DNS name.
 pub fn prefix_of(name: &str) -> String {
     let short = String::from_iter(name.chars().take(MAX_PREFIX_BYTES));
-    short.trim_end_matches(['-', '.']).to_owned()
+    prefix(short.trim_end_matches(['-', '.'])).unwrap_or_else(|_| "cluster".to_owned())
 }
 
 /// Parser of `--node-prefix`, for clap.
@@ -133,7 +133,13 @@ mod tests {
 
     #[test]
     fn any_name_of_a_cluster_gives_a_prefix() {
-        for name in ["v1.30-".to_owned(), "a".repeat(63), format!("{}-b", "a".repeat(47))] {
+        for name in [
+            "v1.30-".to_owned(),
+            "a..b".to_owned(),
+            "-a".to_owned(),
+            "a".repeat(63),
+            format!("{}-b", "a".repeat(47)),
+        ] {
             assert!(prefix(&prefix_of(&name)).is_ok(), "{name}");
         }
     }

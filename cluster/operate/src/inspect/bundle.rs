@@ -114,6 +114,7 @@ fn collect(cluster: &LocalCluster) -> Files {
         bundle.flags(cluster, report.pid),
         bundle.objects(cluster, &report),
         bundle.logs(cluster, &report),
+        bundle.node_logs(cluster),
     ];
     let errors = outcomes.into_iter().filter_map(Result::err);
     let errors: String = errors.map(|error| printable(&format!("{error:#}")) + "\n").collect();
@@ -177,7 +178,8 @@ impl Bundle {
         Ok(())
     }
 
-    fn logs(&mut self, cluster: &LocalCluster, report: &Report) -> anyhow::Result<()> {
+    /// Those of isolated nodes but the first.
+    fn node_logs(&mut self, cluster: &LocalCluster) -> anyhow::Result<()> {
         let nodes = local::nodes::list(cluster)?.into_iter();
         for node in nodes.filter(|node| node.log != cluster.log && node.log.exists()) {
             let mut source = Source::File { path: node.log, offset: 0 };
@@ -185,6 +187,10 @@ impl Bundle {
             let text = lines.iter().map(|line| printable(&line.text) + "\n").collect();
             self.texts.insert(format!("logs/nodes/{}.log", node.name), text);
         }
+        Ok(())
+    }
+
+    fn logs(&mut self, cluster: &LocalCluster, report: &Report) -> anyhow::Result<()> {
         let mut sources: Vec<Source> = Source::lasting(cluster).into_iter().collect();
         sources.extend(Source::memory(cluster));
         ensure!(!sources.is_empty(), "no log: it went to the terminal that ran the cluster");

@@ -206,6 +206,10 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
         let relocation = Relocation { from: manifest, node, data_dir: path, neighbours, volumes };
         relocation.apply(&staging.entry(data_dir::STORE))?;
     }
+    // That of a cluster with --memory is empty, which would pass for a first start that has failed.
+    if data_dir::identity(&unpacked.data).is_none() {
+        files::remove(&data_dir::Entry::Identity.at(&unpacked.data))?;
+    }
     let mut recorded = record.clone();
     recorded.values.set("data-dir", Kind::Directory, path.display());
     recorded.write(&unpacked.data).map(|()| record)

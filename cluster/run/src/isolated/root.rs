@@ -114,6 +114,11 @@ impl Piece {
         match self {
             Self::Tree(tree, target) => (tree.attach_without_links(&resolved(&target)))
                 .with_context(cannot("mount at the node's", &target)),
+            // As after a change of the machine's time zone.
+            Self::Link(target, path) if fs::read_link(&path).is_ok_and(|own| own != target) => {
+                fs::remove_file(&path).with_context(cannot("replace the node's", &path))?;
+                Self::Link(target, path).place()
+            }
             Self::Link(_, path) if path.symlink_metadata().is_ok() => Ok(()),
             Self::Link(target, path) => (fs::create_dir_all(file::parent(&path)))
                 .and_then(|()| symlink(target, &path))
