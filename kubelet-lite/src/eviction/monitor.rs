@@ -45,12 +45,14 @@ async fn relieve_pressure(shared: &Shared) {
                 "the node's resource pressure has changed"
             );
         }
-        for first in shortages {
+        let spares =
+            shortages.iter().all(|one| one.signal != Signal::Disk || one.spares_small_pods);
+        for &first in &shortages {
             if leaving.delays(first, Instant::now()) || reclaim(shared, first).await {
                 break;
             }
             // A shortage that no eviction relieves must not hide the next one.
-            let Some((handle, used)) = choose(shared, first).await else { continue };
+            let Some((handle, used)) = choose(shared, first, spares).await else { continue };
             let waits = rank::is_within_request(&handle.pod(), first.signal, used)
                 && leaving.delays_within_request(first, Instant::now());
             // Images have gone meanwhile, and measuring the pods takes time.
@@ -117,8 +119,8 @@ async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
     is_pending
 }
 
-/// The pod that goes first, and its use of the resource.
-async fn choose(shared: &Shared, shortage: Shortage) -> Option<(Arc<Handle>, u64)> {
+/// The pod that goes first, and its use of the resource. `spares`: no other shortage of disk evicts small pods.
+async fn choose(shared: &Shared, shortage: Shortage, spares: bool) -> Option<(Arc<Handle>, u64)> {
     let (signal, root, mut ranked) = (shortage.signal, shared.layout.root().to_owned(), Vec::new());
     let unlinked = match signal {
         Signal::Disk => blocking(move || Unlinked::on_disk_of(&root)).await,
@@ -133,7 +135,7 @@ async fn choose(shared: &Shared, shortage: Shortage) -> Option<(Arc<Handle>, u64
         ranked.push((rank::rank(&pod, signal, used), handle, used));
     }
     let least = rank::least_use(shortage, &Vec::from_iter(ranked.iter().map(|(.., used)| *used)));
-    if least > 0 && ranked.iter().all(|(.., used)| *used < least) {
+    if spares && least > 0 && ranked.iter().all(|(.., used)| *used < least) {
         let message = "No pod is evicted, because none would free much of the disk: remove files from persistent \
                        volumes or from the host";
         let node = reference(&shared.config.node_name);

@@ -66,11 +66,10 @@ impl Tracker {
         shortages.sort_by_key(|shortage| (shortage.signal, shortage.is_soft));
         shortages.dedup_by(|later, first| later.is_like(first));
         // XFS and ZFS make inodes from free blocks, so a disk without any lacks inodes too.
-        if shortages
-            .iter()
-            .any(|one| one.signal == Signal::Disk && one.available < one.threshold / 10)
-        {
-            shortages.retain(|one| one.signal != Signal::Inodes);
+        let is_full =
+            |one: &&Shortage| one.signal == Signal::Disk && one.available < one.threshold / 10;
+        if let Some(blocks) = shortages.iter().find(is_full).map(|disk| disk.available / 4096) {
+            shortages.retain(|one| one.signal != Signal::Inodes || one.available < blocks);
         }
         shortages
     }
@@ -107,6 +106,22 @@ mod tests {
             let shortages = Tracker::default().update(&policy, &measure, Instant::now());
             assert_eq!(Vec::from_iter(shortages.iter().map(|one| one.signal)), expected);
         }
+    }
+
+    #[test]
+    fn a_full_table_of_inodes_is_told_beside_a_low_disk() {
+        let thresholds = vec![
+            Threshold::hard(Signal::Disk, Amount::Absolute(2 << 30)),
+            Threshold::hard(Signal::Inodes, Amount::Absolute(1000)),
+        ];
+        let policy = Policy { thresholds, ..Policy::keeping_free(0, 0) };
+        let measure = |signal| {
+            let available = if signal == Signal::Disk { 150 << 20 } else { 0 };
+            Some(Reading { available, capacity: 100 << 30 })
+        };
+        let shortages = Tracker::default().update(&policy, &measure, Instant::now());
+        let signals = Vec::from_iter(shortages.iter().map(|one| one.signal));
+        assert_eq!(signals, [Signal::Disk, Signal::Inodes]);
     }
 
     #[test]
