@@ -181,13 +181,16 @@ impl Bundle {
     /// Those of isolated nodes but the first.
     fn node_logs(&mut self, cluster: &LocalCluster) -> anyhow::Result<()> {
         let nodes = local::nodes::list(cluster)?.into_iter();
+        let mut outcome = Ok(());
         for node in nodes.filter(|node| node.log != cluster.log && node.log.exists()) {
             let mut source = Source::File { path: node.log, offset: 0 };
-            let lines = logs::tail(&mut source, MAX_LOG_LINES, &|_| true)?;
-            let text = lines.iter().map(|line| printable(&line.text) + "\n").collect();
-            self.texts.insert(format!("logs/nodes/{}.log", node.name), text);
+            let copied = logs::tail(&mut source, MAX_LOG_LINES, &|_| true).map(|lines| {
+                let text = lines.iter().map(|line| printable(&line.text) + "\n").collect();
+                self.texts.insert(format!("logs/nodes/{}.log", node.name), text);
+            });
+            outcome = outcome.and(copied);
         }
-        Ok(())
+        outcome
     }
 
     fn logs(&mut self, cluster: &LocalCluster, report: &Report) -> anyhow::Result<()> {
