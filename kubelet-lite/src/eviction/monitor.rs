@@ -127,6 +127,10 @@ async fn choose(shared: &Shared, shortage: Shortage, spares: bool) -> Option<(Ar
         Signal::Memory | Signal::Inodes | Signal::Pids => Unlinked::default(),
     };
     for (handle, pod) in candidates(shared) {
+        // It waits for admission and holds nothing. The status alone cannot tell: a full store accepts none.
+        if pod.status.start_time.is_none() && !has_containers(shared, &pod).await {
+            continue;
+        }
         let used = usage(shared, &pod, signal).await.unwrap_or_else(|error| {
             tracing::warn!(pod = pod.key(), %error, "pod not measured");
             0 // It stays a candidate, or the shortage might never end.
