@@ -45,8 +45,9 @@ async fn relieve_pressure(shared: &Shared) {
                 "the node's resource pressure has changed"
             );
         }
-        let spares =
-            shortages.iter().all(|one| one.signal != Signal::Disk || one.spares_small_pods);
+        let spares = shortages.iter().all(|one| {
+            !matches!(one.signal, Signal::Disk | Signal::Inodes) || one.spares_small_pods
+        });
         for &first in &shortages {
             if leaving.delays(first, Instant::now()) || reclaim(shared, first).await {
                 break;
@@ -119,7 +120,7 @@ async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
     is_pending
 }
 
-/// The pod that goes first, and its use of the resource. `spares`: no other shortage of disk evicts small pods.
+/// The pod that goes first, and its use of the resource. `spares`: no other shortage of the disk evicts small pods.
 async fn choose(shared: &Shared, shortage: Shortage, spares: bool) -> Option<(Arc<Handle>, u64)> {
     let (signal, root, mut ranked) = (shortage.signal, shared.layout.root().to_owned(), Vec::new());
     let unlinked = match signal {
