@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 /// The socket's name, and the place at which nodes have its directory.
 pub const SOCKET: &str = "loopback.sock";
-const DIRECTORY: &str = "/run/coracle-machine";
+pub const DIRECTORY: &str = "/run/coracle-machine";
 
 /// Requests that are served at a time. Further ones wait in the kernel's queue.
 const MAX_REQUESTS: usize = 32;

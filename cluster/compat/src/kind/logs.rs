@@ -52,7 +52,7 @@ fn write_containers(cluster: &LocalCluster, directory: &Path) -> anyhow::Result<
 /// The file's name and the API's path for each run that has a log. The mirror pods of components are in the bundle.
 fn logs_of(pod: &Value) -> Vec<(String, String)> {
     let (name, namespace) = (text(pod, "/metadata/name"), text(pod, "/metadata/namespace"));
-    if pod["metadata"]["annotations"]["kubernetes.io/config.mirror"].is_string()
+    if pod["metadata"]["annotations"][client::built_in::MIRROR].is_string()
         && namespace == "kube-system"
     {
         return Vec::new();

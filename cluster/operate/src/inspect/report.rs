@@ -301,7 +301,10 @@ impl Survey<'_, '_> {
         })?;
         self.pods(api, "", &events, &stops)?;
         self.each(api, "/apis/apps/v1/replicasets", |survey, set| survey.replica_set(&set))?;
-        self.each(api, "/api/v1/services", |survey, service| survey.service(&service))?;
+        // The machine does not reach the node ports of isolated nodes.
+        if !data_dir::is_isolated(self.path) {
+            self.each(api, "/api/v1/services", |survey, service| survey.service(&service))?;
+        }
         self.each(api, "/apis/networking.k8s.io/v1/ingresses", |survey, ingress| {
             survey.ingress(&ingress, events.get(text(&ingress, "/metadata/uid")));
         })
@@ -421,9 +424,6 @@ impl Survey<'_, '_> {
     }
 
     fn service(&mut self, service: &Value) {
-        if data_dir::is_isolated(self.path) {
-            return;
-        }
         // Without root, the host does not reach the addresses of its further nodes.
         let own = data_dir::node_name(self.path);
         let real = self.report.nodes.iter().filter(|node| node.ready && !node.simulated);

@@ -35,7 +35,6 @@ const NODE_PATHS: [&str; 5] =
 /// Has the directories of the files that a node writes to the machine, by their flags.
 const OUTPUTS: &str = "/run/coracle-outputs";
 const SERVER_TOKEN: &str = "/run/coracle-server-token";
-const SOCKETS: &str = "/run/coracle-machine";
 const PULL_RECORDS: &str = Entry::PullRecords.name();
 
 pub struct Plan {
@@ -99,7 +98,7 @@ impl Plan {
                 kubelet.join(PULL_RECORDS),
             ),
             Mount::writable(Entry::Volumes.at(path), VOLUMES),
-            Mount::writable(sockets(path), SOCKETS),
+            Mount::writable(sockets(path), network::loopback::DIRECTORY),
         ]
     }
 
