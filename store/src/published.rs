@@ -94,8 +94,10 @@ impl Published {
             let membership = self.membership.load_full();
             mailbox.put(View { applied: *applied, membership, state: state.clone() });
         }
+        let state = Arc::new(state);
+        self.state.store(Arc::clone(&state));
+        // Second, or a write that follows the news of space could still find the alarm.
         self.space.observe(&state);
-        self.state.store(Arc::new(state));
         self.applied_index.store(applied.index, Ordering::SeqCst);
         if self.applied_waiters.load(Ordering::SeqCst) > 0 {
             self.applied_moved.notify_waiters();

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use base::clock::Clock;
 use http::Request;
@@ -21,6 +22,8 @@ use super::rate::{Bucket, EventRate};
 
 /// Events that can wait to be written; upstream's broadcaster also queues 1,000.
 const QUEUE: usize = 1000;
+/// Time between the attempts to write an event to a full store.
+const FULL_PAUSE: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EventType {
@@ -222,9 +225,17 @@ impl Writer {
             .await
     }
 
-    /// The answer is not parsed: nothing reads it.
+    /// Waits for a full store, because the events of that time explain it. The answer is not parsed: nothing reads it.
     async fn send(&self, built: Result<Request<Vec<u8>>, request::Error>) -> kube::Result<()> {
-        self.client.request_text(built.map_err(kube::Error::BuildRequest)?).await.map(drop)
+        let request = built.map_err(kube::Error::BuildRequest)?;
+        loop {
+            match self.client.request_text(request.clone()).await {
+                Err(kube::Error::Api(status)) if status.code == 507 => {
+                    tokio::time::sleep(FULL_PAUSE).await;
+                }
+                outcome => return outcome.map(drop),
+            }
+        }
     }
 }
 

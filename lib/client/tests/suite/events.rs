@@ -61,6 +61,18 @@ async fn an_event_that_expired_is_created_anew() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_event_waits_for_a_full_store_and_for_no_other_refusal() {
+    let echo = || ok(json!({"metadata": {}, "involvedObject": {}}));
+    let script = Script::new([status(507, ""), status(403, "Forbidden"), echo()]);
+    let recorder = EventRecorder::start(script.client(), "kubelet", "", CancellationToken::new());
+    recorder.event(&web(), EventType::Warning, "Evicted", "low");
+    recorder.event(&web(), EventType::Normal, "Pulled", "there");
+    let seen = requests(&script, 3).await;
+    let reasons = Vec::from_iter(seen.iter().map(|request| &request.body["reason"]));
+    assert_eq!(reasons, ["Evicted", "Evicted", "Pulled"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_full_queue_drops_and_does_not_wait() {
     let script = Script::default();
     let recorder = EventRecorder::start(script.client(), "kubelet", "", CancellationToken::new());
