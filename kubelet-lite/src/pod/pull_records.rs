@@ -26,7 +26,7 @@ use sha2::{Digest, Sha256};
 
 use super::credentials::{PullCredentials, ServiceAccount, Source};
 use crate::checkpoint::entries;
-use crate::runtime::Reference;
+use crate::runtime::{Image, Reference};
 
 const API_VERSION: &str = "kubelet.config.k8s.io/v1beta1";
 /// Secrets, and service accounts, that one record remembers for a name, as upstream. The oldest are
@@ -71,12 +71,12 @@ struct Secret {
     credential_hash: String,
 }
 
-#[derive(Serialize)]
+#[derive(Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Intent<'a> {
-    kind: &'static str,
-    api_version: &'static str,
-    image: &'a str,
+struct Intent {
+    kind: String,
+    api_version: String,
+    image: String,
 }
 
 /// A pull under way. Dropped, it is over.
@@ -84,6 +84,7 @@ pub(crate) struct Pulling<'a> {
     records: &'a PullRecords,
     image: String,
     intent: File,
+    /// True if the intent outlasts this pull, because an image may be present without a record.
     is_kept: bool,
 }
 
@@ -95,10 +96,15 @@ impl PullRecords {
 
     /// True if a pod with these credentials may use an image that is present. Records that cannot be
     /// read allow nothing: the registry decides.
-    pub(crate) fn allow(&self, image: &str, id: &str, credentials: &[PullCredentials]) -> bool {
+    pub(crate) fn allow(
+        &self,
+        image: &str,
+        found: &Image,
+        credentials: &[PullCredentials],
+    ) -> bool {
         // In this order, because a pull writes its record before it removes its intent.
-        let has_no_intent = matches!(self.intent(image).try_exists(), Ok(false));
-        let record = match self.read(id) {
+        let has_no_intent = matches!(self.has_intent(image, found), Ok(false));
+        let record = match self.read(&found.id) {
             Ok(Some(record)) => record,
             Ok(None) => return has_no_intent, // Preloaded, or a pull was cut short.
             Err(error) => {
@@ -116,6 +122,21 @@ impl PullRecords {
             })
     }
 
+    /// True if a pull has begun under any name of the image, in any spelling.
+    fn has_intent(&self, image: &str, found: &Image) -> io::Result<bool> {
+        let names = found.tags.iter().chain(&found.digests).map(String::as_str).chain([image]);
+        let names = Vec::from_iter(names.map(identity));
+        for path in entries(&self.directory.join("pulling")).map_err(io::Error::other)? {
+            let bytes = file::optional(fs::read(path))?.unwrap_or_default();
+            // Any other file is one that is being written.
+            let intent = serde_json::from_slice::<Intent>(&bytes);
+            if intent.is_ok_and(|intent| names.contains(&identity(&intent.image))) {
+                return Ok(true);
+            }
+        }
+        self.intent(image).try_exists()
+    }
+
     /// The service accounts whose tokens got a provider's credentials for an image that is present.
     pub(crate) fn accounts(&self, image: &str, id: &str) -> Vec<ServiceAccount> {
         let mut record = self.read(id).ok().flatten().unwrap_or_default();
@@ -127,12 +148,16 @@ impl PullRecords {
     pub(crate) fn begin(&self, image: &str) -> io::Result<Pulling<'_>> {
         let (_lock, path) = (self.lock()?, self.intent(image));
         // A new file would lose the locks of other pulls.
-        if !path.try_exists()? {
-            write(&path, &Intent { kind: "ImagePullIntent", api_version: API_VERSION, image })?;
+        let is_known = path.try_exists()?;
+        if !is_known {
+            let (kind, api_version) = ("ImagePullIntent".into(), API_VERSION.into());
+            write(&path, &Intent { kind, api_version, image: image.into() })?;
         }
         let intent = File::open(path)?;
+        // A refusal must not clear the way to an image whose pull was cut short.
+        let is_kept = is_known && intent.try_lock().is_ok();
         intent.lock_shared()?;
-        Ok(Pulling { records: self, image: image.to_owned(), intent, is_kept: false })
+        Ok(Pulling { records: self, image: image.to_owned(), intent, is_kept })
     }
 
     /// Time since the last pull of an image; `None` for one that was imported or is built in.
@@ -183,15 +208,16 @@ impl PullRecords {
 }
 
 impl Pulling<'_> {
-    /// Ends a failed pull that may have left an image: the registry decides who may use it.
-    pub(crate) fn keep(mut self) {
-        self.is_kept = true;
+    /// Ends a failed pull, with the ids of the image before and after it. If this pull or one that was cut short
+    /// may have left the image, the registry decides who may use it.
+    pub(crate) fn failed(mut self, before: Option<&str>, after: Option<&str>) {
+        self.is_kept = after != before || (self.is_kept && after.is_some());
     }
 
     /// Records the credentials that the registry accepted; `None` for a pull without any.
     /// Returns true if the image had no record.
     pub(crate) fn succeeded(
-        &self,
+        &mut self,
         id: &str,
         namespace: &str,
         accepted: Option<&PullCredentials>,
@@ -229,6 +255,7 @@ impl Pulling<'_> {
         } else {
             File::open(self.records.pulled(id))?.set_modified(SystemTime::now())?;
         }
+        self.is_kept = false;
         Ok(old.is_none())
     }
 
@@ -279,6 +306,12 @@ fn name_of(image: &str) -> String {
     Reference::parse(image).map_or_else(|_| image.to_owned(), |reference| reference.name())
 }
 
+/// The image's name with its digest, or else with its tag.
+fn identity(image: &str) -> String {
+    let Ok(reference) = Reference::parse(image) else { return image.to_owned() };
+    format!("{} {}", reference.name(), reference.digest().or(reference.tag()).unwrap_or_default())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -289,69 +322,77 @@ mod tests {
         PullCredentials { source: Source::Secret("s".to_owned()), auth }
     }
 
+    fn image(id: &str) -> Image {
+        Image { id: id.to_owned(), tags: vec!["docker.io/a/b:1".to_owned()], ..Image::default() }
+    }
+
     #[test]
     fn a_private_image_is_for_accepted_credentials_alone() {
         let root = tempfile::tempdir().unwrap();
         let records = PullRecords::new(root.path());
         let (good, bad) = (credentials("good"), credentials("bad"));
-        assert!(records.allow("a/b:1", "id", &[]), "a preloaded image is for everybody");
-        let pull = records.begin("a/b:1").unwrap();
-        assert!(!records.allow("a/b:1", "id", &[]), "while it is pulled nobody knows");
+        assert!(records.allow("a/b:1", &image("id"), &[]), "a preloaded image is for everybody");
+        let mut pull = records.begin("a/b:1").unwrap();
+        assert!(!records.allow("a/b:1", &image("id"), &[]), "while it is pulled nobody knows");
         let now = || "2026-01-01T00:00:00Z".to_owned();
         assert!(pull.succeeded("id", "default", Some(&good), now()).unwrap());
         assert!(!pull.succeeded("id", "default", Some(&good), now()).unwrap());
         drop(pull);
         for records in [records, PullRecords::new(root.path())] {
             assert!(
-                records.allow("a/b:2", "id", std::slice::from_ref(&good)),
+                records.allow("a/b:2", &image("id"), std::slice::from_ref(&good)),
                 "tags do not matter"
             );
-            assert!(records.allow("docker.io/a/b:1", "id", &[bad.clone(), good.clone()]));
-            assert!(!records.allow("a/b:1", "id", std::slice::from_ref(&bad)));
-            assert!(!records.allow("a/b:1", "id", &[]));
-            assert!(!records.allow("a/other:1", "id", std::slice::from_ref(&good)));
+            assert!(records.allow("docker.io/a/b:1", &image("id"), &[bad.clone(), good.clone()]));
+            assert!(!records.allow("a/b:1", &image("id"), std::slice::from_ref(&bad)));
+            assert!(!records.allow("a/b:1", &image("id"), &[]));
+            assert!(!records.allow("a/other:1", &image("id"), std::slice::from_ref(&good)));
         }
         let records = PullRecords::new(root.path());
-        let pull = records.begin("a/b:1").unwrap();
+        let mut pull = records.begin("a/b:1").unwrap();
         pull.succeeded("id", "default", None, now()).unwrap();
-        assert!(records.allow("a/b:1", "id", &[]), "what anybody may pull anybody may use");
+        assert!(records.allow("a/b:1", &image("id"), &[]), "what anybody may pull anybody may use");
         let later = SystemTime::now() + 2 * TIME_RESOLUTION;
         records.retain(&["id".to_owned()], later);
-        assert!(!records.allow("a/other:1", "id", &[]));
+        assert!(!records.allow("a/other:1", &image("id"), &[]));
         records.retain(&[], later);
-        assert!(records.allow("a/other:1", "id", &[]));
+        assert!(records.allow("a/other:1", &image("id"), &[]));
     }
 
     #[test]
     fn a_pull_that_was_cut_short_is_no_preloaded_image() {
         let root = tempfile::tempdir().unwrap();
         let records = PullRecords::new(root.path());
-        records.begin("a/b:1").unwrap().keep();
+        records.begin("a/b:1").unwrap().failed(None, Some("id"));
         let records = PullRecords::new(root.path());
-        assert!(!records.allow("a/b:1", "id", &[]));
-        drop(records.begin("a/b:1").unwrap());
-        assert!(records.allow("a/b:1", "id", &[]), "nothing was pulled after all");
+        assert!(!records.allow("a/b:1", &image("id"), &[]));
+        assert!(!records.allow("sha256:1d", &image("id"), &[]), "nor under another of its names");
+        records.begin("a/b:1").unwrap().failed(Some("id"), Some("id"));
+        assert!(!records.allow("a/b:1", &image("id"), &[]), "nor after a refusal");
+        records.begin("a/b:1").unwrap().failed(None, None);
+        assert!(records.allow("a/b:1", &image("id"), &[]), "nothing was pulled after all");
         std::fs::create_dir_all(root.path().join("image_manager/pulled")).unwrap();
         std::fs::write(records.pulled("id"), "{").unwrap();
-        assert!(!records.allow("a/b:1", "id", &[]), "a damaged record allows nothing");
+        assert!(!records.allow("a/b:1", &image("id"), &[]), "a damaged record allows nothing");
     }
 
     #[test]
     fn no_kubelet_clears_the_way_to_an_image_that_another_pulls() {
         let root = tempfile::tempdir().unwrap();
         let [one, other] = [(); 2].map(|()| PullRecords::new(root.path()));
-        let pull = one.begin("a/b:1").unwrap();
+        let mut pull = one.begin("a/b:1").unwrap();
         drop(other.begin("a/b:1").unwrap());
-        assert!(!other.allow("a/b:1", "id", &[]), "the refused pull has left the intent");
+        assert!(!other.allow("a/b:1", &image("id"), &[]), "the refused pull has left the intent");
 
-        let succeed = || pull.succeeded("id", "default", Some(&credentials("good")), String::new());
+        let mut succeed =
+            || pull.succeeded("id", "default", Some(&credentials("good")), String::new());
         succeed().unwrap();
         File::open(one.pulled("id")).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
         let listed = SystemTime::now();
         succeed().unwrap();
         drop(pull);
         other.retain(&[], listed);
-        assert!(!other.allow("a/b:1", "id", &[]), "the list was older than the pull");
+        assert!(!other.allow("a/b:1", &image("id"), &[]), "the list was older than the pull");
         assert!(!one.intent("a/b:1").exists());
     }
 
@@ -368,7 +409,7 @@ mod tests {
         );
         let record = r#"{"kind":"ImagePulledRecord","apiVersion":"kubelet.config.k8s.io/v1beta1","lastUpdatedTime":"2026-01-01T00:00:00Z","imageRef":"testimageref","credentialMapping":{"docker.io/a/public":{"nodePodsAccessible":true}}}"#;
         std::fs::write(path, record).unwrap();
-        assert!(records.allow("a/public", "testimageref", &[]));
-        assert!(!records.allow("a/private", "testimageref", &[]));
+        assert!(records.allow("a/public", &image("testimageref"), &[]));
+        assert!(!records.allow("a/private", &image("testimageref"), &[]));
     }
 }

@@ -60,15 +60,13 @@ pub(crate) async fn pull_and_record(
     let (found, faults) = node.find(&image, root, Some((&shared.client, &*pod))).await;
     credentials.extend(found);
     let before = id_of(runtime, &image).await;
-    let pulling = shared.pull_records.begin(&image).map_err(failed)?;
+    let mut pulling = shared.pull_records.begin(&image).map_err(failed)?;
     let name = image.as_str();
     let pull = move |auth: Option<PullAuth>| runtime.pull_image(name, auth);
     let (pulled, accepted) = match pull_with(name, &credentials, &faults, pull).await {
         Ok(pulled) => pulled,
         Err(error) => {
-            if id_of(runtime, &image).await != before {
-                pulling.keep(); // It was pulled, and could not be unpacked, say.
-            }
+            pulling.failed(before.as_deref(), id_of(runtime, &image).await.as_deref());
             return Err(error);
         }
     };

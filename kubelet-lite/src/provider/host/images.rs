@@ -46,7 +46,7 @@ impl Images {
         let is_present = present.is_some();
         let mut usable = present.filter(|_| policy != PullPolicy::Always);
         if let Some(image) = &usable
-            && !may_use(scope, pod, &spec.image, &image.id, &credentials).await
+            && !may_use(scope, pod, &spec.image, image, &credentials).await
         {
             usable = None;
         }
@@ -149,14 +149,14 @@ async fn may_use(
     scope: &Scope,
     pod: &Pod,
     image: &str,
-    id: &str,
+    found: &Image,
     secrets: &[PullCredentials],
 ) -> bool {
     let records = &scope.shared.pull_records;
-    if records.allow(image, id, secrets) {
+    if records.allow(image, found, secrets) {
         return true;
     }
-    let accounts = records.accounts(image, id);
+    let accounts = records.accounts(image, &found.id);
     if accounts.is_empty() {
         return false;
     }
