@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::Read;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use base::error::chain;
@@ -20,7 +20,7 @@ use nix::unistd::{Pid, pipe2};
 use super::executor::PodExecutor;
 use super::oci::Oci;
 use super::output::{Output, ShimEnds};
-use super::stage::Stage;
+use super::stage::{self, Stage};
 use super::{causes, device_filter, terminal};
 use crate::containers::cgroup;
 use crate::containers::directory::{SECCOMP_FILE, read};
@@ -52,15 +52,18 @@ impl Child<'_> {
         let (spec, launch) = (self.spec()?, Launch::load(self.bundle)?);
         chown(&output, &spec, &launch)?;
         let _stage = Stage::enter(&launch, &launch.staged)?;
+        let bundle = self.bundle_for_hooks(&spec, &launch)?;
         if let Some(program) = &launch.program {
-            return Oci { program, child: self }.start(output).map_err(|error| error.to_string());
+            return Oci { program, child: self }
+                .start(&bundle, output)
+                .map_err(|error| error.to_string());
         }
         let (errors, mut executor, writer) = self.executor(&spec)?;
         executor.is_first = true;
         executor.covers_dev = launch.defers_dev;
         let builder = self
             .builder(executor, output.child_stdin, output.child_stdout, output.child_stderr)?
-            .as_init(self.bundle)
+            .as_init(bundle)
             .with_systemd(false)
             .as_sibling(false);
         let built = causes::explained(working_directory(&spec), || builder.build());
@@ -110,6 +113,7 @@ impl Child<'_> {
         // Runtimes look for the root, which a user namespace has first on the stage.
         let root = launch.staged.get(..1).filter(|_| launch.users.is_some());
         let _stage = Stage::enter(&launch, root.unwrap_or_default())?;
+        self.bundle_for_hooks(&spec, &launch)?;
         let started = match &launch.program {
             Some(program) => Oci { program, child: self }
                 .exec(&process, output)
@@ -158,6 +162,16 @@ impl Child<'_> {
     fn spec(&self) -> Result<Spec, String> {
         let path = self.bundle.join("config.json");
         Spec::load(&path).map_err(|error| format!("{}: {}", path.display(), chain(&error)))
+    }
+
+    /// Hooks read `config.json`, some as the root of the pod's user namespace. That user gets a copy on the stage,
+    /// where the runtime then looks for it at each call.
+    fn bundle_for_hooks(&self, spec: &Spec, launch: &Launch) -> Result<PathBuf, String> {
+        let (Some((ids, _)), Some(_)) = (&launch.users, spec.hooks()) else {
+            return Ok(self.bundle.to_owned());
+        };
+        stage::show_bundle(self.bundle, ids.first)
+            .map_err(|error| format!("copy config.json: {error}"))
     }
 
     /// The process of the container with another command.

@@ -30,9 +30,9 @@ pub(super) struct Oci<'a> {
 }
 
 impl Oci<'_> {
-    pub(super) fn start(&self, output: Output) -> io::Result<(i32, ShimEnds)> {
+    pub(super) fn start(&self, bundle: &Path, output: Output) -> io::Result<(i32, ShimEnds)> {
         let mut create = self.command("create");
-        create.arg("--bundle").arg(self.child.bundle);
+        create.arg("--bundle").arg(bundle);
         let created = self.spawn(create, output)?;
         let pid = nix::unistd::Pid::from_raw(created.0);
         self.run(self.command("start")).inspect_err(|_| _ = kill(pid, SIGKILL))?;

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, setns, unshare};
@@ -54,6 +54,19 @@ impl Drop for Stage {
             .expect("a single thread may go back where it was");
         let _ = std::env::set_current_dir(&self.directory);
     }
+}
+
+/// Makes a bundle on the stage, which has to be entered, with a `config.json` that only `owner` reads.
+pub(super) fn show_bundle(bundle: &Path, owner: u32) -> io::Result<PathBuf> {
+    let shown = Path::new(STAGE).join("bundle");
+    let file = shown.join("config.json");
+    std::fs::create_dir(&shown)?;
+    std::fs::copy(bundle.join("config.json"), &file)?;
+    for (path, mode) in [(&file, 0o400), (&shown, 0o500)] {
+        std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(mode))?;
+        std::os::unix::fs::chown(path, Some(owner), Some(owner))?;
+    }
+    Ok(shown)
 }
 
 /// The shim's own ids, while it creates files as a pod's root: an idmapped volume refuses the host's.

@@ -1,6 +1,8 @@
 //! OCI hooks, as the CDI files of GPUs have them, under libcontainer and under runc.
 
-use runtime_contract::{Hook, HookStage, Runtime};
+use std::time::Duration;
+
+use runtime_contract::{Hook, HookStage, IdRange, Runtime};
 
 use super::support::{Node, eventually};
 
@@ -50,10 +52,23 @@ async fn hooks_run_in_order(node: &Node) {
     }
 }
 
+async fn a_hook_finds_the_root_in_a_user_namespace(node: &Node) {
+    let mut config = node.sandbox_config("users");
+    config.users = Some(IdRange { first: 1 << 20 });
+    let sandbox = node.runtime.run_pod_sandbox(config).await.expect("a sandbox");
+    let mut config = node.container_config("users", &["sleep", "600"]);
+    config.hooks = vec![hook(HookStage::CreateContainer, LINK)];
+    let id = node.run(&sandbox, config).await;
+    let command = ["cat", "/libgpu.so"].map(str::to_owned);
+    let read = node.runtime.exec_sync(&id, &command, Duration::from_secs(60)).await;
+    assert_eq!(read.expect("an exec").stdout, b"users\n");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn hooks_prepare_a_container_or_keep_it_from_starting() {
     let node = Node::start().await;
     hooks_run_in_order(&node).await;
+    a_hook_finds_the_root_in_a_user_namespace(&node).await;
     node.finish().await;
 }
 
@@ -64,5 +79,6 @@ async fn hooks_do_the_same_under_runc() {
     node.config.handlers.0.insert(String::new(), tests::require_tool("runc"));
     node.reopen().await;
     hooks_run_in_order(&node).await;
+    a_hook_finds_the_root_in_a_user_namespace(&node).await;
     node.finish().await;
 }
