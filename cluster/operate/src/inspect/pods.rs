@@ -173,16 +173,24 @@ impl Case<'_> {
         for detail in [text(end, "/message"), killer.unwrap_or_default()] {
             cause.extend((!detail.is_empty()).then(|| format!("; {}", detail.trim())));
         }
+        let runs = status["state"]["running"].is_object();
         let (reason, message) = match status["restartCount"].as_u64().unwrap_or_default() {
             _ if self.pod["spec"]["restartPolicy"] == "Never" => {
                 ("Failed", format!("container {name} has failed: {cause}"))
             }
+            // The count also has the restarts with its node, so one crash may be all.
+            restarts if runs => (
+                "Restarted",
+                format!(
+                    "container {name} has crashed, and runs again (restarts: {restarts}): {cause}"
+                ),
+            ),
             restarts => (
                 "CrashLoopBackOff",
                 format!("container {name} keeps crashing (restarts: {restarts}): {cause}"),
             ),
         };
-        let previous = if status["state"]["running"].is_object() { " --previous" } else { "" };
+        let previous = if runs { " --previous" } else { "" };
         let kubectl = &self.commands.kubectl;
         self.problem(
             reason,
@@ -382,6 +390,7 @@ mod tests {
                 "has stopped it (exit code 0); PostStartHook failed",
             ),
             (&again, &none, 10, "-c app --previous"),
+            (&again, &none, 10, "Restarted: container app has crashed, and runs again"),
             (&again, &none, 70, "Starting"),
             (&killed, &none, 10, "Starting"),
             (&rebooted, &none, 10, "Starting"),
