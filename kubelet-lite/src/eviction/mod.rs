@@ -1,12 +1,14 @@
 //! Eviction of pods from a node that is short of memory, disk or process ids, and of pods that exceed
 //! their limits of local storage. Reasons and messages are upstream's.
 //!
-//! `monitor` measures and acts; `tracker`, `leaving`, `rank` and `limits` decide.
+//! `monitor` measures and acts; `pace`, `tracker`, `leaving`, `cause`, `rank` and `limits` decide.
 
+mod cause;
 pub mod disk;
 mod leaving;
 mod limits;
 mod monitor;
+mod pace;
 mod policy;
 mod rank;
 mod signal;

@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 
 use client::EventType::Warning;
 
+use super::cause::Sample;
 use super::disk::PodUsage;
 use super::leaving::Leaving;
 use super::tracker::{Shortage, Tracker};
 use super::unlinked::Unlinked;
-use super::{REASON, Signal, limits, rank};
+use super::{REASON, Signal, limits, pace, rank};
 use crate::checkpoint::blocking;
 use crate::node::registration::reference;
 use crate::pod::disruption::Disruption;
@@ -31,10 +32,11 @@ async fn relieve_pressure(shared: &Shared) {
     let (limit, pods) = (shared.config.of_pods(), || shared.config.runtime.pods_usage());
     let measure =
         |signal: Signal| signal.tightest(signal.measure(shared.layout.root()), &limit, &pods);
-    let mut leaving = Leaving::default();
+    let (mut leaving, mut before) = (Leaving::default(), None);
     loop {
         // Before the measurement, which must show the effect of each eviction that counts as done.
         leaving.update(unfinished_evictions(shared).await, Instant::now());
+        let (available, threshold) = disk_space(shared);
         let shortages = tracker.update(policy, &measure, Instant::now());
         let pressure = tracker.pressure();
         if shared.observe(|node| node.pressure = pressure) {
@@ -53,7 +55,9 @@ async fn relieve_pressure(shared: &Shared) {
                 break;
             }
             // A shortage that no eviction relieves must not hide the next one.
-            let Some((handle, used)) = choose(shared, first, spares).await else { continue };
+            let Some((handle, used)) = choose(shared, first, spares, &mut before).await else {
+                continue;
+            };
             let waits = rank::is_within_request(&handle.pod(), first.signal, used)
                 && leaving.delays_within_request(first, Instant::now());
             // Images have gone meanwhile, and measuring the pods takes time.
@@ -63,7 +67,41 @@ async fn relieve_pressure(shared: &Shared) {
             }
             break;
         }
-        tokio::time::sleep(policy.interval).await;
+        if available >= pace::near(threshold) {
+            before = None;
+        } else if before.is_none() && available >= threshold {
+            before = Some(sample(available, &measure_pods(shared, Signal::Disk).await));
+            let [available, threshold] = [available >> 20 << 20, threshold].map(rank::quantity);
+            let message = format!(
+                "{available} of disk space are left, and evictions begin below {threshold}"
+            );
+            shared.events.event_about(
+                reference(&shared.config.node_name),
+                Warning,
+                "DiskSpaceLow",
+                message,
+            );
+        }
+        let falls = fall_below(shared, pace::mark(available, threshold));
+        // Either ends the pause.
+        let _ = tokio::time::timeout(policy.interval, falls).await;
+    }
+}
+
+/// Free space and its threshold, in bytes.
+fn disk_space(shared: &Shared) -> (u64, u64) {
+    Signal::Disk.measure(shared.layout.root()).map_or((0, 0), |disk| {
+        (disk.available, shared.config.eviction.disk_threshold(disk.capacity))
+    })
+}
+
+async fn fall_below(shared: &Shared, mark: u64) {
+    loop {
+        let (available, _) = disk_space(shared);
+        if available < mark {
+            return;
+        }
+        tokio::time::sleep(pace::pause(available, mark).min(shared.config.eviction.interval)).await;
     }
 }
 
@@ -120,9 +158,9 @@ async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
     is_pending
 }
 
-/// The pod that goes first, and its use of the resource. `spares`: no other shortage of the disk evicts small pods.
-async fn choose(shared: &Shared, shortage: Shortage, spares: bool) -> Option<(Arc<Handle>, u64)> {
-    let (signal, root, mut ranked) = (shortage.signal, shared.layout.root().to_owned(), Vec::new());
+/// The pods that can be evicted, each with its use of the resource.
+async fn measure_pods(shared: &Shared, signal: Signal) -> Vec<(Arc<Handle>, u64)> {
+    let (root, mut found) = (shared.layout.root().to_owned(), Vec::new());
     let unlinked = match signal {
         Signal::Disk => blocking(move || Unlinked::on_disk_of(&root)).await,
         Signal::Memory | Signal::Inodes | Signal::Pids => Unlinked::default(),
@@ -136,18 +174,38 @@ async fn choose(shared: &Shared, shortage: Shortage, spares: bool) -> Option<(Ar
             tracing::warn!(pod = pod.key(), %error, "pod not measured");
             0 // It stays a candidate, or the shortage might never end.
         });
-        let used = used.saturating_add(unlinked.bytes_of(pod.uid()));
-        ranked.push((rank::rank(&pod, signal, used), handle, used));
+        found.push((handle, used.saturating_add(unlinked.bytes_of(pod.uid()))));
     }
-    let least = rank::least_use(shortage, &Vec::from_iter(ranked.iter().map(|(.., used)| *used)));
-    if spares && least > 0 && ranked.iter().all(|(.., used)| *used < least) {
-        let message = "No pod is evicted, because none would free much of the disk: remove files from persistent \
-                       volumes or from the host";
-        let node = reference(&shared.config.node_name);
-        shared.events.event_about(node, Warning, "NothingToEvict", message.to_owned());
+    found
+}
+
+/// `available` is from before the pods' measurement, so that what they have written since is not blamed on others.
+fn sample(available: u64, uses: &[(Arc<Handle>, u64)]) -> Sample {
+    let pods = uses.iter().map(|(handle, used)| (handle.pod().uid().to_owned(), *used));
+    Sample { available, pods: pods.collect() }
+}
+
+/// The pod that goes first, and its use of the resource. `spares`: no other shortage of the disk evicts small pods.
+async fn choose(
+    shared: &Shared,
+    shortage: Shortage,
+    spares: bool,
+    before: &mut Option<Sample>,
+) -> Option<(Arc<Handle>, u64)> {
+    let mut uses = measure_pods(shared, shortage.signal).await;
+    if shortage.spares_small_pods {
+        let now = sample(shortage.available, &uses);
+        let counted = now.counted(before.get_or_insert_with(|| now.clone()), shortage.threshold);
+        let least = rank::least_use(shortage, &Vec::from_iter(counted.values().copied()));
+        uses.retain(|(handle, _)| counted.get(handle.pod().uid()) >= Some(&least));
+        if spares && uses.is_empty() {
+            let message = "No pod is evicted, because that would not end the lack of disk space: delete a claim, or \
+                           remove files from persistent volumes or from the host";
+            let node = reference(&shared.config.node_name);
+            shared.events.event_about(node, Warning, "NothingToEvict", message.to_owned());
+        }
     }
-    ranked.retain(|(.., used)| *used >= least);
-    ranked.into_iter().min_by_key(|(rank, ..)| *rank).map(|(_, handle, used)| (handle, used))
+    uses.into_iter().min_by_key(|(handle, used)| rank::rank(&handle.pod(), shortage.signal, *used))
 }
 
 fn evict(shared: &Shared, handle: &Handle, shortage: Shortage, used: u64) {

@@ -11,7 +11,7 @@ use super::Signal;
 const SERVER_FREE_DISK_BYTES: u64 = 2 << 30;
 /// Free space from which a full store accepts writes again, once it has used up its reserve. With a lower
 /// threshold, a pod could keep the cluster read-only and never be evicted.
-const STORE_FREE_DISK_BYTES: u64 = 64 << 20;
+pub(super) const STORE_FREE_DISK_BYTES: u64 = 64 << 20;
 /// Upstream's default.
 const SERVER_TRANSITION_PERIOD: Duration = Duration::from_secs(300);
 
@@ -22,7 +22,7 @@ pub struct Policy {
     pub transition_period: Duration,
     /// Longest grace period of a pod that a soft threshold evicts; its own if negative.
     pub max_pod_grace_seconds: i64,
-    /// Time between measurements.
+    /// Longest time between measurements.
     pub interval: Duration,
 }
 
@@ -49,6 +49,12 @@ impl Policy {
     pub fn of_server(disk_bytes: u64) -> Self {
         let policy = Self::keeping_free(disk_bytes, SERVER_FREE_DISK_BYTES);
         Self { transition_period: SERVER_TRANSITION_PERIOD, ..policy }
+    }
+
+    /// The highest threshold of free space on a disk of this size; 0 if there is none.
+    pub(super) fn disk_threshold(&self, disk_bytes: u64) -> u64 {
+        let of_disk = self.thresholds.iter().filter(|rule| rule.signal == Signal::Disk);
+        of_disk.map(|rule| rule.minimum.of(disk_bytes)).max().unwrap_or(0)
     }
 
     /// Keeps 5 % of a disk of this size free, but no more than `most`. Upstream's 10 to 15 % would

@@ -16,7 +16,7 @@ pub fn least_use(shortage: Shortage, uses: &[u64]) -> u64 {
     let large = shortage.threshold / SMALL_DIVISOR;
     let small = uses.iter().copied().filter(|used| *used < large);
     let are_the_cause = small.fold(0, u64::saturating_add) >= shortage.threshold;
-    if shortage.spares_small_pods && !are_the_cause { large } else { 0 }
+    if are_the_cause { 0 } else { large }
 }
 
 /// The least goes first: pods that use more than they request, by priority, then by the excess.
@@ -76,17 +76,16 @@ mod tests {
 
     #[test]
     fn small_pods_go_only_if_they_are_the_cause() {
-        for (spares_small_pods, uses, least) in [
-            (true, vec![1, 9], 10),
-            (true, vec![1, 500], 10),
-            (true, vec![9; 12], 0),
-            (true, [vec![9; 12], vec![11]].concat(), 0),
-            (false, vec![1, 9], 0),
+        for (uses, least) in [
+            (vec![1, 9], 10),
+            (vec![1, 500], 10),
+            (vec![9; 12], 0),
+            ([vec![9; 12], vec![11]].concat(), 0),
         ] {
             let shortage = Shortage {
                 signal: Signal::Disk,
                 is_soft: false,
-                spares_small_pods,
+                spares_small_pods: true,
                 threshold: 100,
                 available: 0,
             };
