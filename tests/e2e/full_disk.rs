@@ -7,6 +7,7 @@ use std::process::Command;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use serde_json::json;
 use tests::{Process, coracle, eventually, isolate_network, isolate_run, kubectl, run, until};
 
 /// Takes the last block of the disk.
@@ -171,6 +172,67 @@ fn a_pod_that_fills_the_disk_is_evicted_alone_and_the_cluster_goes_on() {
 #[test]
 fn a_pod_that_fills_the_disk_with_a_deleted_file_is_evicted_alone() {
     evicts_the_filler_alone("{ rm /file; cat /dev/zero; sleep 1000; } >/file 2>/dev/null &");
+}
+
+#[test]
+fn a_claim_that_fills_the_disk_evicts_no_pod_and_can_be_deleted() {
+    isolate_network();
+    isolate_run();
+    let (disk, cache) = (tempfile::tempdir().expect("made"), tempfile::tempdir().expect("made"));
+    let mount = ["-t", "tmpfs", "-o", "size=384m", "small"];
+    run(Command::new("mount").args(mount).arg(disk.path()), "").ok();
+    let data_dir = disk.path().join("data");
+    let ask_with = |line: &str, input: &str| {
+        let args: Vec<&str> = line.split('|').collect();
+        run(&mut kubectl(&data_dir.join("admin.kubeconfig"), cache.path(), &args), input)
+    };
+    let ask = |line: &str| ask_with(line, "");
+    let (process, _) = start_with("server", "--runtime=containers", &data_dir, 7001);
+    let names = ["early", "kept", "late"];
+    for name in names {
+        let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}});
+        let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec});
+        ask_with("create|-f|-", &claim.to_string()).ok();
+    }
+    let spec = json!({"spec": {
+        "volumes": names.map(|name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}})),
+        "containers": [{"name": "c", "image": "coracle/hello:1",
+            "volumeMounts": names.map(|name| json!({"name": name, "mountPath": format!("/{name}")}))}],
+    }});
+    for pod in ["bystander".to_owned(), format!("filler|--overrides={spec}")] {
+        eventually("a pod", || ask(&format!("run|{pod}|--image=coracle/hello:1")).succeeded());
+    }
+    ask("wait|--for=condition=Ready|pod|--all|--timeout=80s").ok();
+    // Enough for an eviction, if that helped.
+    ask_with("exec|-i|bystander|--|sh|-c|cat >/file", &"x".repeat(8 << 20)).ok();
+    let volume = ask("get|pvc/late|-o=jsonpath={.spec.volumeName}").ok();
+    let volume = data_dir.join("volumes").join(volume);
+    ask("delete|pvc|early|--wait=false").ok();
+    for (free_mib, event) in [(100, "DiskSpaceLow"), (56, "NothingToEvict")] {
+        let room = nix::sys::statvfs::statvfs(disk.path()).expect("a disk");
+        let length = room.blocks_available() * room.fragment_size() - (free_mib << 20);
+        let mut file = File::create(volume.join(event)).expect("made");
+        io::copy(&mut io::Read::take(io::repeat(1), length), &mut file).expect("there is room");
+        eventually(event, || ask("get|events").stdout.contains(event));
+    }
+    ask("exec|filler|--|sh|-c|cat /dev/zero >/late/second");
+    eventually("a refusal", || {
+        let answer = ask("annotate|--overwrite|pod/filler|probe=1");
+        ask("annotate|pod/filler|probe-");
+        answer.stderr.contains("read-only")
+    });
+    assert!(ask("delete|pvc|late").err().contains("a claim that no pod uses"));
+    ask("exec|bystander|--|sh|-c|test -s /file").ok();
+    ask("delete|pod|filler|--force").ok();
+    ask("delete|pvc|late").ok();
+    eventually("a write", || ask("create|configmap|later").succeeded());
+    eventually("the end of both volumes", || {
+        ask("get|pv|-o=jsonpath={.items[*].spec.claimRef.name}").ok() == "kept"
+    });
+    assert_eq!(fs::read_dir(data_dir.join("volumes")).expect("listed").count(), 1);
+    ask("exec|bystander|--|sh|-c|test -s /file").ok();
+    stop(process, &data_dir);
+    run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
 }
 
 #[test]

@@ -24,6 +24,9 @@ const GRACE_SKIPPED: &str =
 const FORCE_HINT: &str = "; meanwhile `kubectl delete pod --force` removes a pod without finalizers, \
                           and gives it no time to end in order";
 
+const CLAIM_HINT: &str = "; meanwhile only a claim that no pod uses and that has no further finalizer can be \
+                          deleted, and `kubectl delete pod --force` removes its pods";
+
 /// Result of a delete request.
 #[derive(Clone, Debug)]
 pub enum Deleted {
@@ -47,6 +50,7 @@ impl Registry {
         let mut current = self.storage.get(&key).await?;
         // A full store takes removals, but no marks.
         let mut is_store_full = false;
+        let is_claim = scope.kind.is("", "persistentvolumeclaims");
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
             let stored = read_value(&kv)?;
@@ -74,7 +78,11 @@ impl Registry {
                 };
                 self.admit(write, None, warnings).await?;
             }
-            let planned = plan(row, &old, options, now);
+            let unprotected = match is_store_full && is_claim {
+                true => self.unprotected(&old).await?,
+                false => None,
+            };
+            let planned = plan(row, unprotected.as_ref().unwrap_or(&old), options, now);
             let gone = matches!(planned, DeletePlan::Remove);
             let (action, value) = match planned {
                 DeletePlan::Wait => {
@@ -124,9 +132,12 @@ impl Registry {
                 releases,
             };
             let committed = match self.commit(commit).await {
-                Err(mut refusal) if refusal.code == 507 && row.strategy.has_grace_period() => {
+                Err(mut refusal)
+                    if refusal.code == 507 && (is_claim || row.strategy.has_grace_period()) =>
+                {
                     if is_store_full {
-                        refusal.message.push_str(if is_direct { FORCE_HINT } else { "" });
+                        let hint = if is_claim { CLAIM_HINT } else { FORCE_HINT };
+                        refusal.message.push_str(if is_direct { hint } else { "" });
                         return Err(refusal);
                     }
                     (is_store_full, current) = (true, Some(kv));

@@ -18,6 +18,7 @@
 mod apply;
 mod body;
 mod bounds;
+mod claim_protection;
 pub mod conversion;
 mod convert;
 mod core;

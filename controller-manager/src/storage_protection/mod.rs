@@ -6,4 +6,6 @@
 mod controller;
 mod plan;
 
+pub(crate) use controller::CLAIM_FINALIZER;
 pub use controller::run;
+pub(crate) use plan::mounts;

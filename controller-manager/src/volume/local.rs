@@ -19,7 +19,7 @@ use crate::error::{Error, Result};
 use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 
-const NAME: &str = "coracle.io/local-path";
+pub(super) const NAME: &str = "coracle.io/local-path";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Keeps a volume that is deleted before its claim until its directory is removed.
@@ -71,7 +71,7 @@ impl LocalVolumes {
     }
 
     /// A directory that came back after a power cut would have no volume, and would stay for ever.
-    async fn remove_directory(&self, path: &Path) -> io::Result<()> {
+    pub(super) async fn remove_directory(&self, path: &Path) -> io::Result<()> {
         match fs::remove_dir_all(path).await {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => {

@@ -5,6 +5,7 @@
 
 mod binder;
 mod ephemeral;
+mod full_store;
 mod hollow;
 mod local;
 mod orders;

@@ -159,6 +159,11 @@ impl Life<'_> {
         );
         let ports = PartPorts { exposure, store_pages, tls: tls.kubelet.clone() };
         maintenance.start(&cluster, data_dir, rotation, tls);
+        super::space::free_volumes(
+            &maintenance.stage,
+            &cluster,
+            options.local_volumes(data_dir.path()),
+        );
         Ok(Running {
             cluster,
             nodes,

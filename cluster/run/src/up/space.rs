@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use client::{EventRecorder, EventType};
+use controller_manager::LocalVolumes;
 use local::reserve;
 use tokio::sync::watch;
 
@@ -18,6 +19,8 @@ pub const READ_ONLY: &str = "the cluster is read-only, because a server's disk o
     is full: free disk space or delete objects, and it recovers automatically";
 /// Pause between the attempts at a write that was put off.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time between the searches for volumes of deleted claims.
+const VOLUMES_PAUSE: Duration = Duration::from_secs(3);
 
 /// Makes a write of the start. If there is no space, the job `name` repeats it until it succeeds: the start
 /// has to end, because the API is needed to make room.
@@ -69,6 +72,22 @@ pub fn follow(stage: &Stage, cluster: &ControlPlane, data_dir: &Path, events: Ev
             reserve::refill(&data_dir);
             events.event_about(node.clone(), EventType::Warning, "StoreWasFull", note);
         }))
+    });
+}
+
+/// Frees the volumes of claims that are deleted while the store is full, since they may be what fills its disk.
+pub fn free_volumes(stage: &Stage, cluster: &ControlPlane, volumes: Option<LocalVolumes>) {
+    let (ClusterStore::Member(store), Some(volumes)) = (&cluster.store, volumes) else { return };
+    let with = (store.out_of_space(), volumes, cluster.admin());
+    stage.job("space", with, |(mut alarm, volumes, admin), stop| {
+        stop.run_until_cancelled_owned(async move {
+            while alarm.wait_for(|raised| *raised).await.is_ok() {
+                if let Err(error) = volumes.free_deleted(&admin).await {
+                    tracing::warn!(%error, "the volumes of deleted claims stay");
+                }
+                tokio::time::sleep(VOLUMES_PAUSE).await;
+            }
+        })
     });
 }
 
