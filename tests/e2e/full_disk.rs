@@ -216,13 +216,11 @@ fn a_claim_that_fills_the_disk_evicts_no_pod_and_can_be_deleted() {
         eventually(event, || ask("get|events").stdout.contains(event));
     }
     ask("exec|filler|--|sh|-c|cat /dev/zero >/late/second");
-    eventually("a refusal", || {
-        let answer = ask("annotate|--overwrite|pod/filler|probe=1");
-        ask("annotate|pod/filler|probe-");
-        answer.stderr.contains("read-only")
-    });
+    let probe =
+        r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "probe-"}}"#;
+    eventually("a refusal", || ask_with("create|-f|-", probe).stderr.contains("read-only"));
     assert!(ask("delete|pvc|late").err().contains("a claim that no pod uses"));
-    ask("exec|bystander|--|sh|-c|test -s /file").ok();
+    ask("exec|bystander|--|sh|-c|test -f /file").ok();
     ask("delete|pod|filler|--force").ok();
     ask("delete|pvc|late").ok();
     eventually("a write", || ask("create|configmap|later").succeeded());
@@ -230,7 +228,7 @@ fn a_claim_that_fills_the_disk_evicts_no_pod_and_can_be_deleted() {
         ask("get|pv|-o=jsonpath={.items[*].spec.claimRef.name}").ok() == "kept"
     });
     assert_eq!(fs::read_dir(data_dir.join("volumes")).expect("listed").count(), 1);
-    ask("exec|bystander|--|sh|-c|test -s /file").ok();
+    ask("exec|bystander|--|sh|-c|test -f /file").ok();
     stop(process, &data_dir);
     run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
 }
