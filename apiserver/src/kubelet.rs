@@ -1,12 +1,9 @@
 //! The way to a node's kubelet.
 
-use std::collections::BTreeSet;
-
 use certs::LiveClient;
 use objects::fields::{items, number, text};
 use resources::Status;
 use serde_json::Value;
-use tokio::sync::watch;
 
 use crate::outbound::{Destination, Tls};
 
@@ -16,13 +13,11 @@ const DEFAULT_KUBELET_PORT: u16 = 10250;
 #[derive(Clone, Default)]
 pub struct KubeletClient {
     tls: Option<LiveClient>,
-    /// Nodes at further addresses of this process, which serve with the certificate of its own node.
-    pub neighbours: watch::Sender<BTreeSet<String>>,
 }
 
 impl KubeletClient {
     pub fn new(tls: Option<LiveClient>) -> Self {
-        Self { tls, neighbours: watch::Sender::default() }
+        Self { tls }
     }
 
     /// The kubelet of a Node, with the apiserver's client certificate.
@@ -39,9 +34,7 @@ impl KubeletClient {
         // A kubelet whose address is shared or unproven has a certificate without it.
         let name = text(node, "metadata.name");
         let other_name = Some(certs::node::reserved_name(name));
-        let is_neighbour = self.neighbours.borrow().contains(name);
-        let server_name = if is_neighbour { "localhost".to_owned() } else { host.clone() };
-        let tls = Some(Tls { config: tls.current(), server_name, other_name });
+        let tls = Some(Tls { config: tls.current(), server_name: host.clone(), other_name });
         Ok(Destination { host, port, tls })
     }
 }

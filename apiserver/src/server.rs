@@ -188,12 +188,6 @@ impl ApiServer {
         self.tasks.failed().await
     }
 
-    /// Names the further nodes of this process. Their kubelets are verified as `localhost`, a name that no node
-    /// gets a certificate for through the API.
-    pub fn set_neighbours(&self, names: Vec<String>) {
-        self.state.kubelets.neighbours.send_replace(names.into_iter().collect());
-    }
-
     /// The ranges that the cluster was founded with, if the configured ones contradict them.
     pub fn other_service_ranges(&self) -> Option<crate::ServiceRanges> {
         bootstrap::other_ranges(&self.state.registry)

@@ -67,16 +67,12 @@ pub struct KubeletConfig {
     pub cdi_directories: Vec<PathBuf>,
     /// Dates statuses and events, and times the pods. It must be the clock of the runtime.
     pub clock: Clock,
-    /// True for a further node of a host. It keeps `node_ip`, and has no host network of its own.
-    pub is_neighbour: bool,
-    /// Those of all nodes that share their images. Without, the node has its own.
-    pub pull_records: Option<Arc<crate::pod::pull_records::PullRecords>>,
     pub mounts: crate::volume::node_mounts::NodeMounts,
     /// While this is true, only the same process judges the node's health, and the Lease is renewed half as often.
     pub is_alone: Option<client::leader::IsAlone>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, serde::Deserialize, serde::Serialize)]
 pub struct ClusterDns {
     pub address: IpAddr,
     /// `cluster.local`.
@@ -110,8 +106,7 @@ impl KubeletConfig {
     }
 
     pub(crate) fn address(&self) -> IpAddr {
-        let host = self.host.as_ref().filter(|_| !self.is_neighbour);
-        host.map_or(self.node_ip, |host| host.borrow().address)
+        self.host.as_ref().map_or(self.node_ip, |host| host.borrow().address)
     }
 
     pub fn is_simulated(&self) -> bool {
@@ -173,8 +168,6 @@ impl KubeletConfig {
             shutdown: None,
             cdi_directories: vec!["/etc/cdi".into(), "/var/run/cdi".into()],
             clock: Clock::default(),
-            is_neighbour: false,
-            pull_records: None,
             mounts: Default::default(),
             is_alone: None,
         }

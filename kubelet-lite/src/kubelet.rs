@@ -186,8 +186,7 @@ impl Kubelet {
         let shared = Arc::new(Shared {
             provider: provider::of(&*config.runtime),
             references: ReferenceCache::new(client.clone()),
-            pull_records: (config.pull_records.clone())
-                .unwrap_or_else(|| Arc::new(PullRecords::new(&config.root_dir))),
+            pull_records: PullRecords::new(&config.root_dir),
             services: ServiceCache::new(client.clone(), cancel.clone()),
             layout: Layout::new(&config.root_dir),
             node_ips: Mutex::new(config.node_ips()),

@@ -1,6 +1,7 @@
 //! Several nodes with real containers on one machine, with and without root. Each test has a network of its own.
 
 use std::fs;
+use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use tests::{Answer, Cluster, Up, coracle, eventually, get, run, sharing_users_with, shims, until};
@@ -89,7 +90,7 @@ fn check_traffic(cluster: &Cluster) -> [Pod; 3] {
     let pods = [first.as_str(), "node-2", "node-3"].map(|node| pod_on(cluster, node));
     for (client, server) in pods.iter().zip(pods.iter().cycle().skip(1)) {
         let address = format!("{}:8080", server.address);
-        until("a neighbour's answer", || {
+        until("another node's answer", || {
             let answer = fetch(cluster, client, &address);
             if answer.stdout.contains(&server.name) { Ok(()) } else { Err(answer) }
         });
@@ -188,6 +189,59 @@ fn nodes_run_without_root_and_outlive_a_kill() {
     assert_eq!(check_traffic(&cluster).map(|pod| pod.container), before);
     assert_eq!(cluster.stop().code, Some(0));
     eventually("the end of all processes", || processes().is_empty());
+}
+
+#[test]
+fn further_nodes_have_their_own_ports_and_the_machines_files_and_end_with_clean() {
+    let shared = tempfile::tempdir().expect("a temporary directory");
+    let ranges = [
+        "--cluster-cidr=10.244.0.0/16,fd00:10:244::/56",
+        "--service-cluster-ip-range=10.96.0.0/16,fd00:10:96::/112",
+    ];
+    let mut cluster = ranges.into_iter().fold(Up::containers().arg("--nodes=3"), Up::arg).start();
+    deploy(&cluster);
+    for node in ["node-2", "node-3"] {
+        let spec = json!({
+            "nodeName": node, "hostNetwork": true,
+            "containers": [{"name": "main", "image": "coracle/hello:1", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}],
+            "volumes": [{"name": "v", "hostPath": {"path": shared.path()}}],
+        });
+        create(
+            &cluster,
+            &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": node}, "spec": spec}),
+        );
+        eventually("a file", || sh(&cluster, node, &format!("touch /v/{node}")).succeeded());
+        assert!(shared.path().join(node).exists());
+        let address = cluster.field(&["node", node], "{.status.addresses[0].address}");
+        eventually("its own port", || get(&format!("{address}:8080")).is_ok());
+    }
+    assert!(get("127.0.0.1:8080").is_err());
+    let first = fs::read_to_string(cluster.data_dir.join("node-name")).expect("a name");
+    let pods = [first.as_str(), "node-2", "node-3"].map(|node| pod_on(&cluster, node));
+    for (client, server) in pods.iter().zip(pods.iter().cycle().skip(1)) {
+        let address = cluster.field(&["pod", &server.name], "{.status.podIPs[1].ip}");
+        let answers =
+            || fetch(&cluster, client, &format!("[{address}]:8080")).stdout.contains(&server.name);
+        eventually("an answer by IPv6", answers);
+    }
+    let before = processes_of_nodes(&cluster);
+    assert_eq!(before.len(), 2);
+
+    cluster.kill();
+    assert!(is_answered_by(&format!("{}:8080", pods[2].address), &pods[2]));
+    run(coracle().arg("clean").arg("--data-dir").arg(&cluster.data_dir), "").ok();
+    assert!(before.iter().all(|process| fs::read_link(process.join("exe")).is_err()));
+    assert_eq!((shims(&cluster.data_dir).len(), cluster.leftovers()), (0, vec![]));
+}
+
+/// The directories in `/proc` of the further nodes' agents.
+fn processes_of_nodes(cluster: &Cluster) -> Vec<PathBuf> {
+    let flag = format!("--data-dir={}/nodes/", cluster.data_dir.display());
+    let all = fs::read_dir("/proc").expect("listed").flatten().map(|entry| entry.path());
+    all.filter(|path| {
+        fs::read_to_string(path.join("cmdline")).is_ok_and(|words| words.contains(&flag))
+    })
+    .collect()
 }
 
 #[test]

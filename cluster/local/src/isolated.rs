@@ -8,7 +8,7 @@ use objects::validation::names;
 use serde::{Deserialize, Serialize};
 
 use crate::data_dir::Entry;
-use crate::nodes::MAX_NODES;
+use crate::nodes::{MAX_NODES, Member};
 
 /// The kubelet's directory within a node, where CSI drivers and device plug-ins expect it.
 pub const KUBELET: &str = "/var/lib/kubelet";
@@ -26,15 +26,7 @@ pub struct Isolated {
     /// The nodes up to this number run a control plane.
     pub control_planes: u32,
     /// By their numbers, which count from 1.
-    pub nodes: BTreeMap<u32, IsolatedNode>,
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(default)]
-pub struct IsolatedNode {
-    /// Those of `coracle node add`.
-    pub labels: BTreeMap<String, String>,
-    pub stopped: bool,
+    pub nodes: BTreeMap<u32, Member>,
 }
 
 impl Isolated {
@@ -52,12 +44,6 @@ impl Isolated {
             1 => format!("{}-{role}", self.prefix),
             _ => format!("{}-{role}{place}", self.prefix),
         }
-    }
-
-    /// The number of the node with this name or number.
-    pub fn find(&self, node: &str) -> Option<u32> {
-        let mut numbers = self.nodes.keys().copied();
-        numbers.find(|number| self.name(*number) == node || number.to_string() == node)
     }
 
     pub fn directory(&self, data_dir: &Path, number: u32) -> PathBuf {
@@ -79,11 +65,6 @@ impl Isolated {
             1 => data_dir.to_owned(),
             _ => self.directory(data_dir, number).join("data"),
         }
-    }
-
-    /// `None` for the first node, which writes to the cluster's log.
-    pub fn log(&self, data_dir: &Path, number: u32) -> Option<PathBuf> {
-        (number > 1).then(|| self.directory(data_dir, number).join("log"))
     }
 
     /// Names become paths, and numbers become addresses.
@@ -118,7 +99,7 @@ mod tests {
     use super::*;
 
     fn cluster(control_planes: u32, numbers: &[u32]) -> Isolated {
-        let nodes = numbers.iter().map(|number| (*number, IsolatedNode::default())).collect();
+        let nodes = numbers.iter().map(|number| (*number, Member::default())).collect();
         Isolated { prefix: "kind".to_owned(), control_planes, nodes }
     }
 
@@ -127,6 +108,7 @@ mod tests {
         let two = cluster(2, &[1, 2, 3, 4]);
         let names = ["kind-control-plane", "kind-control-plane2", "kind-worker", "kind-worker2"];
         assert_eq!([1, 2, 3, 4].map(|number| two.name(number)), names);
+        let two = crate::nodes::Roster { isolated: Some(two), ..Default::default() };
         let found = ["kind-worker", "4", "kind-worker3", "5"].map(|node| two.find(node));
         assert_eq!(found, [Some(3), Some(4), None, None]);
     }

@@ -1,9 +1,8 @@
-//! The nodes with real containers that one process runs, as its data directory lists them.
+//! The nodes with real containers that one process keeps, as its data directory lists them.
 //!
-//! Unless the nodes are [isolated](crate::isolated), the first is the host's and the others are its neighbours.
-//! All share one process, and so one log, and one
-//! container runtime. An image in `runtime/images` of the cluster's data directory is therefore on all nodes, also
-//! on those that are added later, and so are the settings of registries. Nothing has to be copied for a node.
+//! Unless the nodes are [isolated](crate::isolated), the first is the machine itself, and the further ones have the
+//! machine's files. An image in `runtime/images` of the cluster's data directory is on all nodes, also on those that
+//! are added later.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,11 +16,11 @@ use crate::choice::LocalCluster;
 use crate::isolated::Isolated;
 use crate::{data_dir, files};
 
-/// Most nodes with real containers in one process, the first included. Each has its own watches and listener.
+/// Most nodes with real containers on one machine, the first included.
 pub const MAX_NODES: u32 = 32;
 /// The file of the [`Roster`] in a data directory.
 pub const FILE: &str = crate::data_dir::Entry::Roster.name();
-/// Has a kubelet's directory for each neighbour.
+/// Has a directory for each member of the roster.
 pub const DIRECTORY: &str = crate::data_dir::Entry::Nodes.name();
 
 /// A node of a cluster on this host.
@@ -33,65 +32,61 @@ pub struct LocalNode {
     pub name: String,
     /// Has the volumes and logs of its pods. Images and persistent volumes are in the cluster's directory.
     pub data_dir: PathBuf,
-    /// The cluster's, unless the node is isolated and not the first.
+    /// The cluster's, for the first node.
     pub log: PathBuf,
     pub running: bool,
 }
 
-/// The node that the cluster's host is, then its neighbours. Works whether the cluster runs or not. Simulated
-/// nodes and those of other hosts are known to the API alone.
+/// Works whether the cluster runs or not. Simulated nodes and those of other hosts are known to the API alone.
 pub fn list(cluster: &LocalCluster) -> anyhow::Result<Vec<LocalNode>> {
     let (path, is_running) = (&cluster.data_dir, cluster.is_running());
     let roster = Roster::read(path)?;
-    if let Some(isolated) = roster.isolated {
-        let nodes = isolated.nodes.iter().map(|(&number, node)| LocalNode {
-            number,
-            name: isolated.name(number),
-            data_dir: isolated.kubelet(path, number),
-            log: isolated.log(path, number).unwrap_or_else(|| cluster.log.clone()),
-            running: is_running && !node.stopped,
-        });
-        return Ok(nodes.collect());
-    }
-    let first = data_dir::node_name(path).map(|name| LocalNode {
+    let first = data_dir::node_name(path).filter(|_| roster.isolated.is_none());
+    let first = first.map(|name| LocalNode {
         number: 1,
         name,
         data_dir: path.join("kubelet"),
         log: cluster.log.clone(),
         running: is_running,
     });
-    let others = roster.neighbours.into_iter().map(|neighbour| LocalNode {
-        number: neighbour.number,
-        data_dir: path.join(DIRECTORY).join(&neighbour.name),
-        log: cluster.log.clone(),
-        running: is_running && !neighbour.stopped,
-        name: neighbour.name,
+    let others = roster.members().into_iter().map(|(number, member)| LocalNode {
+        number,
+        name: roster.name(number),
+        data_dir: roster.kubelet(path, number),
+        log: roster.log(path, number).unwrap_or_else(|| cluster.log.clone()),
+        running: is_running && !member.stopped,
     });
     Ok(first.into_iter().chain(others).collect())
 }
 
-/// The nodes beside the first. Only the cluster's process writes the file.
+/// The nodes that have processes of their own. Only the cluster's process writes the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 pub struct Roster {
     /// The last value of `--nodes` above 1. A start with the same value brings no removed node back.
     pub declared: u32,
-    /// By their numbers.
-    pub neighbours: Vec<Neighbour>,
-    /// All nodes, in place of the first and its neighbours.
+    /// Those beside the machine's own, by their numbers.
+    #[serde(rename = "neighbours")]
+    pub further: Vec<FurtherNode>,
+    /// All nodes, in place of the machine's own and the further ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub isolated: Option<Isolated>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
-pub struct Neighbour {
+pub struct FurtherNode {
     pub number: u32,
     pub name: String,
     /// Addresses of its pods. The first is the node's own.
     pub range: Ipv4Net,
-    /// Those of `coracle node add`.
-    #[serde(default)]
+    #[serde(flatten)]
+    pub member: Member,
+}
+
+/// The part of a node that `coracle node` sets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default)]
+pub struct Member {
     pub labels: BTreeMap<String, String>,
-    #[serde(default)]
     pub stopped: bool,
 }
 
@@ -124,19 +119,74 @@ impl Roster {
 
     /// The number of nodes, with the first.
     pub fn count(&self) -> usize {
-        self.isolated.as_ref().map_or(self.neighbours.len() + 1, |isolated| isolated.nodes.len())
+        self.isolated.as_ref().map_or(self.further.len() + 1, |isolated| isolated.nodes.len())
     }
 
     pub fn is_stopped(&self, name: &str) -> bool {
-        match &self.isolated {
-            Some(all) => all.find(name).is_some_and(|number| all.nodes[&number].stopped),
-            None => self.neighbours.iter().any(|one| one.name == name && one.stopped),
+        self.members().iter().any(|(number, member)| member.stopped && self.name(*number) == name)
+    }
+
+    /// Those of the further nodes.
+    pub fn names(&self) -> Vec<String> {
+        self.further.iter().map(|node| node.name.clone()).collect()
+    }
+
+    /// By their numbers.
+    pub fn members(&self) -> BTreeMap<u32, &Member> {
+        let isolated = self.isolated.iter().flat_map(|all| &all.nodes).map(|(at, one)| (*at, one));
+        isolated.chain(self.further.iter().map(|node| (node.number, &node.member))).collect()
+    }
+
+    pub fn member_mut(&mut self, number: u32) -> Option<&mut Member> {
+        match &mut self.isolated {
+            Some(all) => all.nodes.get_mut(&number),
+            None => {
+                self.further.iter_mut().find(|one| one.number == number).map(|one| &mut one.member)
+            }
         }
     }
 
-    /// Those of the neighbours.
-    pub fn names(&self) -> Vec<String> {
-        self.neighbours.iter().map(|neighbour| neighbour.name.clone()).collect()
+    pub fn remove(&mut self, number: u32) {
+        self.isolated.iter_mut().for_each(|all| _ = all.nodes.remove(&number));
+        self.further.retain(|node| node.number != number);
+    }
+
+    pub fn further_node(&self, number: u32) -> Option<&FurtherNode> {
+        self.further.iter().find(|node| node.number == number)
+    }
+
+    /// The members up to this number run a control plane.
+    pub fn control_planes(&self) -> u32 {
+        self.isolated.as_ref().map_or(0, |all| all.control_planes)
+    }
+
+    /// A node that is not listed is called by its number.
+    pub fn name(&self, number: u32) -> String {
+        let isolated = self.isolated.as_ref().map(|all| all.name(number));
+        let further = || self.further_node(number).map(|node| node.name.clone());
+        isolated.or_else(further).unwrap_or_else(|| number.to_string())
+    }
+
+    /// The number of the member with this name or number.
+    pub fn find(&self, node: &str) -> Option<u32> {
+        let mut numbers = self.members().into_keys();
+        numbers.find(|number| self.name(*number) == node || number.to_string() == node)
+    }
+
+    pub fn directory(&self, data_dir: &Path, number: u32) -> PathBuf {
+        data_dir.join(DIRECTORY).join(self.name(number))
+    }
+
+    pub fn kubelet(&self, data_dir: &Path, number: u32) -> PathBuf {
+        match &self.isolated {
+            Some(all) => all.kubelet(data_dir, number),
+            None => self.directory(data_dir, number),
+        }
+    }
+
+    /// `None` for the first node, which writes to the cluster's log.
+    pub fn log(&self, data_dir: &Path, number: u32) -> Option<PathBuf> {
+        (number > 1).then(|| self.directory(data_dir, number).join("log"))
     }
 }
 

@@ -30,7 +30,7 @@ const MARK: &str = ".coracle";
 /// Longest name of a link before `.log`, as upstream cuts it: a file name has 255 bytes.
 const MAX_LINK_STEM: usize = 251;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, serde::Deserialize, serde::Serialize)]
 pub struct LogPlace {
     /// The tag of the node's cluster on this host.
     pub owner: String,
@@ -58,8 +58,8 @@ impl LogPlace {
         Self { owner: owner.to_owned(), ..Self::default() }
     }
 
-    /// The same place for a further node of the owner's process, which must not take others' pods for its own.
-    pub fn for_neighbour(&self, node: &str) -> Self {
+    /// The same place for a further node of the owner's machine, which must not take others' pods for its own.
+    pub fn for_further_node(&self, node: &str) -> Self {
         Self { owner: format!("{}.{node}", self.owner), ..self.clone() }
     }
 
@@ -224,7 +224,7 @@ impl LogPlace {
         result
     }
 
-    /// Removes the directories of this owner and its neighbours in `pods`, for a node whose own directory may
+    /// Removes the directories of this owner and its further nodes in `pods`, for a node whose own directory may
     /// be gone.
     pub fn sweep(&self, pods: &Path) -> io::Result<()> {
         let is_own = |owner: &str| owner.split('.').next() == Some(self.owner.as_str());

@@ -11,7 +11,7 @@
 //! image_manager/pulled/sha256-<hash of the image's id>      who may use the image
 //! ```
 //!
-//! The kubelets of isolated nodes share the directory, so the files and their locks are the only state. Writers
+//! The kubelets of one machine share the directory, so the files and their locks are the only state. Writers
 //! lock the directory, and each pull holds a shared lock on its intent. Readers take no lock.
 
 use std::collections::BTreeMap;

@@ -42,7 +42,7 @@ pub struct Shared {
     /// Metadata of the Node, as the registration's watch has last brought it.
     pub own_node: tokio::sync::watch::Sender<Option<ObjectMeta>>,
     pub references: ReferenceCache,
-    pub pull_records: std::sync::Arc<PullRecords>,
+    pub pull_records: PullRecords,
     pub services: ServiceCache,
     /// `coracle://`, before container ids.
     pub id_prefix: String,

@@ -2,16 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use serde::{Deserialize, Serialize};
+
 use super::spec::HostPath;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct NodeMount {
     pub host_path: PathBuf,
     pub node_path: PathBuf,
     pub read_only: bool,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct NodeMounts(pub Vec<NodeMount>);
 
 impl NodeMounts {

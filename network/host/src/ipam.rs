@@ -34,9 +34,6 @@ struct Pool {
     cidr: Ipv4Net,
     /// The address that was assigned last.
     last: Option<Ipv4Addr>,
-    /// The same for the range of each neighbour.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    last_of_neighbours: Vec<Ipv4Addr>,
     holders: BTreeMap<Ipv4Addr, String>,
 }
 
@@ -49,12 +46,7 @@ impl Ipam {
         }
         let path = path.into();
         let pool = read(&path)?.filter(|pool| pool.cidr == cidr);
-        let pool = pool.unwrap_or_else(|| Pool {
-            cidr,
-            last: None,
-            last_of_neighbours: Vec::new(),
-            holders: BTreeMap::new(),
-        });
+        let pool = pool.unwrap_or_else(|| Pool { cidr, last: None, holders: BTreeMap::new() });
         Ok(Self { path, pool })
     }
 
@@ -87,17 +79,6 @@ impl Ipam {
         let mut pool = self.pool.clone();
         pool.holders.insert(address, holder.to_owned());
         pool.last = Some(address);
-        self.replace(pool)?;
-        Ok(address)
-    }
-
-    /// Assigns a free address of a [neighbour](crate::neighbour)'s range to a new holder.
-    pub fn assign_in(&mut self, holder: &str, range: Ipv4Net) -> Result<Ipv4Addr, Error> {
-        let address = self.pool.free(range).next().ok_or(Error::PoolExhausted { cidr: range })?;
-        let mut pool = self.pool.clone();
-        pool.holders.insert(address, holder.to_owned());
-        pool.last_of_neighbours.retain(|last| !range.contains(last));
-        pool.last_of_neighbours.push(address);
         self.replace(pool)?;
         Ok(address)
     }
@@ -148,8 +129,7 @@ impl Pool {
     fn free(&self, range: Ipv4Net) -> impl Iterator<Item = Ipv4Addr> {
         let first = u32::from(range.network()).saturating_add(2);
         let end = u32::from(range.broadcast());
-        let mut lasts = self.last.iter().chain(&self.last_of_neighbours).copied();
-        let start = match lasts.find(|last| range.contains(last)) {
+        let start = match self.last.filter(|last| range.contains(last)) {
             Some(last) if u32::from(last) + 1 < end => u32::from(last) + 1,
             _ => first,
         };
@@ -220,17 +200,6 @@ mod tests {
         let blocks = ["10.0.9.8/29".parse().unwrap()];
         assert_eq!(ipam.assign_with("g", &blocks).unwrap(), Ipv4Addr::new(10, 0, 9, 10));
         assert_eq!(ipam.free(&blocks).count(), 4);
-    }
-
-    #[test]
-    fn each_node_goes_round_its_own_range() {
-        let dir = tempfile::tempdir().expect("a temporary directory");
-        let (mut ipam, range) = (open(dir.path(), "10.0.0.0/24"), "10.0.1.0/24".parse().unwrap());
-        for last in [2, 3] {
-            assert_eq!(ipam.assign("own").unwrap(), Ipv4Addr::new(10, 0, 0, last));
-            assert_eq!(ipam.assign_in("other", range).unwrap(), Ipv4Addr::new(10, 0, 1, last));
-            ipam.retain(|_| false).unwrap();
-        }
     }
 
     #[test]

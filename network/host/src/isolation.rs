@@ -29,12 +29,20 @@ pub const RESOLVERS: [Ipv4Addr; 3] = [
 pub const VARIABLE: &str = "CORACLE_ISOLATED_NODE";
 pub const ROOTLESS: &str = "rootless";
 
+/// Set for the processes of a node that reach the machine at another address than [`MACHINE`].
+pub const MACHINE_VARIABLE: &str = "CORACLE_MACHINE_ADDRESS";
+
+/// The address at which this process's node reaches the machine.
+pub fn machine() -> Ipv4Addr {
+    std::env::var(MACHINE_VARIABLE).ok().and_then(|text| text.parse().ok()).unwrap_or(MACHINE)
+}
+
 /// The address of the node with this number, which counts from 1.
 pub fn address(number: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits(NODES.network().to_bits() + 1 + number)
 }
 
-/// True in a process of an isolated node.
+/// True in a process of a node that has namespaces of its own: an isolated one, or a further one of plain `up`.
 pub fn is_inside() -> bool {
     std::env::var_os(VARIABLE).is_some()
 }

@@ -2,7 +2,6 @@
 //!
 //! It is a file, so that it holds from the start of a node, before the API is reached.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -24,9 +23,9 @@ pub struct PodSettings {
     /// True if other hosts reach the pods by plain routes, without a tunnel.
     #[serde(default)]
     pub direct: bool,
-    /// The ranges of the process's further nodes, by their names ([`crate::neighbour`]).
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub neighbours: BTreeMap<String, Ipv4Net>,
+    /// Names of the nodes that are attached to this one ([`crate::further_node`]).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub further_nodes: Vec<String>,
 }
 
 impl PodSettings {

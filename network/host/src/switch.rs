@@ -8,7 +8,7 @@ use nix::libc;
 use crate::isolation::{NODES, address};
 use crate::link::{self, Netlink};
 use crate::netlink::{CREATE, REPLACE};
-use crate::{Error, LinkOptions, Names, PodLink, attach_pod, detach_pod, ipam, ipv6, netns, route};
+use crate::{Error, LinkOptions, Names, PodLink, attach_pod, detach_pod, ipam, ipv6, route};
 
 /// The nodes' addresses in a dual-stack cluster.
 const NODES_V6: Ipv6Net =
@@ -73,18 +73,9 @@ impl Switch {
         let request = link::change(netlink.index(&name)?, 0).number(libc::IFLA_MASTER, bridge);
         netlink.execute("move", &name, request)
     }
-
-    /// Runs `work` on a thread in the node's namespace.
-    pub fn within<T: Send + 'static>(
-        self,
-        number: u32,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Error> {
-        netns::within(&port(number), work)
-    }
 }
 
 /// The name of a node's namespace, and of its port on the bridge.
-fn port(number: u32) -> String {
+pub fn port(number: u32) -> String {
     format!("port{number}")
 }

@@ -187,8 +187,9 @@ impl Proxy {
         let node = node.as_deref();
         self.health.state().node_eligible = !node.is_some_and(is_leaving);
         let zone = node.and_then(|node| label(node, "topology.kubernetes.io/zone")).unwrap_or("");
-        let (name, neighbours) = (self.options.notices.node_name(), self.here.neighbours.clone());
-        let here = Locality { node: name.into(), zone: zone.into(), neighbours };
+        let (name, further_nodes) =
+            (self.options.notices.node_name(), self.here.further_nodes.clone());
+        let here = Locality { node: name.into(), zone: zone.into(), further_nodes };
         let ranges = self.service_ranges.list();
         let ranges = ranges.iter().flat_map(|one| addresses(&one.spec.cidrs)).collect();
         let config = self.options.config.borrow_and_update().clone();
@@ -215,8 +216,8 @@ impl Proxy {
     async fn sync(&mut self) -> bool {
         let started = Instant::now();
         // A node is listed before it has endpoints, so no route depends on an older list.
-        self.here.neighbours =
-            self.options.embedding.iter().flat_map(Embedding::neighbours).collect();
+        self.here.further_nodes =
+            self.options.embedding.iter().flat_map(Embedding::further_nodes).collect();
         for service in self.sources.take_changed() {
             self.plan(service);
         }

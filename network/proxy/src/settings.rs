@@ -83,15 +83,12 @@ impl Embedding {
         self
     }
 
-    /// Names of the further nodes of this process, whose pods pass the same rules.
-    pub(crate) fn neighbours(&self) -> Vec<String> {
-        PodSettings::read(&self.directory).neighbours.into_keys().collect()
+    pub(crate) fn further_nodes(&self) -> Vec<String> {
+        PodSettings::read(&self.directory).further_nodes
     }
 
-    /// Those of the neighbours too.
     pub(crate) fn node_ranges(&self) -> Vec<IpNet> {
-        let PodSettings { blocks, neighbours, .. } = PodSettings::read(&self.directory);
-        let ipv4 = blocks.into_iter().chain([self.pod_range]).chain(neighbours.into_values());
+        let ipv4 = PodSettings::read(&self.directory).blocks.into_iter().chain([self.pod_range]);
         ipv4.map(IpNet::V4).chain(self.ipv6_pod_range.map(IpNet::V6)).collect()
     }
 

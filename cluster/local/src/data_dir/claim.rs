@@ -48,16 +48,22 @@ pub fn claim(path: &Path) -> anyhow::Result<File> {
         );
     }
     let lock = hold(path)?;
-    if !is_marked(path)? {
-        fs::set_permissions(path, fs::Permissions::from_mode(0o700))
-            .with_context(files::cannot("write", path))?;
-        files::write(&path.join(FORMAT), base::file::PUBLIC, LAYOUT.as_bytes())?;
-    }
+    mark(path)?;
     // A cluster has to start on a full disk too.
     if let Err(error) = origin::record(path) {
         tracing::warn!("{error:#}");
     }
     Ok(lock)
+}
+
+/// Makes a directory a data directory, whatever it contains. Idempotent.
+pub fn mark(path: &Path) -> anyhow::Result<()> {
+    if is_marked(path)? {
+        return Ok(());
+    }
+    fs::set_permissions(path, fs::Permissions::from_mode(0o700))
+        .with_context(files::cannot("write", path))?;
+    files::write(&path.join(FORMAT), base::file::PUBLIC, LAYOUT.as_bytes())
 }
 
 /// True if the data directory `path` is to be removed with its cluster. A user may have a file of the

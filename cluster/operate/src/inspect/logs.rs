@@ -39,14 +39,9 @@ pub fn run(arguments: &LogsArguments) -> anyhow::Result<()> {
     let cluster = arguments.choice.existing(Intent::Use)?;
     let part =
         arguments.part.as_deref().map(|name| part(name, &part_names(&cluster))).transpose()?;
-    let (node, own_log) = match arguments.node.as_deref() {
-        Some(name) => node(name, &cluster)?,
-        None => (None, None),
-    };
-    let is_wanted = |line: &Line| {
-        part.as_ref().is_none_or(|part| is_of_part(line, part))
-            && node.is_none_or(|node| is_about_node(line, node))
-    };
+    let own_log =
+        arguments.node.as_deref().map(|name| log_of(name, &cluster)).transpose()?.flatten();
+    let is_wanted = |line: &Line| part.as_ref().is_none_or(|part| is_of_part(line, part));
     // Only the process knows the part of a line that is in no part's span.
     let memory = Source::memory(&cluster);
     let source = match part {
@@ -142,15 +137,11 @@ fn part(name: &str, known: &[String]) -> Result<String, Usage> {
     })
 }
 
-/// The word by which a node's lines are found, unless they are all lines, and its log, unless that is the cluster's.
-fn node<'a>(
-    name: &'a str,
-    cluster: &LocalCluster,
-) -> anyhow::Result<(Option<&'a str>, Option<std::path::PathBuf>)> {
-    if let Some(all) = local::nodes::Roster::read(&cluster.data_dir)?.isolated
-        && let Some(number) = all.find(name)
-    {
-        return Ok((None, all.log(&cluster.data_dir, number)));
+/// A node's log, unless that is the cluster's.
+fn log_of(name: &str, cluster: &LocalCluster) -> anyhow::Result<Option<std::path::PathBuf>> {
+    let roster = local::nodes::Roster::read(&cluster.data_dir)?;
+    if let Some(number) = roster.find(name) {
+        return Ok(roster.log(&cluster.data_dir, number));
     }
     let names: Vec<String> =
         local::nodes::list(cluster)?.into_iter().map(|node| node.name).collect();
@@ -160,7 +151,7 @@ fn node<'a>(
             names.join(", ")
         )));
     }
-    Ok(((names.len() > 1).then_some(name), None))
+    Ok(None)
 }
 
 /// The span of a part, in text and in JSON.
@@ -169,12 +160,6 @@ pub(super) fn is_of_part(line: &Line, part: &str) -> bool {
         || line.text.contains(&format!("part{{name={part}}}"))
         || line.text.contains(&format!(r#"{{"name":"{part}""#))
         || (part == "kubelet" && line.part.is_empty() && line.text.contains(" pod{pod="))
-}
-
-/// The node's name as a whole word.
-fn is_about_node(line: &Line, node: &str) -> bool {
-    let words = line.text.split(|letter: char| !letter.is_alphanumeric() && !"-.".contains(letter));
-    words.map(|word| word.trim_end_matches('.')).any(|word| word == node)
 }
 
 #[cfg(test)]
@@ -197,15 +182,14 @@ mod tests {
 
     #[test]
     fn lines_are_told_by_their_spans() {
-        for (text, of_kubelet, about_node) in [
-            ("INFO part{name=kubelet}: started w-1.", true, true),
-            ("WARN pod{pod=a/b node=w-1}: no image", true, true),
-            ("INFO part{name=kubelet-listener}: open node=w-10", false, false),
-            (r#"{"spans":[{"name":"kubelet","name":"part"},{"node":"w-1"}]}"#, true, true),
+        for (text, of_kubelet) in [
+            ("INFO part{name=kubelet}: started w-1.", true),
+            ("WARN pod{pod=a/b node=w-1}: no image", true),
+            ("INFO part{name=kubelet-listener}: open node=w-10", false),
+            (r#"{"spans":[{"name":"kubelet","name":"part"},{"node":"w-1"}]}"#, true),
         ] {
             let line = Line { part: String::new(), text: text.to_owned() };
-            let found = (is_of_part(&line, "kubelet"), is_about_node(&line, "w-1"));
-            assert_eq!(found, (of_kubelet, about_node), "{text}");
+            assert_eq!(is_of_part(&line, "kubelet"), of_kubelet, "{text}");
         }
     }
 }

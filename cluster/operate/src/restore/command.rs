@@ -202,8 +202,9 @@ fn prepare(staging: &Staging, unpacked: &Unpacked, cluster: &Cluster) -> anyhow:
         let mut volumes = files::names(&staging.volumes())?;
         // Isolated nodes have them at the same path wherever the directory is.
         volumes.retain(|_| roster.isolated.is_none());
-        let neighbours = roster.names();
-        let relocation = Relocation { from: manifest, node, data_dir: path, neighbours, volumes };
+        let further_nodes = roster.names();
+        let relocation =
+            Relocation { from: manifest, node, data_dir: path, further_nodes, volumes };
         relocation.apply(&staging.entry(data_dir::STORE))?;
     }
     // That of a cluster with --memory is empty, which would pass for a first start that has failed.

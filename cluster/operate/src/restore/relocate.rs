@@ -18,7 +18,7 @@ pub struct Relocation<'a> {
     pub from: &'a Manifest,
     pub node: &'a str,
     pub data_dir: &'a Path,
-    pub neighbours: Vec<String>,
+    pub further_nodes: Vec<String>,
     /// Names of the volumes in the backup.
     pub volumes: Vec<String>,
 }
@@ -51,7 +51,7 @@ impl Relocation<'_> {
         let place = Place {
             data_dir: self.data_dir,
             node: self.node,
-            neighbours: &self.neighbours,
+            further_nodes: &self.further_nodes,
             takes_over: true,
         };
         for name in place_volumes(store, place, &self.volumes).await?.encrypted {

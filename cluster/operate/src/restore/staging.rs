@@ -123,13 +123,14 @@ impl Staging {
         }
     }
 
-    /// Isolated nodes have keys and files of their own, which fit only the cluster that they were made for.
-    fn outdates_isolated_nodes(&self) -> bool {
+    /// Further and isolated nodes have keys and files of their own, which fit only the cluster that they were made for.
+    fn outdates_nodes(&self) -> bool {
         let (present, restored) = (&self.data_dir, &self.entry(""));
         // The rollback of an upgrade brings only a store.
         let has_cluster = Entry::Pki.at(restored).exists();
         let is_isolated = data_dir::is_isolated(present) || data_dir::is_isolated(restored);
-        has_cluster && is_isolated && data_dir::identity(present) != data_dir::identity(restored)
+        let has_nodes = is_isolated || Entry::Nodes.at(present).exists();
+        has_cluster && has_nodes && data_dir::identity(present) != data_dir::identity(restored)
     }
 
     /// The entries to exchange, each checked to be movable.
@@ -141,7 +142,7 @@ impl Staging {
         names.extend([STORE, SERVER].map(str::to_owned));
         names.extend(self.entry(IMAGES).exists().then(|| IMAGES.to_owned()));
         names.push(Entry::Identity.name().to_owned());
-        if self.outdates_isolated_nodes() {
+        if self.outdates_nodes() {
             names.extend([Entry::Roster, Entry::Nodes].map(|entry| entry.name().to_owned()));
         }
         // The user's files stay, unless the backup has them too.

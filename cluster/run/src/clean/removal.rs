@@ -71,6 +71,8 @@ pub async fn remove_traces(names: &Names, runtime_dir: Option<&Path>) -> anyhow:
     };
     let ended = match runtime_dir {
         Some(runtime_dir) => {
+            let data_dir = files::parent(runtime_dir).to_owned();
+            tokio::task::spawn_blocking(move || crate::isolated::sweep(&data_dir)).await?;
             crate::data_plane::await_orphans(runtime_dir).await;
             crate::data_plane::end(runtime_dir).await
         }

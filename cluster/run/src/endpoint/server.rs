@@ -130,7 +130,7 @@ impl Server {
 
     async fn log(&self, from: usize) -> Result<Excerpt, Refusal> {
         let isolated = self.facts.borrow().isolated.clone();
-        match isolated {
+        match isolated.filter(|nodes| !nodes.control_planes.is_empty()) {
             Some(isolated) => {
                 Ok(isolated.ask(move |directory| super::log(directory, from)).await?)
             }
@@ -150,8 +150,8 @@ impl Server {
             faults: faults.by_part(),
             ..State::default()
         };
-        if let Some(isolated) = isolated {
-            state.nodes = isolated.states.borrow().clone();
+        state.nodes.extend(isolated.iter().flat_map(|nodes| nodes.states.borrow().clone()));
+        if let Some(isolated) = isolated.filter(|nodes| !nodes.control_planes.is_empty()) {
             match isolated.ask(super::state).await {
                 Ok(inner) => {
                     state.parts.splice(..0, inner.parts);

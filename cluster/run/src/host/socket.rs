@@ -30,6 +30,13 @@ pub fn listen(path: &Path) -> io::Result<(UnixListener, Bound)> {
     Ok((socket.listen(BACKLOG)?, Bound(path.to_owned())))
 }
 
+/// For a process without an async runtime, in a private directory. The file stays when the process ends.
+pub fn listen_blocking(path: &Path) -> io::Result<std::os::unix::net::UnixListener> {
+    let (_directory, short) = shorten(path)?;
+    base::file::optional(fs::remove_file(&short))?;
+    std::os::unix::net::UnixListener::bind(short)
+}
+
 pub async fn connect(path: &Path) -> io::Result<tokio::net::UnixStream> {
     let (_directory, short) = shorten(path)?;
     tokio::net::UnixStream::connect(short).await

@@ -1,4 +1,4 @@
-//! The steps at the API by which an isolated node enters its cluster.
+//! The steps at the API by which a node in namespaces enters its cluster.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,11 +9,13 @@ use certs::node::{HOST_KEY, fingerprint};
 use certs::x509::{KeyAlgorithm, PrivateKey};
 use certs::{Credentials, Kubeconfig};
 use client::light::Node;
+use jiff::Timestamp;
 use kubelet_lite::rest::{self, PatchKind};
 use local::data_dir::Entry;
+use objects::fields::text;
 use serde_json::{Value, json};
 
-use super::plan::{Entrance, api_url};
+use super::plan::Entrance;
 use crate::bootstrap_token::{self, DEFAULT_GROUP, Token};
 use crate::node::dns_service;
 use crate::up::ready::node_is_ready;
@@ -45,27 +47,23 @@ impl Admission {
         }
     }
 
-    /// Binds the name of a worker without keys to a new host key, and lets it join at the control plane with this
-    /// number. The key decides, whatever a restored Node or an earlier worker of that name has left.
-    pub async fn invite(
-        &self,
-        name: &str,
-        taints: &[Value],
-        control_plane: u32,
-    ) -> anyhow::Result<Entrance> {
+    /// Binds the name of a worker without keys to a new host key, and lets it join at `server`. The key decides,
+    /// whatever a restored Node or an earlier worker of that name has left. `spec` is for a new Node.
+    pub async fn invite(&self, name: &str, spec: Value, server: &str) -> anyhow::Result<Entrance> {
         let key = PrivateKey::generate(KeyAlgorithm::EcdsaP256)?;
         let metadata =
             json!({"name": name, "annotations": {HOST_KEY: fingerprint(key.public_key_der())}});
         match self.patch(name, &json!({"metadata": metadata})).await {
             Err(error) if rest::is_not_found(&error) => {
-                let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {"taints": taints}});
+                let node =
+                    json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec});
                 rest::create::<Value>(&self.admin, "/api/v1/nodes", &node).await.map(drop)
             }
             patched => patched,
         }
         .context("cannot write its Node")?;
         let (token, end) = (Token::random(), bootstrap_token::expiration(TIMEOUT)?);
-        let description = format!("for the isolated node {name}");
+        let description = format!("for the node {name}");
         let secret =
             token.to_secret(end.as_deref(), &[DEFAULT_GROUP.to_owned()], Some(&description));
         bootstrap_token::create(&self.admin, &secret).await.context("cannot create its token")?;
@@ -73,7 +71,7 @@ impl Admission {
             cluster: "coracle",
             user: "bootstrap",
             context: "bootstrap",
-            server: &api_url(control_plane),
+            server,
             authorities: &self.kubeconfig.authority_pem()?,
             credentials: Credentials::Token(&token.reveal()),
         };
@@ -89,6 +87,18 @@ impl Admission {
     pub async fn await_ready(&self, name: &str) {
         let nodes = kube::Api::<Node>::all(self.admin.clone());
         until(async || nodes.get(name).await.is_ok_and(|node| node_is_ready(&node))).await;
+    }
+
+    /// Waits for a sign of a kubelet that has started after `since`. Its Node may still be ready from an earlier run.
+    pub async fn await_heartbeat(&self, name: &str, since: Timestamp) {
+        let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/{name}");
+        let is_new = |lease: Value| {
+            text(&lease, "spec.renewTime").parse().is_ok_and(|at: Timestamp| at >= since)
+        };
+        until(async || {
+            rest::optional(&self.admin, &path).await.is_ok_and(|found| found.is_some_and(is_new))
+        })
+        .await;
     }
 
     async fn patch(&self, name: &str, change: &Value) -> kube::Result<()> {

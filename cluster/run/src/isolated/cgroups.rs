@@ -1,4 +1,4 @@
-//! The names of the cgroups of a cluster's isolated nodes.
+//! The names of the cgroups of a cluster's nodes.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -15,7 +15,7 @@ pub fn of_node(data_dir: &Path, number: u32) -> std::io::Result<String> {
     Ok(format!("{}/node-{number}", of_cluster(data_dir)?))
 }
 
-/// Removes the groups of nodes that have ended, which is all that they leave. The caller holds the directory.
+/// Removes the groups of nodes that have ended. The caller holds the directory.
 pub fn sweep(data_dir: &Path) {
     if let Ok(group) = of_cluster(data_dir)
         && let Err(error) = nest::remove(&group)

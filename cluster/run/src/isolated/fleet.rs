@@ -1,4 +1,4 @@
-//! The running isolated nodes of a cluster: their start and their end.
+//! The running nodes of a cluster that have processes of their own: their start and their end.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -6,35 +6,36 @@ use std::net::IpAddr;
 use anyhow::{Context, anyhow};
 use container_runtime::containers::nest;
 use container_runtime::image::Store;
-use futures::future::{join_all, select_all, try_join_all};
+use futures::future::{join_all, select_all};
+use jiff::Timestamp;
+use kubelet_lite::checkpoint::blocking;
 use local::data_dir::{self, Entry};
-use local::isolated::Isolated;
 use local::nodes::Roster;
 use local::{files, reserve};
+use network::PodSettings;
 use network::isolation::address;
-use network::switch::Switch;
+use network::switch::{self, Switch};
+use serde_json::json;
 use tokio::sync::watch;
 
 use super::admission::{self, Admission};
-use super::cgroups;
+use super::first_node::FirstNode;
 use super::init::Order;
-use super::plan::{Entrance, Plan};
+use super::plan::{self, Entrance, Plan};
 use super::process::{Launch, Process};
+use super::survivor::Survivor;
+use super::{cgroups, survivor};
 use crate::endpoint::NodeState;
 use crate::host::rootless;
+use crate::supervisor::Stage;
 use crate::up::identity;
-use crate::up::space::READ_ONLY;
 
 const ROLE_LABEL: &str = "node-role.kubernetes.io/control-plane";
 
 pub struct Fleet {
     pub plan: Plan,
-    pub switch: Switch,
-    pub all: Isolated,
-    /// The roster's last value of `--nodes`.
-    pub declared: u32,
-    /// For the administrator's kubeconfig.
-    pub api_url: String,
+    pub ground: Ground,
+    pub roster: Roster,
     pub running: BTreeMap<u32, Running>,
     /// The control planes that can answer.
     pub serving: watch::Sender<Vec<IpAddr>>,
@@ -42,169 +43,210 @@ pub struct Fleet {
     pub states: watch::Sender<BTreeMap<String, NodeState>>,
 }
 
+/// The thing that the nodes are attached to.
+pub enum Ground {
+    /// For isolated nodes. `api_url` is for the administrator's kubeconfig.
+    Switch {
+        switch: Switch,
+        api_url: String,
+    },
+    FirstNode(Box<FirstNode>),
+}
+
 pub struct Running {
     pub process: Process,
     pub is_paused: bool,
     pub is_cut: bool,
+    since: Timestamp,
+    /// Serves the ports that are open only while the node runs.
+    ports: Option<Stage>,
+}
+
+impl Running {
+    async fn stop(&self, order: Order) {
+        self.process.stop(order).await;
+        if let Some(ports) = &self.ports {
+            ports.stop().await;
+        }
+    }
 }
 
 impl Fleet {
-    /// Starts the nodes that are not stopped, and returns the first one's notes once all are ready.
-    pub async fn start_all(&mut self) -> anyhow::Result<Vec<String>> {
-        self.set_former_members_aside()?;
-        let wanted =
-            self.all.nodes.iter().filter(|(_, node)| !node.stopped).map(|(number, _)| *number);
-        let (control_planes, workers): (Vec<_>, Vec<_>) =
-            wanted.partition(|number| self.all.is_control_plane(*number));
-        let (members, new): (Vec<_>, Vec<_>) =
-            control_planes.into_iter().partition(|number| self.has_joined(*number));
-        // Together, because none is ready without a quorum.
-        for number in &members {
-            self.launch(*number).await?;
-        }
-        let announced = members.iter().map(|number| self.announced(*number));
-        let mut notes = try_join_all(announced).await?.swap_remove(0);
-        if notes.iter().any(|note| note == READ_ONLY) {
-            // No node can join or turn ready, and the start has to end so that somebody can make room.
-            for number in
-                workers.into_iter().filter(|number| self.has_joined(*number)).collect::<Vec<_>>()
-            {
-                self.launch(number).await?;
-            }
-            return Ok(notes);
-        }
-        // The store takes one new member at a time.
-        for number in &new {
-            self.launch(*number).await?;
-            self.announced(*number).await?;
-        }
-        if !workers.is_empty() {
-            self.admission()?.await_dns().await;
-        }
+    pub fn new(plan: Plan, ground: Ground, roster: Roster) -> Self {
+        let (serving, states) = Default::default();
+        Self { plan, ground, roster, running: BTreeMap::new(), serving, states }
+    }
+
+    pub fn wanted_workers(&self) -> Vec<u32> {
+        let mut members = self.roster.members();
+        members.retain(|number, member| !self.is_control_plane(*number) && !member.stopped);
+        members.into_keys().collect()
+    }
+
+    /// Starts the workers that are not stopped, and returns notes on those that fail. With `waits`, all other nodes
+    /// are then ready. Without, only those start that have joined before.
+    pub async fn start_workers(&mut self, waits: bool) -> anyhow::Result<Vec<String>> {
         let mut failures = Vec::new();
-        for number in &workers {
-            failures.extend(self.launch(*number).await.err());
-        }
-        let ready = join_all(self.running.keys().map(|number| self.await_ready(*number))).await;
-        for failure in failures.into_iter().chain(ready.into_iter().filter_map(Result::err)) {
-            // A cluster that has run needs its API all the more.
-            if !identity::has_run(&self.plan.data_dir) {
-                return Err(failure);
-            }
-            notes.push(format!("{failure:#}").replace('\n', "; "));
-        }
-        Ok(notes)
-    }
-
-    /// After a restore, the first control plane founds the store anew. The others would outvote it with the old one.
-    fn set_former_members_aside(&self) -> anyhow::Result<()> {
-        let data_dir = &self.plan.data_dir;
-        if Entry::Server.at(data_dir).try_exists()? {
-            return Ok(());
-        }
-        for number in 2..=self.all.control_planes {
-            let own = self.all.store_directory(data_dir, number);
-            if own.exists() {
-                let aside = own.with_extension(format!("replaced-{}", local::output::stamp()));
-                files::rename(&own, &aside)?;
-                tracing::warn!(
-                    "the former store of {} is in {}",
-                    self.all.name(number),
-                    aside.display()
-                );
+        for number in self.wanted_workers() {
+            if waits || self.has_joined(number) {
+                failures.extend(self.launch(number).await.err());
+            } else {
+                let name = self.roster.name(number);
+                failures.push(anyhow!(
+                    "node {name} cannot join yet; `coracle node start {name}` starts it"
+                ));
             }
         }
-        Ok(())
+        let awaited = self.running.keys().filter(|_| waits);
+        let ready = join_all(awaited.map(|number| self.await_ready(*number))).await;
+        failures.extend(ready.into_iter().filter_map(Result::err));
+        // A cluster that has run needs its API all the more.
+        if waits && !failures.is_empty() && !identity::has_run(&self.plan.data_dir) {
+            return Err(failures.swap_remove(0));
+        }
+        Ok(failures.iter().map(|failure| format!("{failure:#}").replace('\n', "; ")).collect())
     }
 
-    fn has_joined(&self, number: u32) -> bool {
+    pub fn is_control_plane(&self, number: u32) -> bool {
+        number <= self.roster.control_planes()
+    }
+
+    pub fn has_joined(&self, number: u32) -> bool {
         let data_dir = &self.plan.data_dir;
-        let mark = match self.all.is_control_plane(number) {
+        let mark = match self.roster.isolated.as_ref().filter(|_| self.is_control_plane(number)) {
             _ if number == 1 => return true,
-            true => Entry::Identity.at(&self.all.store_directory(data_dir, number)),
-            false => Entry::AgentKubeconfig.at(&self.all.kubelet(data_dir, number)),
+            Some(all) => Entry::Identity.at(&all.store_directory(data_dir, number)),
+            None => Entry::AgentKubeconfig.at(&self.roster.kubelet(data_dir, number)),
         };
         mark.symlink_metadata().is_ok_and(|file| file.len() > 0)
     }
 
     pub fn admission(&self) -> anyhow::Result<Admission> {
-        Admission::open(&self.plan.data_dir)
+        let mut admission = Admission::open(&self.plan.data_dir)?;
+        if let Ground::FirstNode(first) = &self.ground {
+            admission.admin = first.admin.clone();
+        }
+        Ok(admission)
     }
 
-    /// The number of a control plane that can answer.
-    pub fn require_api(&self) -> anyhow::Result<u32> {
-        let first = self.control_planes().next();
-        first.context("no control plane can answer: start, resume or heal one first")
+    /// The URL at which a worker reaches a control plane that can answer.
+    pub fn require_api(&self) -> anyhow::Result<String> {
+        let url = match &self.ground {
+            Ground::Switch { .. } => self.control_planes().next().map(plan::api_url),
+            Ground::FirstNode(first) => Some(first.api_url()),
+        };
+        url.context("no control plane can answer: start, resume or heal one first")
     }
 
     fn control_planes(&self) -> impl Iterator<Item = u32> {
-        let all = self.running.range(..=self.all.control_planes);
+        let all = self.running.range(..=self.roster.control_planes());
         all.filter(|(_, node)| !node.is_paused && !node.is_cut).map(|(number, _)| *number)
     }
 
     /// Starts a node's processes, and does not wait for its readiness.
     pub async fn launch(&mut self, number: u32) -> anyhow::Result<()> {
+        let since = Timestamp::now();
         match self.spawn(number).await {
-            Ok(process) => {
-                self.running.insert(number, Running { process, is_paused: false, is_cut: false });
+            Ok((process, ports)) => {
+                let node = Running { process, is_paused: false, is_cut: false, since, ports };
+                self.running.insert(number, node);
                 self.publish();
                 Ok(())
             }
             Err(error) => {
                 self.release(number).await;
-                Err(error.context(format!("cannot start node {}", self.all.name(number))))
+                Err(error.context(format!("cannot start node {}", self.roster.name(number))))
             }
         }
     }
 
-    async fn spawn(&self, number: u32) -> anyhow::Result<Process> {
-        let (all, data_dir) = (&self.all, &self.plan.data_dir);
-        let entrance = match all.is_control_plane(number) {
-            _ if self.has_joined(number) => Entrance::None,
-            true => Entrance::ServerToken(base::textfile::read(&Entry::ServerToken.at(data_dir))?),
-            false => {
-                let (admission, name) = (self.admission()?, all.name(number));
-                let taints = self.plan.options.parts.marks.taints(number);
-                within_time(admission.invite(&name, &taints, self.require_api()?)).await?
-            }
-        };
-        files::private_directory(&all.directory(data_dir, number))?;
-        if number > 1 && all.is_control_plane(number) {
-            files::private_directory(&all.store_directory(data_dir, number))?;
+    async fn entrance(&self, number: u32) -> anyhow::Result<Entrance> {
+        if self.has_joined(number) {
+            return Ok(Entrance::None);
         }
+        if self.is_control_plane(number) {
+            let token = base::textfile::read(&Entry::ServerToken.at(&self.plan.data_dir))?;
+            return Ok(Entrance::ServerToken(token));
+        }
+        let mut spec = json!({"taints": self.plan.options.parts.marks.taints(number)});
+        if let (Ground::FirstNode(first), Some(node)) =
+            (&self.ground, self.roster.further_node(number))
+        {
+            (spec["podCIDR"], spec["podCIDRs"]) =
+                (json!(node.range), json!(first.pod_ranges(node)));
+        }
+        let (admission, name) = (self.admission()?, self.roster.name(number));
+        within_time(admission.invite(&name, spec, &self.require_api()?)).await
+    }
+
+    async fn spawn(&self, number: u32) -> anyhow::Result<(Process, Option<Stage>)> {
+        let (roster, data_dir) = (&self.roster, &self.plan.data_dir);
+        let (entrance, directory) =
+            (self.entrance(number).await?, roster.directory(data_dir, number));
+        files::private_directory(&directory)?;
         let group = cgroups::of_node(data_dir, number)?;
         let cgroup = (rootless::is_root() || nest::is_delegated()).then_some(group);
         cgroup
             .iter()
             .try_for_each(|group| nest::create(group))
             .context("cannot create its cgroup")?;
-        self.switch.attach(number)?;
-        let launch = Launch {
-            number,
-            spec: self.plan.spec(all, number, cgroup, entrance),
-            program: self.plan.program.clone(),
-            api_url: (number == 1).then(|| self.api_url.clone()),
-            log: all.log(data_dir, number),
-        };
-        launch.start(self.switch).await
-    }
-
-    /// A control plane may take as long as its store needs.
-    async fn announced(&self, number: u32) -> anyhow::Result<Vec<String>> {
-        let notes = self.running[&number].process.announced().await;
-        notes.with_context(|| format!("node {}", self.all.name(number)))
+        let (program, log) = (self.plan.program.clone(), roster.log(data_dir, number));
+        match &self.ground {
+            Ground::Switch { switch, api_url } => {
+                let all = roster.isolated.as_ref().context("the roster has no isolated nodes")?;
+                if number > 1 && self.is_control_plane(number) {
+                    files::private_directory(&all.store_directory(data_dir, number))?;
+                }
+                switch.attach(number)?;
+                let (namespace, api_url) =
+                    (switch::port(number), (number == 1).then(|| api_url.clone()));
+                let spec = self.plan.spec(all, number, cgroup, entrance);
+                Ok((Launch { namespace, spec, program, api_url, log }.start().await?, None))
+            }
+            Ground::FirstNode(first) => {
+                let node = roster.further_node(number).context("the roster does not have it")?;
+                let link = first.link(number);
+                let may_adopt = matches!(entrance, Entrance::None) && link.exists();
+                let spec = first.prepare(&self.plan, (node, &directory), cgroup, entrance).await?;
+                let launch =
+                    Launch { namespace: link.namespace(), spec, program, api_url: None, log };
+                let adopted = match may_adopt.then(|| Survivor::find(&directory)) {
+                    Some(Ok(survivor)) => launch.adopt(survivor).await.ok(),
+                    Some(Err(_)) | None => None,
+                };
+                if let Some(process) = adopted {
+                    return Ok((process, Some(first.open_ports(node)?)));
+                }
+                blocking(move || survivor::end([directory])).await;
+                first.attach(node).await?;
+                // Before the node, whose first request would fail and be repeated after a pause.
+                let ports = first.open_ports(node)?;
+                match launch.start().await {
+                    Ok(process) => Ok((process, Some(ports))),
+                    Err(error) => {
+                        ports.stop().await;
+                        Err(error)
+                    }
+                }
+            }
+        }
     }
 
     pub async fn await_ready(&self, number: u32) -> anyhow::Result<()> {
-        let (name, process) = (self.all.name(number), &self.running[&number].process);
+        let (name, Running { process, since, .. }) =
+            (self.roster.name(number), &self.running[&number]);
         let mut labels = BTreeMap::from_iter(
-            self.all.is_control_plane(number).then(|| (ROLE_LABEL.to_owned(), String::new())),
+            self.is_control_plane(number).then(|| (ROLE_LABEL.to_owned(), String::new())),
         );
         labels.extend(self.plan.options.parts.marks.labels(number));
-        labels.extend(self.all.nodes[&number].labels.clone());
+        labels.extend(self.roster.members()[&number].labels.clone());
         let ready = async {
             process.announced().await?;
             let admission = self.admission()?;
+            // Its output does not lead here.
+            if matches!(self.ground, Ground::FirstNode(_)) {
+                admission.await_heartbeat(&name, *since).await;
+            }
             admission.label(&name, &labels).await;
             admission.await_ready(&name).await;
             Ok(())
@@ -221,25 +263,32 @@ impl Fleet {
     pub async fn halt(&mut self, number: u32) {
         if let Some(node) = self.running.remove(&number) {
             self.publish();
-            node.process.stop(Order::Stop).await;
+            node.stop(Order::Stop).await;
             self.release(number).await;
         }
     }
 
     /// The workers first, while they still reach the API.
     pub async fn halt_all(&mut self, order: Order) {
-        let workers = self.running.split_off(&(self.all.control_planes + 1));
+        let workers = self.running.split_off(&(self.roster.control_planes() + 1));
         for nodes in [workers, std::mem::take(&mut self.running)] {
-            join_all(nodes.values().map(|node| node.process.stop(order))).await;
+            join_all(nodes.values().map(|node| node.stop(order))).await;
             join_all(nodes.keys().map(|number| self.release(*number))).await;
         }
     }
 
-    /// Frees what a node held, once its processes are gone.
-    async fn release(&self, number: u32) {
-        let (name, data_dir) = (self.all.name(number), &self.plan.data_dir);
+    /// Frees what a node held that this process does not run.
+    pub async fn release(&self, number: u32) {
+        let (name, data_dir) = (self.roster.name(number), &self.plan.data_dir);
         let release = async {
-            self.switch.detach(number).await?;
+            match &self.ground {
+                Ground::Switch { switch, .. } => switch.detach(number).await?,
+                Ground::FirstNode(first) => {
+                    let directory = self.roster.directory(data_dir, number);
+                    blocking(move || survivor::end([directory])).await;
+                    first.link(number).detach().await?;
+                }
+            }
             nest::remove(&cgroups::of_node(data_dir, number)?)?;
             anyhow::Ok(Store::open(data_dir::images_path(data_dir))?.release_node(&name)?)
         };
@@ -261,15 +310,23 @@ impl Fleet {
     }
 
     /// The file comes first: the next start makes the rest agree with it.
-    pub fn commit(&mut self, all: Isolated) -> anyhow::Result<()> {
-        if all != self.all {
-            let roster =
-                Roster { declared: self.declared, neighbours: vec![], isolated: Some(all.clone()) };
+    pub fn commit(&mut self, roster: Roster) -> anyhow::Result<()> {
+        if roster != self.roster {
             reserve::spend_on(&self.plan.data_dir, || roster.write(&self.plan.data_dir))?;
-            self.all = all;
+            self.roster = roster;
+            self.show_further_nodes();
             self.publish();
         }
         Ok(())
+    }
+
+    /// Tells the first node's proxy of the nodes behind it.
+    pub fn show_further_nodes(&self) {
+        let Ground::FirstNode(first) = &self.ground else { return };
+        let show = |settings: &mut PodSettings| settings.further_nodes = self.roster.names();
+        if let Err(error) = PodSettings::update(&first.network.directory, show) {
+            tracing::warn!(%error, "a Service with the policy Local may not reach further nodes");
+        }
     }
 
     /// Tells the relays and `coracle status` of a change.
@@ -282,9 +339,11 @@ impl Fleet {
             Some(node) if node.is_cut => NodeState::Cut,
             Some(_) => NodeState::Running,
         };
-        let numbers = self.all.nodes.keys();
-        self.states
-            .send_replace(numbers.map(|number| (self.all.name(*number), state(number))).collect());
+        let members = self.roster.members();
+        let numbers = members.keys();
+        self.states.send_replace(
+            numbers.map(|number| (self.roster.name(*number), state(number))).collect(),
+        );
     }
 }
 

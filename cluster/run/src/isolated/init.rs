@@ -1,13 +1,15 @@
-//! The first process of an isolated node. It builds the node's root, keeps the node's command running, and collects
-//! orphans. All other processes of the node end with it, and it ends with the machine's process.
+//! The first process of a node. It builds the node's root, keeps the node's command running, and collects orphans.
+//! All other processes of the node end with it.
 //!
 //! Its standard input is a socket. It reads a line with a `Spec` and then lines with an `Order`, and answers each
-//! with an empty line once it is carried out.
+//! with an empty line once it is carried out. It ends with the machine's process, unless it has a socket at which the
+//! next one finds it. A `Spec` from that one replaces the command, whose pods go on.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::os::fd::AsFd;
-use std::os::unix::net::UnixStream;
+use std::os::unix::net::{UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -20,12 +22,18 @@ use nix::unistd::{Pid, sethostname, setsid};
 use serde::{Deserialize, Serialize};
 
 use super::inside::HALTING;
-use super::root::Root;
+use super::root::{Root, cover_resolver};
 
 /// The hidden command of this process.
 pub const COMMAND: &str = "node-init";
 /// This binary within a node.
 pub(super) const PROGRAM: &str = "/usr/local/bin/coracle";
+/// The name of [`Spec::socket`] in a node's directory.
+pub(super) const SOCKET: &str = "init.sock";
+/// Time between the checks of a node that can outlive the machine's process.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Goes when the leftovers of the node's cluster are removed.
+const LINK: &str = "/sys/class/net/eth0";
 /// A command that ends sooner ends its node.
 const SHORTEST_RUN: Duration = Duration::from_secs(10);
 /// For the first process of a PID namespace, this means all others in it.
@@ -35,8 +43,17 @@ const ALL_OTHERS: Pid = Pid::from_raw(-1);
 pub(super) struct Spec {
     pub name: String,
     pub root: Root,
+    pub command: NodeCommand,
+    /// For a node that outlives the machine's process.
+    pub socket: Option<PathBuf>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) struct NodeCommand {
+    pub program: PathBuf,
     /// The words after `coracle`.
     pub words: Vec<String>,
+    pub variables: Vec<(String, String)>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
@@ -53,9 +70,14 @@ pub(super) enum Order {
 struct State {
     command: Option<Pid>,
     is_kept: bool,
+    /// Starts as soon as the present command has ended.
+    successor: Option<NodeCommand>,
+    /// True while no process of the machine is connected.
+    is_orphan: bool,
 }
 
-static STATE: Mutex<State> = Mutex::new(State { command: None, is_kept: false });
+static STATE: Mutex<State> =
+    Mutex::new(State { command: None, is_kept: false, successor: None, is_orphan: false });
 
 fn state() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -73,31 +95,71 @@ pub fn run() -> ExitCode {
 
 fn serve() -> anyhow::Result<ExitCode> {
     // Anywhere else, its signals would reach every process of the user.
-    ensure!(std::process::id() == 1, "only `coracle up --isolated` runs `{COMMAND}`");
+    ensure!(std::process::id() == 1, "only `coracle up` runs `{COMMAND}`");
     let socket = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
-    let mut lines = BufReader::new(socket.try_clone()?).lines();
-    let spec: Spec = serde_json::from_str(&lines.next().context("no node is described")??)?;
+    let mut input = BufReader::new(socket);
+    let line = input.by_ref().lines().next().context("no node is described")??;
+    let Spec { name, root, command, socket } = serde_json::from_str(&line)?;
     // Ctrl-C is for the machine's process.
     setsid()?;
-    sethostname(&spec.name).context("cannot set the host name")?;
-    spec.root.enter()?;
-    let Spec { words, .. } = spec;
-    start(&words, &mut state())?;
-    writeln!(&socket)?;
+    sethostname(&name).context("cannot set the host name")?;
+    root.enter()?;
+    let listener = socket.as_deref().map(crate::host::socket::listen_blocking).transpose();
+    let listener = listener.context("cannot listen for the machine's next process")?;
+    start(&command, &mut state())?;
+    writeln!(input.get_ref())?;
     std::thread::spawn(move || {
-        for line in lines.map_while(Result::ok) {
-            let Ok(order) = serde_json::from_str(&line) else { break };
-            obey(order);
-            let _ = writeln!(&socket); // If nobody reads it, no further line comes.
+        follow(input, &root);
+        state().is_orphan = true;
+        for stream in listener.iter().flat_map(UnixListener::incoming).map_while(Result::ok) {
+            state().is_orphan = false;
+            follow(BufReader::new(stream), &root);
+            state().is_orphan = true;
         }
         std::process::exit(1)
     });
-    keep_running(&words)
+    socket.into_iter().for_each(|socket| _ = std::thread::spawn(move || check(&socket)));
+    keep_running(command)
 }
 
-fn start(words: &[String], state: &mut State) -> anyhow::Result<()> {
-    let child = Command::new(PROGRAM).arg0("coracle").args(words).stdin(Stdio::null()).spawn();
-    state.command = Some(Pid::from_raw(child.context("cannot run the node")?.id().try_into()?));
+/// Obeys a process of the machine until it ends.
+fn follow(mut input: BufReader<UnixStream>, root: &Root) {
+    while let Some(Ok(line)) = input.by_ref().lines().next() {
+        match (serde_json::from_str(&line), serde_json::from_str::<Spec>(&line)) {
+            (Ok(order), _) => obey(order),
+            (_, Ok(new))
+                if (&new.root.mounts, &new.root.cgroup) == (&root.mounts, &root.cgroup) =>
+            {
+                let mut state = state();
+                (state.is_kept, state.successor) = (false, Some(new.command));
+                // Any other signal would end its pods. It fails if the command has just ended.
+                let _ = state.command.map(|command| kill(command, Signal::SIGKILL));
+            }
+            // The machine's process then starts the node anew.
+            _ => std::process::exit(1),
+        }
+        let _ = writeln!(input.get_ref()); // If nobody reads it, no further line comes.
+    }
+}
+
+/// Ends a node that nobody can find again, or whose cluster was removed.
+fn check(socket: &Path) {
+    loop {
+        std::thread::sleep(CHECK_INTERVAL);
+        if state().is_orphan && !(socket.exists() && Path::new(LINK).exists()) {
+            std::process::exit(1);
+        }
+        // It has worked once, and the next round tries again.
+        let _ = cover_resolver();
+    }
+}
+
+fn start(command: &NodeCommand, state: &mut State) -> anyhow::Result<()> {
+    let NodeCommand { program, words, variables } = command;
+    let mut command = Command::new(program);
+    command.arg0("coracle").args(words).envs(variables.iter().cloned()).stdin(Stdio::null());
+    let child = command.spawn().context("cannot run the node")?;
+    state.command = Some(Pid::from_raw(child.id().try_into()?));
     Ok(())
 }
 
@@ -109,7 +171,7 @@ fn obey(order: Order) {
         Order::Resume => kill(ALL_OTHERS, Signal::SIGCONT),
         Order::Keep => return state.is_kept = true,
         Order::Stop | Order::Halt => {
-            state.is_kept = false;
+            (state.is_kept, state.successor) = (false, None);
             if matches!(order, Order::Halt)
                 && let Err(error) = std::fs::write(HALTING, "")
             {
@@ -121,7 +183,7 @@ fn obey(order: Order) {
     };
 }
 
-fn keep_running(words: &[String]) -> anyhow::Result<ExitCode> {
+fn keep_running(mut command: NodeCommand) -> anyhow::Result<ExitCode> {
     let mut started = Instant::now();
     loop {
         let status = match wait() {
@@ -132,14 +194,21 @@ fn keep_running(words: &[String]) -> anyhow::Result<ExitCode> {
         if state.command.take_if(|command| Some(*command) == status.pid()).is_none() {
             continue;
         }
-        if started.elapsed() < SHORTEST_RUN || !state.is_kept {
+        if let Some(successor) = state.successor.take() {
+            command = successor;
+        } else if started.elapsed() < SHORTEST_RUN || !state.is_kept {
             return Ok(match status {
                 WaitStatus::Exited(_, 0) => ExitCode::SUCCESS,
                 _ => ExitCode::FAILURE,
             });
+        } else {
+            // A log on a full disk must not end the node.
+            let _ = writeln!(
+                std::io::stderr(),
+                "the node's process has ended ({status:?}), and is started again"
+            );
         }
-        eprintln!("the node's process has ended ({status:?}), and is started again");
-        start(words, &mut state)?;
+        start(&command, &mut state)?;
         started = Instant::now();
     }
 }

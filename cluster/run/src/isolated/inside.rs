@@ -1,6 +1,18 @@
-//! The view of a process in an isolated node.
+//! The view of a process in a node that has namespaces of its own.
 
-use std::path::Path;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
+
+use controller_manager::PodRanges;
+use ipnet::{Ipv4Net, Ipv6Net};
+use kubelet_lite::ClusterDns;
+use kubelet_lite::logs::place::LogPlace;
+use kubelet_lite::volume::node_mounts::NodeMounts;
+use serde::{Deserialize, Serialize};
+use settings::node::network::AssignedRanges;
+
+use super::plan::API_PORT;
 
 pub use network::isolation::is_inside;
 
@@ -27,4 +39,38 @@ pub fn is_first() -> bool {
 /// The directory that has the kubelet's files, the runtime's and the control socket, on an isolated node of any role.
 pub fn node_directory() -> Option<&'static Path> {
     is_inside().then(|| Path::new(local::isolated::KUBELET))
+}
+
+/// Set for a further node of plain `up`, to its [`Shared`].
+pub(super) const SHARED_VARIABLE: &str = "CORACLE_FURTHER_NODE";
+
+/// The settings that a further node has from the machine's first, where another agent has its own.
+#[derive(Deserialize, Serialize)]
+pub struct Shared {
+    pub cluster: PodRanges,
+    pub range: Ipv4Net,
+    pub range6: Option<Ipv6Net>,
+    pub dns: Option<ClusterDns>,
+    pub volumes: PathBuf,
+    pub logs: LogPlace,
+    pub mounts: NodeMounts,
+}
+
+impl Shared {
+    pub fn ranges(&self) -> AssignedRanges {
+        let (cluster, own) = (Some(self.cluster), Some(self.range));
+        AssignedRanges { cluster, own, own_ipv6: self.range6, others: Vec::new() }
+    }
+
+    /// The API, which the machine's process serves in the node's own network.
+    pub fn api(&self) -> SocketAddr {
+        (network::ipam::gateway(self.range), API_PORT).into()
+    }
+}
+
+/// `Some` in a further node of plain `up`.
+pub fn shared() -> Option<&'static Shared> {
+    static SHARED: LazyLock<Option<Shared>> =
+        LazyLock::new(|| serde_json::from_str(&std::env::var(SHARED_VARIABLE).ok()?).ok());
+    SHARED.as_ref()
 }

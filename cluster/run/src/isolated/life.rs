@@ -1,6 +1,5 @@
 //! The life of the machine's process: ports and switch first, then the nodes, and their stop in reverse.
 
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Instant;
@@ -20,9 +19,8 @@ use network::switch::Switch;
 use nix::mount::MsFlags;
 use nix::sched::{CloneFlags, unshare};
 use settings::cluster::Settings;
-use tokio::sync::watch;
 
-use super::fleet::Fleet;
+use super::fleet::{Fleet, Ground};
 use super::init::Order;
 use super::plan::{self, Plan};
 use super::ports::Ports;
@@ -135,15 +133,13 @@ impl Life<'_> {
         let (options, path) = (self.options, self.data_dir.path());
         let offered = [options.bind_address, advertised_address(options.bind_address)];
         let plan = Plan {
-            options: options.clone(),
-            data_dir: path.to_owned(),
-            program: std::env::current_exe().context("cannot find this program's own file")?,
             ingress_ports: ports.ingress_flags.clone(),
             api_addresses: offered.into_iter().filter(|one| !one.is_unspecified()).collect(),
             pull_settings: machine::pull_settings(options),
             resolver: std::fs::read_to_string("/etc/resolv.conf").unwrap_or_default(),
             hosts: std::fs::read_to_string("/etc/hosts").unwrap_or_default(),
             seed: cgroups::of_node(path, 0)?,
+            ..Plan::new(options, path)?
         };
         // First, because it closes its directory to other users.
         Store::open(images_path(path))?;
@@ -155,16 +151,12 @@ impl Life<'_> {
         if roster != Roster::read(path)? {
             reserve::spend_on(path, || roster.write(path))?;
         }
-        Ok(Fleet {
+        let switch = switch(options).await.context("cannot create the nodes' network")?;
+        Ok(Fleet::new(
             plan,
-            switch: switch(options).await.context("cannot create the nodes' network")?,
-            all: roster.isolated.context("the roster has no isolated nodes")?,
-            declared: roster.declared,
-            api_url: ports.urls.apiserver.clone(),
-            running: BTreeMap::new(),
-            serving: watch::Sender::default(),
-            states: watch::Sender::default(),
-        })
+            Ground::Switch { switch, api_url: ports.urls.apiserver.clone() },
+            roster,
+        ))
     }
 
     /// Announces the cluster once its nodes are ready, and returns when it is to stop.
@@ -176,11 +168,11 @@ impl Life<'_> {
         signals: &mut Signals,
     ) -> anyhow::Result<()> {
         let (path, faults) = (self.data_dir.path(), Faults::default());
-        let (control, orders) = NodeControl::channel();
+        let (control, mut orders) = NodeControl::channel();
         let mut addresses = parts.ports.addresses.clone();
         addresses.extend(parts.registry.address().map(|address| Address::new("registry", address)));
-        let control_planes = (1..=fleet.all.control_planes)
-            .map(|number| (fleet.all.name(number), fleet.all.kubelet(path, number)));
+        let control_planes = (1..=fleet.roster.control_planes())
+            .map(|number| (fleet.roster.name(number), fleet.roster.kubelet(path, number)));
         let isolated = IsolatedFacts {
             states: fleet.states.subscribe(),
             control_planes: control_planes.collect(),
@@ -205,7 +197,7 @@ impl Life<'_> {
         notes.extend(of_node);
         let admin = fleet.admission()?.admin;
         notes.extend(parts.registry.announce(admin.clone()).await);
-        let (name, client) = (fleet.all.name(1), admin.clone());
+        let (name, client) = (fleet.roster.name(1), admin.clone());
         let events = EventRecorder::start(admin.clone(), "coracle", &name, parts.stage.token());
         let connector: client::Connector = std::sync::Arc::new(move |_| client.clone());
         let target = Target { connector, node: name, ready: Default::default(), is_read_only };
@@ -228,7 +220,7 @@ impl Life<'_> {
         notify::ready();
         tokio::select! {
             signal = signals.next() => tracing::info!("received {signal}: stopping; repeat it to stop at once"),
-            failure = fleet.serve(orders) => return Err(failure),
+            failure = fleet.serve(&mut orders) => return Err(failure),
         }
         Ok(())
     }

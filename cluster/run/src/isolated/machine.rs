@@ -1,4 +1,4 @@
-//! The machine's services to its isolated nodes: their way out, and their pulls with its settings and from its loopback.
+//! The machine's services to its nodes: their way out, and their pulls with its settings and from its loopback.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -23,6 +23,11 @@ pub async fn serve(
     registry_port.into_iter().for_each(egress::lead_to_registry);
     let started = egress::start(isolation::NODES).await;
     started.context("cannot connect the nodes' network with the machine's")?;
+    serve_loopback(stage, socket_directory)
+}
+
+/// Lets the nodes pull from the machine's loopback.
+pub fn serve_loopback(stage: &Stage, socket_directory: &Path) -> anyhow::Result<()> {
     let path = socket_directory.join(loopback::SOCKET);
     let listening = std::fs::create_dir_all(socket_directory).and_then(|()| socket::listen(&path));
     let (listener, bound) =

@@ -1,18 +1,19 @@
-//! The requests of `coracle node` in an isolated cluster.
+//! The requests of `coracle node`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
+use kubelet_lite::layout::Layout;
 use kubelet_lite::pod::time::Time;
 use kubelet_lite::runtime::host::mounts::remove_directory;
 use local::files::cannot;
-use local::isolated::IsolatedNode;
-use local::nodes::MAX_NODES;
+use local::nodes::{FurtherNode, MAX_NODES, Member};
 use tokio::sync::mpsc;
 
-use super::fleet::{Fleet, Running, within_time};
+use super::fleet::{Fleet, Ground, Running, within_time};
 use super::init::Order;
+use super::{first_node, places};
 use crate::endpoint::{self, NodeRequest};
 use crate::node_objects::{delete_objects, mark_stopped};
 
@@ -21,7 +22,7 @@ const MARK_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Fleet {
     /// Carries out one request at a time. Returns when the last control plane has ended by itself.
-    pub async fn serve(&mut self, mut orders: mpsc::Receiver<endpoint::Order>) -> anyhow::Error {
+    pub async fn serve(&mut self, orders: &mut mpsc::Receiver<endpoint::Order>) -> anyhow::Error {
         loop {
             tokio::select! {
                 Some(order) = orders.recv() => {
@@ -30,8 +31,8 @@ impl Fleet {
                 }
                 (number, cause) = self.next_end() => {
                     self.halt(number).await;
-                    let name = self.all.name(number);
-                    if self.running.range(..=self.all.control_planes).next().is_none() {
+                    let name = self.roster.name(number);
+                    if self.is_control_plane(number) && self.running.range(..=self.roster.control_planes()).next().is_none() {
                         return anyhow::anyhow!("node {name}: {cause}");
                     }
                     tracing::error!("node {name} has ended, and `coracle node start {name}` starts it: {cause}");
@@ -46,7 +47,24 @@ impl Fleet {
             let NodeRequest::Add { labels } = request else { bail!("the request names no node") };
             return self.add(labels.clone()).await;
         };
-        let found = self.all.find(node);
+        if let Ground::FirstNode(first) = &self.ground {
+            ensure!(
+                matches!(
+                    request,
+                    NodeRequest::Start { .. }
+                        | NodeRequest::Stop { .. }
+                        | NodeRequest::Remove { .. }
+                ),
+                "this cluster's nodes share the machine's files and its control plane; create one with \
+                 `coracle up --isolated` for this command"
+            );
+            ensure!(
+                node != first.name && node != "1",
+                "{} is the first node, which runs with the control plane; `coracle down` stops the whole cluster",
+                first.name
+            );
+        }
+        let found = self.roster.find(node);
         let number = found
             .with_context(|| format!("this cluster has no node {node}; see `coracle node ls`"))?;
         let state = match request {
@@ -64,11 +82,11 @@ impl Fleet {
             NodeRequest::Cut { .. } => self.set_cut(number, true).map(|()| "is cut off")?,
             NodeRequest::Heal { .. } => self.set_cut(number, false).map(|()| "is connected")?,
         };
-        Ok(format!("node {} {state}", self.all.name(number)))
+        Ok(format!("node {} {state}", self.roster.name(number)))
     }
 
     fn node(&mut self, number: u32) -> anyhow::Result<&mut Running> {
-        let name = self.all.name(number);
+        let name = self.roster.name(number);
         let node = self.running.get_mut(&number);
         node.with_context(|| {
             format!("node {name} is stopped; `coracle node start {name}` starts it")
@@ -77,19 +95,36 @@ impl Fleet {
 
     async fn add(&mut self, labels: BTreeMap<String, String>) -> anyhow::Result<String> {
         self.require_api()?;
-        let number = (1..=MAX_NODES).find(|number| !self.all.nodes.contains_key(number));
-        let number = number.with_context(|| format!("one host runs at most {MAX_NODES} nodes"))?;
-        let (mut all, name) = (self.all.clone(), self.all.name(number));
-        all.nodes.insert(number, IsolatedNode { labels, stopped: true });
-        self.commit(all)?;
+        let (mut roster, member) = (self.roster.clone(), Member { labels, stopped: true });
+        let number = match &self.ground {
+            Ground::FirstNode(first) => {
+                let places =
+                    first_node::places(first.admin.clone(), &first.name, &first.network).await?;
+                let node = FurtherNode { member, ..places.next(&roster)? };
+                let number = node.number;
+                places::insert(&mut roster, node);
+                number
+            }
+            Ground::Switch { .. } => {
+                let all = roster.isolated.as_mut().context("the roster has no isolated nodes")?;
+                let number = (1..=MAX_NODES).find(|number| !all.nodes.contains_key(number));
+                let number =
+                    number.with_context(|| format!("one host runs at most {MAX_NODES} nodes"))?;
+                all.nodes.insert(number, member);
+                number
+            }
+        };
+        let name = roster.name(number);
+        self.commit(roster)?;
         let state = self.start(number).await;
         Ok(format!("node {name} {}", state.with_context(|| format!("node {name} was added"))?))
     }
 
     async fn start(&mut self, number: u32) -> anyhow::Result<&'static str> {
         let others = self.serving.borrow().len();
-        let has_quorum = others + usize::from(self.all.is_control_plane(number))
-            > self.all.control_planes as usize / 2;
+        let has_quorum = matches!(self.ground, Ground::FirstNode(_))
+            || others + usize::from(self.is_control_plane(number))
+                > self.roster.control_planes() as usize / 2;
         self.set_stopped(number, false)?;
         self.launch(number).await?;
         if !has_quorum {
@@ -99,10 +134,10 @@ impl Fleet {
     }
 
     async fn stop(&mut self, number: u32) -> anyhow::Result<&'static str> {
-        let name = self.all.name(number);
-        let mut control_planes = self.running.range(..=self.all.control_planes);
+        let name = self.roster.name(number);
+        let mut control_planes = self.running.range(..=self.roster.control_planes());
         ensure!(
-            control_planes.any(|(other, _)| *other != number),
+            !self.is_control_plane(number) || control_planes.any(|(other, _)| *other != number),
             "{name} is the last control plane that runs; `coracle down` stops the whole cluster"
         );
         self.set_stopped(number, true)?;
@@ -121,9 +156,9 @@ impl Fleet {
 
     /// The roster changes last, so that a removal which was cut short can be repeated.
     async fn remove(&mut self, number: u32) -> anyhow::Result<&'static str> {
-        let name = self.all.name(number);
+        let name = self.roster.name(number);
         ensure!(
-            !self.all.is_control_plane(number),
+            !self.is_control_plane(number),
             "{name} is a control plane, and their number cannot change; `coracle rm` deletes the whole cluster"
         );
         self.require_api()?;
@@ -132,19 +167,28 @@ impl Fleet {
         let admin = self.admission()?.admin;
         let deleted = within_time(async { Ok(delete_objects(&admin, &name).await?) });
         deleted.await.context("cannot delete the Node and its pods")?;
-        let directory = self.all.directory(&self.plan.data_dir, number);
-        let remove =
-            move || remove_directory(&directory).with_context(cannot("remove", &directory));
+        let directory = self.roster.directory(&self.plan.data_dir, number);
+        let logs = match &self.ground {
+            Ground::FirstNode(first) => Some(first.logs.for_further_node(&name)),
+            Ground::Switch { .. } => None,
+        };
+        let remove = move || {
+            let discarded = logs.map_or(Ok(()), |logs| logs.discard(&Layout::new(&directory)));
+            discarded
+                .and_then(|()| remove_directory(&directory))
+                .with_context(cannot("remove", &directory))
+        };
         tokio::task::spawn_blocking(remove).await??;
-        let mut all = self.all.clone();
-        all.nodes.remove(&number);
-        self.commit(all).map(|()| "is removed")
+        let mut roster = self.roster.clone();
+        roster.remove(number);
+        self.commit(roster).map(|()| "is removed")
     }
 
     fn set_stopped(&mut self, number: u32, is_stopped: bool) -> anyhow::Result<()> {
-        let mut all = self.all.clone();
-        all.nodes.entry(number).or_default().stopped = is_stopped;
-        self.commit(all)
+        let mut roster = self.roster.clone();
+        roster.member_mut(number).context("the roster does not have the node")?.stopped =
+            is_stopped;
+        self.commit(roster)
     }
 
     async fn set_paused(&mut self, number: u32, is_paused: bool) -> anyhow::Result<()> {
@@ -160,7 +204,8 @@ impl Fleet {
     }
 
     fn set_cut(&mut self, number: u32, is_cut: bool) -> anyhow::Result<()> {
-        let (switch, node) = (self.switch, self.node(number)?);
+        let Ground::Switch { switch, .. } = self.ground else { bail!("the node is on no switch") };
+        let node = self.node(number)?;
         switch.set_cut(number, is_cut)?;
         node.is_cut = is_cut;
         self.publish();

@@ -1,13 +1,14 @@
-//! The command, the files and the mounts of each isolated node, from the settings of the cluster.
+//! The command, the files and the mounts of each node, from the settings of the cluster.
 
 use std::fmt::Write;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
+use anyhow::Context;
 use base::file::{PRIVATE, PUBLIC};
 use local::data_dir::{self, BOOTSTRAP_KUBECONFIG, Entry};
 use local::isolated::{Isolated, KUBELET, VOLUMES};
-use local::nodes::MAX_NODES;
+use local::nodes::{FurtherNode, MAX_NODES};
 use network::isolation::{self, MACHINE, MACHINE_NAMES, RESOLVERS};
 use objects::fields::text;
 use settings::cluster::Settings;
@@ -15,8 +16,8 @@ use settings::cluster::isolation::FLAGS;
 use settings::kinds::Kind;
 use settings::{Role, Values};
 
-use super::init::{PROGRAM, Spec};
-use super::root::{File, Mount, Root};
+use super::init::{NodeCommand, PROGRAM, SOCKET, Spec};
+use super::root::{File, Mount, Root, Tree};
 
 /// The ports of a control plane within its node.
 pub const API_PORT: u16 = 6443;
@@ -28,6 +29,8 @@ const OF_MACHINE: [&str; 18] = [
     "ingress-https-port", "mount", "node-label", "node-taint", "nodes", "peer-port", "publish", "registry",
     "registry-port", "secure-port",
 ];
+/// Settings of the machine's own node, in a cluster that has one.
+const OF_OWN_NODE: [&str; 2] = ["node-ip", "node-name"];
 const OF_FIRST_NODE: [&str; 2] = ["ingress", "pod-manifest-path"];
 /// Settings whose paths are the node's own. All other paths are the machine's.
 const NODE_PATHS: [&str; 5] =
@@ -67,6 +70,15 @@ pub enum Entrance {
     },
 }
 
+impl Entrance {
+    /// The files of an invitation in an agent's data directory.
+    fn files(self, directory: &Path) -> Vec<File> {
+        let Self::Invitation { kubeconfig, host_key } = self else { return Vec::new() };
+        let texts = [(BOOTSTRAP_KUBECONFIG, kubeconfig), ("pki/host.key", host_key)];
+        texts.map(|(name, text)| File { path: directory.join(name), text, mode: PRIVATE }).into()
+    }
+}
+
 /// Has the network namespaces, as mounts that only the machine's process sees.
 pub fn namespaces(data_dir: &Path) -> PathBuf {
     crate::host::rootless::network_directory(&data_dir::runtime_path(data_dir))
@@ -82,6 +94,21 @@ pub fn api_url(number: u32) -> String {
 }
 
 impl Plan {
+    /// With nothing that only isolated nodes need.
+    pub fn new(options: &Settings, data_dir: &Path) -> anyhow::Result<Self> {
+        Ok(Self {
+            options: options.clone(),
+            data_dir: data_dir.to_owned(),
+            program: std::env::current_exe().context("cannot find this program's own file")?,
+            ingress_ports: Vec::new(),
+            api_addresses: Vec::new(),
+            pull_settings: Vec::new(),
+            resolver: String::new(),
+            hosts: String::new(),
+            seed: String::new(),
+        })
+    }
+
     /// The machine's directories that have to exist before a node starts.
     pub fn directories(&self) -> impl Iterator<Item = PathBuf> {
         let outputs = self.values(Role::Up, 1).1.into_iter().filter(|mount| !mount.read_only);
@@ -127,7 +154,6 @@ impl Plan {
             [vec![role.name().to_owned()], values.words(), self.words(role, all, number)].concat();
         let mut files = self.files(all, number);
         match entrance {
-            Entrance::None => {}
             Entrance::ServerToken(text) => {
                 words.extend([
                     format!("--server={}", api_url(1)),
@@ -135,22 +161,59 @@ impl Plan {
                 ]);
                 files.push(File { path: SERVER_TOKEN.into(), text, mode: PRIVATE });
             }
-            Entrance::Invitation { kubeconfig, host_key } => {
-                for (name, text) in [(BOOTSTRAP_KUBECONFIG, kubeconfig), ("pki/host.key", host_key)]
-                {
-                    files.push(File { path: Path::new(KUBELET).join(name), text, mode: PRIVATE });
-                }
-            }
+            entrance => files.extend(entrance.files(Path::new(KUBELET))),
         }
         let root = Root {
-            directory: all.root(&self.data_dir, number),
-            hidden: namespaces(&self.data_dir),
+            tree: Tree::Own {
+                directory: all.root(&self.data_dir, number),
+                hidden: namespaces(&self.data_dir),
+            },
             cgroup,
             claimed: (role == Role::Agent).then(|| KUBELET.into()),
             files,
             mounts,
         };
-        Spec { name: all.name(number), root, words }
+        let variables = vec![("PATH".to_owned(), local::isolated::PATH.to_owned())];
+        let command = NodeCommand { program: PROGRAM.into(), words, variables };
+        Spec { name: all.name(number), root, command, socket: None }
+    }
+
+    /// An agent with the machine's files, whose data directory is `directory`. `resolver` is its `resolv.conf`.
+    pub fn further_spec(
+        &self,
+        (node, directory): (&FurtherNode, &Path),
+        (resolver, variables): (String, Vec<(String, String)>),
+        cgroup: Option<String>,
+        entrance: Entrance,
+    ) -> Spec {
+        let (mut values, mut mounts) = self.values(Role::Agent, node.number);
+        values.retain(|name| !OF_OWN_NODE.contains(&name));
+        // The node has what it only reads.
+        mounts.retain(|mount| !mount.read_only);
+        mounts.extend(self.shared_with_further(directory));
+        let own =
+            self.node_words(node.number, directory, &node.name, network::ipam::gateway(node.range));
+        let words = [vec![Role::Agent.name().to_owned()], values.words(), own].concat();
+        let files = entrance.files(directory);
+        Spec {
+            name: node.name.clone(),
+            root: Root { tree: Tree::Machine { resolver }, cgroup, claimed: None, files, mounts },
+            command: NodeCommand { program: self.program.clone(), words, variables },
+            socket: Some(directory.join(SOCKET)),
+        }
+    }
+
+    /// The directories that the further node of `directory` has from the first.
+    pub fn shared_with_further(&self, directory: &Path) -> [Mount; 3] {
+        let path = &self.data_dir;
+        [
+            Mount::writable(data_dir::images_path(path), data_dir::images_path(directory)),
+            Mount::writable(
+                Entry::Kubelet.at(path).join(PULL_RECORDS),
+                directory.join(PULL_RECORDS),
+            ),
+            Mount::writable(sockets(path), network::loopback::DIRECTORY),
+        ]
     }
 
     /// The cluster's settings that hold for the node, and the mounts of the files that they name.
@@ -202,17 +265,29 @@ impl Plan {
         }
     }
 
-    fn words(&self, role: Role, all: &Isolated, number: u32) -> Vec<String> {
-        let data_dir = self.data_dir_within(role, number);
+    fn node_words(
+        &self,
+        number: u32,
+        data_dir: &Path,
+        name: &str,
+        address: Ipv4Addr,
+    ) -> Vec<String> {
         let mut words = vec![
             format!("--data-dir={}", data_dir.display()),
-            format!("--node-name={}", all.name(number)),
-            format!("--node-ip={}", isolation::address(number)),
+            format!("--node-name={name}"),
+            format!("--node-ip={address}"),
         ];
         words.extend(self.options.parts.marks.taints(number).iter().map(|taint| {
             let [key, value, effect] = ["key", "value", "effect"].map(|field| text(taint, field));
             format!("--node-taint={key}={value}:{effect}")
         }));
+        words
+    }
+
+    fn words(&self, role: Role, all: &Isolated, number: u32) -> Vec<String> {
+        let data_dir = self.data_dir_within(role, number);
+        let mut words =
+            self.node_words(number, data_dir, &all.name(number), isolation::address(number));
         if role != Role::Agent {
             words.extend(self.api_addresses.iter().map(|address| format!("--tls-san={address}")));
         }
@@ -285,17 +360,7 @@ mod tests {
     fn specs(line: &str) -> Vec<Spec> {
         let options = options(line);
         let all = settle(Roster::default(), &options).expect("new").isolated.expect("isolated");
-        let plan = Plan {
-            options,
-            data_dir: "/data".into(),
-            program: "/bin/coracle".into(),
-            ingress_ports: vec![],
-            api_addresses: vec![],
-            pull_settings: vec![],
-            resolver: String::new(),
-            hosts: String::new(),
-            seed: String::new(),
-        };
+        let plan = Plan::new(&options, Path::new("/data")).expect("a plan");
         all.nodes.keys().map(|number| plan.spec(&all, *number, None, Entrance::None)).collect()
     }
 
@@ -316,8 +381,8 @@ mod tests {
              --node-ip=172.30.255.4 --node-taint=a=:NoSchedule",
         ];
         for (spec, expected) in specs.iter().zip(expected) {
-            assert_eq!(spec.words.join(" "), expected);
-            let record = Record::unresolved(&spec.words, Path::new("/")).expect(expected);
+            assert_eq!(spec.command.words.join(" "), expected);
+            let record = Record::unresolved(&spec.command.words, Path::new("/")).expect(expected);
             record.check().expect(expected);
         }
         let has = |at: usize, source: &str| {
@@ -331,7 +396,13 @@ mod tests {
     #[test]
     fn the_names_in_the_lists_are_flags() {
         let up = Role::Up.command();
-        for name in OF_MACHINE.iter().chain(&OF_FIRST_NODE).chain(&NODE_PATHS).chain(&FLAGS) {
+        for name in OF_MACHINE
+            .iter()
+            .chain(&OF_OWN_NODE)
+            .chain(&OF_FIRST_NODE)
+            .chain(&NODE_PATHS)
+            .chain(&FLAGS)
+        {
             assert!(up.get_arguments().any(|flag| flag.get_long() == Some(name)), "{name}");
         }
     }

@@ -1,6 +1,6 @@
-//! The handle of a running isolated node: its start, its output and the orders for its init.
+//! The handle of a running node: its start, its output and the orders for its init.
 
-use std::io::Write;
+use std::io::{Read, Seek, SeekFrom, Write};
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use local::files::{self, cannot};
-use network::isolation;
-use network::switch::Switch;
+use network::{isolation, netns};
 use nix::sched::{CloneFlags, unshare};
+use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use serde::Serialize;
+use tokio::io::unix::AsyncFd;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
@@ -20,11 +21,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::init::{COMMAND, Order, Spec};
 use super::inside::API_VARIABLE;
+use super::survivor::Survivor;
 
 /// Time for a node to stop in order, after which it is killed. A halt takes up to 70 s by default.
 const STOP_TIMEOUT: Duration = Duration::from_secs(80);
 /// The kernel holds back a node's end until `coracle node exec` has collected its command, which a suspended one does not.
 const COLLECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time for the init of an earlier process to answer.
+const ADOPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A longer line of a node's log is passed on in pieces.
 const MAX_LINE_BYTES: u64 = 16 << 10;
 /// The most of an error's text that is kept.
@@ -34,7 +38,8 @@ const MACHINE_VARIABLES: [&str; 7] =
     ["CORACLE_", "SUDO_", "XDG_", "DBUS_", "NOTIFY_SOCKET", "KUBECONFIG", "TMPDIR"];
 
 pub struct Launch {
-    pub number: u32,
+    /// The name of its network namespace, which has to exist.
+    pub namespace: String,
     pub spec: Spec,
     /// This binary.
     pub program: PathBuf,
@@ -55,17 +60,19 @@ pub struct Process {
 }
 
 impl Launch {
-    /// Returns once the node has its root and runs its command. The switch has to have its port.
-    pub async fn start(self, switch: Switch) -> anyhow::Result<Process> {
-        let log: Box<dyn Write + Send> = match &self.log {
-            Some(path) => Box::new(open_log(path)?),
-            None => Box::new(std::io::stderr()),
-        };
+    /// Returns once the node has its root and runs its command.
+    pub async fn start(self) -> anyhow::Result<Process> {
+        let log = self.log.as_deref().map(open_log).transpose()?;
         let (ours, theirs) = UnixStream::pair()?;
         let theirs = theirs.into_std()?;
         theirs.set_nonblocking(false)?;
         let (mut command, runtime) =
             (self.command(theirs.into()), tokio::runtime::Handle::current());
+        match log.as_ref().filter(|_| self.spec.socket.is_some()) {
+            // Pipes would end with this process.
+            Some(log) => command.stdout(Stdio::null()).stderr(log.try_clone()?),
+            None => command.stdout(Stdio::piped()).stderr(Stdio::piped()),
+        };
         let spawn = move || {
             unshare(
                 CloneFlags::CLONE_NEWPID | CloneFlags::CLONE_NEWUTS | CloneFlags::CLONE_NEWIPC,
@@ -74,16 +81,45 @@ impl Launch {
             command.spawn()
         };
         let mut child =
-            switch.within(self.number, spawn)?.with_context(cannot("run", &self.program))?;
+            netns::within(&self.namespace, spawn)?.with_context(cannot("run", &self.program))?;
         let pid = child.id().context("it has ended at once")?;
         let (announced, notes) = watch::channel(None);
-        tokio::spawn(read_notes(child.stdout.take().context("it has no output")?, announced));
         let ((ended, end), kill) = (watch::channel(None), CancellationToken::new());
-        let errors = child.stderr.take().context("it has no log")?;
-        tokio::spawn(follow(child, errors, log, kill.clone(), ended));
+        if let Some((output, errors)) = child.stdout.take().zip(child.stderr.take()) {
+            let log: Box<dyn Write + Send> = match log {
+                Some(file) => Box::new(file),
+                None => Box::new(std::io::stderr()),
+            };
+            tokio::spawn(read_notes(output, announced));
+            tokio::spawn(follow(child, errors, log, kill.clone(), ended));
+        } else {
+            let own = Pid::from_raw(pid.try_into()?).context("it has no process id")?;
+            let process = register(pidfd_open(own, PidfdFlags::empty())?)?;
+            announced.send_replace(Some(Vec::new()));
+            tokio::spawn(await_end(process, Some(child), self.log.clone(), kill.clone(), ended));
+        }
         let process = Process { pid, orders: Mutex::new(ours), notes, end, kill };
         process.send(&self.spec).await?;
         Ok(process)
+    }
+
+    /// Gives a node that has outlived the last process this one's command. Fails, and the node has ended, if its
+    /// root does not fit.
+    pub async fn adopt(&self, survivor: Survivor) -> anyhow::Result<Process> {
+        let Survivor { pid, orders, process } = survivor;
+        orders.set_nonblocking(true)?;
+        let (orders, process) = (Mutex::new(UnixStream::from_std(orders)?), register(process)?);
+        let ((ended, end), kill) = (watch::channel(None), CancellationToken::new());
+        tokio::spawn(await_end(process, None, self.log.clone(), kill.clone(), ended));
+        let (pid, notes) =
+            (pid.as_raw_nonzero().get().unsigned_abs(), watch::channel(Some(Vec::new())).1);
+        let process = Process { pid, orders, notes, end, kill };
+        if let Ok(sent) = tokio::time::timeout(ADOPT_TIMEOUT, process.send(&self.spec)).await {
+            return sent.map(|()| process);
+        }
+        process.kill.cancel();
+        process.ended().await;
+        bail!("it does not answer")
     }
 
     fn command(&self, orders: OwnedFd) -> Command {
@@ -96,9 +132,9 @@ impl Launch {
             }
         }
         let rights = if crate::host::rootless::is_root() { "root" } else { isolation::ROOTLESS };
-        command.env(isolation::VARIABLE, rights).env("PATH", local::isolated::PATH);
+        command.env(isolation::VARIABLE, rights);
         command.envs(self.api_url.iter().map(|url| (API_VARIABLE, url)));
-        command.stdin(orders).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdin(orders);
         command
     }
 }
@@ -224,4 +260,36 @@ async fn follow(
     };
     let cause = error.map_or(format!("it has ended with {status}"), |text| text.trim().to_owned());
     ended.send_replace(Some(cause));
+}
+
+fn register(process: OwnedFd) -> std::io::Result<AsyncFd<OwnedFd>> {
+    // SAFETY: an `OwnedFd` keeps its descriptor until it is dropped.
+    Ok(unsafe { AsyncFd::register(process) }?)
+}
+
+/// Waits for the end of a node that writes its log itself, and tells the last error in it.
+async fn await_end(
+    process: AsyncFd<OwnedFd>,
+    child: Option<Child>,
+    log: Option<PathBuf>,
+    kill: CancellationToken,
+    ended: watch::Sender<Option<String>>,
+) {
+    if kill.run_until_cancelled(process.readable()).await.is_none() {
+        let _ = pidfd_send_signal(process.get_ref(), Signal::KILL); // Fails if it has just ended.
+        let _ = tokio::time::timeout(COLLECT_TIMEOUT, process.readable()).await;
+    }
+    if let Some(mut child) = child {
+        let _ = child.try_wait(); // Only to collect it.
+    }
+    let error = log.and_then(|log| last_error(&log));
+    ended.send_replace(Some(error.unwrap_or_else(|| "its processes have ended".to_owned())));
+}
+
+fn last_error(log: &Path) -> Option<String> {
+    let (mut file, mut tail) = (std::fs::File::open(log).ok()?, Vec::new());
+    let start = file.metadata().ok()?.len().saturating_sub(MAX_ERROR_BYTES as u64);
+    file.seek(SeekFrom::Start(start)).and_then(|_| file.read_to_end(&mut tail)).ok()?;
+    let text = format!("\n{}", String::from_utf8_lossy(&tail));
+    text.rsplit_once("\nerror: ").map(|(_, error)| error.trim().to_owned())
 }

@@ -1,6 +1,6 @@
-//! The private root of an isolated node.
+//! The root of a node: a private one, or the machine's with a few places of the node's own.
 //!
-//! Pods can write to it, so nothing in it is touched while the machine's files are within reach of a link: their
+//! Pods can write to a private one, so nothing in it is touched while the machine's files are within reach of a link: their
 //! mounts are copied first, and attached once the root has changed.
 
 use std::fs;
@@ -26,7 +26,12 @@ const OF_MACHINE: [&str; 22] = [
     "/etc/cdi", "/etc/localtime", "/etc/timezone",
 ];
 /// The machine's devices, and the place where AppArmor's profiles are listed and loaded.
-const OF_KERNEL: [&str; 2] = ["/dev", "/sys/kernel/security"];
+const OF_KERNEL: [&str; 2] = ["/dev", SECURITY];
+const SECURITY: &str = "/sys/kernel/security";
+/// Entries of `/run` with these beginnings are a node's own in the machine's tree too.
+const OWN_IN_RUN: [&str; 2] = ["coracle", "netns"];
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+const OWN_RESOLV_CONF: &str = "/run/coracle-resolv.conf";
 /// Stay the node's own within the machine's `/usr`, because installers write there.
 const OWN_IN_USR: [&str; 2] = ["/usr/local", "/usr/libexec"];
 const DIRECTORIES: [&str; 9] = [
@@ -43,15 +48,21 @@ const DIRECTORIES: [&str; 9] = [
 
 #[derive(Debug, Deserialize, Serialize)]
 pub struct Root {
-    pub directory: PathBuf,
-    /// A mount that the node must not hold on to.
-    pub hidden: PathBuf,
+    pub tree: Tree,
     pub cgroup: Option<String>,
     /// A data directory to mark before anything is mounted in it.
     pub claimed: Option<PathBuf>,
     pub files: Vec<File>,
     /// In their order.
     pub mounts: Vec<Mount>,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub enum Tree {
+    /// `hidden` is a mount that the node must not hold on to.
+    Own { directory: PathBuf, hidden: PathBuf },
+    /// `resolver` is the node's `resolv.conf`: it does not reach a name server on the machine's loopback.
+    Machine { resolver: String },
 }
 
 #[derive(Deserialize, Serialize)]
@@ -141,31 +152,14 @@ impl Root {
     pub fn enter(&self) -> anyhow::Result<()> {
         unshare(CloneFlags::CLONE_NEWNS).context("the kernel refuses a mount namespace")?;
         propagate(MsFlags::MS_SLAVE)?;
-        umount2(&self.hidden, MntFlags::MNT_DETACH)
-            .with_context(cannot("unmount", &self.hidden))?;
+        if let Tree::Own { hidden, .. } = &self.tree {
+            umount2(hidden, MntFlags::MNT_DETACH).with_context(cannot("unmount", hidden))?;
+        }
         let cgroups = self.take_cgroups()?;
-        let present = OF_MACHINE.map(Path::new).into_iter().filter(|path| path.exists());
-        let system: Vec<Piece> = present.map(Piece::of_machine).collect::<Result<_, _>>()?;
-        let present = OF_KERNEL.into_iter().filter(|path| Path::new(path).exists());
-        let kernel: Vec<Piece> =
-            present.map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
         let named: Vec<Piece> = self.mounts.iter().map(Mount::take).collect::<Result<_, _>>()?;
-        let own = Vec::from_iter(OWN_IN_USR.into_iter().filter(|path| Path::new(path).is_dir()));
-        self.pivot()?;
-
-        for directory in DIRECTORIES.map(Path::new) {
-            fs::create_dir_all(directory).with_context(cannot("create the node's", directory))?;
-        }
-        let own: Vec<Piece> =
-            own.iter().map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
-        let run = Piece::Link("../run".into(), "/var/run".into());
-        system.into_iter().chain(own).chain(kernel).chain([run]).try_for_each(Piece::place)?;
-        for (place, mode) in [("/run", "755"), ("/dev/shm", "1777")] {
-            mount_new("tmpfs", Path::new(place), Some(&format!("mode={mode}")))?;
-        }
-        fs::create_dir_all("/tmp")?;
-        for place in ["/tmp", "/var/tmp"] {
-            fs::set_permissions(place, fs::Permissions::from_mode(0o1777))?;
+        match &self.tree {
+            Tree::Own { directory, .. } => enter_own(directory)?,
+            Tree::Machine { resolver } => enter_machines(resolver)?,
         }
         mount_new("tmpfs", nest::place(), Some("mode=755"))?;
         cgroups.into_iter().try_for_each(Piece::place)?;
@@ -188,27 +182,84 @@ impl Root {
         let links = entries.filter(|path| path.is_symlink()).map(|path| Piece::of_machine(&path));
         trees.chain(links).collect()
     }
+}
 
-    fn pivot(&self) -> anyhow::Result<()> {
-        let root = &self.directory;
-        fs::create_dir_all(root).with_context(cannot("create", root))?;
-        let bound = mount(Some(root), root, None::<&str>, MsFlags::MS_BIND, None::<&str>);
-        bound.with_context(cannot("mount", root))?;
-        // In a user namespace, the kernel gives these only while the machine's are in view.
-        for (kind, name) in [("proc", "proc"), ("sysfs", "sys")] {
-            let place = root.join(name);
-            ensure!(!place.is_symlink(), "{} is a link; remove it", place.display());
-            mount_new(kind, &place, None)?;
-        }
-        let change = || {
-            nix::unistd::chdir(root)?;
-            // The former root then lies on top of the new one.
-            pivot_root(".", ".")?;
-            umount2(".", MntFlags::MNT_DETACH)?;
-            nix::unistd::chdir("/")
-        };
-        change().with_context(cannot("change the root to", root))
+fn enter_own(directory: &Path) -> anyhow::Result<()> {
+    let present = OF_MACHINE.map(Path::new).into_iter().filter(|path| path.exists());
+    let system: Vec<Piece> = present.map(Piece::of_machine).collect::<Result<_, _>>()?;
+    let present = OF_KERNEL.into_iter().filter(|path| Path::new(path).exists());
+    let kernel: Vec<Piece> =
+        present.map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
+    let own = Vec::from_iter(OWN_IN_USR.into_iter().filter(|path| Path::new(path).is_dir()));
+    pivot(directory)?;
+
+    for directory in DIRECTORIES.map(Path::new) {
+        fs::create_dir_all(directory).with_context(cannot("create the node's", directory))?;
     }
+    let own: Vec<Piece> =
+        own.iter().map(|path| Mount::writable(path, path).take()).collect::<Result<_, _>>()?;
+    let run = Piece::Link("../run".into(), "/var/run".into());
+    system.into_iter().chain(own).chain(kernel).chain([run]).try_for_each(Piece::place)?;
+    for (place, mode) in [("/run", "755"), ("/dev/shm", "1777")] {
+        mount_new("tmpfs", Path::new(place), Some(&format!("mode={mode}")))?;
+    }
+    fs::create_dir_all("/tmp")?;
+    for place in ["/tmp", "/var/tmp"] {
+        fs::set_permissions(place, fs::Permissions::from_mode(0o1777))?;
+    }
+    Ok(())
+}
+
+/// Covers what belongs to a namespace. A user cannot write to `/run`, so the node gets one with the same entries.
+fn enter_machines(resolver: &str) -> anyhow::Result<()> {
+    let run = Path::new("/run");
+    let mut names = file::list(run).with_context(cannot("list", run))?;
+    names.retain(|name| !OWN_IN_RUN.iter().any(|own| name.to_string_lossy().starts_with(own)));
+    let take = |path: PathBuf| match fs::read_link(&path) {
+        Ok(target) => Some(Piece::Link(target, path)),
+        // It may have gone since.
+        Err(_) => Mount::writable(&path, &path).take().ok(),
+    };
+    let paths = names.iter().map(|name| run.join(name)).chain([SECURITY.into()]);
+    let kept = Vec::from_iter(paths.filter_map(take));
+    mount_new("proc", Path::new("/proc"), None)?;
+    mount_new("sysfs", Path::new("/sys"), None)?;
+    mount_new("tmpfs", run, Some("mode=755"))?;
+    kept.into_iter().try_for_each(Piece::place)?;
+    fs::write(OWN_RESOLV_CONF, resolver)
+        .with_context(cannot("write", Path::new(OWN_RESOLV_CONF)))?;
+    cover_resolver()
+}
+
+/// Mounts the node's `resolv.conf` on the machine's, unless it is there. The mount ends when the machine's is replaced.
+pub fn cover_resolver() -> anyhow::Result<()> {
+    let (own, place) = (Path::new(OWN_RESOLV_CONF), Path::new(RESOLV_CONF));
+    if local::files::is_same(own, place) || place.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    // On a link itself, whose target is replaced at each change of the network.
+    let covered = MountTree::copy(own, Propagation::None).and_then(|tree| tree.cover(place));
+    covered.with_context(cannot("mount at the node's", place))
+}
+
+fn pivot(root: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(root).with_context(cannot("create", root))?;
+    let bound = mount(Some(root), root, None::<&str>, MsFlags::MS_BIND, None::<&str>);
+    bound.with_context(cannot("mount", root))?;
+    // In a user namespace, the kernel gives these only while the machine's are in view.
+    for (kind, name) in [("proc", "proc"), ("sysfs", "sys")] {
+        let place = root.join(name);
+        ensure!(!place.is_symlink(), "{} is a link; remove it", place.display());
+        mount_new(kind, &place, None)?;
+    }
+    let change = || {
+        nix::unistd::chdir(root)?;
+        // The former root then lies on top of the new one.
+        pivot_root(".", ".")?;
+        umount2(".", MntFlags::MNT_DETACH)?;
+        nix::unistd::chdir("/")
+    };
+    change().with_context(cannot("change the root to", root))
 }
 
 impl File {

@@ -150,7 +150,10 @@ impl Node<'_> {
         }
         crate::assembly::kubelet(&self.options.common, &mut config);
         let logs = &self.options.containers.logs;
-        if runs_containers {
+        let shared = inside::shared();
+        if let Some(shared) = shared {
+            (config.pod_logs, config.mounts) = (shared.logs.clone(), shared.mounts.clone());
+        } else if runs_containers {
             let (place, note) =
                 crate::node::logs::open(logs, &self.options.root_dir.join("runtime"))?;
             config.pod_logs = place;
@@ -162,9 +165,11 @@ impl Node<'_> {
             true => super::network::is_own(&client, &self.name, &config.pod_cidr).await,
             false => self.options.pod_cidr.is_some(),
         };
-        let cluster_dns = match runs_containers {
-            true => self.join_network(tasks, &client).await?,
-            false => None,
+        let cluster_dns = match shared {
+            // The first node routes for it.
+            Some(shared) => shared.dns.clone(),
+            None if runs_containers => self.join_network(tasks, &client).await?,
+            None => None,
         };
         if cluster_dns.is_none() {
             config.machine_names = &[]; // Another cluster's DNS may know them.
@@ -259,9 +264,10 @@ impl Node<'_> {
         config.certificates.server = owned(&self.options.tls_cert_file).or(requested);
         config.certificates.client = Some(Store::client(&self.paths.certificates).current_path());
         config.labels = self.options.labels();
-        let volumes = match inside::is_inside() {
-            true => local::isolated::VOLUMES.into(),
-            false => config.root_dir.join("volumes"),
+        let volumes = match inside::shared() {
+            Some(shared) => shared.volumes.clone(),
+            None if inside::is_inside() => local::isolated::VOLUMES.into(),
+            None => config.root_dir.join("volumes"),
         };
         config.local_volumes =
             std::path::absolute(volumes).ok().filter(|_| !self.options.no_local_volumes);
@@ -275,13 +281,11 @@ impl Node<'_> {
         match runtime_kind(containers.kind(self.options.runtime), Owner::Host, &runtime_dir)? {
             kind @ (RuntimeKind::Containers | RuntimeKind::Cri) => {
                 let kept = PodNetwork::read(&runtime_dir)?.map(|kept| kept.pod_cidr);
-                let assigned = super::network::ranges(
-                    client,
-                    &self.name,
-                    &self.options.register_with_taints,
-                    kept,
-                )
-                .await;
+                let taints = &self.options.register_with_taints;
+                let assigned = match inside::shared() {
+                    Some(shared) => shared.ranges(),
+                    None => super::network::ranges(client, &self.name, taints, kept).await,
+                };
                 let name = self.name.clone();
                 containers_node(kind, name, &runtime_dir, &assigned, network, containers).await
             }

@@ -53,13 +53,9 @@ pub async fn cri_node(
         network: options.cni().is_none().then_some(network),
     };
     match Cri::connect(config).await {
-        Ok(runtime) => Ok(NodePlan {
-            name,
-            runtime,
-            pod_cidr: own.pod_cidrs(),
-            is_real: true,
-            shareable: None,
-        }),
+        Ok(runtime) => {
+            Ok(NodePlan { name, runtime, pod_cidr: own.pod_cidrs(), is_real: true, built_in: None })
+        }
         Err(error) => {
             // Pods of an earlier start may be on the bridge.
             if !runtime_dir.join("cni").exists() {

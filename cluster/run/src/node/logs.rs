@@ -54,14 +54,14 @@ pub fn release(tag: &str, runtime_dir: Option<&Path>) {
         let own = [data_dir.join("kubelet"), data_dir.to_owned()].map(|root| (place.clone(), root));
         let parent = data_dir.join(local::nodes::DIRECTORY);
         let listed = base::file::list(&parent);
-        let of_neighbours = Vec::from_iter(
+        let of_further = Vec::from_iter(
             listed
                 .iter()
                 .flatten()
-                .map(|name| (place.for_neighbour(&name.to_string_lossy()), parent.join(name))),
+                .map(|name| (place.for_further_node(&name.to_string_lossy()), parent.join(name))),
         );
         result = listed.map(drop);
-        for (place, root) in own.into_iter().chain(of_neighbours) {
+        for (place, root) in own.into_iter().chain(of_further) {
             let layout = Layout::new(root);
             result = result.and(match local::data_dir::is_temporary(data_dir) {
                 true => place.discard(&layout),

@@ -31,8 +31,8 @@ pub struct NodePlan {
     pub pod_cidr: String,
     /// False for a node that simulates its pods.
     pub is_real: bool,
-    /// The runtime again, if further nodes can share it: the built-in one with the built-in network.
-    pub shareable: Option<Arc<Containers>>,
+    /// The runtime again, if it is the built-in one with the built-in network.
+    pub built_in: Option<Arc<Containers>>,
 }
 
 impl NodePlan {
@@ -58,7 +58,7 @@ impl NodePlan {
 
     pub fn hollow(name: String, range: Ipv4Net) -> Self {
         let runtime = Arc::new(Hollow::new(range.network(), range.prefix_len()));
-        Self { name, runtime, pod_cidr: range.to_string(), is_real: false, shareable: None }
+        Self { name, runtime, pod_cidr: range.to_string(), is_real: false, built_in: None }
     }
 }
 
@@ -162,6 +162,6 @@ pub async fn containers_node(
             return Err(error).context("cannot run containers");
         }
     };
-    let shareable = options.cni().is_none().then(|| runtime.clone());
-    Ok(NodePlan { name, runtime, pod_cidr: network.pod_cidrs(), is_real: true, shareable })
+    let built_in = options.cni().is_none().then(|| runtime.clone());
+    Ok(NodePlan { name, runtime, pod_cidr: network.pod_cidrs(), is_real: true, built_in })
 }

@@ -50,6 +50,7 @@ impl PodNetwork {
         options: &NetworkOptions,
     ) -> anyhow::Result<Self> {
         let uses_cni = options.cni().is_some();
+        let is_further = crate::isolated::inside::shared().is_some();
         anyhow::ensure!(!uses_cni || !node_netns::is_separate(), "--cni-conf-dir needs root");
         if options.no_firewall_rules {
             network::firewall::forbid_admission();
@@ -71,6 +72,8 @@ impl PodNetwork {
         let routes = match &kept {
             // The routes of CNI plug-ins, which outlast their pods, cannot be told from others.
             _ if uses_cni => Vec::new(),
+            // A further node has its address before it starts.
+            _ if is_further => Vec::new(),
             Some(kept) => kept.foreign_routes().await?,
             None => routes().await?,
         };
@@ -102,7 +105,11 @@ impl PodNetwork {
         let own =
             [IpNet::V4(pod_cidr)].into_iter().chain(ipv6.map(|ranges| IpNet::V6(ranges.node)));
         let own = Vec::from_iter(own);
-        if !uses_cni && let Err(error) = forwarding::restrict(&chosen.names(), own, runtime_dir) {
+        // The first node's filter covers a further one.
+        if !uses_cni
+            && !is_further
+            && let Err(error) = forwarding::restrict(&chosen.names(), own, runtime_dir)
+        {
             tracing::warn!(%error, "this host also forwards packets for other machines, without a filter");
         }
         if let Some(ranges) = ipv6.filter(|_| !uses_cni)

@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::pod_network::PodNetwork;
 use crate::built_in::service_proxy::ProxyPorts;
 use crate::data_plane::{Dns, Legacy, Plan, User};
+use crate::isolated::inside;
 use crate::supervisor::Stage;
 
 #[derive(Clone)]
@@ -80,7 +81,8 @@ pub async fn start_on_joined_node(
         is_due: Some(ways.opened.clone()),
         dns: domain.map(|domain| Dns { domain, publication: None }),
         ingress: None,
-        announces: true,
+        // A further node is on no network with clients.
+        announces: inside::shared().is_none(),
     };
     plan.start(stage, &Legacy::find(runtime_dir).await);
     ways.start_policies(stage, client.clone());
@@ -110,7 +112,7 @@ pub fn embedding(runtime_dir: &Path) -> Option<Embedding> {
         cluster_ranges: network.ranges().iter().collect(),
         service_range: SERVICE_CIDR,
         ipv6_service_range: None,
-        api: None,
+        api: inside::shared().map(inside::Shared::api),
         gate: policy::Gate::closed(),
         dns: Default::default(),
     })

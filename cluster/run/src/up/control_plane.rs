@@ -206,6 +206,21 @@ impl ControlPlane {
         assembly::api::serve(&self.listeners, apiserver, listener, tls, router);
     }
 
+    /// A function that serves the API on a listener until a stage stops, while the API server goes on.
+    pub fn api_server(&self, tls: &Tls) -> impl Fn(&Stage, TcpListener) + Send + Sync + use<> {
+        let (apiserver, tls) = (self.apiserver.clone(), tls.apiserver.clone());
+        let controls = self.controls.clone();
+        move |stage, listener| {
+            let router = apiserver.router_with_controls(mount([controls.clone()]));
+            let (apiserver, tls) = (apiserver.clone(), tls.clone());
+            stage.vital("further-node-api", async move |stop| {
+                let serving =
+                    apiserver.serve_router(listener, tls, router, CancellationToken::new());
+                stop.run_until_cancelled(serving).await
+            });
+        }
+    }
+
     pub async fn stop(self) {
         self.components.stop().await;
         self.listeners.stop().await;

@@ -34,26 +34,17 @@ pub struct Launcher {
 }
 
 impl Launcher {
-    /// Starts the node with this number. The token is cancelled once its Node has its labels, and that of a
-    /// neighbour also the port of this start.
+    /// Starts the node with this number. The token is cancelled once its Node has its labels.
     pub fn start(
         &self,
         stage: &Stage,
         number: u32,
         mut config: KubeletConfig,
-        own_labels: &BTreeMap<String, String>,
     ) -> (NodeHandle, CancellationToken) {
-        let mounts = self.flags.mount.iter().filter(|one| one.node.is_none_or(|of| of == number));
-        let mounts = mounts.map(|mount| NodeMount {
-            host_path: mount.host_path.clone(),
-            node_path: mount.node_path.clone(),
-            read_only: mount.read_only,
-        });
-        config.mounts = NodeMounts(mounts.collect());
+        config.mounts = mounts(&self.flags, number);
         config.taints.extend(self.marks.taints(number));
-        let mut labels = self.marks.labels(number);
-        labels.extend(own_labels.clone());
-        let is_awaited = config.is_neighbour || !labels.is_empty();
+        let labels = self.marks.labels(number);
+        let is_awaited = !labels.is_empty();
         let kubelet = Kubelet::new(config);
         let (handle, settled) = (kubelet.handle(), CancellationToken::new());
         self.real.iter().for_each(|real| real.add(handle.clone()));
@@ -91,6 +82,17 @@ impl Launcher {
         });
         (handle, settled)
     }
+}
+
+/// The mappings of `--mount` for the node with this number.
+pub fn mounts(flags: &NodeFlags, number: u32) -> NodeMounts {
+    let own = flags.mount.iter().filter(|one| one.node.is_none_or(|of| of == number));
+    let own = own.map(|mount| NodeMount {
+        host_path: mount.host_path.clone(),
+        node_path: mount.node_path.clone(),
+        read_only: mount.read_only,
+    });
+    NodeMounts(own.collect())
 }
 
 /// Labels are written with the administrator's rights: a kubelet may not give itself a role.

@@ -5,6 +5,7 @@
 use std::time::Instant;
 
 use axum::Router;
+use futures::future::OptionFuture;
 use local::service::{data_disk, notify};
 use local::{node_name, reserve};
 use settings::cluster::Settings;
@@ -28,7 +29,7 @@ use crate::host::runtime;
 use crate::host::signals::{Signals, StopSignal};
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::watch::{self, Addressing};
-use crate::isolated::inside;
+use crate::isolated::{FurtherNodes, inside};
 use crate::local_registry::LocalRegistry;
 use crate::node::{exposure, pod_network};
 use crate::supervisor::{Stage, Supervisor};
@@ -86,13 +87,14 @@ impl Running {
         let mut addresses: Vec<Address> = ingress.map(|url| Address::new("Ingress", url)).collect();
         addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
         addresses.extend(super::published::addresses(options));
+        let further = self.nodes.further.as_ref();
         Facts {
             addresses,
             store: self.cluster.store.member(),
-            nodes: self.nodes.control.clone(),
+            nodes: further.map(|nodes| nodes.control.clone()),
             faults: self.faults.clone(),
             memory_budget: Some(options.api.budget.get()),
-            isolated: None,
+            isolated: further.map(FurtherNodes::facts),
         }
     }
 }
@@ -205,6 +207,11 @@ impl Life<'_> {
             notes.extend(registry.announce(cluster.admin()).await);
         }
         services.start(cluster, &ports.exposure, nodes.dns.take()).await;
+        if let Some(further) = &mut nodes.further {
+            // Without either, no node can join or turn ready.
+            let waits = !cluster.store.is_read_only() && !options.parts.no_controller_manager;
+            notes.extend(signals.or_stop(further.start(waits)).await?);
+        }
         let applied = preload.apply(
             Target::of(cluster),
             &maintenance.stage,
@@ -242,7 +249,9 @@ impl Life<'_> {
             ports.start(&maintenance.stage, cluster);
             cluster.board.open();
         }
+        let further = OptionFuture::from(nodes.further.as_mut().map(FurtherNodes::serve));
         tokio::select! {
+            Some(failure) = further => return Err(failure),
             signal = signals.next() => tracing::info!("received {signal}: stopping; repeat it to stop at once"),
             () = role.removed() => {}
         }
@@ -250,16 +259,15 @@ impl Life<'_> {
     }
 
     async fn stop(&self, running: Running) {
-        let Running { cluster, nodes, services, maintenance, put_off, kubeconfig_copy, .. } =
+        let Running { cluster, mut nodes, services, maintenance, put_off, kubeconfig_copy, .. } =
             running;
         // An isolated node ends with its process.
         let keeps_pods = self.role.keeps_pods() && !inside::is_inside();
         // Ctrl-C and `down` do not wait for grace periods.
         let halts =
             !keeps_pods && notify::variable().is_some() || nodes.real.are_shutting_down().await;
-        if halts {
-            nodes.real.halt().await;
-        }
+        let further = OptionFuture::from(nodes.further.take().map(|further| further.stop(halts)));
+        tokio::join!(further, OptionFuture::from(halts.then(|| nodes.real.halt())));
         put_off.stop().await;
         maintenance.stage.stop().await;
         self.role.withdraw().await;

@@ -1,13 +1,10 @@
-//! Nodes of `coracle up`: one that runs containers, with its neighbours, or any number that simulate pods
-//! (hollow nodes).
+//! Nodes of `coracle up`: one that runs containers, or any number that simulate pods (hollow nodes).
 
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use anyhow::Context;
 use kubelet_lite::layout::Layout;
-use kubelet_lite::pod::pull_records::PullRecords;
 use kubelet_lite::runtime::Runtime;
 use kubelet_lite::{KubeletConfig, KubeletServer, RuntimeKind, volume};
 use local::nodes::Roster;
@@ -23,12 +20,10 @@ use super::control_plane::ControlPlane;
 use super::directory::DataDir;
 use super::kubelets::{Launcher, MAX_STARTING};
 use super::leading::is_only_server;
-use super::neighbours::{Neighbourhood, Neighbours};
 use super::published::PublishedPorts;
 use super::tls::Tls;
-use crate::endpoint::NodeControl;
 use crate::host::rootless;
-use crate::isolated::inside;
+use crate::isolated::{FurtherNodes, Surroundings, inside};
 use crate::node::plan::{
     HOLLOW_NETWORK, NodePlan, Owner, containers_node, has_run_pods, runtime_kind,
 };
@@ -42,7 +37,7 @@ const SIMULATED: &str = "pods are only simulated: no image is pulled and no cont
 /// The running nodes.
 pub struct Nodes {
     /// `None` unless further nodes can be added.
-    pub control: Option<NodeControl>,
+    pub further: Option<FurtherNodes>,
     pub real: RealNodes,
     /// Those of the start.
     names: Vec<String>,
@@ -71,19 +66,20 @@ impl Nodes {
     ) -> anyhow::Result<Self> {
         let (ports, roster) = (PublishedPorts::of(options)?, Roster::read(data_dir.path())?);
         anyhow::ensure!(
-            roster.neighbours.is_empty() || options.is_simulated() || options.can_share_runtime(),
+            roster.further.is_empty() || options.is_simulated() || options.can_have_further_nodes(),
             "this cluster has additional nodes, which need `coracle up` with the built-in runtime and \
              network: start it so, and remove them with `coracle node rm`"
         );
         let mut plans = plan(options, data_dir).await?;
-        let mut neighbourhood = None;
+        let mut keeper = None;
         if let [first] = &mut plans[..]
-            && let Some(runtime) = first.shareable.clone()
+            && let Some(runtime) = first.built_in.clone()
         {
             first.runtime = Arc::new(runtime.with_published(ports.targets_of_first()));
-            if options.can_share_runtime() {
-                let opened = Neighbourhood::open(roster, options.nodes, runtime, data_dir, cluster);
-                neighbourhood = Some(opened.await?);
+            if options.can_have_further_nodes() {
+                let settled =
+                    FurtherNodes::settle(roster, options.nodes, data_dir, cluster).await?;
+                keeper = Some((settled, runtime));
             }
         }
         let mut nodes = Self::new(options, cluster, &plans);
@@ -100,25 +96,13 @@ impl Nodes {
         if nodes.are_real
             && let Some(network) = PodNetwork::read(&data_dir.runtime())?
         {
-            ports.bind(1)?.serve(&nodes.kubelets, network::ipam::gateway(network.pod_cidr));
+            ports.bind(1)?.serve(&nodes.kubelets, network::ipam::gateway(network.pod_cidr), None);
             nodes.notes.extend(ports.notes());
         }
-        if let Some((neighbourhood, template)) = neighbourhood.zip(first) {
-            nodes.notes.extend(neighbourhood.note(options.nodes));
-            let mut neighbours = Neighbours {
-                neighbourhood,
-                template,
-                launcher,
-                ports,
-                tls: tls.kubelet.clone(),
-                supervisor: cluster.supervisor.clone(),
-                running: BTreeMap::new(),
-            };
-            for (name, settled) in neighbours.launch_all()? {
-                nodes.names.push(name);
-                nodes.settled.push(settled);
-            }
-            nodes.control = Some(neighbours.start_control(&nodes.kubelets));
+        if let Some(((roster, runtime), first)) = keeper.zip(first) {
+            let (logs, dns, claimed) = (first.pod_logs, first.cluster_dns, volumes_claimed.clone());
+            let around = Surroundings { cluster, tls, runtime, ports, logs, dns, claimed };
+            nodes.further = Some(FurtherNodes::new(roster, options, data_dir, around)?);
         }
         Ok(nodes)
     }
@@ -136,7 +120,7 @@ impl Nodes {
         Self {
             names: plans.iter().map(|plan| plan.name.clone()).collect(),
             settled: Vec::new(),
-            control: None,
+            further: None,
             real: RealNodes::default(),
             layouts: Vec::new(),
             kubelets: cluster.supervisor.stage(),
@@ -195,16 +179,13 @@ impl Nodes {
             if plan.is_real {
                 config.built_in = Some(Arc::new(cluster.board.clone()));
                 config.is_alone = has_usual_grace(options).then(|| is_only_server(&cluster.store));
-                // Without the first node's records, a private image would pass for an imported one on others.
-                config.pull_records = Some(Arc::new(PullRecords::new(&config.root_dir)));
             }
             config.pod_logs = logs.clone();
             config.certificates.server = Some(data_dir.pki().join("kubelet-server.crt"));
             if first.is_none() {
                 first = Some(config.clone());
             }
-            let (handle, settled) =
-                launcher.start(&self.kubelets, number, config, &BTreeMap::new());
+            let (handle, settled) = launcher.start(&self.kubelets, number, config);
             self.settled.push(settled);
             self.layouts.extend(plan.is_real.then(|| handle.layout.clone()));
             handles.push(handle);

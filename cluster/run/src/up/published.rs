@@ -87,9 +87,10 @@ pub fn addresses(options: &Settings) -> impl Iterator<Item = Address> {
 }
 
 impl Bound {
-    /// `node` is the node's address in the pods' network.
-    pub fn serve(self, stage: &Stage, node: Ipv4Addr) {
+    /// `node` is the node's address in the pods' network, and `namespace` that of a further node.
+    pub fn serve(self, stage: &Stage, node: Ipv4Addr, namespace: Option<&str>) {
         for (socket, port) in self.0 {
+            let socket = socket.via(namespace);
             stage.vital("published-port", |stop| {
                 stop.run_until_cancelled_owned(socket.serve((node, port).into()))
             });

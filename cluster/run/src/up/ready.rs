@@ -7,7 +7,6 @@ use base::stall::{Stalled, pause, unless_stalled};
 use client::light::{Node, ServiceAccount};
 use kube::Api;
 use settings::cluster::Settings;
-use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
 use super::nodes::Nodes;
@@ -51,25 +50,6 @@ async fn until<F: Future<Output = bool>>(
         }
     };
     unless_stalled(TIMEOUT, wait).await
-}
-
-/// Waits for a node that starts later. `settled` is from its launch.
-pub async fn wait_for_node(
-    admin: kube::Client,
-    name: &str,
-    settled: &CancellationToken,
-) -> anyhow::Result<()> {
-    let api: Api<Node> = Api::all(admin);
-    let ready = async {
-        settled.cancelled().await;
-        let begun = Instant::now();
-        while !api.get(name).await.is_ok_and(|node| node_is_ready(&node)) {
-            pause(begun).await;
-        }
-    };
-    let waited = unless_stalled(TIMEOUT, ready).await;
-    waited
-        .with_context(|| format!("node {name} runs, but was not ready; see the log for the cause"))
 }
 
 pub fn node_is_ready(node: &Node) -> bool {

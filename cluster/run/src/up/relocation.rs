@@ -29,7 +29,7 @@ pub async fn claim_volumes(
         names: names.collect(),
         data_dir: data_dir.path().to_owned(),
         kubelet: data_dir.kubelet(),
-        neighbours: Roster::read(data_dir.path())?.names(),
+        further_nodes: Roster::read(data_dir.path())?.names(),
         node: options.host.name.clone(),
         // A server may have an empty directory left from an attempt at a volume that another has provisioned.
         takes_over: !options.host.is_server,
@@ -52,7 +52,7 @@ struct Claim {
     data_dir: PathBuf,
     kubelet: PathBuf,
     node: String,
-    neighbours: Vec<String>,
+    further_nodes: Vec<String>,
     takes_over: bool,
     store: ClusterStore,
     done: CancellationToken,
@@ -60,16 +60,16 @@ struct Claim {
 
 impl Claim {
     async fn perform(self) -> anyhow::Result<()> {
-        let Self { names, data_dir, kubelet, node, neighbours, takes_over, store, done } = self;
+        let Self { names, data_dir, kubelet, node, further_nodes, takes_over, store, done } = self;
         let (volumes, store) = (data_dir.join("volumes"), store.shared());
-        let others = neighbours.iter().map(|name| data_dir.join(DIRECTORY).join(name));
+        let others = further_nodes.iter().map(|name| data_dir.join(DIRECTORY).join(name));
         for root in others.chain([kubelet]) {
             relink(&root, &volumes).context("cannot update the pods' links to volumes")?;
         }
         let place = super::volume_places::Place {
             data_dir: &data_dir,
             node: &node,
-            neighbours: &neighbours,
+            further_nodes: &further_nodes,
             takes_over,
         };
         let placed = super::volume_places::place_volumes(&*store, place, &names)

@@ -19,7 +19,7 @@ pub struct Place<'a> {
     pub data_dir: &'a Path,
     pub node: &'a str,
     /// Further nodes with the same directory, which keep their volumes.
-    pub neighbours: &'a [String],
+    pub further_nodes: &'a [String],
     /// False leaves the volumes of other nodes alone.
     pub takes_over: bool,
 }
@@ -57,9 +57,9 @@ pub async fn place_volumes(
 
 /// A volume of the local provisioner at its new place; `None` if it is there already.
 pub fn moved(volume: &Value, name: &str, place: Place<'_>) -> Option<Value> {
-    let Place { data_dir, node, neighbours, takes_over } = place;
+    let Place { data_dir, node, further_nodes, takes_over } = place;
     let node =
-        neighbours.iter().find(|name| *name == text(volume, NODE)).map_or(node, String::as_str);
+        further_nodes.iter().find(|name| *name == text(volume, NODE)).map_or(node, String::as_str);
     let is_ours = takes_over || text(volume, NODE) == node;
     if !is_ours || text(volume, PROVISIONER) != "coracle.io/local-path" {
         return None;
@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn only_own_volumes_that_are_elsewhere_move() {
         const LOCAL: &str = "coracle.io/local-path";
-        let neighbours = ["node-2".to_owned()];
+        let further_nodes = ["node-2".to_owned()];
         for (provisioner, path, node, takes_over, moves) in [
             (LOCAL, "/new/volumes/v", "node-2", true, false),
             (LOCAL, "/new/volumes/v", "n", true, false),
@@ -102,7 +102,7 @@ mod tests {
             let place = Place {
                 data_dir: Path::new("/new"),
                 node: "n",
-                neighbours: &neighbours,
+                further_nodes: &further_nodes,
                 takes_over,
             };
             let wanted = moves.then(|| volume(LOCAL, "/new/volumes/v", "n"));

@@ -177,7 +177,7 @@ impl Settings {
     }
 
     /// True unless the flags rule out further nodes beside one with real containers.
-    pub fn can_share_runtime(&self) -> bool {
+    pub fn can_have_further_nodes(&self) -> bool {
         !self.host.is_server && !network::isolation::is_inside() && self.has_built_in_pods()
     }
 

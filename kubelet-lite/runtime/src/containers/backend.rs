@@ -63,7 +63,7 @@ impl Runtime for Containers {
     }
 
     async fn list_pod_sandboxes(&self) -> Result<Vec<Sandbox>, Error> {
-        Ok(self.own_pods().iter().map(|pod| pod.state().sandbox()).collect())
+        Ok(self.all_pods().iter().map(|pod| pod.state().sandbox()).collect())
     }
 
     async fn create_container(
@@ -89,7 +89,7 @@ impl Runtime for Containers {
 
     async fn list_containers(&self, sandbox_id: Option<&str>) -> Result<Vec<Container>, Error> {
         let mut containers = vec![];
-        for pod in self.own_pods() {
+        for pod in self.all_pods() {
             let state = pod.state();
             if sandbox_id.is_none_or(|id| state.record.id == id) {
                 containers.extend(state.containers());
@@ -285,19 +285,14 @@ impl Runtime for Containers {
     }
 
     async fn list_images(&self) -> Result<Vec<Image>, Error> {
-        let (store, used) = (self.store.clone(), self.images_of_others());
-        // A kubelet knows only of its own pods when it collects images.
-        let pin = move |image: Image| {
-            let is_used = image.digests.iter().chain([&image.id]).any(|name| used.contains(name));
-            Image { pinned: image.pinned || is_used, ..image }
-        };
+        let store = self.store.clone();
         blocking("list images", move || {
             let records = store.list().map_err(failed("list images"))?;
             // A damaged image must not hide the others, and can be collected itself.
             let listed = |record| {
-                // If that cannot be told, it may be.
+                // A kubelet knows only of its own pods when it collects images. In doubt, an image is held.
                 let is_held = store.is_held_by_another_node(&record).unwrap_or(true);
-                let image = pin(with_config(&store.config(&record).unwrap_or_default(), record));
+                let image = with_config(&store.config(&record).unwrap_or_default(), record);
                 Image { pinned: image.pinned || is_held, ..image }
             };
             Ok(records.into_iter().map(listed).collect())
@@ -319,9 +314,6 @@ impl Runtime for Containers {
     }
 
     async fn shutdown(&self) -> Result<(), Error> {
-        if self.node.name().is_some() {
-            return self.remove_pods(self.own_pods()).await; // The rest is the first node's.
-        }
         self.stopping.cancel();
         self.nat.stop();
         self.close().await

@@ -45,7 +45,7 @@ pub(crate) struct SandboxRecord {
     pub namespace: String,
     pub uid: String,
     pub attempt: u32,
-    /// The neighbour that has the pod; `None` for the first node.
+    /// Set by an earlier release for a further node's pod, which that node now starts in a runtime of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
     pub hostname: String,

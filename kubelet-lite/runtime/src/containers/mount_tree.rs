@@ -86,7 +86,13 @@ impl MountTree {
         self.move_to(&rustix::fs::open(target, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?)
     }
 
-    /// The same for an absolute path that a container can change. A link on it is an error.
+    /// Attaches a file on another, or on a link in place of its target.
+    pub fn cover(self, target: &Path) -> io::Result<()> {
+        let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+        self.move_to(&rustix::fs::open(target, flags, Mode::empty())?)
+    }
+
+    /// As `attach`, for an absolute path that a container can change. A link on it is an error.
     pub fn attach_without_links(self, target: &Path) -> io::Result<()> {
         let is_file = !self.0.metadata()?.is_dir();
         let mut place = rustix::fs::open("/", OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;

@@ -15,10 +15,7 @@ impl Containers {
     ) -> Result<NetworkRecord, network::Error> {
         let (config, mut host_ports) = (&self.config, crate::ports::host_ports(pod)?);
         self.confine(&mut host_ports);
-        let address = match self.node.name() {
-            None => self.ipam().assign_with(id, &PodSettings::read(&config.root).blocks)?,
-            Some(_) => self.ipam().assign_in(id, self.range())?,
-        };
+        let address = self.ipam().assign_with(id, &PodSettings::read(&config.root).blocks)?;
         Ok(NetworkRecord {
             netns: self.names.netns(id),
             veth: self.names.veth(id),
@@ -39,9 +36,9 @@ impl Containers {
             bridge,
             address: record.address,
             prefix_len: range.prefix_len(),
-            gateway: ipam::gateway(self.range()),
+            gateway: ipam::gateway(range),
             options: LinkOptions {
-                // Further blocks and neighbours' pods are not on the bridge, whatever the back end is by now.
+                // Further blocks are not on the bridge, whatever the back end is by now.
                 routed: settings.routed || !range.contains(&record.address),
                 mtu: settings.route_mtu(),
                 ipv6: record

@@ -58,7 +58,7 @@ async fn recover_sandbox(
         return;
     };
     let id = record.id.clone();
-    let finished = record.ready;
+    let finished = record.ready && record.node.is_none();
     let pod = Arc::new(Pod::new(directory.clone(), record.clone()));
     let shim = match record.stopped {
         true => None,
@@ -179,7 +179,10 @@ async fn remove_leftovers(containers: &Arc<Containers>) -> Result<(), OpenError>
         tracing::warn!(%error, "addresses of pods not recorded");
     }
     containers.store.retain_users(|user| users.contains(user))?;
-    let found = network::leftovers(&containers.names).await?;
+    let mut found = network::leftovers(&containers.names).await?;
+    for names in [&mut found.links, &mut found.namespaces] {
+        names.retain(|name| !network::further_node::is_own(name));
+    }
     let bridge = containers.names.bridge();
     for link in found.links.iter().filter(|link| **link != bridge && !links.contains(*link)) {
         network::delete_link(link).await?;

@@ -80,7 +80,7 @@ impl Containers {
             namespace: config.namespace.clone(),
             uid: config.uid.clone(),
             attempt: config.attempt,
-            node: self.node.name().map(str::to_owned),
+            node: None,
             hostname: hostname(&config.hostname),
             created_at: now(),
             network,
@@ -156,7 +156,7 @@ impl Containers {
         let Some(network) = record.network.as_ref().filter(|network| network.cni.is_none()) else {
             return Ok(());
         };
-        let bridge = *self.bridge.get_or_try_init(|| self.make_bridge()).await?;
+        let bridge = self.open_network().await?;
         let link = self.link(network, bridge);
         // Such pods may route for others, or hold a virtual address.
         let is_trusted = config.privileged || config.administers_network;
@@ -168,6 +168,11 @@ impl Containers {
             Ok(())
         })
         .await
+    }
+
+    /// Creates the bridge and the way out, unless that is done. Returns the bridge's index.
+    pub async fn open_network(&self) -> Result<u32, Error> {
+        self.bridge.get_or_try_init(|| self.make_bridge()).await.copied()
     }
 
     async fn make_bridge(&self) -> Result<u32, Error> {

@@ -13,7 +13,6 @@ use super::cgroup::all_pods::AllPods;
 use super::cgroup::scope::Scope;
 use super::config::{ContainersConfig, OpenError, check};
 use super::directory::SandboxDirectory;
-use super::node::Node;
 use super::pod::Pod;
 use super::port_proxy::PortProxy;
 use super::recover;
@@ -28,7 +27,7 @@ use runtime_contract::events::Events;
 #[derive(Clone, Debug)]
 pub struct Containers {
     pub(crate) config: ContainersConfig,
-    pub(crate) node: Node,
+    pub(crate) published: Vec<(network::Protocol, u16)>,
     pub(crate) names: Names,
     pub(crate) store: Store,
     pub(crate) available: Capabilities,
@@ -59,7 +58,7 @@ impl Containers {
             let created = private::create_directory(&path);
             created.map_err(|source| OpenError::Io { operation: "create", path, source })?;
         }
-        // With the ranges of neighbours, whose host ports the recovery opens again.
+        // With the ranges of further nodes.
         network::node_netns::has_pods(config.cluster_cidr);
         let names = Names::of(&config.cluster_id);
         let ipam = Ipam::open(config.root.join(network::ipam::FILE), config.pod_cidr)?;
@@ -75,7 +74,7 @@ impl Containers {
                 NatTable::new(names.clone(), config.pod_cidr, config.cluster_cidr)
                     .with_ipv6(config.ipv6),
             ),
-            node: Node::First { published: Vec::new() },
+            published: Vec::new(),
             proxy: Arc::default(),
             rootless: Rootless::detect(),
             stopping: CancellationToken::new(),

@@ -49,7 +49,7 @@ impl Store {
         Ok(Self { root: Arc::new(root), counted: Arc::default(), node: None })
     }
 
-    /// The store as one of several isolated nodes uses it, each with a runtime of its own.
+    /// The store as one of several nodes uses it, each with a runtime of its own.
     pub fn for_node(self, node: Option<&str>) -> Self {
         Self { node: node.map(Arc::from), ..self }
     }
@@ -125,7 +125,7 @@ impl Store {
         let mut index = self.read_index()?;
         let removed = index.remove(&query);
         let removed = removed.ok_or_else(|| Error::NotFound { reference: name.to_owned() })?;
-        if self.is_held_by_another_node(&removed)? {
+        if self.node.is_some() && self.is_held_by_another_node(&removed)? {
             return Err(Error::InUse { reference: name.to_owned() });
         }
         self.write_index(&index, &lock)?;

@@ -1,8 +1,8 @@
 //! The marks by which containers and imports hold layers.
 //!
 //! ```text
-//! layers/<hex>/users/<container>            of the store's only runtime
-//! layers/<hex>/users/<container>@<node>     of one of the isolated nodes that share the store
+//! layers/<hex>/users/<container>            of the machine's own runtime
+//! layers/<hex>/users/<container>@<node>     of a node in namespaces of its own
 //! layers/<hex>/users/<staging>@+tmp         of an import or a pull, as long as its directory in tmp/ lives
 //! ```
 
@@ -69,7 +69,7 @@ impl Store {
         self.release_where(|user| user.node == self.node() && !wanted(user.name))
     }
 
-    /// Releases all layers of an isolated node whose processes have ended. Idempotent.
+    /// Releases all layers of a node whose processes have ended. Idempotent.
     pub fn release_node(&self, node: &str) -> Result<(), Error> {
         self.release_where(|user| user.node == Some(node))
     }
@@ -93,11 +93,10 @@ impl Store {
         Ok(self.marks(image)?.iter().any(|mark| !self.is_abandoned(User::of(mark))))
     }
 
-    /// True on an isolated node, if a container of another holds all layers of the image.
+    /// True if a container of another node holds all layers of the image.
     pub fn is_held_by_another_node(&self, image: &ImageRecord) -> Result<bool, Error> {
-        let Some(own) = self.node() else { return Ok(false) };
-        let is_other = |node: &str| node != own && node != STAGING;
-        Ok(self.marks(image)?.iter().any(|mark| User::of(mark).node.is_some_and(is_other)))
+        let own = [self.node(), Some(STAGING)];
+        Ok(self.marks(image)?.iter().any(|mark| !own.contains(&User::of(mark).node)))
     }
 
     fn marks(&self, image: &ImageRecord) -> Result<Vec<PathBuf>, Error> {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use client::EventType::{Normal, Warning};
 
 use super::scope::Scope;
+use crate::pod::qos;
 use crate::pod::types::Pod;
-use crate::pod::{qos, rejection};
 use crate::provider::{PodProvider, SandboxError};
 
 /// Pauses after a failed sandbox or volume: doubled from the first to the last.
@@ -74,13 +74,6 @@ async fn create(
             ignored.join(" and ")
         );
         scope.shared.event(pod, Warning, "LimitsNotEnforced", message);
-    }
-    let has_ports = rejection::host_ports(pod).next().is_some();
-    if scope.shared.config.is_neighbour && pod.spec.host_network && has_ports {
-        let message = "All nodes of this machine share its network, so one pod with hostNetwork can \
-                       have a port at all addresses, and without root only the first node's is \
-                       reached. Use hostPort without hostNetwork, which every node has for itself.";
-        scope.shared.event(pod, Warning, "HostNetworkShared", message);
     }
     Ok(())
 }

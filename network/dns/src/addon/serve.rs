@@ -70,7 +70,7 @@ pub async fn serve(config: Config, cancel: CancellationToken) -> Result<(), List
     let is_relayed = isolation::is_inside() || node_netns::is_separate();
     let server = Server::new(Environment {
         only_address: Some(config.address.into()),
-        machine: Some(if is_relayed { isolation::MACHINE } else { config.address }),
+        machine: Some(if is_relayed { isolation::machine() } else { config.address }),
         handover: config.handover.clone(),
         clusters: Clusters::Own(cluster.clone()),
         ..Environment::of_host(53)

@@ -16,13 +16,13 @@ pub const MAX_PAIRS: usize = 1 << 18;
 pub struct Locality {
     pub node: String,
     pub zone: String,
-    /// Further nodes that this proxy serves. Their endpoints count as local.
-    pub neighbours: Vec<String>,
+    /// Nodes behind this one. Their endpoints count as local, so that the machine's node ports reach all pods.
+    pub further_nodes: Vec<String>,
 }
 
 impl Locality {
     fn has(&self, node: &str) -> bool {
-        self.node == node || self.neighbours.iter().any(|neighbour| neighbour == node)
+        self.node == node || self.further_nodes.iter().any(|further| further == node)
     }
 }
 
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn readiness_hints_and_policy_choose() {
-        let here = Locality { node: "n".into(), zone: "z".into(), neighbours: vec![] };
+        let here = Locality { node: "n".into(), zone: "z".into(), further_nodes: vec![] };
         let zone = |name| json!({"hints": {"forZones": [{"name": name}]}});
         let both = |n, z| json!({"hints": {"forNodes": [{"name": n}], "forZones": [{"name": z}]}});
         let unready = json!({"conditions": {"ready": false}});

@@ -151,7 +151,7 @@ impl Enforcer {
             pods: &pods.list(),
             namespaces,
             dns,
-            nodes: [self.cluster.neighbours(), vec![self.notices.node_name().to_owned()]].concat(),
+            node: self.notices.node_name(),
             ranges,
         };
         let (chains, too_large): (_, Vec<_>) =

@@ -25,8 +25,7 @@ pub struct World<'a> {
     pub pods: &'a [Arc<Pod>],
     pub namespaces: &'a Cache<Namespace>,
     pub dns: &'a Dns,
-    /// This node and its neighbours.
-    pub nodes: Vec<String>,
+    pub node: &'a str,
     /// The ranges of their pods.
     pub ranges: Vec<IpNet>,
 }
@@ -79,9 +78,7 @@ impl World<'_> {
     fn isolate_pods(&self, policy: &Policy, chain: &mut Chain, budget: &mut Budget) -> bool {
         let (spec, direction) = (&policy.spec, chain.direction);
         let mut pods = self.select(policy, [&spec.pod_selector, &None]);
-        pods.retain(|pod| {
-            self.nodes.iter().any(|node| pod.spec.node_name.as_deref() == Some(node.as_str()))
-        });
+        pods.retain(|pod| pod.spec.node_name.as_deref() == Some(self.node));
         let subjects = addresses_of(&pods);
         if subjects.is_empty() {
             return true;
@@ -279,7 +276,7 @@ mod tests {
             policies: &[of(json!({"metadata": {"namespace": "a"}, "spec": spec}))],
             pods: &pods,
             dns: &Dns::default(),
-            nodes: vec!["first".to_owned(), "n".to_owned()],
+            node: "n",
             namespaces: &Cache::of(["a", "b"].map(namespace)),
             ranges: vec!["10.0.0.0/24".parse().unwrap()],
         };

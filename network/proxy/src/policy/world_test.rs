@@ -41,7 +41,7 @@ fn gate(namespace: &str, spec: Value) -> Gate {
         pods: &pods,
         namespaces: &Cache::of(namespaces),
         dns: &dns,
-        nodes: vec!["n".to_owned()],
+        node: "n",
         ranges: vec!["10.0.0.0/24".parse().unwrap()],
     };
     let (gate, chains) = (Gate::closed(), Direction::ALL.map(|one| world.chain(one).0).into());

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::OwnedFd;
+use std::sync::Arc;
 
 use http_server::budget::{Purpose, Room};
 use network::Protocol;
@@ -19,16 +20,22 @@ use crate::policy::Gate;
 pub struct Published {
     socket: OwnedFd,
     protocol: Protocol,
+    namespace: Option<Arc<str>>,
 }
 
 impl Published {
     pub fn bind(address: SocketAddr, protocol: Protocol) -> io::Result<Self> {
-        Ok(Self { socket: bind(Frontend { address, protocol })?, protocol })
+        Ok(Self { socket: bind(Frontend { address, protocol })?, protocol, namespace: None })
     }
 
     /// `socket` listens already, and does not block.
     pub fn of_listener(socket: OwnedFd) -> Self {
-        Self { socket, protocol: Protocol::Tcp }
+        Self { socket, protocol: Protocol::Tcp, namespace: None }
+    }
+
+    /// Reaches its target from the network namespace of this name.
+    pub fn via(self, name: Option<&str>) -> Self {
+        Self { namespace: name.map(Arc::from), ..self }
     }
 
     /// Relays to `target` in the pods' network until it is dropped. Pods see the node as their client.
@@ -61,7 +68,8 @@ impl Published {
     ) -> io::Result<()> {
         let room = Room::new(Purpose::Services, 2, MAX_SOCKETS);
         let slot = room.take().await;
-        let relay = Relay::new(balancer, room, Gate::open());
+        let mut relay = Relay::new(balancer, room, Gate::open());
+        relay.namespace = self.namespace;
         let beside = beside(relay.clone());
         match self.protocol {
             Protocol::Tcp => {

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use http_server::budget::{Room, Slot};
-use network::{Protocol, node_netns};
+use network::{Protocol, netns, node_netns};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -36,6 +36,8 @@ pub struct Relay {
     /// Connections, or flows, of all frontends.
     room: Room,
     gate: Gate,
+    /// The network namespace from which endpoints are reached, unless that is the pods' own.
+    pub namespace: Option<Arc<str>>,
 }
 
 struct Flow {
@@ -48,15 +50,29 @@ struct Flow {
 
 /// Connects to an endpoint from the network that has the pods.
 pub async fn connect(endpoint: SocketAddr) -> io::Result<TcpStream> {
+    connect_from(None, endpoint).await
+}
+
+fn open_in<T: Send + 'static>(
+    namespace: Option<&str>,
+    open: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    match namespace {
+        Some(name) => netns::within(name, open).map_err(io::Error::other)?,
+        None => node_netns::open(open),
+    }
+}
+
+async fn connect_from(namespace: Option<&str>, endpoint: SocketAddr) -> io::Result<TcpStream> {
     let new = if endpoint.is_ipv4() { TcpSocket::new_v4 } else { TcpSocket::new_v6 };
-    let stream = node_netns::open(new)?.connect(endpoint).await?;
+    let stream = open_in(namespace, new)?.connect(endpoint).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
 }
 
 impl Relay {
     pub fn new(balancer: Balancer, room: Room, gate: Gate) -> Self {
-        Self { balancer: Arc::new(Mutex::new(balancer)), room, gate }
+        Self { balancer: Arc::new(Mutex::new(balancer)), room, gate, namespace: None }
     }
 
     pub fn balancer(&self) -> MutexGuard<'_, Balancer> {
@@ -91,7 +107,9 @@ impl Relay {
             let Some(endpoint) = self.balancer().choose(from.ip(), Instant::now()) else { break };
             let connection = Connection::new(from, endpoint, Protocol::Tcp);
             if self.gate.allows(connection)
-                && let Ok(Ok(mut server)) = timeout(CONNECT_TIMEOUT, connect(endpoint)).await
+                && let Ok(Ok(mut server)) =
+                    timeout(CONNECT_TIMEOUT, connect_from(self.namespace.as_deref(), endpoint))
+                        .await
             {
                 let copy = slot.relay(&mut client, &mut server);
                 return self
@@ -154,9 +172,13 @@ impl Relay {
         };
         let (datagrams, queue) = mpsc::channel(FLOW_QUEUE);
         let (slot, answers) = (Arc::downgrade(&held), answers.clone());
+        let namespace = self.namespace.clone();
         tokio::spawn(async move {
             let _held = held;
-            exchange(endpoint, queue, |answer| _ = answers.try_send((answer, client))).await
+            exchange(namespace.as_deref(), endpoint, queue, |answer| {
+                _ = answers.try_send((answer, client))
+            })
+            .await
         });
         Some(Flow { endpoint, datagrams, used, slot })
     }
@@ -170,12 +192,13 @@ fn end_oldest(flows: &mut HashMap<SocketAddr, Flow>) -> Option<Arc<Slot>> {
 }
 
 async fn exchange(
+    namespace: Option<&str>,
     endpoint: SocketAddr,
     mut datagrams: mpsc::Receiver<Vec<u8>>,
     answer: impl Fn(Vec<u8>),
 ) -> io::Result<()> {
     let any = (Family::of(endpoint.ip()).unspecified(), 0);
-    let socket = node_netns::open(move || std::net::UdpSocket::bind(any))?;
+    let socket = open_in(namespace, move || std::net::UdpSocket::bind(any))?;
     socket.connect(endpoint)?;
     socket.set_nonblocking(true)?;
     let (socket, mut buffer) = (UdpSocket::from_std(socket)?, vec![0; MAX_DATAGRAM]);

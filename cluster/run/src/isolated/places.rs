@@ -1,14 +1,14 @@
-//! The choice of neighbours' numbers, names and ranges. No IO.
+//! The choice of further nodes' numbers, names and ranges. No IO.
 
 use anyhow::{Context, ensure};
 use ipnet::Ipv4Net;
-use local::nodes::{MAX_NODES, Neighbour, Roster};
+use local::nodes::{FurtherNode, MAX_NODES, Roster};
 use network::cidr::overlaps;
 
 /// The second is for a cluster that has the first name already, as its host may.
 const PREFIXES: [&str; 2] = ["node", "worker"];
 
-/// The cluster around the neighbours.
+/// The cluster around the further nodes.
 pub struct Places {
     pub cluster: Ipv4Net,
     /// The range of the first node.
@@ -22,28 +22,28 @@ pub struct Places {
 impl Places {
     /// The roster for a start with `--nodes wanted`. A new value adds the nodes that are missing, and removes none.
     pub fn settle(&self, mut roster: Roster, wanted: u32) -> anyhow::Result<Roster> {
-        for at in 0..roster.neighbours.len() {
-            let range = roster.neighbours[at].range;
+        for at in 0..roster.further.len() {
+            let range = roster.further[at].range;
             // The cluster moves to another range if its own was taken while it was down.
             if !self.cluster.contains(&range) || overlaps(&range, &self.first) {
                 let free = self.free_range(&roster)?;
-                roster.neighbours[at].range = free;
+                roster.further[at].range = free;
             }
         }
         if wanted > 1 && wanted != roster.declared {
             roster.declared = wanted;
             for number in 2..=wanted {
                 if !has(&roster, number) {
-                    let neighbour = self.numbered(&roster, number)?;
-                    insert(&mut roster, neighbour);
+                    let node = self.numbered(&roster, number)?;
+                    insert(&mut roster, node);
                 }
             }
         }
         Ok(roster)
     }
 
-    /// A new neighbour with the lowest free number.
-    pub fn next(&self, roster: &Roster) -> anyhow::Result<Neighbour> {
+    /// A new node with the lowest free number.
+    pub fn next(&self, roster: &Roster) -> anyhow::Result<FurtherNode> {
         let number = (2..=MAX_NODES).find(|number| !has(roster, *number)).with_context(|| {
             format!(
                 "one host runs at most {MAX_NODES} nodes; join additional hosts with `coracle agent`"
@@ -52,17 +52,17 @@ impl Places {
         self.numbered(roster, number)
     }
 
-    fn numbered(&self, roster: &Roster, number: u32) -> anyhow::Result<Neighbour> {
+    fn numbered(&self, roster: &Roster, number: u32) -> anyhow::Result<FurtherNode> {
         let [usual, other] = PREFIXES.map(|prefix| format!("{prefix}-{number}"));
         let name = if self.names.contains(&usual) { other } else { usual };
         ensure!(!self.names.contains(&name), "there is a Node {name} already: delete it");
         let range = self.free_range(roster)?;
-        Ok(Neighbour { number, name, range, labels: Default::default(), stopped: false })
+        Ok(FurtherNode { number, name, range, member: Default::default() })
     }
 
     fn free_range(&self, roster: &Roster) -> anyhow::Result<Ipv4Net> {
         let mut taken = [&self.ranges[..], &[self.first]].concat();
-        taken.extend(roster.neighbours.iter().map(|neighbour| neighbour.range));
+        taken.extend(roster.further.iter().map(|node| node.range));
         let length = self.first.prefix_len();
         network::free_node_cidr(self.cluster, length, &taken).with_context(|| {
             format!(
@@ -75,12 +75,12 @@ impl Places {
 }
 
 fn has(roster: &Roster, number: u32) -> bool {
-    roster.neighbours.iter().any(|neighbour| neighbour.number == number)
+    roster.further.iter().any(|node| node.number == number)
 }
 
-pub fn insert(roster: &mut Roster, neighbour: Neighbour) {
-    roster.neighbours.push(neighbour);
-    roster.neighbours.sort_by_key(|neighbour| neighbour.number);
+pub fn insert(roster: &mut Roster, node: FurtherNode) {
+    roster.further.push(node);
+    roster.further.sort_by_key(|node| node.number);
 }
 
 #[cfg(test)]
@@ -94,7 +94,7 @@ mod tests {
     }
 
     fn listed(roster: &Roster) -> String {
-        let rows = roster.neighbours.iter().map(|one| format!("{} {}", one.name, one.range));
+        let rows = roster.further.iter().map(|one| format!("{} {}", one.name, one.range));
         Vec::from_iter(rows).join(", ")
     }
 
@@ -103,7 +103,7 @@ mod tests {
         let usual = places("10.8.0.0/16");
         let mut roster = usual.settle(Roster::default(), 3)?;
         assert_eq!(listed(&roster), "node-2 10.8.1.0/24, node-3 10.8.2.0/24");
-        roster.neighbours.remove(0);
+        roster.further.remove(0);
         for (places, wanted, expected) in [
             (&usual, 1, "node-3 10.8.2.0/24"),
             (&usual, 3, "node-3 10.8.2.0/24"),

@@ -1,0 +1,208 @@
+//! The machine's own node, as the ground of further ones: their links, and their ways to the API and from the machine.
+
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::Context;
+use client::light::Node;
+use container_runtime::containers::Containers;
+use ipnet::{Ipv4Net, Ipv6Net};
+use kube::api::{Api, ListParams};
+use kubelet_lite::ClusterDns;
+use kubelet_lite::logs::place::LogPlace;
+use local::data_dir::{self, Entry};
+use local::files::{self, cannot};
+use local::nodes::FurtherNode;
+use network::further_node::Link;
+use network::{PodSettings, ipam, ipv6, isolation, netns, node_netns};
+use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
+
+use super::init::Spec;
+use super::inside::{SHARED_VARIABLE, Shared};
+use super::places::Places;
+use super::plan::{self, API_PORT, Entrance, Plan};
+use crate::node::pod_network::PodNetwork;
+use crate::supervisor::{Stage, Supervisor};
+use crate::up::control_plane::ControlPlane;
+use crate::up::published::PublishedPorts;
+use crate::up::tls::Tls;
+
+/// The parts of `coracle up` that further nodes depend on.
+pub struct Surroundings<'a> {
+    pub cluster: &'a ControlPlane,
+    pub tls: &'a Tls,
+    pub runtime: Arc<Containers>,
+    pub ports: PublishedPorts,
+    pub logs: LogPlace,
+    pub dns: Option<ClusterDns>,
+    /// Cancelled once the volumes are bound to the data directory's present place.
+    pub claimed: CancellationToken,
+}
+
+type ServeApi = dyn Fn(&Stage, TcpListener) + Send + Sync;
+
+pub struct FirstNode {
+    pub name: String,
+    pub admin: kube::Client,
+    pub logs: LogPlace,
+    pub network: PodNetwork,
+    runtime: Arc<Containers>,
+    ports: PublishedPorts,
+    dns: Option<ClusterDns>,
+    /// That of the Service `kubernetes`, which the API's certificate has. From loopback, a node could not prove its own.
+    api_address: Ipv4Addr,
+    supervisor: Supervisor,
+    serve_api: Box<ServeApi>,
+    /// Serves all nodes, from the start of the first.
+    pub loopback: std::sync::OnceLock<Stage>,
+}
+
+impl FirstNode {
+    pub fn new(around: Surroundings<'_>, network: PodNetwork, services: Ipv4Net) -> Self {
+        let Surroundings { cluster, tls, runtime, ports, logs, dns, .. } = around;
+        Self {
+            name: cluster.name.clone(),
+            admin: cluster.admin(),
+            logs,
+            network,
+            runtime,
+            ports,
+            dns,
+            api_address: ipam::gateway(services),
+            supervisor: cluster.supervisor.clone(),
+            serve_api: Box::new(cluster.api_server(tls)),
+            loopback: Default::default(),
+        }
+    }
+
+    /// The URL of the API within any further node.
+    pub fn api_url(&self) -> String {
+        format!("https://{}:{API_PORT}", self.api_address)
+    }
+
+    pub fn link(&self, number: u32) -> Link {
+        Link { names: self.network.names(), number }
+    }
+
+    fn range6(&self, node: &FurtherNode) -> Option<Ipv6Net> {
+        let cluster = self.network.ipv6?.cluster;
+        ipv6::Ranges::beside(cluster, self.network.cluster_cidr, node.range).map(|own| own.node)
+    }
+
+    /// For `spec.podCIDRs`.
+    pub fn pod_ranges(&self, node: &FurtherNode) -> Vec<String> {
+        [node.range.to_string()]
+            .into_iter()
+            .chain(self.range6(node).map(|own| own.to_string()))
+            .collect()
+    }
+
+    /// Creates what a node needs whether it is new or adopted, and returns its description.
+    pub async fn prepare(
+        &self,
+        plan: &Plan,
+        (node, directory): (&FurtherNode, &Path),
+        cgroup: Option<String>,
+        entrance: Entrance,
+    ) -> anyhow::Result<Spec> {
+        // An earlier release kept a kubelet's files there.
+        data_dir::mark(directory)?;
+        for mount in plan.shared_with_further(directory) {
+            files::private_directory(&mount.source)?;
+        }
+        if self.loopback.get().is_none() {
+            let stage = self.supervisor.stage();
+            super::machine::serve_loopback(&stage, &plan::sockets(&plan.data_dir))?;
+            self.loopback.get_or_init(|| stage);
+        }
+        self.runtime.open_network().await?;
+        let shared = Shared {
+            cluster: self.network.ranges(),
+            range: node.range,
+            range6: self.range6(node),
+            dns: self.dns.clone(),
+            volumes: Entry::Volumes.at(&plan.data_dir),
+            logs: self.logs.for_further_node(&node.name),
+            mounts: crate::up::kubelets::mounts(&plan.options.per_node, node.number),
+        };
+        let own = ipam::gateway(self.network.pod_cidr);
+        let machine = if node_netns::is_separate() { isolation::MACHINE } else { own };
+        let variables = vec![
+            (SHARED_VARIABLE.to_owned(), serde_json::to_string(&shared)?),
+            (isolation::MACHINE_VARIABLE.to_owned(), machine.to_string()),
+        ];
+        let path = Path::new("/etc/resolv.conf");
+        let of_machine =
+            files::optional(std::fs::read_to_string(path)).with_context(cannot("read", path))?;
+        let resolver = resolver(self.dns.is_some().then_some(own), &of_machine.unwrap_or_default());
+        Ok(plan.further_spec((node, directory), (resolver, variables), cgroup, entrance))
+    }
+
+    /// Replaces a link that an earlier process has left.
+    pub async fn attach(&self, node: &FurtherNode) -> anyhow::Result<()> {
+        let (link, mtu) =
+            (self.link(node.number), PodSettings::read(&self.network.directory).route_mtu());
+        link.detach().await?;
+        link.attach(self.network.pod_cidr, (node.range, self.range6(node)), mtu)?;
+        Ok(link.make_local(self.api_address, ipam::gateway(node.range))?)
+    }
+
+    /// Serves the API in an attached node's network, where the machine's loopback and firewall are no obstacle, and
+    /// leads the node's published ports there.
+    pub fn open_ports(&self, node: &FurtherNode) -> anyhow::Result<Stage> {
+        let bind = || std::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, API_PORT));
+        let namespace = self.link(node.number).namespace();
+        let api = netns::within(&namespace, bind)?
+            .and_then(|listener| listener.set_nonblocking(true).map(|()| listener))
+            .and_then(TcpListener::from_std)
+            .with_context(|| format!("cannot listen on its port {API_PORT} for the API"))?;
+        let (published, stage) = (self.ports.bind(node.number)?, self.supervisor.stage());
+        (self.serve_api)(&stage, api);
+        published.serve(&stage, ipam::gateway(node.range), Some(&namespace));
+        Ok(stage)
+    }
+}
+
+/// The names and ranges that a new node cannot have. `first` is the name of the first node.
+pub async fn places(
+    admin: kube::Client,
+    first: &str,
+    network: &PodNetwork,
+) -> anyhow::Result<Places> {
+    let nodes = Api::<Node>::all(admin).list(&ListParams::default()).await;
+    let nodes = nodes.context("cannot list the Nodes")?.items;
+    let ranges = nodes.iter().filter_map(|node| node.spec.pod_cidr.as_ref()?.parse().ok());
+    let names = nodes.iter().filter_map(|node| node.metadata.name.clone());
+    Ok(Places {
+        cluster: network.cluster_cidr,
+        first: network.pod_cidr,
+        names: names.chain([first.to_owned()]).collect(),
+        ranges: ranges.collect(),
+    })
+}
+
+/// The machine's `resolv.conf` without the servers on its loopback. The first node's DNS reaches those, and comes first.
+fn resolver(first_node: Option<Ipv4Addr>, of_machine: &str) -> String {
+    let is_local = |line: &&str| {
+        let address = line.trim_start().strip_prefix("nameserver").map(str::trim);
+        address
+            .is_some_and(|text| text.parse().is_ok_and(|one: std::net::IpAddr| one.is_loopback()))
+    };
+    let own = first_node.map(|address| format!("nameserver {address}"));
+    let rest = of_machine.lines().filter(|line| !is_local(line)).map(str::to_owned);
+    own.into_iter().chain(rest).map(|line| line + "\n").collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_node_stands_in_for_name_servers_on_loopback() {
+        let machine = "nameserver 127.0.0.53\nsearch corp\nnameserver ::1\nnameserver 192.0.2.1\n";
+        let expected = "nameserver 10.8.0.1\nsearch corp\nnameserver 192.0.2.1\n";
+        assert_eq!(resolver(Some(Ipv4Addr::new(10, 8, 0, 1)), machine), expected);
+    }
+}

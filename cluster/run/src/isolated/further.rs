@@ -1,0 +1,129 @@
+//! The further nodes in the life of plain `coracle up`.
+
+use anyhow::Context;
+use local::nodes::Roster;
+use settings::cluster::Settings;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+use super::first_node::{self, FirstNode, Surroundings};
+use super::fleet::{Fleet, Ground};
+use super::init::Order;
+use super::plan::Plan;
+use crate::endpoint::{self, IsolatedFacts, NodeControl};
+use crate::node::pod_network::{self, PodNetwork};
+use crate::up::control_plane::ControlPlane;
+use crate::up::directory::DataDir;
+
+pub struct FurtherNodes {
+    pub control: NodeControl,
+    orders: mpsc::Receiver<endpoint::Order>,
+    fleet: Fleet,
+    /// The nodes wait for it, or their pods would use the volumes at a former place.
+    claimed: CancellationToken,
+    is_started: bool,
+}
+
+impl FurtherNodes {
+    /// Completes and writes the roster for `--nodes wanted`. On failure the first node's network is released.
+    pub async fn settle(
+        roster: Roster,
+        wanted: u32,
+        data_dir: &DataDir,
+        cluster: &ControlPlane,
+    ) -> anyhow::Result<Roster> {
+        if wanted <= 1 && roster.further.is_empty() {
+            return Ok(roster);
+        }
+        let network = network_of(data_dir)?;
+        let settle = async {
+            let places = first_node::places(cluster.admin(), &cluster.name, &network).await?;
+            let settled = places.settle(roster.clone(), wanted)?;
+            if settled != roster {
+                local::reserve::spend_on(data_dir.path(), || settled.write(data_dir.path()))?;
+            }
+            anyhow::Ok(settled)
+        };
+        let outcome = settle.await;
+        if outcome.is_err() {
+            pod_network::release(&network.names()).await;
+        }
+        outcome
+    }
+
+    /// Starts no node.
+    pub fn new(
+        roster: Roster,
+        options: &Settings,
+        data_dir: &DataDir,
+        around: Surroundings<'_>,
+    ) -> anyhow::Result<Self> {
+        let ((control, orders), claimed) = (NodeControl::channel(), around.claimed.clone());
+        let first = FirstNode::new(around, network_of(data_dir)?, options.service_ranges.v4());
+        let ground = Ground::FirstNode(Box::new(first));
+        let fleet = Fleet::new(Plan::new(options, data_dir.path())?, ground, roster);
+        Ok(Self { control, orders, fleet, claimed, is_started: false })
+    }
+
+    /// For `coracle status`.
+    pub fn facts(&self) -> IsolatedFacts {
+        IsolatedFacts { states: self.fleet.states.subscribe(), control_planes: Default::default() }
+    }
+
+    /// Starts or adopts the nodes that are not stopped, and returns remarks. With `waits`, they are then ready.
+    pub async fn start(&mut self, waits: bool) -> anyhow::Result<Vec<String>> {
+        if !self.claimed.is_cancelled() {
+            return Ok(Vec::new());
+        }
+        self.is_started = true;
+        self.fleet.show_further_nodes();
+        let members = self.fleet.roster.members();
+        let (count, wanted) = (members.len() + 1, self.fleet.plan.options.nodes as usize);
+        let stopped = members.into_iter().filter(|(_, member)| member.stopped);
+        let stopped = Vec::from_iter(stopped.map(|(number, _)| number));
+        for number in &stopped {
+            // It may have outlived a crash while it was being stopped.
+            self.fleet.release(*number).await;
+        }
+        let mut notes = self.fleet.start_workers(waits).await?;
+        notes.extend((count != wanted || !stopped.is_empty()).then(|| {
+            format!(
+                "the cluster keeps the nodes that it had: {count}, of which {} stopped; \
+                 `coracle node` lists, adds, starts and removes them",
+                stopped.len()
+            )
+        }));
+        Ok(notes)
+    }
+
+    /// Carries out the requests of `coracle node`. Returns only for a failure.
+    pub async fn serve(&mut self) -> anyhow::Error {
+        if !self.is_started {
+            self.claimed.cancelled().await;
+            match self.start(true).await {
+                Ok(notes) => notes.iter().for_each(|note| tracing::warn!("{note}")),
+                Err(error) => return error,
+            }
+        }
+        self.fleet.serve(&mut self.orders).await
+    }
+
+    /// The end of the cluster. With `halts`, pods get their hooks and grace periods. The roster stays as it is.
+    pub async fn stop(self, halts: bool) {
+        let Self { mut fleet, orders, .. } = self;
+        drop(orders);
+        fleet.halt_all(if halts { Order::Halt } else { Order::Stop }).await;
+        if let Ground::FirstNode(first) = &fleet.ground
+            && let Some(stage) = first.loopback.get()
+        {
+            stage.stop().await;
+        }
+        // Also the nodes of an earlier process that this one has not come to adopt.
+        let data_dir = fleet.plan.data_dir;
+        kubelet_lite::checkpoint::blocking(move || super::sweep(&data_dir)).await;
+    }
+}
+
+fn network_of(data_dir: &DataDir) -> anyhow::Result<PodNetwork> {
+    PodNetwork::read(&data_dir.runtime())?.context("the pods have no network")
+}
