@@ -106,7 +106,7 @@ impl PullRecords {
         let has_no_intent = matches!(self.has_intent(image, found), Ok(false));
         let record = match self.read(&found.id) {
             Ok(Some(record)) => record,
-            Ok(None) => return has_no_intent, // Preloaded, or a pull was cut short.
+            Ok(None) => return has_no_intent || found.is_imported, // Preloaded, or a pull was cut short.
             Err(error) => {
                 tracing::warn!(image, %error, "record of an image's pull");
                 return false;
@@ -369,6 +369,8 @@ mod tests {
         assert!(!records.allow("sha256:1d", &image("id"), &[]), "nor under another of its names");
         records.begin("a/b:1").unwrap().failed(Some("id"), Some("id"));
         assert!(!records.allow("a/b:1", &image("id"), &[]), "nor after a refusal");
+        let imported = Image { is_imported: true, ..image("id") };
+        assert!(records.allow("a/b:1", &imported, &[]), "an import may come during a failing pull");
         records.begin("a/b:1").unwrap().failed(None, None);
         assert!(records.allow("a/b:1", &image("id"), &[]), "nothing was pulled after all");
         std::fs::create_dir_all(root.path().join("image_manager/pulled")).unwrap();

@@ -210,6 +210,8 @@ pub struct Image {
     pub username: Option<String>,
     /// True if the runtime needs it, so that it is never collected.
     pub pinned: bool,
+    /// True if the runtime knows that it came from an archive or a build.
+    pub is_imported: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

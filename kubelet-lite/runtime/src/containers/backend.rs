@@ -333,6 +333,7 @@ fn with_config(config: &image::ImageConfig, record: ImageRecord) -> Image {
     let uid = user.parse().ok();
     Image {
         pinned: record.references.iter().any(|name| name == HELLO_REFERENCE),
+        is_imported: !record.is_pulled,
         id: record.id,
         tags: record.references,
         digests: record.digests,
