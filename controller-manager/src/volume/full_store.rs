@@ -15,9 +15,11 @@ use crate::objects::Light;
 use crate::storage_protection::{CLAIM_FINALIZER, mounts};
 
 impl LocalVolumes {
-    /// Removes the directories on this host that the controllers would. Needs no space in the store.
+    /// Removes the directories on this host that the controllers would. Needs no space in the store, and goes on
+    /// after a failure.
     pub async fn free_deleted(&self, admin: &Client) -> Result<()> {
         let volumes: Vec<Volume> = Collection::of::<Volume>(admin, "").list().await?;
+        let mut outcome = Ok(());
         for volume in volumes {
             let path = self.directory.join(volume.name());
             let named = volume.spec.host_path.as_ref().and_then(|source| source["path"].as_str());
@@ -25,12 +27,16 @@ impl LocalVolumes {
                 && volume.spec.persistent_volume_reclaim_policy == "Delete"
                 && named == path.to_str()
                 && path.exists();
-            if is_ours && is_released(admin, &volume).await? {
-                let removed = self.remove_directory(&path).await;
-                removed.map_err(|source| Error::Directory { verb: "remove", path, source })?;
-            }
+            let free = async {
+                if is_ours && is_released(admin, &volume).await? {
+                    let removed = self.remove_directory(&path).await;
+                    removed.map_err(|source| Error::Directory { verb: "remove", path, source })?;
+                }
+                Ok(())
+            };
+            outcome = outcome.and(free.await);
         }
-        Ok(())
+        outcome
     }
 }
 
