@@ -1,5 +1,7 @@
 //! The way to a node's kubelet.
 
+use std::net::IpAddr;
+
 use certs::LiveClient;
 use objects::fields::{items, number, text};
 use resources::Status;
@@ -33,8 +35,14 @@ impl KubeletClient {
         })?;
         // A kubelet whose address is shared or unproven has a certificate without it.
         let name = text(node, "metadata.name");
-        let other_name = Some(certs::node::reserved_name(name));
-        let tls = Some(Tls { config: tls.current(), server_name: host.clone(), other_name });
+        let mut names = [host.clone(), certs::node::reserved_name(name)];
+        // No certificate has an address of the pods' range, so that attempt comes second.
+        let range = text(node, "spec.podCIDR").parse::<ipnet::IpNet>();
+        if range.is_ok_and(|range| host.parse::<IpAddr>().is_ok_and(|own| range.contains(&own))) {
+            names.reverse();
+        }
+        let [server_name, other] = names;
+        let tls = Some(Tls { config: tls.current(), server_name, other_name: Some(other) });
         Ok(Destination { host, port, tls })
     }
 }

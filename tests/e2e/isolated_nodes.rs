@@ -370,5 +370,5 @@ fn a_node_that_cannot_start_fails_the_start_with_its_own_error() {
             .err();
     let last = refusal.rsplit("error: ").next().expect("an error");
     assert!(last.contains("coracle-control-plane") && last.contains("policy.yaml"), "{refusal}");
-    assert!(run(coracle().arg("node-init"), "").err().contains("only `coracle up --isolated`"));
+    assert!(run(coracle().arg("node-init"), "").err().contains("only `coracle up`"));
 }

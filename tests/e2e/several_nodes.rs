@@ -157,7 +157,7 @@ fn nodes_run_pods_and_change_at_run_time() {
     assert_eq!(node(&cluster, &["add", "--label=new=yes"]).ok(), "node node-4 is ready\n");
     assert_eq!(names(&cluster, "new=yes"), "node-4");
     pod_on(&cluster, "node-4");
-    node(&cluster, &["rm", "4"]).ok();
+    assert_eq!(node(&cluster, &["rm", "4"]).ok(), "node node-4 is removed\n");
     assert_eq!(names(&cluster, "new=yes"), "");
     assert!(!cluster.data_dir.join("nodes/node-4").exists());
 
@@ -214,6 +214,7 @@ fn further_nodes_have_their_own_ports_and_the_machines_files_and_end_with_clean(
         assert!(shared.path().join(node).exists());
         let address = cluster.field(&["node", node], "{.status.addresses[0].address}");
         eventually("its own port", || get(&format!("{address}:8080")).is_ok());
+        assert_reaches_api_and_machine(&cluster, node);
     }
     assert!(get("127.0.0.1:8080").is_err());
     let first = fs::read_to_string(cluster.data_dir.join("node-name")).expect("a name");
@@ -224,6 +225,8 @@ fn further_nodes_have_their_own_ports_and_the_machines_files_and_end_with_clean(
             || fetch(&cluster, client, &format!("[{address}]:8080")).stdout.contains(&server.name);
         eventually("an answer by IPv6", answers);
     }
+    assert_reaches_api_and_machine(&cluster, &pods[1].name);
+    assert!(!cluster.kubectl(&["get", "csr"]).ok().contains("Denied"));
     let before = processes_of_nodes(&cluster);
     assert_eq!(before.len(), 2);
 
@@ -234,6 +237,19 @@ fn further_nodes_have_their_own_ports_and_the_machines_files_and_end_with_clean(
     assert_eq!((shims(&cluster.data_dir).len(), cluster.leftovers()), (0, vec![]));
 }
 
+fn assert_reaches_api_and_machine(cluster: &Cluster, pod: &str) {
+    let fetch = |url: &str| sh(cluster, pod, &format!("wget -T 1 -qO- {url}"));
+    // It speaks only TLS.
+    eventually("the API", || fetch("10.96.0.1:443").stderr.contains("400"));
+    let own = std::net::TcpListener::bind("0.0.0.0:0").expect("a port");
+    own.set_nonblocking(true).expect("set");
+    let port = own.local_addr().expect("bound").port();
+    eventually("the machine", || {
+        fetch(&format!("host.coracle.internal:{port}"));
+        own.accept().is_ok()
+    });
+}
+
 /// The directories in `/proc` of the further nodes' agents.
 fn processes_of_nodes(cluster: &Cluster) -> Vec<PathBuf> {
     let flag = format!("--data-dir={}/nodes/", cluster.data_dir.display());
@@ -242,6 +258,28 @@ fn processes_of_nodes(cluster: &Cluster) -> Vec<PathBuf> {
         fs::read_to_string(path.join("cmdline")).is_ok_and(|words| words.contains(&flag))
     })
     .collect()
+}
+
+#[test]
+fn further_nodes_join_again_under_a_new_authority() {
+    let mut cluster = Up::containers().arg("--nodes=2").start();
+    cluster.stop();
+    for step in [
+        "rotate-ca all --step=announce",
+        "rotate-ca all --step=switch",
+        "renew all",
+        "rotate-ca all --step=retire",
+    ] {
+        run(
+            coracle().arg("certs").args(step.split(' ')).arg("--data-dir").arg(&cluster.data_dir),
+            "",
+        )
+        .ok();
+    }
+    cluster.restart();
+    deploy(&cluster);
+    let pod = pod_on(&cluster, "node-2");
+    eventually("its log", || cluster.kubectl(&["logs", &pod.name]).succeeded());
 }
 
 #[test]

@@ -3,13 +3,11 @@
 //! The further node's address is the first of its pods' range, and the whole range is routed to it. The first node's
 //! rules for pods therefore cover it: the way out, the firewall, and the removal of leftovers.
 
-use std::net::Ipv4Addr;
-
 use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use nix::errno::Errno;
-use nix::libc::{RTA_GATEWAY, RTA_PREFSRC, RTM_DELADDR};
+use nix::libc::{RTA_GATEWAY, RTM_DELADDR};
 
-use crate::link::{LOOPBACK, Netlink};
+use crate::link::Netlink;
 use crate::netlink::tolerate;
 use crate::{Error, LinkOptions, Names, PodLink, attach_pod, interfaces, ipam, ipv6, route};
 
@@ -72,13 +70,6 @@ impl Link {
             netlink.execute("add a route on", &veth, route)?;
         }
         Ok(())
-    }
-
-    /// Delivers the node's packets for `address` to its own sockets, with the source `own`.
-    pub fn make_local(&self, address: Ipv4Addr, own: Ipv4Addr) -> Result<(), Error> {
-        let node = Netlink::open_in(&self.namespace())?;
-        let route = route::local(address, node.index(LOOPBACK)?).address(RTA_PREFSRC, own.into());
-        node.execute("add a route to", &address.to_string(), route)
     }
 
     /// Idempotent.

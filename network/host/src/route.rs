@@ -18,20 +18,12 @@ pub(crate) fn through(range: IpNet, link: u32, hop_flags: u32) -> Message {
     request(range, link, CREATE | EXCLUSIVE, libc::RT_SCOPE_UNIVERSE, hop_flags)
 }
 
-/// Adds a route that makes an address local, although no interface has it.
-pub(crate) fn local(address: std::net::Ipv4Addr, link: u32) -> Message {
-    let kind = [libc::RT_TABLE_LOCAL, libc::RTPROT_STATIC, libc::RT_SCOPE_HOST, libc::RTN_LOCAL];
-    message(std::net::IpAddr::V4(address).into(), link, CREATE | EXCLUSIVE, kind, 0)
-}
-
 fn request(range: IpNet, link: u32, flags: u16, scope: u8, hop_flags: u32) -> Message {
-    let kind = [libc::RT_TABLE_MAIN, libc::RTPROT_STATIC, scope, libc::RTN_UNICAST];
-    message(range, link, flags, kind, hop_flags)
-}
-
-/// `kind` has table, protocol, scope and type.
-fn message(range: IpNet, link: u32, flags: u16, kind: [u8; 4], hop_flags: u32) -> Message {
-    let header = [[family(range.addr()), range.prefix_len(), 0, 0], kind, hop_flags.to_ne_bytes()];
+    let header = [
+        [family(range.addr()), range.prefix_len(), 0, 0],
+        [libc::RT_TABLE_MAIN, libc::RTPROT_STATIC, scope, libc::RTN_UNICAST],
+        hop_flags.to_ne_bytes(),
+    ];
     Message::new(libc::RTM_NEWROUTE, flags, header.as_flattened())
         .address(libc::RTA_DST, range.network())
         .number(libc::RTA_OIF, link)

@@ -107,7 +107,10 @@ impl Keeper {
         command.current_dir("/").stdin(OwnedFd::from(theirs));
         command.stdout(Stdio::null()).stderr(Stdio::null());
         // A Corefile may use the others.
-        for (name, _) in std::env::vars_os() {
+        let of_node = [network::isolation::VARIABLE, network::isolation::MACHINE_VARIABLE];
+        for (name, _) in
+            std::env::vars_os().filter(|(name, _)| !of_node.iter().any(|own| name == own))
+        {
             if name
                 .to_str()
                 .is_some_and(|name| name.starts_with("CORACLE_") || name.ends_with("_TOKEN"))

@@ -21,16 +21,16 @@ impl Fleet {
         let announced = members.iter().map(|number| self.announced(*number));
         let mut notes = try_join_all(announced).await?.swap_remove(0);
         // No node can join or turn ready then, and the start has to end so that somebody can make room.
-        let waits = !notes.iter().any(|note| note == READ_ONLY);
+        let is_read_only = notes.iter().any(|note| note == READ_ONLY);
         // The store takes one new member at a time.
-        for number in new.into_iter().filter(|_| waits) {
+        for number in new.into_iter().filter(|_| !is_read_only) {
             self.launch(number).await?;
             self.announced(number).await?;
         }
-        if waits && !self.wanted_workers().is_empty() {
+        if !is_read_only && !self.wanted_workers().is_empty() {
             self.admission()?.await_dns().await;
         }
-        notes.extend(self.start_workers(waits).await?);
+        notes.extend(self.start_workers(is_read_only).await?);
         Ok(notes)
     }
 

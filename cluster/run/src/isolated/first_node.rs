@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use client::light::Node;
 use container_runtime::containers::Containers;
-use ipnet::{Ipv4Net, Ipv6Net};
+use ipnet::Ipv6Net;
 use kube::api::{Api, ListParams};
 use kubelet_lite::ClusterDns;
 use kubelet_lite::logs::place::LogPlace;
@@ -51,8 +51,6 @@ pub struct FirstNode {
     runtime: Arc<Containers>,
     ports: PublishedPorts,
     dns: Option<ClusterDns>,
-    /// That of the Service `kubernetes`, which the API's certificate has. From loopback, a node could not prove its own.
-    api_address: Ipv4Addr,
     supervisor: Supervisor,
     serve_api: Box<ServeApi>,
     /// Serves all nodes, from the start of the first.
@@ -60,7 +58,7 @@ pub struct FirstNode {
 }
 
 impl FirstNode {
-    pub fn new(around: Surroundings<'_>, network: PodNetwork, services: Ipv4Net) -> Self {
+    pub fn new(around: Surroundings<'_>, network: PodNetwork) -> Self {
         let Surroundings { cluster, tls, runtime, ports, logs, dns, .. } = around;
         Self {
             name: cluster.name.clone(),
@@ -70,7 +68,6 @@ impl FirstNode {
             runtime,
             ports,
             dns,
-            api_address: ipam::gateway(services),
             supervisor: cluster.supervisor.clone(),
             serve_api: Box::new(cluster.api_server(tls)),
             loopback: Default::default(),
@@ -78,8 +75,8 @@ impl FirstNode {
     }
 
     /// The URL of the API within any further node.
-    pub fn api_url(&self) -> String {
-        format!("https://{}:{API_PORT}", self.api_address)
+    pub fn api_url() -> String {
+        format!("https://{}:{API_PORT}", Ipv4Addr::LOCALHOST)
     }
 
     pub fn link(&self, number: u32) -> Link {
@@ -145,8 +142,7 @@ impl FirstNode {
         let (link, mtu) =
             (self.link(node.number), PodSettings::read(&self.network.directory).route_mtu());
         link.detach().await?;
-        link.attach(self.network.pod_cidr, (node.range, self.range6(node)), mtu)?;
-        Ok(link.make_local(self.api_address, ipam::gateway(node.range))?)
+        Ok(link.attach(self.network.pod_cidr, (node.range, self.range6(node)), mtu)?)
     }
 
     /// Serves the API in an attached node's network, where the machine's loopback and firewall are no obstacle, and

@@ -1,9 +1,11 @@
 //! The running nodes of a cluster that have processes of their own: their start and their end.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, ensure};
 use container_runtime::containers::nest;
 use container_runtime::image::Store;
 use futures::future::{join_all, select_all};
@@ -31,6 +33,8 @@ use crate::supervisor::Stage;
 use crate::up::identity;
 
 const ROLE_LABEL: &str = "node-role.kubernetes.io/control-plane";
+/// In a worker's directory: the cluster's authorities at the time of its invitation.
+const INVITED_BY: &str = "invited-by.crt";
 
 pub struct Fleet {
     pub plan: Plan,
@@ -58,6 +62,8 @@ pub struct Running {
     pub is_paused: bool,
     pub is_cut: bool,
     since: Timestamp,
+    /// True once its init keeps its command running, and its Node has its labels.
+    is_settled: AtomicBool,
     /// Serves the ports that are open only while the node runs.
     ports: Option<Stage>,
 }
@@ -83,12 +89,13 @@ impl Fleet {
         members.into_keys().collect()
     }
 
-    /// Starts the workers that are not stopped, and returns notes on those that fail. With `waits`, all other nodes
-    /// are then ready. Without, only those start that have joined before.
-    pub async fn start_workers(&mut self, waits: bool) -> anyhow::Result<Vec<String>> {
+    /// Starts the workers that are not stopped, and returns notes on those that fail. All other nodes are then
+    /// ready, unless the store is read-only or the controllers come later.
+    pub async fn start_workers(&mut self, is_read_only: bool) -> anyhow::Result<Vec<String>> {
+        let waits = !is_read_only && !self.plan.options.parts.no_controller_manager;
         let mut failures = Vec::new();
         for number in self.wanted_workers() {
-            if waits || self.has_joined(number) {
+            if !is_read_only || self.has_joined(number) {
                 failures.extend(self.launch(number).await.err());
             } else {
                 let name = self.roster.name(number);
@@ -118,7 +125,16 @@ impl Fleet {
             Some(all) => Entry::Identity.at(&all.store_directory(data_dir, number)),
             None => Entry::AgentKubeconfig.at(&self.roster.kubelet(data_dir, number)),
         };
+        // Its keys may be of an authority that is no longer trusted, after a rotation or a restore.
+        let invited_by =
+            || std::fs::read(self.roster.directory(data_dir, number).join(INVITED_BY)).ok();
         mark.symlink_metadata().is_ok_and(|file| file.len() > 0)
+            && (self.is_control_plane(number) || invited_by() == self.authorities().ok())
+    }
+
+    fn authorities(&self) -> anyhow::Result<Vec<u8>> {
+        let path = Entry::Pki.at(&self.plan.data_dir).join("ca.crt");
+        std::fs::read(&path).with_context(files::cannot("read", &path))
     }
 
     pub fn admission(&self) -> anyhow::Result<Admission> {
@@ -133,7 +149,7 @@ impl Fleet {
     pub fn require_api(&self) -> anyhow::Result<String> {
         let url = match &self.ground {
             Ground::Switch { .. } => self.control_planes().next().map(plan::api_url),
-            Ground::FirstNode(first) => Some(first.api_url()),
+            Ground::FirstNode(_) => Some(FirstNode::api_url()),
         };
         url.context("no control plane can answer: start, resume or heal one first")
     }
@@ -145,11 +161,24 @@ impl Fleet {
 
     /// Starts a node's processes, and does not wait for its readiness.
     pub async fn launch(&mut self, number: u32) -> anyhow::Result<()> {
-        let since = Timestamp::now();
+        let (since, is_invited) =
+            (Timestamp::now(), !self.is_control_plane(number) && !self.has_joined(number));
         match self.spawn(number).await {
             Ok((process, ports)) => {
-                let node = Running { process, is_paused: false, is_cut: false, since, ports };
+                let is_settled = AtomicBool::new(false);
+                let node =
+                    Running { process, is_paused: false, is_cut: false, since, is_settled, ports };
                 self.running.insert(number, node);
+                let mark = self.roster.directory(&self.plan.data_dir, number).join(INVITED_BY);
+                if is_invited
+                    && let Err(error) =
+                        self.authorities().and_then(|all| files::write(&mark, files::PRIVATE, &all))
+                {
+                    tracing::warn!(
+                        "node {} will join again at its next start: {error:#}",
+                        self.roster.name(number)
+                    );
+                }
                 self.publish();
                 Ok(())
             }
@@ -168,6 +197,8 @@ impl Fleet {
             let token = base::textfile::read(&Entry::ServerToken.at(&self.plan.data_dir))?;
             return Ok(Entrance::ServerToken(token));
         }
+        let key = Entry::Pki.at(&self.plan.data_dir).join("ca.key");
+        ensure!(key.exists(), "its certificates cannot be signed without {}", key.display());
         let mut spec = json!({"taints": self.plan.options.parts.marks.taints(number)});
         if let (Ground::FirstNode(first), Some(node)) =
             (&self.ground, self.roster.further_node(number))
@@ -232,23 +263,40 @@ impl Fleet {
         }
     }
 
-    pub async fn await_ready(&self, number: u32) -> anyhow::Result<()> {
-        let (name, Running { process, since, .. }) =
-            (self.roster.name(number), &self.running[&number]);
+    /// Waits for the node's command, and gives its Node its labels. Idempotent.
+    async fn settle(&self, number: u32) -> anyhow::Result<()> {
+        let (name, node) = (self.roster.name(number), &self.running[&number]);
         let mut labels = BTreeMap::from_iter(
             self.is_control_plane(number).then(|| (ROLE_LABEL.to_owned(), String::new())),
         );
         labels.extend(self.plan.options.parts.marks.labels(number));
         labels.extend(self.roster.members()[&number].labels.clone());
+        node.process.announced().await?;
+        let admission = self.admission()?;
+        // Its output does not lead here.
+        if matches!(self.ground, Ground::FirstNode(_)) {
+            admission.await_heartbeat(&name, node.since).await;
+        }
+        admission.label(&name, &labels).await;
+        node.is_settled.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Settles the nodes that no start has waited for. Never returns.
+    pub async fn settle_rest(&self) -> Infallible {
+        let rest = self.running.iter().filter(|(_, node)| !node.is_settled.load(Ordering::Relaxed));
+        let outcomes = join_all(rest.map(|(number, _)| self.settle(*number))).await;
+        for error in outcomes.into_iter().filter_map(Result::err) {
+            tracing::warn!("a node lacks its labels: {error:#}");
+        }
+        std::future::pending().await
+    }
+
+    pub async fn await_ready(&self, number: u32) -> anyhow::Result<()> {
+        let (name, process) = (self.roster.name(number), &self.running[&number].process);
         let ready = async {
-            process.announced().await?;
-            let admission = self.admission()?;
-            // Its output does not lead here.
-            if matches!(self.ground, Ground::FirstNode(_)) {
-                admission.await_heartbeat(&name, *since).await;
-            }
-            admission.label(&name, &labels).await;
-            admission.await_ready(&name).await;
+            self.settle(number).await?;
+            self.admission()?.await_ready(&name).await;
             Ok(())
         };
         let outcome = tokio::select! {

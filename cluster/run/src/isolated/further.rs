@@ -59,7 +59,7 @@ impl FurtherNodes {
         around: Surroundings<'_>,
     ) -> anyhow::Result<Self> {
         let ((control, orders), claimed) = (NodeControl::channel(), around.claimed.clone());
-        let first = FirstNode::new(around, network_of(data_dir)?, options.service_ranges.v4());
+        let first = FirstNode::new(around, network_of(data_dir)?);
         let ground = Ground::FirstNode(Box::new(first));
         let fleet = Fleet::new(Plan::new(options, data_dir.path())?, ground, roster);
         Ok(Self { control, orders, fleet, claimed, is_started: false })
@@ -70,8 +70,8 @@ impl FurtherNodes {
         IsolatedFacts { states: self.fleet.states.subscribe(), control_planes: Default::default() }
     }
 
-    /// Starts or adopts the nodes that are not stopped, and returns remarks. With `waits`, they are then ready.
-    pub async fn start(&mut self, waits: bool) -> anyhow::Result<Vec<String>> {
+    /// Starts or adopts the nodes that are not stopped, and returns remarks.
+    pub async fn start(&mut self, is_read_only: bool) -> anyhow::Result<Vec<String>> {
         if !self.claimed.is_cancelled() {
             return Ok(Vec::new());
         }
@@ -85,7 +85,7 @@ impl FurtherNodes {
             // It may have outlived a crash while it was being stopped.
             self.fleet.release(*number).await;
         }
-        let mut notes = self.fleet.start_workers(waits).await?;
+        let mut notes = self.fleet.start_workers(is_read_only).await?;
         notes.extend((count != wanted || !stopped.is_empty()).then(|| {
             format!(
                 "the cluster keeps the nodes that it had: {count}, of which {} stopped; \
@@ -100,7 +100,7 @@ impl FurtherNodes {
     pub async fn serve(&mut self) -> anyhow::Error {
         if !self.is_started {
             self.claimed.cancelled().await;
-            match self.start(true).await {
+            match self.start(false).await {
                 Ok(notes) => notes.iter().for_each(|note| tracing::warn!("{note}")),
                 Err(error) => return error,
             }

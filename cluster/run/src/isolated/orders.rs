@@ -29,6 +29,7 @@ impl Fleet {
                     let outcome = self.perform(&order.request).await;
                     order.answer(outcome);
                 }
+                never = self.settle_rest() => match never {},
                 (number, cause) = self.next_end() => {
                     self.halt(number).await;
                     let name = self.roster.name(number);
@@ -67,6 +68,7 @@ impl Fleet {
         let found = self.roster.find(node);
         let number = found
             .with_context(|| format!("this cluster has no node {node}; see `coracle node ls`"))?;
+        let name = self.roster.name(number);
         let state = match request {
             NodeRequest::Locate { .. } => return Ok(self.node(number)?.process.pid.to_string()),
             NodeRequest::Start { .. } if self.running.contains_key(&number) => "runs already",
@@ -82,7 +84,7 @@ impl Fleet {
             NodeRequest::Cut { .. } => self.set_cut(number, true).map(|()| "is cut off")?,
             NodeRequest::Heal { .. } => self.set_cut(number, false).map(|()| "is connected")?,
         };
-        Ok(format!("node {} {state}", self.roster.name(number)))
+        Ok(format!("node {name} {state}"))
     }
 
     fn node(&mut self, number: u32) -> anyhow::Result<&mut Running> {

@@ -71,6 +71,12 @@ pub enum Entrance {
 }
 
 impl Entrance {
+    /// The keys in an agent's data directory that an invitation replaces.
+    fn outdated(&self, directory: &Path) -> Vec<PathBuf> {
+        let keys = [Entry::AgentKubeconfig, Entry::Pki].map(|entry| entry.at(directory));
+        if matches!(self, Self::Invitation { .. }) { keys.into() } else { Vec::new() }
+    }
+
     /// The files of an invitation in an agent's data directory.
     fn files(self, directory: &Path) -> Vec<File> {
         let Self::Invitation { kubeconfig, host_key } = self else { return Vec::new() };
@@ -152,7 +158,8 @@ impl Plan {
         mounts.extend(self.named_mounts(number));
         let mut words =
             [vec![role.name().to_owned()], values.words(), self.words(role, all, number)].concat();
-        let mut files = self.files(all, number);
+        let (mut files, outdated) =
+            (self.files(all, number), entrance.outdated(Path::new(KUBELET)));
         match entrance {
             Entrance::ServerToken(text) => {
                 words.extend([
@@ -170,6 +177,7 @@ impl Plan {
             },
             cgroup,
             claimed: (role == Role::Agent).then(|| KUBELET.into()),
+            outdated,
             files,
             mounts,
         };
@@ -194,10 +202,17 @@ impl Plan {
         let own =
             self.node_words(node.number, directory, &node.name, network::ipam::gateway(node.range));
         let words = [vec![Role::Agent.name().to_owned()], values.words(), own].concat();
-        let files = entrance.files(directory);
+        let (outdated, files) = (entrance.outdated(directory), entrance.files(directory));
         Spec {
             name: node.name.clone(),
-            root: Root { tree: Tree::Machine { resolver }, cgroup, claimed: None, files, mounts },
+            root: Root {
+                tree: Tree::Machine { resolver },
+                cgroup,
+                claimed: None,
+                outdated,
+                files,
+                mounts,
+            },
             command: NodeCommand { program: self.program.clone(), words, variables },
             socket: Some(directory.join(SOCKET)),
         }

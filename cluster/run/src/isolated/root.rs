@@ -11,6 +11,7 @@ use anyhow::{Context, ensure};
 use base::file::{self, Survives};
 use container_runtime::containers::{MountTree, nest};
 use kubelet_lite::runtime::Propagation;
+use kubelet_lite::runtime::host::tree;
 use local::files::cannot;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
@@ -28,8 +29,8 @@ const OF_MACHINE: [&str; 22] = [
 /// The machine's devices, and the place where AppArmor's profiles are listed and loaded.
 const OF_KERNEL: [&str; 2] = ["/dev", SECURITY];
 const SECURITY: &str = "/sys/kernel/security";
-/// Entries of `/run` with these beginnings are a node's own in the machine's tree too.
-const OWN_IN_RUN: [&str; 2] = ["coracle", "netns"];
+/// These entries of `/run` are a node's own in the machine's tree too.
+const OWN_IN_RUN: [&str; 3] = ["coracle", "coracle-machine", "netns"];
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 const OWN_RESOLV_CONF: &str = "/run/coracle-resolv.conf";
 /// Stay the node's own within the machine's `/usr`, because installers write there.
@@ -52,6 +53,8 @@ pub struct Root {
     pub cgroup: Option<String>,
     /// A data directory to mark before anything is mounted in it.
     pub claimed: Option<PathBuf>,
+    /// Files and directories to remove before `files` are written.
+    pub outdated: Vec<PathBuf>,
     pub files: Vec<File>,
     /// In their order.
     pub mounts: Vec<Mount>,
@@ -167,6 +170,10 @@ impl Root {
             nest::settle().context("cannot enter the node's cgroup")?;
         }
         self.claimed.iter().try_for_each(|path| local::data_dir::claim(path).map(drop))?;
+        for path in &self.outdated {
+            let removed = if path.is_dir() { tree::remove(path) } else { fs::remove_file(path) };
+            file::optional(removed).with_context(cannot("remove the node's", path))?;
+        }
         self.files.iter().try_for_each(File::write)?;
         named.into_iter().try_for_each(Piece::place)?;
         // For volumes with Bidirectional propagation.
@@ -214,7 +221,7 @@ fn enter_own(directory: &Path) -> anyhow::Result<()> {
 fn enter_machines(resolver: &str) -> anyhow::Result<()> {
     let run = Path::new("/run");
     let mut names = file::list(run).with_context(cannot("list", run))?;
-    names.retain(|name| !OWN_IN_RUN.iter().any(|own| name.to_string_lossy().starts_with(own)));
+    names.retain(|name| !OWN_IN_RUN.iter().any(|own| name == own));
     let take = |path: PathBuf| match fs::read_link(&path) {
         Ok(target) => Some(Piece::Link(target, path)),
         // It may have gone since.

@@ -171,8 +171,9 @@ impl Node<'_> {
             None if runs_containers => self.join_network(tasks, &client).await?,
             None => None,
         };
-        if cluster_dns.is_none() {
-            config.machine_names = &[]; // Another cluster's DNS may know them.
+        // Another cluster's DNS may know them, and a further node's loopback is not the machine's.
+        if cluster_dns.is_none() || shared.is_some() {
+            config.machine_names = &[];
         }
         let domain = cluster_dns.as_ref().map(|dns| dns.domain.clone());
         config.cluster_dns = self.options.common.dns(cluster_dns);
@@ -360,6 +361,8 @@ impl Node<'_> {
                 stop,
                 move |host: HostState, stop| {
                     let spec = CertificateSpec::serving(&name, &[host.address]);
+                    // A further node would be denied its address, which is in the pods' range.
+                    let spec = inside::shared().and_then(|_| spec.fallback()).unwrap_or(spec);
                     Rotation { spec, ..rotation.clone() }.run(stop, available.clone())
                 },
             )

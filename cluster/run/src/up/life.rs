@@ -208,9 +208,7 @@ impl Life<'_> {
         }
         services.start(cluster, &ports.exposure, nodes.dns.take()).await;
         if let Some(further) = &mut nodes.further {
-            // Without either, no node can join or turn ready.
-            let waits = !cluster.store.is_read_only() && !options.parts.no_controller_manager;
-            notes.extend(signals.or_stop(further.start(waits)).await?);
+            notes.extend(signals.or_stop(further.start(cluster.store.is_read_only())).await?);
         }
         let applied = preload.apply(
             Target::of(cluster),

@@ -26,7 +26,7 @@ pub struct World<'a> {
     pub namespaces: &'a Cache<Namespace>,
     pub dns: &'a Dns,
     pub node: &'a str,
-    /// The ranges of their pods.
+    /// The ranges of its pods.
     pub ranges: Vec<IpNet>,
 }
 
