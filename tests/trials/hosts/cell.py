@@ -18,10 +18,11 @@ from lab.vm.terminal import Terminal
 
 # Those in containers run on the host "docker" only.
 ACCOUNTS = (
-    *("user", "isolated-user", "root", "isolated-root"),
+    *("user", "isolated-user", "several-user", "root", "isolated-root", "several-root"),
     *("container-user", "container-root", "container-unprivileged"),
 )
-ISOLATED = " --isolated --nodes 3 --publish 30080:30080"
+# The flags of `up`, by the first word of the account.
+NODES = {"isolated": " --isolated --nodes 3 --publish 30080:30080", "several": " --nodes 3 --runtime containers"}
 RELOADS = {"ufw": "ufw reload", "docker+ufw": "ufw reload", "firewalld": "firewall-cmd --reload"}
 TERMINAL_SCOPE = "systemd-run --user --scope --quiet"
 SSH_PORT, CONTAINER_SSH_PORT = 22, 2222
@@ -42,8 +43,8 @@ class Cell:
         return f"debian-{self.release}-{self.host}-{self.account}"
 
     @property
-    def is_isolated(self) -> bool:
-        return self.account.startswith("isolated-")
+    def node_flags(self) -> str:
+        return NODES.get(self.account.split("-")[0], "")
 
     def log(self, text: str) -> None:
         with (self.logs / f"{self.name}.log").open("a") as log:
@@ -99,9 +100,12 @@ class Cell:
         # Without these, each further check would only wait for its time limit.
         if all(self._check_all(cluster, [step]) for step in (checks.real_pods, checks.deployment, checks.more_pods)):
             network = [*checks.NETWORK, *([checks.node_port_from_outside] if self.account.endswith("root") else [])]
-            if self.is_isolated:
+            if self.account.startswith("isolated-"):
                 # Only the published node port leads to such nodes, and only from the machine.
-                network = [step for step in checks.NETWORK if step != checks.host_port]
+                network = [*checks.NETWORK]
+            if self.node_flags:
+                # The pod may be on a node whose ports are not the machine's.
+                network.remove(checks.host_port)
             working = self._check_all(cluster, network)
             self._check_all(cluster, [checks.logs])
             # The user in the container has no subordinate ids.
@@ -127,7 +131,7 @@ class Cell:
             cluster = Cluster(machine, terminal, prefix, port)
             before = terminal.cgroup()
             self.log(f"The terminal's cgroup: {before}")
-            terminal.type(f"{prefix.replace('exec', 'exec -it')} coracle up{ISOLATED if self.is_isolated else ''}\n")
+            terminal.type(f"{prefix.replace('exec', 'exec -it')} coracle up{self.node_flags}\n")
             failures = len(self.failed)
             started = self.check(label + "start", cluster.connect)
             yield cluster if started else None

@@ -1,5 +1,6 @@
 """The steps of the week, in their order. The operator types only what the manual says."""
 
+import contextlib
 import re
 import subprocess
 import time
@@ -105,7 +106,11 @@ def upgrade(server: Server) -> None:
     server.machine.copy(server.binary, DOWNLOAD)
     if not server.previous:
         server.root(f"date >>{DOWNLOAD}")
-    with checks.applications_go_on(server), load.steady(server):
+    # Without one, DNS and the Ingress end with the former process.
+    has_data_plane = "coracle data-plane" in server.root("ps -eo args")
+    if not has_data_plane:
+        print("  without load, because the previous release has no data plane")
+    with checks.applications_go_on(server), load.steady(server) if has_data_plane else contextlib.nullcontext():
         server.root(f"{DOWNLOAD} upgrade plan --data-dir {DATA_DIR}")
         server.root(f"{DOWNLOAD} upgrade apply --data-dir {DATA_DIR} --yes")
         server.root(f"cmp {DOWNLOAD} /proc/$(systemctl show --value --property=MainPID {UNIT})/exe")
