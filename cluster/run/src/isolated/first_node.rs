@@ -10,6 +10,7 @@ use container_runtime::containers::Containers;
 use ipnet::Ipv6Net;
 use kube::api::{Api, ListParams};
 use kubelet_lite::ClusterDns;
+use kubelet_lite::checkpoint::blocking;
 use kubelet_lite::logs::place::LogPlace;
 use local::data_dir::{self, Entry};
 use local::files::{self, cannot};
@@ -23,6 +24,8 @@ use super::init::Spec;
 use super::inside::{SHARED_VARIABLE, Shared};
 use super::places::Places;
 use super::plan::{self, API_PORT, Entrance, Plan};
+use super::process::{Launch, Process};
+use super::survivor::{self, Survivor};
 use crate::node::pod_network::PodNetwork;
 use crate::supervisor::{Stage, Supervisor};
 use crate::up::control_plane::ControlPlane;
@@ -137,8 +140,36 @@ impl FirstNode {
         Ok(plan.further_spec((node, directory), (resolver, variables), cgroup, entrance))
     }
 
+    /// Adopts the node from an earlier process, or else starts it. The stage serves its ports.
+    pub async fn start(
+        &self,
+        (node, directory): (&FurtherNode, &Path),
+        launch: Launch,
+        may_adopt: bool,
+    ) -> anyhow::Result<(Process, Stage)> {
+        if may_adopt
+            && self.link(node.number).exists()
+            && let Ok(survivor) = Survivor::find(directory)
+            && let Ok(process) = launch.adopt(survivor).await
+        {
+            return Ok((process, self.open_ports(node)?));
+        }
+        let directory = directory.to_owned();
+        blocking(move || survivor::end([directory])).await;
+        self.attach(node).await?;
+        // Before the node, whose first request would fail and be repeated after a pause.
+        let ports = self.open_ports(node)?;
+        match launch.start().await {
+            Ok(process) => Ok((process, ports)),
+            Err(error) => {
+                ports.stop().await;
+                Err(error)
+            }
+        }
+    }
+
     /// Replaces a link that an earlier process has left.
-    pub async fn attach(&self, node: &FurtherNode) -> anyhow::Result<()> {
+    async fn attach(&self, node: &FurtherNode) -> anyhow::Result<()> {
         let (link, mtu) =
             (self.link(node.number), PodSettings::read(&self.network.directory).route_mtu());
         link.detach().await?;
@@ -147,7 +178,7 @@ impl FirstNode {
 
     /// Serves the API in an attached node's network, where the machine's loopback and firewall are no obstacle, and
     /// leads the node's published ports there.
-    pub fn open_ports(&self, node: &FurtherNode) -> anyhow::Result<Stage> {
+    fn open_ports(&self, node: &FurtherNode) -> anyhow::Result<Stage> {
         let bind = || std::net::TcpListener::bind((Ipv4Addr::UNSPECIFIED, API_PORT));
         let namespace = self.link(node.number).namespace();
         let api = netns::within(&namespace, bind)?

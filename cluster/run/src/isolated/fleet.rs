@@ -25,7 +25,6 @@ use super::first_node::FirstNode;
 use super::init::Order;
 use super::plan::{self, Entrance, Plan};
 use super::process::{Launch, Process};
-use super::survivor::Survivor;
 use super::{cgroups, survivor};
 use crate::endpoint::NodeState;
 use crate::host::rootless;
@@ -236,29 +235,12 @@ impl Fleet {
             }
             Ground::FirstNode(first) => {
                 let node = roster.further_node(number).context("the roster does not have it")?;
-                let link = first.link(number);
-                let may_adopt = matches!(entrance, Entrance::None) && link.exists();
+                let may_adopt = matches!(entrance, Entrance::None);
                 let spec = first.prepare(&self.plan, (node, &directory), cgroup, entrance).await?;
-                let launch =
-                    Launch { namespace: link.namespace(), spec, program, api_url: None, log };
-                let adopted = match may_adopt.then(|| Survivor::find(&directory)) {
-                    Some(Ok(survivor)) => launch.adopt(survivor).await.ok(),
-                    Some(Err(_)) | None => None,
-                };
-                if let Some(process) = adopted {
-                    return Ok((process, Some(first.open_ports(node)?)));
-                }
-                blocking(move || survivor::end([directory])).await;
-                first.attach(node).await?;
-                // Before the node, whose first request would fail and be repeated after a pause.
-                let ports = first.open_ports(node)?;
-                match launch.start().await {
-                    Ok(process) => Ok((process, Some(ports))),
-                    Err(error) => {
-                        ports.stop().await;
-                        Err(error)
-                    }
-                }
+                let namespace = first.link(number).namespace();
+                let launch = Launch { namespace, spec, program, api_url: None, log };
+                let (process, ports) = first.start((node, &directory), launch, may_adopt).await?;
+                Ok((process, Some(ports)))
             }
         }
     }
