@@ -25,6 +25,7 @@ use super::first_node::FirstNode;
 use super::init::Order;
 use super::plan::{self, Entrance, Plan};
 use super::process::{Launch, Process};
+use super::survivor::Survivor;
 use super::{cgroups, survivor};
 use crate::endpoint::NodeState;
 use crate::host::rootless;
@@ -103,6 +104,13 @@ impl Fleet {
                 ));
             }
         }
+        if !waits && !is_read_only && self.running.keys().any(|number| !self.has_joined(*number)) {
+            failures.push(anyhow!(
+                "new nodes join only if a controller manager runs within {:?}; after that, `coracle node stop` and \
+                 `start` let them try again",
+                admission::TIMEOUT
+            ));
+        }
         let awaited = self.running.keys().filter(|_| waits);
         let ready = join_all(awaited.map(|number| self.await_ready(*number))).await;
         failures.extend(ready.into_iter().filter_map(Result::err));
@@ -124,11 +132,15 @@ impl Fleet {
             Some(all) => Entry::Identity.at(&all.store_directory(data_dir, number)),
             None => Entry::AgentKubeconfig.at(&self.roster.kubelet(data_dir, number)),
         };
-        // Its keys may be of an authority that is no longer trusted, after a rotation or a restore.
-        let invited_by =
-            || std::fs::read(self.roster.directory(data_dir, number).join(INVITED_BY)).ok();
         mark.symlink_metadata().is_ok_and(|file| file.len() > 0)
-            && (self.is_control_plane(number) || invited_by() == self.authorities().ok())
+    }
+
+    /// True if a worker may have missed a rotation of the authorities, or a restore of earlier ones.
+    fn may_be_untrusted(&self, number: u32) -> bool {
+        let directory = self.roster.directory(&self.plan.data_dir, number);
+        // One that still runs has followed them.
+        std::fs::read(directory.join(INVITED_BY)).ok() != self.authorities().ok()
+            && Survivor::find(&directory).is_err()
     }
 
     fn authorities(&self) -> anyhow::Result<Vec<u8>> {
@@ -160,10 +172,14 @@ impl Fleet {
 
     /// Starts a node's processes, and does not wait for its readiness.
     pub async fn launch(&mut self, number: u32) -> anyhow::Result<()> {
-        let (since, is_invited) =
-            (Timestamp::now(), !self.is_control_plane(number) && !self.has_joined(number));
-        match self.spawn(number).await {
-            Ok((process, ports)) => {
+        let since = Timestamp::now();
+        let spawned = async {
+            let entrance = self.entrance(number).await?;
+            let is_invited = matches!(entrance, Entrance::Invitation { .. });
+            anyhow::Ok((self.spawn(number, entrance).await?, is_invited))
+        };
+        match spawned.await {
+            Ok(((process, ports), is_invited)) => {
                 let is_settled = AtomicBool::new(false);
                 let node =
                     Running { process, is_paused: false, is_cut: false, since, is_settled, ports };
@@ -189,13 +205,26 @@ impl Fleet {
     }
 
     async fn entrance(&self, number: u32) -> anyhow::Result<Entrance> {
-        if self.has_joined(number) {
-            return Ok(Entrance::None);
+        match (self.has_joined(number), self.is_control_plane(number)) {
+            (false, true) => {
+                let token = base::textfile::read(&Entry::ServerToken.at(&self.plan.data_dir))?;
+                Ok(Entrance::ServerToken(token))
+            }
+            (false, false) => self.invite(number).await,
+            (true, false) if self.may_be_untrusted(number) => {
+                Ok(self.invite(number).await.unwrap_or_else(|error| {
+                    tracing::warn!(
+                        "node {} starts with its former keys: {error:#}",
+                        self.roster.name(number)
+                    );
+                    Entrance::None
+                }))
+            }
+            (true, _) => Ok(Entrance::None),
         }
-        if self.is_control_plane(number) {
-            let token = base::textfile::read(&Entry::ServerToken.at(&self.plan.data_dir))?;
-            return Ok(Entrance::ServerToken(token));
-        }
+    }
+
+    async fn invite(&self, number: u32) -> anyhow::Result<Entrance> {
         let key = Entry::Pki.at(&self.plan.data_dir).join("ca.key");
         ensure!(key.exists(), "its certificates cannot be signed without {}", key.display());
         let mut spec = json!({"taints": self.plan.options.parts.marks.taints(number)});
@@ -209,10 +238,13 @@ impl Fleet {
         within_time(admission.invite(&name, spec, &self.require_api()?)).await
     }
 
-    async fn spawn(&self, number: u32) -> anyhow::Result<(Process, Option<Stage>)> {
+    async fn spawn(
+        &self,
+        number: u32,
+        entrance: Entrance,
+    ) -> anyhow::Result<(Process, Option<Stage>)> {
         let (roster, data_dir) = (&self.roster, &self.plan.data_dir);
-        let (entrance, directory) =
-            (self.entrance(number).await?, roster.directory(data_dir, number));
+        let directory = roster.directory(data_dir, number);
         files::private_directory(&directory)?;
         let group = cgroups::of_node(data_dir, number)?;
         let cgroup = (rootless::is_root() || nest::is_delegated()).then_some(group);

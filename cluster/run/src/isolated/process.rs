@@ -51,7 +51,8 @@ pub struct Launch {
 
 pub struct Process {
     pub pid: u32,
-    orders: Mutex<UnixStream>,
+    /// With the number of answers that are due.
+    orders: Mutex<(UnixStream, usize)>,
     /// The notes of its start, once it has announced itself.
     notes: watch::Receiver<Option<Vec<String>>>,
     /// The cause of its end, once all its processes are gone.
@@ -98,7 +99,7 @@ impl Launch {
             announced.send_replace(Some(Vec::new()));
             tokio::spawn(await_end(process, Some(child), self.log.clone(), kill.clone(), ended));
         }
-        let process = Process { pid, orders: Mutex::new(ours), notes, end, kill };
+        let process = Process { pid, orders: Mutex::new((ours, 0)), notes, end, kill };
         process.send(&self.spec).await?;
         Ok(process)
     }
@@ -108,7 +109,8 @@ impl Launch {
     pub async fn adopt(&self, survivor: Survivor) -> anyhow::Result<Process> {
         let Survivor { pid, orders, process } = survivor;
         orders.set_nonblocking(true)?;
-        let (orders, process) = (Mutex::new(UnixStream::from_std(orders)?), register(process)?);
+        let (orders, process) =
+            (Mutex::new((UnixStream::from_std(orders)?, 0)), register(process)?);
         let ((ended, end), kill) = (watch::channel(None), CancellationToken::new());
         tokio::spawn(await_end(process, None, self.log.clone(), kill.clone(), ended));
         let (pid, notes) =
@@ -147,12 +149,18 @@ impl Process {
     async fn send(&self, message: &impl Serialize) -> anyhow::Result<()> {
         let line = serde_json::to_string(message)? + "\n";
         let exchange = async {
-            let mut orders = self.orders.lock().await;
+            let (orders, due) = &mut *self.orders.lock().await;
             orders.write_all(line.as_bytes()).await?;
-            orders.read_u8().await
+            *due += 1;
+            // Also those of exchanges that were cancelled.
+            while *due > 0 {
+                orders.read_u8().await?;
+                *due -= 1;
+            }
+            std::io::Result::Ok(())
         };
         match exchange.await {
-            Ok(_) => Ok(()),
+            Ok(()) => Ok(()),
             Err(_) => bail!("{}", self.ended().await),
         }
     }
