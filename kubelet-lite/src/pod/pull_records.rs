@@ -351,6 +351,7 @@ mod tests {
         let records = PullRecords::new(root.path());
         let mut pull = records.begin("a/b:1").unwrap();
         pull.succeeded("id", "default", None, now()).unwrap();
+        drop(pull);
         assert!(records.allow("a/b:1", &image("id"), &[]), "what anybody may pull anybody may use");
         let later = SystemTime::now() + 2 * TIME_RESOLUTION;
         records.retain(&["id".to_owned()], later);

@@ -61,7 +61,10 @@ fn children(directory: PathBuf) -> impl Iterator<Item = PathBuf> {
 fn kubelets(path: &Path) -> impl Iterator<Item = PathBuf> {
     let first = if data_dir::is_agent(path) { path.to_owned() } else { Entry::Kubelet.at(path) };
     let roster = local::nodes::Roster::read(path).unwrap_or_default();
-    let others = Vec::from_iter(roster.members().into_keys().map(|at| roster.kubelet(path, at)));
+    let others = match roster.isolated {
+        Some(all) => Vec::from_iter(all.nodes.keys().map(|number| all.kubelet(path, *number))),
+        None => children(Entry::Nodes.at(path)).collect(),
+    };
     std::iter::once(first).chain(others)
 }
 

@@ -29,8 +29,6 @@ const OF_MACHINE: [&str; 18] = [
     "ingress-https-port", "mount", "node-label", "node-taint", "nodes", "peer-port", "publish", "registry",
     "registry-port", "secure-port",
 ];
-/// Settings of the machine's own node, in a cluster that has one.
-const OF_OWN_NODE: [&str; 2] = ["node-ip", "node-name"];
 const OF_FIRST_NODE: [&str; 2] = ["ingress", "pod-manifest-path"];
 /// Settings whose paths are the node's own. All other paths are the machine's.
 const NODE_PATHS: [&str; 5] =
@@ -195,7 +193,8 @@ impl Plan {
         entrance: Entrance,
     ) -> Spec {
         let (mut values, mut mounts) = self.values(Role::Agent, node.number);
-        values.retain(|name| !OF_OWN_NODE.contains(&name));
+        // That of the first node.
+        values.retain(|name| name != "node-name");
         // The node has what it only reads.
         mounts.retain(|mount| !mount.read_only);
         mounts.extend(self.shared_with_further(directory));
@@ -411,13 +410,7 @@ mod tests {
     #[test]
     fn the_names_in_the_lists_are_flags() {
         let up = Role::Up.command();
-        for name in OF_MACHINE
-            .iter()
-            .chain(&OF_OWN_NODE)
-            .chain(&OF_FIRST_NODE)
-            .chain(&NODE_PATHS)
-            .chain(&FLAGS)
-        {
+        for name in OF_MACHINE.iter().chain(&OF_FIRST_NODE).chain(&NODE_PATHS).chain(&FLAGS) {
             assert!(up.get_arguments().any(|flag| flag.get_long() == Some(name)), "{name}");
         }
     }
