@@ -229,6 +229,8 @@ fn a_claim_that_fills_the_disk_evicts_no_pod_and_can_be_deleted() {
     });
     assert_eq!(fs::read_dir(data_dir.join("volumes")).expect("listed").count(), 1);
     ask("exec|bystander|--|sh|-c|test -f /file").ok();
+    // A server's pods outlive it.
+    ask("delete|pod|bystander|--now").ok();
     stop(process, &data_dir);
     run(Command::new("umount").arg("--lazy").arg(disk.path()), "").ok();
 }
