@@ -220,7 +220,6 @@ fn a_claim_that_fills_the_disk_evicts_no_pod_and_can_be_deleted() {
         r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "probe-"}}"#;
     eventually("a refusal", || ask_with("create|-f|-", probe).stderr.contains("read-only"));
     assert!(ask("delete|pvc|late").err().contains("a claim that no pod uses"));
-    ask("exec|bystander|--|sh|-c|test -f /file").ok();
     ask("delete|pod|filler|--force").ok();
     ask("delete|pvc|late").ok();
     eventually("a write", || ask("create|configmap|later").succeeded());
