@@ -35,6 +35,8 @@ pub enum Command {
     Put(PutRequest),
     DeleteRange(DeleteRangeRequest),
     Txn(Txn),
+    /// A transaction that the NOSPACE alarm lets through. Needs storage version 2.
+    Cleanup(Txn),
     Compact {
         revision: i64,
     },
@@ -171,7 +173,7 @@ impl Command {
         match self {
             Self::Put(_) => "put",
             Self::DeleteRange(_) => "delete range",
-            Self::Txn(_) => "txn",
+            Self::Txn(_) | Self::Cleanup(_) => "txn",
             Self::Compact { .. } => "compaction",
             Self::LeaseGrant { .. } => "lease grant",
             Self::LeaseRevoke { .. } => "lease revoke",
@@ -236,6 +238,10 @@ impl Command {
                 out.put_u8(9);
                 bytes(out, target.as_deref().unwrap_or_default().as_bytes());
             }
+            Self::Cleanup(request) => {
+                out.put_u8(10);
+                txn(out, request);
+            }
         }
     }
 
@@ -243,7 +249,7 @@ impl Command {
         const FIXED: usize = 32;
         match self {
             Self::Put(request) => FIXED + request.key.len() + request.value.len(),
-            Self::Txn(txn) => {
+            Self::Txn(txn) | Self::Cleanup(txn) => {
                 let ops = txn.success.iter().chain(&txn.failure);
                 let sizes = ops.map(|op| match op {
                     RequestOp::Put(request) => FIXED + request.key.len() + request.value.len(),
@@ -430,6 +436,7 @@ impl Reader {
                 let target: Box<str> = target.map_err(|_| DecodeError::Malformed)?.into();
                 Command::Downgrade { target: (!target.is_empty()).then_some(target) }
             }
+            10 => Command::Cleanup(self.txn(0)?),
             tag => return Err(DecodeError::UnknownTag(tag)),
         })
     }

@@ -87,6 +87,10 @@ impl Store for Embedded {
         read_only_txn(&state, header, &txn)
     }
 
+    async fn cleanup(&self, txn: Txn) -> Result<TxnResponse, Error> {
+        reply!(self.write_cleanup(txn).await?, Reply::Txn)
+    }
+
     async fn put(&self, request: PutRequest) -> Result<PutResponse, Error> {
         reply!(self.write_keys(&Command::Put(request)).await?, Reply::Put)
     }

@@ -66,9 +66,13 @@ fn outlasts_a_full_disk(role: &str) {
 
     let (process, is_read_only) = start(role, &data_dir, 7001);
     assert!(!is_read_only);
-    for name in ["first", "second", "kept"] {
+    for name in ["first", "second", "kept", "owner"] {
         ask(&format!("create configmap {name}")).ok();
     }
+    ask("create namespace going").ok();
+    ask("create job job -n going --image=coracle/hello:1").ok();
+    ask("create deployment web -n going --image=coracle/hello:1").ok();
+    eventually("two pods", || ask("get pods -n going -o name").ok().lines().count() == 2);
     for name in ["graceful", "forced"] {
         let create = format!("run {name} --image=coracle/hello:1");
         eventually("a pod", || ask(&create).succeeded());
@@ -82,8 +86,7 @@ fn outlasts_a_full_disk(role: &str) {
         if answer.succeeded() { Err(answer.stdout) } else { Ok(answer.stderr) }
     }));
     ask("delete configmap first").ok();
-    let refused = ask("delete pod graceful --grace-period=600");
-    assert!(refused.stderr.contains("--force"), "{}", refused.stderr);
+    ask("delete namespace going --timeout=80s").ok();
     ask("delete pod graceful").ok();
     ask("delete pod forced --force").ok();
     assert_eq!(ask("get pods -o name").ok().trim(), "");
@@ -95,6 +98,7 @@ fn outlasts_a_full_disk(role: &str) {
     assert!(is_read_only);
     assert_refused(ask("create configmap refused -v=6").err());
     ask("delete configmap second").ok();
+    ask("delete configmap owner --cascade=foreground --timeout=80s").ok();
     let left = ask("get configmap first second kept --ignore-not-found -o name").ok();
     assert_eq!(left.trim(), "configmap/kept");
 
@@ -219,15 +223,16 @@ fn a_claim_that_fills_the_disk_evicts_no_pod_and_can_be_deleted() {
     let probe =
         r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "probe-"}}"#;
     eventually("a refusal", || ask_with("create|-f|-", probe).stderr.contains("read-only"));
-    assert!(ask("delete|pvc|late").err().contains("a claim that no pod uses"));
-    ask("delete|pod|filler|--force").ok();
-    ask("delete|pvc|late").ok();
+    // Also what the store has given up.
+    fill(&volume.join("third"));
+    ask("exec|bystander|--|sh|-c|test -f /file").ok();
+    ask("delete|pvc|late|--wait=false").ok();
+    ask("delete|pod|filler|--timeout=80s").ok();
     eventually("a write", || ask("create|configmap|later").succeeded());
     eventually("the end of both volumes", || {
         ask("get|pv|-o=jsonpath={.items[*].spec.claimRef.name}").ok() == "kept"
     });
     assert_eq!(fs::read_dir(data_dir.join("volumes")).expect("listed").count(), 1);
-    ask("exec|bystander|--|sh|-c|test -f /file").ok();
     // A server's pods outlive it.
     ask("delete|pod|bystander|--now").ok();
     stop(process, &data_dir);

@@ -105,6 +105,13 @@ impl Store for Encrypted {
         Ok(response)
     }
 
+    async fn cleanup(&self, mut txn: Txn) -> Result<TxnResponse, Error> {
+        self.seal_txn(&mut txn).await?;
+        let mut response = self.store.cleanup(txn).await?;
+        self.open_txn(&mut response).await?;
+        Ok(response)
+    }
+
     async fn put(&self, mut request: PutRequest) -> Result<PutResponse, Error> {
         self.encryption.seal(&request.key, &mut request.value).await?;
         let mut response = self.store.put(request).await?;

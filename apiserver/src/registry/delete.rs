@@ -6,7 +6,7 @@ use resources::status::{Details, ResourceName, Target};
 use serde_json::Value;
 
 use super::core::Registry;
-use super::deletion::{DeleteOptions, DeletePlan, plan, without_grace};
+use super::deletion::{DeleteOptions, DeletePlan, plan};
 use super::metadata::{is_deleting, mark_deleting, metadata_mut};
 use super::plugins::{Operation, Write};
 use super::scope::{Scope, Written};
@@ -18,14 +18,8 @@ use crate::cache::{Entry, read_value};
 /// to other clients.
 const COLLECTION_WORKERS: usize = 16;
 
-const GRACE_SKIPPED: &str =
-    "the store is full and cannot record a grace period, so the pod was removed as with --force";
-
 const FORCE_HINT: &str = "; meanwhile `kubectl delete pod --force` removes a pod without finalizers, \
                           and gives it no time to end in order";
-
-const CLAIM_HINT: &str = "; meanwhile only a claim that no pod uses and that has no further finalizer can be \
-                          deleted, and `kubectl delete pod --force` removes its pods";
 
 /// Result of a delete request.
 #[derive(Clone, Debug)]
@@ -48,9 +42,8 @@ impl Registry {
         }
         let key = scope.key();
         let mut current = self.storage.get(&key).await?;
-        // A full store takes removals, but no marks.
+        // A full store may refuse a mark, but never a removal.
         let mut is_store_full = false;
-        let is_claim = scope.kind.is("", "persistentvolumeclaims");
         for _ in 0..MAX_ATTEMPTS {
             let Some(kv) = current.take() else { return Err(scope.not_found()) };
             let stored = read_value(&kv)?;
@@ -62,13 +55,7 @@ impl Registry {
             options.preconditions.check(target, &old, &kv.mod_revision.to_string())?;
             let now = self.sources.now();
             // An eviction has been admitted as the create of its subresource.
-            let is_direct = scope.subresource.is_empty();
-            let forced = (is_store_full && is_direct)
-                .then(|| without_grace(row, &old, options, now))
-                .flatten();
-            // Admission judges what is done, so that a policy against forced deletes holds.
-            let options = forced.as_ref().unwrap_or(options);
-            if is_direct {
+            if scope.subresource.is_empty() {
                 let write = Write {
                     old: Some(&old),
                     revision: kv.mod_revision,
@@ -78,11 +65,7 @@ impl Registry {
                 };
                 self.admit(write, None, warnings).await?;
             }
-            let unprotected = match is_store_full && is_claim {
-                true => self.unprotected(&old).await?,
-                false => None,
-            };
-            let planned = plan(row, unprotected.as_ref().unwrap_or(&old), options, now);
+            let planned = plan(row, &old, options, now);
             let gone = matches!(planned, DeletePlan::Remove);
             let (action, value) = match planned {
                 DeletePlan::Wait => {
@@ -130,14 +113,12 @@ impl Registry {
                 action,
                 claims: Vec::new(),
                 releases,
+                is_cleanup: false,
             };
-            let committed = match self.commit(commit).await {
-                Err(mut refusal)
-                    if refusal.code == 507 && (is_claim || row.strategy.has_grace_period()) =>
-                {
-                    if is_store_full {
-                        let hint = if is_claim { CLAIM_HINT } else { FORCE_HINT };
-                        refusal.message.push_str(if is_direct { hint } else { "" });
+            let committed = match self.commit(scope, commit).await {
+                Err(mut refusal) if refusal.code == 507 && row.strategy.has_grace_period() => {
+                    if !gone || is_store_full {
+                        refusal.message.push_str(FORCE_HINT);
                         return Err(refusal);
                     }
                     (is_store_full, current) = (true, Some(kv));
@@ -149,10 +130,7 @@ impl Registry {
                 Committed::At(marked) if gone && !removes => {
                     return self.remove_marked(scope, &old, marked).await.map(answer);
                 }
-                Committed::At(revision) => {
-                    warnings.extend(forced.is_some().then(|| GRACE_SKIPPED.to_owned()));
-                    return Ok(answer(revision));
-                }
+                Committed::At(revision) => return Ok(answer(revision)),
                 Committed::Moved(newer) => current = newer,
                 Committed::Taken(_) => {
                     return Err(Status::internal("a delete claims nothing, yet a claim was taken"));
@@ -160,6 +138,15 @@ impl Registry {
             }
         }
         Err(self.too_contended(scope))
+    }
+
+    /// True if `commit` changes an object that is being deleted, alone or with its namespace.
+    pub(super) fn furthers_deletion(&self, scope: &Scope<'_>, commit: &Commit) -> bool {
+        let Action::Put { value, .. } = &commit.action else { return false };
+        let is_marked =
+            scope.kind.decode_owned(value).is_ok_and(|(object, _)| is_deleting(&object));
+        let namespace = self.cached("", "namespaces", "", scope.namespace).ok().flatten();
+        commit.expected != 0 && (is_marked || namespace.is_some_and(|found| is_deleting(&found)))
     }
 
     /// Removes an object that was marked at the revision `marked`, unless another write does so first. Returns the
@@ -177,8 +164,9 @@ impl Registry {
         for _ in 0..MAX_ATTEMPTS {
             let releases = self.allocate(scope, &[], Some(object), None)?.releases;
             let (key, action) = (scope.key(), Action::Delete);
-            let commit = Commit { key, expected, action, claims: Vec::new(), releases };
-            match self.commit(commit).await? {
+            let commit =
+                Commit { key, expected, action, claims: Vec::new(), releases, is_cleanup: false };
+            match self.commit(scope, commit).await? {
                 Committed::At(revision) => return Ok(revision),
                 Committed::Moved(Some(newer)) if newer.create_revision <= marked => {
                     expected = newer.mod_revision;

@@ -8,7 +8,7 @@
 //! ```
 
 use jiff::Timestamp;
-use objects::fields::{items, number, text};
+use objects::fields::{number, text};
 use resources::resource::{Deletion, Resource};
 use resources::status::{Status, Target};
 use serde_json::{Value, json};
@@ -109,32 +109,6 @@ pub fn plan(row: &Resource, object: &Value, options: &DeleteOptions, now: Timest
         return if next == *object { DeletePlan::Wait } else { DeletePlan::Mark(Box::new(next)) };
     }
     DeletePlan::Remove
-}
-
-/// Fields of the volumes that keep nothing beyond their pod.
-const STATELESS_VOLUME_FIELDS: [&str; 7] =
-    ["name", "configMap", "downwardAPI", "emptyDir", "image", "projected", "secret"];
-
-/// The options with which a pod goes at once although the store is too full to record its grace period.
-///
-/// `None` if it goes at once anyway, or must keep that period: the client has asked for one, its data outlasts
-/// it and needs an orderly end, or it is of a StatefulSet, whose replacement must not run beside it.
-pub fn without_grace(
-    row: &Resource,
-    pod: &Value,
-    options: &DeleteOptions,
-    now: Timestamp,
-) -> Option<DeleteOptions> {
-    let mut fields = items(pod, "spec.volumes").iter().filter_map(Value::as_object).flatten();
-    let is_set = |owner: &Value| text(owner, "kind") == "StatefulSet";
-    let forced = DeleteOptions { grace_period_seconds: Some(0), ..options.clone() };
-    // `kubectl delete --now` asks for one second.
-    let may_go = options.grace_period_seconds.is_none_or(|seconds| seconds <= 1)
-        && fields.all(|(name, _)| STATELESS_VOLUME_FIELDS.contains(&name.as_str()))
-        && !items(pod, "metadata.ownerReferences").iter().any(is_set)
-        && matches!(plan(row, pod, options, now), DeletePlan::Mark(_))
-        && plan(row, pod, &forced, now) == DeletePlan::Remove;
-    may_go.then_some(forced)
 }
 
 fn is_held(object: &Value) -> bool {
@@ -331,26 +305,5 @@ mod tests {
         );
         let stale = check(None, Some("8")).unwrap_err();
         assert!(stale.contains("the ResourceVersion in the precondition (8)"), "{stale}");
-    }
-
-    #[test]
-    fn only_a_pod_without_state_or_finalizers_loses_its_grace_period() {
-        let with_volume = |source: &str| json!({"metadata": {}, "spec": {"volumes": [{"name": "v", source: {}}]}});
-        let plain = DeleteOptions::default;
-        let lasting = |seconds| DeleteOptions { grace_period_seconds: Some(seconds), ..plain() };
-        for (pod, options, goes) in [
-            (with_volume("emptyDir"), plain(), true),
-            (with_volume("projected"), lasting(1), true),
-            (with_volume("emptyDir"), lasting(600), false),
-            (with_volume("emptyDir"), with(Some(Propagation::Foreground), None), false),
-            (with_volume("persistentVolumeClaim"), plain(), false),
-            (with_volume("hostPath"), plain(), false),
-            (with_volume("nfs"), plain(), false),
-            (json!({"metadata": {"finalizers": ["a/b"]}}), plain(), false),
-            (json!({"metadata": {"ownerReferences": [{"kind": "StatefulSet"}]}}), plain(), false),
-        ] {
-            let forced = without_grace(&row(Graceful), &pod, &options, now());
-            assert_eq!(forced, goes.then(|| lasting(0)), "{pod} {options:?}");
-        }
     }
 }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::core::Registry;
 use super::deletion::{DeleteOptions, Preconditions};
 use super::scope::Scope;
-use super::storage::{Committed, Companion, refused};
+use super::storage::{Commit, Committed, Companion, refused};
 use super::subresources::{disrupt, is_guarded, mark_evicted};
 use super::write::MAX_ATTEMPTS;
 use crate::cache::read_value;
@@ -39,7 +39,10 @@ impl Registry {
             let commit = self
                 .commit_of(scope, &key, kv.mod_revision, Some(&value), Allocation::default())
                 .await?;
-            let committed = self.storage.commit_with(commit, Vec::from_iter(budget)).await;
+            let committed = self
+                .storage
+                .commit_with(Commit { is_cleanup: true, ..commit }, Vec::from_iter(budget))
+                .await;
             if let Committed::At(_) = committed.map_err(refused)? {
                 let uid = Some(text(&pod, "metadata.uid").to_owned());
                 let preconditions = Preconditions { uid, resource_version: None };

@@ -18,7 +18,6 @@
 mod apply;
 mod body;
 mod bounds;
-mod claim_protection;
 pub mod conversion;
 mod convert;
 mod core;

@@ -34,6 +34,8 @@ pub struct Commit {
     pub claims: Vec<(Bytes, Bytes)>,
     /// Claims that are deleted.
     pub releases: Vec<Bytes>,
+    /// True for a step of a deletion, which a full store may accept.
+    pub is_cleanup: bool,
 }
 
 /// Another object that changes in the same transaction: a quota, a disruption budget.
@@ -118,13 +120,14 @@ impl Storage {
             };
             Box::new(Write { key: commit.key.clone(), revision: 0, value, previous: None })
         });
+        let is_cleanup = commit.is_cleanup;
         let mut txn = transaction(commit, companions);
         match txn.success.first_mut().filter(|_| observed.is_some()) {
             Some(RequestOp::Put(put)) => put.prev_kv = true,
             Some(RequestOp::DeleteRange(delete)) => delete.prev_kv = true,
             Some(RequestOp::Range(_) | RequestOp::Txn(_)) | None => {}
         }
-        let answer = self.store.txn(txn).await;
+        let answer = if is_cleanup { self.store.cleanup(txn) } else { self.store.txn(txn) }.await;
         if matches!(answer, Err(store_contract::Error::NoSpace)) {
             self.full.notify_one();
         }

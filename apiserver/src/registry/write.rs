@@ -319,7 +319,7 @@ impl Registry {
         };
         let outcome = if self.charges(scope, &object, old.as_ref())?.is_empty() {
             drop((object, old));
-            self.commit(commit).await?
+            self.commit(scope, commit).await?
         } else {
             self.commit_charged(scope, commit, &object, old.as_ref()).boxed().await?
         };
@@ -330,14 +330,22 @@ impl Registry {
     }
 
     /// Commits; an Event whose shared lease has expired meanwhile gets another one.
-    pub(super) async fn commit(&self, mut commit: Commit) -> Result<Committed, Status> {
-        let first = self.storage.commit(commit.clone()).await;
-        let Err(store_contract::Error::LeaseNotFound) = first else {
-            return first.map_err(refused);
-        };
-        self.event_leases.forget().await;
-        if let Action::Put { lease, .. } = &mut commit.action {
-            *lease = self.event_leases.current().await?;
+    pub(super) async fn commit(
+        &self,
+        scope: &Scope<'_>,
+        mut commit: Commit,
+    ) -> Result<Committed, Status> {
+        match self.storage.commit(commit.clone()).await {
+            Err(store_contract::Error::LeaseNotFound) => {
+                self.event_leases.forget().await;
+                if let Action::Put { lease, .. } = &mut commit.action {
+                    *lease = self.event_leases.current().await?;
+                }
+            }
+            Err(store_contract::Error::NoSpace) if self.furthers_deletion(scope, &commit) => {
+                commit.is_cleanup = true;
+            }
+            first => return first.map_err(refused),
         }
         self.storage.commit(commit).await.map_err(refused)
     }
@@ -360,7 +368,7 @@ impl Registry {
             }
         };
         let Allocation { claims, releases } = allocation;
-        Ok(Commit { key: key.clone(), expected, action, claims, releases })
+        Ok(Commit { key: key.clone(), expected, action, claims, releases, is_cleanup: false })
     }
 
     /// Keys that a write of this kind claims and releases. `taken` are claims that failed before.

@@ -69,3 +69,23 @@ async fn an_apiserver_starts_over_a_full_store_and_writes_later() {
     let role = RangeRequest { range: KeyRange::single(ROLE), ..RangeRequest::default() };
     until("the role", async || store.range(role.clone()).await.expect("read").count == 1).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_full_store_takes_the_steps_of_a_deletion_and_no_other_write() {
+    let world = World::over(small_store().await).await;
+    let mut held = map("held");
+    held["metadata"]["finalizers"] = json!(["example.com/a", "example.com/b"]);
+    world.post(MAPS, &held).await.expect(201);
+    fill(&world.store).await;
+    let path = format!("{MAPS}/held");
+    let with = async |finalizers: Value| {
+        let mut object = world.get(&path).await.expect(200);
+        object["metadata"]["finalizers"] = finalizers;
+        world.put(&path, &object).await
+    };
+    with(json!(["example.com/a"])).await.refused_with(507, "free disk space");
+    world.delete(&path).await.expect(200);
+    with(json!(["example.com/a"])).await.expect(200);
+    with(json!([])).await.expect(200);
+    world.get(&path).await.expect(404);
+}

@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::kit::{Controller, Reconciler, Requeue, Session};
 use crate::objects::{AttributesClass, Claim, Light, Volume};
 
-pub const CLAIM_FINALIZER: &str = "kubernetes.io/pvc-protection";
+const CLAIM_FINALIZER: &str = "kubernetes.io/pvc-protection";
 const VOLUME_FINALIZER: &str = "kubernetes.io/pv-protection";
 const CLASS_FINALIZER: &str = "kubernetes.io/vac-protection";
 

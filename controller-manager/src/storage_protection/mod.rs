@@ -6,6 +6,4 @@
 mod controller;
 mod plan;
 
-pub(crate) use controller::CLAIM_FINALIZER;
 pub use controller::run;
-pub(crate) use plan::mounts;

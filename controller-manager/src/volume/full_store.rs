@@ -1,18 +1,16 @@
 //! The removal of deleted claims' files while the store is full.
 //!
-//! The controllers cannot do that: they first write the volume's phase, and a leader has to renew its Lease.
+//! The controllers cannot do that: they first write the volume's phase, which a full store refuses.
 //! They find the directory gone once the store has space.
 
-use client::light::{Claim, Pod, Volume};
+use client::light::{Claim, Volume};
 use kube::Client;
-use serde_json::json;
 
 use super::local::NAME;
 use super::{LocalVolumes, PROVISIONED_BY};
 use crate::error::{Error, Result, found};
 use crate::kit::Collection;
 use crate::objects::Light;
-use crate::storage_protection::{CLAIM_FINALIZER, mounts};
 
 impl LocalVolumes {
     /// Removes the directories on this host that the controllers would. Needs no space in the store, and goes on
@@ -40,25 +38,12 @@ impl LocalVolumes {
     }
 }
 
-/// True if the volume's claim is gone. One that only waits for the end of its protection is removed.
+/// True if the volume's claim is gone.
 async fn is_released(admin: &Client, volume: &Volume) -> Result<bool> {
     let Some(named) = volume.spec.claim_ref.as_ref().filter(|named| !named.uid.is_empty()) else {
         return Ok(false);
     };
     let claims = Collection::of::<Claim>(admin, &named.namespace);
     let claim = found(claims.read::<Claim>(&named.name).await)?;
-    let Some(claim) = claim.filter(|claim| claim.uid() == named.uid) else { return Ok(true) };
-    let finalizers = claim.metadata.finalizers.as_deref().unwrap_or_default();
-    if !claim.is_terminating() || finalizers != [CLAIM_FINALIZER] {
-        return Ok(false);
-    }
-    let (pods, mut is_used) = (Collection::of::<Pod>(admin, &named.namespace), false);
-    pods.for_each(|pod: Pod| is_used |= mounts(&pod, &named.name)).await?;
-    if !is_used {
-        // Without its last finalizer the object is removed, which a full store accepts.
-        let version = &claim.metadata.resource_version;
-        let patch = json!({"metadata": {"resourceVersion": version, "finalizers": null}});
-        claims.patch_metadata(&named.name, patch).await?;
-    }
-    Ok(!is_used)
+    Ok(claim.is_none_or(|claim| claim.uid() != named.uid))
 }

@@ -151,6 +151,11 @@ impl Store for Prefixed {
             .map(|answer| self.prefixes.txn_response(answer))
     }
 
+    async fn cleanup(&self, txn: Txn) -> Result<TxnResponse, Error> {
+        let answer = self.store.cleanup(self.prefixes.txn(txn)).await?;
+        Ok(self.prefixes.txn_response(answer))
+    }
+
     async fn put(&self, request: PutRequest) -> Result<PutResponse, Error> {
         let response = self.store.put(self.prefixes.put(request)).await?;
         Ok(self.prefixes.put_response(response))

@@ -83,6 +83,12 @@ pub trait Store: Send + Sync + 'static {
 
     async fn txn(&self, txn: Txn) -> Result<TxnResponse, Error>;
 
+    /// A transaction that writes, on the way to a deletion. A full store accepts a limited amount of these, unless
+    /// it is reached through etcd's protocol.
+    async fn cleanup(&self, txn: Txn) -> Result<TxnResponse, Error> {
+        self.txn(txn).await
+    }
+
     async fn put(&self, request: PutRequest) -> Result<PutResponse, Error>;
 
     async fn delete_range(&self, request: DeleteRangeRequest)

@@ -72,7 +72,7 @@ pub fn recheck_permission(state: &State, envelope: &Envelope) -> Result<(), Refu
     let rights = Rights::new(state, Some(&subject));
     match &envelope.command {
         Command::Put(request) => rights.write_leased(request.lease),
-        Command::Txn(txn) => rights.txn(txn),
+        Command::Txn(txn) | Command::Cleanup(txn) => rights.txn(txn),
         Command::LeaseRevoke { id } => rights.write_leased(*id),
         _ => Ok(()), // Concerns no lease, and was permitted at this revision.
     }

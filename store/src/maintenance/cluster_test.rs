@@ -153,6 +153,31 @@ async fn one_full_member_raises_nospace_for_all() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_full_cluster_takes_cleanups_up_to_an_allowance_while_all_members_answer() {
+    let mut cluster = three(false, |config| config.wal_segment_bytes = 64 << 10).await;
+    let (leader, follower) = (cluster.leader().await, cluster.follower().await);
+    let store = Arc::clone(cluster.store(follower));
+    let alarm = Alarm { kind: AlarmKind::NoSpace, member_id: 0 };
+    let set = async |raise| store.propose(Command::Alarm { raise, alarm }).await.expect("set");
+    let txn = || Txn { success: vec![RequestOp::Put(put("mark", 7000))], ..Txn::default() };
+    for _ in 0..2 {
+        set(true).await;
+        assert_eq!(store.txn(txn()).await, Err(Error::NoSpace));
+        store.cleanup(txn()).await.expect("within the allowance");
+        let revision = store.cleanup(txn()).await.expect("within the allowance").header.revision;
+        assert_eq!(store.cleanup(txn()).await, Err(Error::NoSpace));
+        for number in 0..3 {
+            until("the cleanups", || cluster.store(number).current_revision() == revision).await;
+        }
+        set(false).await;
+    }
+    set(true).await;
+    cluster.stop(3 - leader - follower).await;
+    assert_eq!(store.cleanup(txn()).await, Err(Error::NoSpace));
+    cluster.stop_all().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_new_leader_goes_by_checkpoints() {
     let interval = Duration::from_secs(1);
     let mut cluster = three(false, |config| {

@@ -7,6 +7,7 @@
 mod alarms;
 mod auto_compaction;
 mod checks;
+mod cleanup;
 mod compactor;
 mod consistency;
 mod damaged_entries;

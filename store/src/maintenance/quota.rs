@@ -15,13 +15,14 @@ const LEASE_OVERHEAD: u64 = 64;
 const CLEAR_TENTHS: u128 = 9;
 
 /// Bytes that `command` may add by etcd's estimate; for a transaction those of the larger branch. 0
-/// for commands that need no space: the quota never refuses them.
+/// for commands that need no space, and for cleanups: the quota never refuses them.
 pub(crate) fn cost(command: &Command) -> u64 {
     match command {
         Command::Put(request) => cost_of_put(request),
         Command::Txn(txn) => cost_of_txn(txn),
         Command::LeaseGrant { .. } => LEASE_OVERHEAD,
         Command::DeleteRange(_)
+        | Command::Cleanup(_)
         | Command::Compact { .. }
         | Command::LeaseRevoke { .. }
         | Command::LeaseCheckpoint(_)
@@ -71,6 +72,7 @@ fn touches_data(command: &Command) -> bool {
         Command::Put(_)
             | Command::DeleteRange(_)
             | Command::Txn(_)
+            | Command::Cleanup(_)
             | Command::Compact { .. }
             | Command::LeaseGrant { .. }
             | Command::LeaseRevoke { .. }
@@ -167,6 +169,7 @@ mod tests {
             Command::DeleteRange(delete),
             Command::Txn(txn(vec![], vec![RequestOp::Put(put(1))])),
             Command::Txn(Txn::default()),
+            Command::Cleanup(txn(vec![], vec![RequestOp::Put(put(1))])),
             Command::Compact { revision: 1 },
             Command::LeaseGrant { id: 1, ttl: 1 },
             Command::LeaseRevoke { id: 1 },
@@ -183,11 +186,11 @@ mod tests {
         let ok = Ok(());
         assert_eq!(
             answers(&alarms(&[(AlarmKind::NoSpace, 7)])),
-            [&full, &ok, &full, &ok, &ok, &full, &ok, &ok].map(Clone::clone)
+            [&full, &ok, &full, &ok, &ok, &ok, &full, &ok, &ok].map(Clone::clone)
         );
         assert_eq!(
             answers(&alarms(&[(AlarmKind::NoSpace, 7), (AlarmKind::Corrupt, 8)])),
-            [&bad, &bad, &bad, &bad, &bad, &bad, &bad, &ok].map(Clone::clone)
+            [&bad, &bad, &bad, &bad, &bad, &bad, &bad, &bad, &ok].map(Clone::clone)
         );
     }
 

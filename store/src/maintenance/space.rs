@@ -26,6 +26,8 @@ pub struct Space {
     reserve: OnceLock<Arc<Reserve>>,
     /// True while any member's NOSPACE alarm is raised.
     pub(super) alarmed: watch::Sender<bool>,
+    /// Cost of the cleanups that this member has proposed since the alarm was raised.
+    pub(super) cleanup_bytes: AtomicU64,
     in_use: AtomicU64,
     snapshot_bytes: AtomicU64,
     /// The last compact revision.
@@ -95,6 +97,7 @@ impl Space {
         let compacted = self.compacted.swap(state.compacted, Ordering::Relaxed) != state.compacted;
         let alarmed = state.side.alarms.any(AlarmKind::NoSpace);
         if *self.alarmed.borrow() != alarmed {
+            self.cleanup_bytes.store(0, Ordering::Relaxed);
             self.alarmed.send_replace(alarmed);
         }
         if let Some(reserve) = self.reserve() {

@@ -301,7 +301,7 @@ mod tests {
             peer_urls: vec![url.into()],
             ..Default::default()
         };
-        let existing = |members| pb::MembersAnswer { cluster_id: 9, members };
+        let existing = |members| pb::MembersAnswer { cluster_id: 9, members, storage_version: 0 };
         let b = config("b", "http://b:1", InitialState::Existing);
         let plan = join(&b, existing(vec![known(1, "http://a:1"), known(2, "http://b:1")]));
         let identity = Identity { cluster_id: 9, member_id: 2 };

@@ -77,7 +77,7 @@ impl Machine {
     /// state. A failure is this member's alone, so it must not count as the command's outcome.
     pub fn decide(&self, command: &Command) -> Result<Decision, Damaged> {
         let mut path = Vec::new();
-        if let Command::Txn(txn) = command
+        if let Command::Txn(txn) | Command::Cleanup(txn) = command
             && quota::permit(&self.state.side.alarms, command).is_ok()
         {
             compare::path(&self.state, txn, &mut path)?;
@@ -130,7 +130,7 @@ fn perform(batch: &mut Batch<'_>, command: Command, path: &[bool]) -> Result<Rep
     match command {
         Command::Put(request) => batch.put(request).map(Reply::Put),
         Command::DeleteRange(request) => Ok(Reply::DeleteRange(batch.delete_range(&request))),
-        Command::Txn(txn) => apply_txn(batch, &txn, path).map(Reply::Txn),
+        Command::Txn(txn) | Command::Cleanup(txn) => apply_txn(batch, &txn, path).map(Reply::Txn),
         Command::Compact { revision } => batch.compact(revision).map(Reply::Header),
         Command::LeaseGrant { id, ttl } => batch.grant(id, ttl).map(Reply::LeaseGranted),
         Command::LeaseRevoke { id } => batch.revoke(id).map(Reply::Header),

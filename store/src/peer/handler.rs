@@ -213,6 +213,7 @@ async fn members(store: &Embedded) -> Result<pb::Answer, Status> {
     let members = store.members().await?;
     Ok(wire::answer(Answer::Members(pb::MembersAnswer {
         cluster_id: store.published.identity.cluster_id,
+        storage_version: super::versions::STORAGE,
         members: members
             .into_iter()
             .map(|member| pb::KnownMember {

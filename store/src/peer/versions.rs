@@ -11,8 +11,11 @@ use tonic::metadata::MetadataMap;
 
 type Supported = [(&'static str, RangeInclusive<u32>); 2];
 
+/// The latest format of log entries and snapshots. Version 2 has added cleanups.
+pub(super) const STORAGE: u32 = 2;
+
 /// The messages of `peer.proto`; the formats of log entries and snapshots.
-const SUPPORTED: Supported = [("protocol-version", 1..=1), ("storage-version", 1..=1)];
+const SUPPORTED: Supported = [("protocol-version", 1..=1), ("storage-version", 1..=STORAGE)];
 
 /// Adds this release's ranges to a call.
 pub(super) fn offer(call: &mut MetadataMap) {

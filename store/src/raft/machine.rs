@@ -337,6 +337,7 @@ impl StateMachine {
             Command::Put(_)
             | Command::DeleteRange(_)
             | Command::Txn(_)
+            | Command::Cleanup(_)
             | Command::Compact { .. }
             | Command::LeaseGrant { .. }
             | Command::LeaseCheckpoint(_)

@@ -73,7 +73,7 @@ fn offer_entry(entry: Entry, wanted: &mut Wanted) {
     let EntryPayload::Normal(Proposal(encoded)) = entry.payload else { return };
     match Envelope::decode(encoded).map(|envelope| envelope.command) {
         Ok(Command::Put(put)) => wanted.offer(&put.value, Source::Log),
-        Ok(Command::Txn(txn)) => offer_puts(&txn, wanted),
+        Ok(Command::Txn(txn) | Command::Cleanup(txn)) => offer_puts(&txn, wanted),
         _ => {}
     }
 }

@@ -137,6 +137,9 @@ impl ControlPlane {
             // A server's provisioner stays with its data, wherever the Lease goes.
             controllers.local_volumes =
                 options.local_volumes(data_dir.path()).filter(|_| !options.host.is_server);
+            if options.host.is_server {
+                super::space::finish_deletions(&components, &store, controllers.clone());
+            }
             let mut metrics = Registry::default();
             controllers.metrics =
                 is_real.then(|| controller_manager::Metrics::register(&mut metrics));

@@ -2,6 +2,7 @@
 //! meanwhile, so it follows when there is room.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use client::{EventRecorder, EventType};
@@ -12,6 +13,7 @@ use tokio::sync::watch;
 use super::announce::node_reference;
 use super::cluster_store::ClusterStore;
 use super::control_plane::ControlPlane;
+use super::leading::{Work, whenever};
 use crate::supervisor::Stage;
 
 /// For the log and the announcement.
@@ -21,6 +23,9 @@ pub const READ_ONLY: &str = "the cluster is read-only, because a server's disk o
 pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time between the searches for volumes of deleted claims.
 const VOLUMES_PAUSE: Duration = Duration::from_secs(3);
+/// The controller of Jobs removes the finalizers of their pods.
+const DELETING_CONTROLLERS: [&str; 4] =
+    ["namespace", "garbage-collector", "storage-protection", "job"];
 
 /// Makes a write of the start. If there is no space, the job `name` repeats it until it succeeds: the start
 /// has to end, because the API is needed to make room.
@@ -72,6 +77,22 @@ pub fn follow(stage: &Stage, cluster: &ControlPlane, data_dir: &Path, events: Ev
             reserve::refill(&data_dir);
             events.event_about(node.clone(), EventType::Warning, "StoreWasFull", note);
         }))
+    });
+}
+
+/// Runs the controllers of deletions while the store is full. They take no Lease, since none can be renewed: their
+/// steps may be made twice, and the store refuses all others.
+pub fn finish_deletions(
+    stage: &Stage,
+    store: &ClusterStore,
+    mut config: controller_manager::Config,
+) {
+    let ClusterStore::Member(store) = store else { return };
+    let selection = DELETING_CONTROLLERS.map(str::to_owned);
+    config.disabled.extend(controller_manager::unselected(&selection).expect("they exist"));
+    let work: Work = Arc::new(move |stop| Box::pin(controller_manager::run(config.clone(), stop)));
+    stage.job("space", (store.out_of_space(), work), |(alarm, work), stop| {
+        whenever(alarm, |raised| *raised, work, stop)
     });
 }
 

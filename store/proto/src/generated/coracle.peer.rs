@@ -293,6 +293,9 @@ pub struct MembersAnswer {
     pub cluster_id: u64,
     #[prost(message, repeated, tag = "2")]
     pub members: ::prost::alloc::vec::Vec<KnownMember>,
+    /// The latest that the member reads; 0 stands for 1.
+    #[prost(uint32, tag = "3")]
+    pub storage_version: u32,
 }
 /// Notifies a member that the membership at `index` does not include it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,13 +1,14 @@
 //! Starts container processes and exec'd commands through libcontainer or an OCI runtime.
 
 use std::fs::File;
-use std::io::Read;
+use std::io::{Read, Write};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use base::error::chain;
 use base::oom;
+use base::system::ScratchFile;
 use libcontainer::container::builder::ContainerBuilder;
 use libcontainer::container::{Container, ContainerStatus, State};
 use libcontainer::oci_spec::runtime::Spec;
@@ -108,20 +109,17 @@ impl Child<'_> {
                 Output::terminal(pid.as_raw()).map_err(|error| format!("terminal: {error}"))?;
         }
         chown(&output, &spec, &launch)?;
-        let process = self.bundle.join("exec.json");
-        self.write_process(&process, &spec, &launch, command)?;
+        let process = self.describe_process(&spec, &launch, command)?;
         // Runtimes look for the root, which a user namespace has first on the stage.
         let root = launch.staged.get(..1).filter(|_| launch.users.is_some());
         let _stage = Stage::enter(&launch, root.unwrap_or_default())?;
         self.bundle_for_hooks(&spec, &launch)?;
-        let started = match &launch.program {
+        match &launch.program {
             Some(program) => Oci { program, child: self }
-                .exec(&process, output)
+                .exec(process.file(), output)
                 .map_err(|error| error.to_string()),
-            None => self.join(&process, &spec, &launch, output),
-        };
-        let _ = std::fs::remove_file(&process);
-        started
+            None => self.join(&process.path(), &spec, &launch, output),
+        }
     }
 
     fn join(
@@ -174,14 +172,13 @@ impl Child<'_> {
             .map_err(|error| format!("copy config.json: {error}"))
     }
 
-    /// The process of the container with another command.
-    fn write_process(
+    /// The process of the container with another command. In memory, so that a full disk can be cleaned up.
+    fn describe_process(
         &self,
-        path: &Path,
         spec: &Spec,
         launch: &Launch,
         command: Vec<String>,
-    ) -> Result<(), String> {
+    ) -> Result<ScratchFile, String> {
         let mut process = spec.process().clone().ok_or("config.json does not have a process")?;
         process.set_args(Some(command));
         process.set_terminal(Some(self.tty && launch.program.is_some()));
@@ -191,7 +188,9 @@ impl Child<'_> {
             process.set_env(Some(env));
         }
         let json = serde_json::to_vec(&process).map_err(|error| error.to_string())?;
-        std::fs::write(path, json).map_err(|error| format!("{}: {error}", path.display()))
+        let written =
+            ScratchFile::create().and_then(|file| file.file().write_all(&json).map(|()| file));
+        written.map_err(|error| format!("description of the process: {error}"))
     }
 
     fn executor(&self, spec: &Spec) -> Result<(File, PodExecutor, OwnedFd), String> {

@@ -3,7 +3,7 @@
 //! The program exits once the process exists, and the shim inherits it as a subreaper. From there on
 //! it is like one of libcontainer: signalled by its pid, and removed with its cgroup and directory.
 
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::net::UnixListener;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -39,9 +39,13 @@ impl Oci<'_> {
         Ok(created)
     }
 
-    pub(super) fn exec(&self, process: &Path, output: Output) -> io::Result<(i32, ShimEnds)> {
+    pub(super) fn exec(&self, process: &fs::File, output: Output) -> io::Result<(i32, ShimEnds)> {
         let mut exec = self.command("exec");
-        exec.args(["--detach", "--process"]).arg(process);
+        exec.args(["--detach", "--process"]).arg(format!(
+            "/proc/{}/fd/{}",
+            std::process::id(),
+            process.as_raw_fd()
+        ));
         self.spawn(exec, output)
     }
 
