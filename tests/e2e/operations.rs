@@ -113,6 +113,11 @@ fn services_are_written_without_their_tokens_and_removed() {
     assert!(unit.contains("--token-file=/etc/coracle/agent.token") && !unit.contains("abcdef"));
     assert_eq!(shell.ok("stat -c '%a %s' host/etc/coracle/agent.token"), "600 23");
     shell.refuses("coracle install --print server --typo", "--typo");
+    let of_kind = shell.ok(
+        "echo '{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4, nodes: [{}, {role: worker}]}' >kind.yaml
+         coracle install --print up --data-dir new --config kind.yaml",
+    );
+    assert!(of_kind.contains("--isolated-if-new") && of_kind.contains("NoSchedule"), "{of_kind}");
     shell.ok(uninstall);
     assert_eq!(shell.ok("find host/etc ! -type d"), "");
 }

@@ -262,8 +262,22 @@ fn processes_of_nodes(cluster: &Cluster) -> Vec<PathBuf> {
 
 #[test]
 fn further_nodes_join_again_under_a_new_authority() {
+    join_again_after(|cluster| drop(cluster.stop()));
+}
+
+#[test]
+fn further_nodes_that_outlive_a_kill_are_listed_and_join_again_under_a_new_authority() {
+    join_again_after(|cluster| {
+        cluster.kill();
+        let listed = node(cluster, &["ls"]).ok();
+        let states = Vec::from_iter(listed.lines().filter_map(|row| row.split(' ').next_back()));
+        assert_eq!(states, ["STATE", "stopped", "running"], "{listed}");
+    });
+}
+
+fn join_again_after(end: fn(&mut Cluster)) {
     let mut cluster = Up::containers().arg("--nodes=2").start();
-    cluster.stop();
+    end(&mut cluster);
     for step in [
         "rotate-ca all --step=announce",
         "rotate-ca all --step=switch",

@@ -34,7 +34,7 @@ pub struct Install {
     no_start: bool,
     /// Print the unit and change nothing
     #[arg(long, conflicts_with_all = ["root", "no_start"])]
-    print: bool,
+    pub(super) print: bool,
     /// server, agent, witness, up, kubelet or backup, followed by the flags of that command
     #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true)]
     pub(super) words: Vec<String>,

@@ -6,6 +6,7 @@ use anyhow::ensure;
 use local::choice::{ClusterChoice, Intent, Places, Reason};
 use local::command_line::{CommandLine, flag_name};
 use local::systemd::{self, Manager};
+use settings::cluster_file::Resolved;
 use settings::kinds::Kind;
 use settings::kubelet::upstream;
 use settings::{Role, Values, cluster_file};
@@ -105,9 +106,30 @@ fn assignment(name: &str) -> Option<String> {
     Some(format!("{name}={}", std::path::absolute(std::env::var_os(name)?).ok()?.display()))
 }
 
+/// Applies kind's conventions as `up` would to the service's cluster.
+fn fit_to_kind(resolved: &mut Resolved, install: &Install) -> anyhow::Result<()> {
+    if resolved.record.role != Role::Up || resolved.conventions.is_none() {
+        return Ok(());
+    }
+    let places = places(install)?;
+    let mut cluster = match (resolved.record.values.get("data-dir"), &resolved.name) {
+        (Some(data_dir), _) => places.at(Path::new(data_dir))?,
+        (None, Some(name)) => places.named(name),
+        (None, None) => places.of_up(),
+    };
+    if let Some(root) = &install.root {
+        cluster.data_dir = root.join(cluster.data_dir.strip_prefix("/")?);
+    }
+    match install.print || install.root.is_some() {
+        true => resolved.fit(Some(&cluster)).map(drop),
+        false => resolved.prepare(Some(&cluster)),
+    }
+}
+
 /// Leaves in `values` what the unit keeps, and returns all settings that follow from that.
 fn resolve(role: Role, values: &mut Values, install: &Install) -> anyhow::Result<Values> {
-    let (resolved, kept) = cluster_file::for_service(role, values.clone(), Path::new("."))?;
+    let fit = |resolved: &mut _| fit_to_kind(resolved, install);
+    let (resolved, kept) = cluster_file::for_service(role, values.clone(), Path::new("."), fit)?;
     *values = kept;
     resolved.warn();
     let mut record = resolved.record;

@@ -137,13 +137,19 @@ struct Row {
 }
 
 fn list(cluster: &LocalCluster, format: OutputFlag) -> anyhow::Result<()> {
-    if is_ready(cluster) {
-        // The directory does not know the nodes of any other kind of cluster.
-        NodeClient::open(&cluster.data_dir)?;
+    let (path, roster) = (&cluster.data_dir, local::nodes::Roster::read(&cluster.data_dir)?);
+    // The directory does not know the nodes of any other kind of cluster.
+    if roster.members().is_empty()
+        && let Err(error) = NodeClient::open(path)
+        && is_ready(cluster)
+    {
+        return Err(error);
     }
     let states = endpoint::state(&cluster.data_dir).map(|state| state.nodes).unwrap_or_default();
     let nodes = Vec::from_iter(local::nodes::list(cluster)?.into_iter().map(|node| {
-        let listed = if node.running { NodeState::Running } else { NodeState::Stopped };
+        // Further nodes outlive a killed process.
+        let runs = node.running || run::isolated::is_running(&roster.directory(path, node.number));
+        let listed = if runs { NodeState::Running } else { NodeState::Stopped };
         let state = states.get(&node.name).copied().unwrap_or(listed);
         Row { node: LocalNode { running: state != NodeState::Stopped, ..node }, state }
     }));

@@ -10,4 +10,4 @@ mod server;
 pub use self::client::{NodeClient, log, state};
 pub use self::messages::{Address, Fault, NodeRequest, NodeState, PartState, SOCKET, State};
 pub use self::nodes::{NodeControl, Order};
-pub use self::server::{Endpoint, Facts, IsolatedFacts};
+pub use self::server::{Endpoint, Facts};

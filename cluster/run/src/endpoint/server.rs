@@ -35,23 +35,24 @@ pub struct Facts {
     pub memory_budget: Option<Budget>,
     pub nodes: Option<NodeControl>,
     pub faults: Faults,
-    pub isolated: Option<IsolatedFacts>,
-}
-
-#[derive(Clone)]
-pub struct IsolatedFacts {
-    pub states: watch::Receiver<BTreeMap<String, NodeState>>,
-    /// The name of each, and the directory with its socket.
+    /// Of the nodes that have processes of their own.
+    pub node_states: Option<watch::Receiver<BTreeMap<String, NodeState>>>,
+    /// The name of each isolated one, and the directory with its socket.
     pub control_planes: Vec<(String, PathBuf)>,
 }
 
-impl IsolatedFacts {
+impl Facts {
+    fn states(&self) -> BTreeMap<String, NodeState> {
+        self.node_states.as_ref().map(|states| states.borrow().clone()).unwrap_or_default()
+    }
+
     /// The answer of the first control plane that runs, which speaks for the cluster.
     async fn ask<T: Send + 'static>(
-        self,
+        &self,
         question: impl FnOnce(&Path) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
-        let runs = |name: &String| self.states.borrow().get(name) == Some(&NodeState::Running);
+        let states = self.states();
+        let runs = |name: &String| states.get(name) == Some(&NodeState::Running);
         let first = self.control_planes.iter().find(|(name, _)| runs(name));
         let (_, directory) =
             first.cloned().ok_or_else(|| anyhow::anyhow!("no control plane runs"))?;
@@ -129,18 +130,16 @@ impl Server {
     }
 
     async fn log(&self, from: usize) -> Result<Excerpt, Refusal> {
-        let isolated = self.facts.borrow().isolated.clone();
-        match isolated.filter(|nodes| !nodes.control_planes.is_empty()) {
-            Some(isolated) => {
-                Ok(isolated.ask(move |directory| super::log(directory, from)).await?)
-            }
-            None => Ok(RECENT.since(from)),
+        let facts = self.facts.borrow().clone();
+        if facts.control_planes.is_empty() {
+            return Ok(RECENT.since(from));
         }
+        Ok(facts.ask(move |directory| super::log(directory, from)).await?)
     }
 
     async fn state(&self) -> State {
-        let Facts { addresses, store, memory_budget, faults, isolated, .. } =
-            self.facts.borrow().clone();
+        let facts = self.facts.borrow().clone();
+        let Facts { addresses, store, memory_budget, faults, .. } = facts.clone();
         let mut state = State {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started: self.started.as_second(),
@@ -150,9 +149,9 @@ impl Server {
             faults: faults.by_part(),
             ..State::default()
         };
-        state.nodes.extend(isolated.iter().flat_map(|nodes| nodes.states.borrow().clone()));
-        if let Some(isolated) = isolated.filter(|nodes| !nodes.control_planes.is_empty()) {
-            match isolated.ask(super::state).await {
+        state.nodes = facts.states();
+        if !facts.control_planes.is_empty() {
+            match facts.ask(super::state).await {
                 Ok(inner) => {
                     state.parts.splice(..0, inner.parts);
                     state.faults.extend(inner.faults);

@@ -47,6 +47,17 @@ pub fn connect_blocking(path: &Path) -> io::Result<UnixStream> {
     UnixStream::connect(short)
 }
 
+/// The process at the other end, and a descriptor of it that no reuse of its id can mislead.
+#[cfg(feature = "node")]
+pub fn peer(stream: &UnixStream) -> io::Result<(rustix::process::Pid, std::os::fd::OwnedFd)> {
+    use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
+    use rustix::process::{Pid, PidfdFlags, pidfd_open};
+
+    let pid = getsockopt(stream, PeerCredentials)?.pid();
+    let pid = Pid::from_raw(pid).ok_or(io::ErrorKind::NotFound)?;
+    Ok((pid, pidfd_open(pid, PidfdFlags::empty())?))
+}
+
 /// True for the error of a connection to a process that is gone.
 pub fn is_gone(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused)

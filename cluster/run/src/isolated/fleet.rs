@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow, ensure};
+use client::https::Kubeconfig;
 use container_runtime::containers::nest;
 use container_runtime::image::Store;
 use futures::future::{join_all, select_all};
@@ -25,7 +26,6 @@ use super::first_node::FirstNode;
 use super::init::Order;
 use super::plan::{self, Entrance, Plan};
 use super::process::{Launch, Process};
-use super::survivor::Survivor;
 use super::{cgroups, survivor};
 use crate::endpoint::NodeState;
 use crate::host::rootless;
@@ -138,9 +138,14 @@ impl Fleet {
     /// True if a worker may have missed a rotation of the authorities, or a restore of earlier ones.
     fn may_be_untrusted(&self, number: u32) -> bool {
         let directory = self.roster.directory(&self.plan.data_dir, number);
-        // One that still runs has followed them.
-        std::fs::read(directory.join(INVITED_BY)).ok() != self.authorities().ok()
-            && Survivor::find(&directory).is_err()
+        let authorities = self.authorities().ok();
+        // One that still runs has followed them, unless they changed while the cluster was down.
+        let has_followed = || {
+            let own = Kubeconfig::read(&Entry::AgentKubeconfig.at(&directory)).ok();
+            let trusted = own.and_then(|own| own.authority_pem().ok());
+            survivor::is_running(&directory) && trusted.map(String::into_bytes) == authorities
+        };
+        std::fs::read(directory.join(INVITED_BY)).ok() != authorities && !has_followed()
     }
 
     fn authorities(&self) -> anyhow::Result<Vec<u8>> {

@@ -10,7 +10,7 @@ use super::first_node::{self, FirstNode, Surroundings};
 use super::fleet::{Fleet, Ground};
 use super::init::Order;
 use super::plan::Plan;
-use crate::endpoint::{self, IsolatedFacts, NodeControl};
+use crate::endpoint::{self, NodeControl, NodeState};
 use crate::node::pod_network::{self, PodNetwork};
 use crate::up::control_plane::ControlPlane;
 use crate::up::directory::DataDir;
@@ -66,8 +66,10 @@ impl FurtherNodes {
     }
 
     /// For `coracle status`.
-    pub fn facts(&self) -> IsolatedFacts {
-        IsolatedFacts { states: self.fleet.states.subscribe(), control_planes: Default::default() }
+    pub fn states(
+        &self,
+    ) -> tokio::sync::watch::Receiver<std::collections::BTreeMap<String, NodeState>> {
+        self.fleet.states.subscribe()
     }
 
     /// Starts or adopts the nodes that are not stopped, and returns remarks.

@@ -26,7 +26,7 @@ use super::plan::{self, Plan};
 use super::ports::Ports;
 use super::{cgroups, choice, machine, root};
 use crate::checkup;
-use crate::endpoint::{Address, Endpoint, Facts, IsolatedFacts, NodeControl};
+use crate::endpoint::{Address, Endpoint, Facts, NodeControl};
 use crate::host::signals::Signals;
 use crate::host::sudo_user::KubeconfigCopy;
 use crate::host::{rootless, runtime};
@@ -173,15 +173,12 @@ impl Life<'_> {
         addresses.extend(parts.registry.address().map(|address| Address::new("registry", address)));
         let control_planes = (1..=fleet.roster.control_planes())
             .map(|number| (fleet.roster.name(number), fleet.roster.kubelet(path, number)));
-        let isolated = IsolatedFacts {
-            states: fleet.states.subscribe(),
-            control_planes: control_planes.collect(),
-        };
         parts.endpoint.tell(Facts {
             addresses,
             nodes: Some(control),
             faults: faults.clone(),
-            isolated: Some(isolated),
+            node_states: Some(fleet.states.subscribe()),
+            control_planes: control_planes.collect(),
             ..Facts::default()
         });
         let of_node = signals.or_stop(fleet.start_all()).await?;

@@ -37,4 +37,4 @@ pub(crate) use self::first_node::Surroundings;
 pub(crate) use self::further::FurtherNodes;
 pub(crate) use self::life::run;
 pub use self::plan::api_url;
-pub use self::survivor::sweep;
+pub use self::survivor::{is_running, sweep};

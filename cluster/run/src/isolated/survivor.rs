@@ -7,9 +7,7 @@ use std::path::Path;
 
 use local::data_dir::Entry;
 use nix::poll::{PollFd, PollFlags, poll};
-use nix::sys::socket::getsockopt;
-use nix::sys::socket::sockopt::PeerCredentials;
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use rustix::process::{Pid, Signal, pidfd_send_signal};
 
 use super::init::{Order, SOCKET};
 
@@ -27,14 +25,18 @@ impl Survivor {
     /// `directory` is the node's.
     pub fn find(directory: &Path) -> io::Result<Self> {
         let orders = crate::host::socket::connect_blocking(&directory.join(SOCKET))?;
-        let pid = getsockopt(&orders, PeerCredentials)?.pid();
-        let pid = Pid::from_raw(pid).ok_or(io::ErrorKind::NotFound)?;
-        Ok(Self { pid, orders, process: pidfd_open(pid, PidfdFlags::empty())? })
+        let (pid, process) = crate::host::socket::peer(&orders)?;
+        Ok(Self { pid, orders, process })
     }
 
     fn has_ended(&self) -> bool {
         poll(&mut [PollFd::new(self.process.as_fd(), PollFlags::POLLIN)], STOP_TIMEOUT_MS) == Ok(1)
     }
+}
+
+/// True if the node of this directory runs, with or without the machine's process.
+pub fn is_running(directory: &Path) -> bool {
+    Survivor::find(directory).is_ok()
 }
 
 /// Ends the nodes of these directories with their pods, if they run. Blocks.

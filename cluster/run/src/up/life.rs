@@ -94,7 +94,8 @@ impl Running {
             nodes: further.map(|nodes| nodes.control.clone()),
             faults: self.faults.clone(),
             memory_budget: Some(options.api.budget.get()),
-            isolated: further.map(FurtherNodes::facts),
+            node_states: further.map(FurtherNodes::states),
+            control_planes: Vec::new(),
         }
     }
 }

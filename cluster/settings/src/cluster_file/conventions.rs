@@ -57,8 +57,8 @@ impl Resolved {
         Ok(())
     }
 
-    /// Returns the folders that are missing.
-    pub(super) fn fit(&mut self, cluster: Option<&LocalCluster>) -> anyhow::Result<Vec<PathBuf>> {
+    /// As [`Self::prepare`], but only returns the folders that are missing.
+    pub fn fit(&mut self, cluster: Option<&LocalCluster>) -> anyhow::Result<Vec<PathBuf>> {
         let Some(conventions) = self.conventions.take() else { return Ok(Vec::new()) };
         let former = cluster.filter(|cluster| has_run(cluster));
         if former.is_none() {

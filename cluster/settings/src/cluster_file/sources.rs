@@ -133,12 +133,16 @@ pub fn resolve(role: Role, mut given: Values, directory: &Path) -> Result<Resolv
 
 /// The resolved settings, and those for a unit. The unit keeps the names of files, so that each start reads them,
 /// unless they mean the same only here and now: a pipe, or kind's file with paths from the working directory.
+///
+/// `fit` applies kind's conventions.
 pub fn for_service(
     role: Role,
     given: Values,
     directory: &Path,
-) -> Result<(Resolved, Values), Usage> {
-    let resolved = resolve(role, given.clone(), directory)?;
+    fit: impl FnOnce(&mut Resolved) -> anyhow::Result<()>,
+) -> anyhow::Result<(Resolved, Values)> {
+    let mut resolved = resolve(role, given.clone(), directory)?;
+    fit(&mut resolved)?;
     resolved.conventions.iter().try_for_each(Conventions::check_without_isolation)?;
     let is_lasting = |file: &str| {
         !crate::kinds::is_stream(Path::new(file))

@@ -130,7 +130,7 @@ fn every_spelling_of_a_setting_resolves_alike_also_in_a_unit_and_from_the_record
             for line in spellings(flag, name, &value, root)? {
                 let case = format!("seed {seed}: {role:?} {name}={value} as {line:?}");
                 let given = read(role, &[line, runtime.clone()].concat(), root);
-                let (resolved, unit) = for_service(role, given, root).expect(&case);
+                let (resolved, unit) = for_service(role, given, root, |_| Ok(())).expect(&case);
                 assert_eq!(resolved.record, expected, "{case}");
                 for words in [unit.words(), resolved.record.values.words()] {
                     assert_eq!(

@@ -6,9 +6,6 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 
 use nix::sched::{CloneFlags, setns};
-use nix::sys::socket::getsockopt;
-use nix::sys::socket::sockopt::PeerCredentials;
-use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 /// A shim or a data plane that still runs.
 pub struct Survivor {
@@ -31,9 +28,8 @@ pub fn join(runtime_dir: &Path, prepare: impl Fn(&Survivor)) -> bool {
 impl Survivor {
     fn of(socket: &Path) -> io::Result<Self> {
         let stream = crate::host::socket::connect_blocking(socket)?;
-        let pid = getsockopt(&stream, PeerCredentials)?.pid();
-        let process = Pid::from_raw(pid).ok_or(io::ErrorKind::NotFound)?;
-        Ok(Self { pid, process: pidfd_open(process, PidfdFlags::empty())? })
+        let (pid, process) = crate::host::socket::peer(&stream)?;
+        Ok(Self { pid: pid.as_raw_nonzero().get(), process })
     }
 
     fn enter(&self) -> io::Result<()> {
