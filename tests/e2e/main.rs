@@ -33,6 +33,7 @@ mod inspection;
 mod isolated_nodes;
 mod kubeadm;
 mod kubectl;
+mod kubernetes_versions;
 mod lifecycle;
 mod limits;
 mod links;

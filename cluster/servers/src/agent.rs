@@ -20,8 +20,9 @@ use crate::join;
 use crate::token::Token;
 
 pub fn run(record: &settings::Record) -> anyhow::Result<()> {
-    let AgentSettings { server, token, data_dir, preset, kubelet: mut options } =
+    let AgentSettings { server, token, data_dir, version, preset, kubelet: mut options } =
         record.settings()?;
+    version.emulate();
     let path = std::path::absolute(data_dir::or_default(settings::kinds::owned(&data_dir))?)?;
     ensure!(
         !path.join("admin.kubeconfig").exists(),

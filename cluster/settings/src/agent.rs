@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use crate::flags::node_name;
 use crate::kinds::Directory;
+use crate::kubernetes_version::KubernetesVersion;
 use crate::node::preset::Preset;
 use crate::server::server_url;
 use crate::token::TokenFlags;
@@ -20,6 +21,8 @@ pub struct AgentSettings {
     /// Data directory of the node [default: /var/lib/coracle for root, else $XDG_DATA_HOME/coracle]
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
     pub data_dir: Option<Directory>,
+    #[command(flatten)]
+    pub version: KubernetesVersion,
     #[command(flatten)]
     pub preset: Preset,
     #[command(flatten)]

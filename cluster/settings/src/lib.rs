@@ -23,6 +23,7 @@ pub mod documents;
 pub mod flags;
 pub mod kinds;
 pub mod kubelet;
+pub mod kubernetes_version;
 pub mod logging;
 pub mod manifests;
 #[cfg(feature = "node")]

@@ -160,6 +160,27 @@ impl Record {
         self.values.get("container-runtime-endpoint")
     }
 
+    /// The version of Kubernetes, if one is chosen.
+    pub fn version(&self) -> Option<kubernetes::Minor> {
+        self.values.get(crate::kubernetes_version::FLAG)?.parse().ok()
+    }
+
+    /// Refuses an earlier version than the directory has run with, which would hide objects and drop fields.
+    pub fn check_version(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let Some(wanted) = self.version() else { return Ok(()) };
+        let former = files::read_json::<File>(&Entry::Settings.at(data_dir)).ok();
+        let former =
+            former.and_then(|file| file.record.version()).unwrap_or(kubernetes::Minor::NEWEST);
+        anyhow::ensure!(
+            wanted >= former,
+            Usage(format!(
+                "this cluster has run as Kubernetes {former}, and cannot go back to {wanted}; create another with \
+                 --cluster NAME or --data-dir"
+            ))
+        );
+        Ok(())
+    }
+
     /// `Auto` if the host decides.
     pub fn runtime(&self) -> RuntimeKind {
         match self

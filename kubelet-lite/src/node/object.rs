@@ -68,7 +68,7 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
         "kernelVersion": machine.kernel_version,
         "osImage": machine.os_image,
         "containerRuntimeVersion": facts.runtime_version,
-        "kubeletVersion": kubernetes::GIT_VERSION,
+        "kubeletVersion": kubernetes::Minor::current().git_version(),
         // Deprecated and still required; upstream's kubelet leaves it empty.
         "kubeProxyVersion": "",
         "operatingSystem": "linux",

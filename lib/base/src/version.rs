@@ -1,14 +1,14 @@
 //! The Kubernetes version that every component reports.
 
-pub use kubernetes::{GIT_VERSION, MAJOR, MINOR};
+pub use kubernetes::{GIT_VERSION, MAJOR, MINOR, Minor, is_enabled};
 
 /// The fields of upstream's `version.Info`: the name in JSON, the name as a label, and the value.
 pub fn fields() -> [(&'static str, &'static str, String); 9] {
     let platform = format!("{}/{}", std::env::consts::OS, go_architecture());
     [
         ("major", "major", MAJOR.to_owned()),
-        ("minor", "minor", MINOR.to_owned()),
-        ("gitVersion", "git_version", GIT_VERSION.to_owned()),
+        ("minor", "minor", Minor::current().number().to_string()),
+        ("gitVersion", "git_version", Minor::current().git_version()),
         ("gitCommit", "git_commit", String::new()),
         ("gitTreeState", "git_tree_state", "clean".to_owned()),
         ("buildDate", "build_date", "1970-01-01T00:00:00Z".to_owned()),

@@ -96,7 +96,9 @@ impl Environment {
     pub(crate) fn knows(&self, function: Known) -> bool {
         match function {
             Known::All => true,
-            Known::Stored => self.stored,
+            Known::Since(minor) => {
+                minor + u32::from(!self.stored) <= base::version::Minor::current().number()
+            }
             Known::Patches => self.patches,
         }
     }

@@ -5,10 +5,17 @@ import (
 	"log"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 	release "k8s.io/component-base/version"
 )
+
+// Earlier versions that a release can emulate.
+const emulated = 3
+
+var current = version.MustParse(release.DefaultKubeBinaryVersion)
 
 type feature struct {
 	Name           string
@@ -18,22 +25,26 @@ type feature struct {
 	}
 }
 
-// featureGates prints each gate with its default in this release.
+// featureGates prints each gate with its default in each version, the oldest first; "-" where it does not exist yet.
 func featureGates() {
-	current := version.MustParse(release.DefaultKubeBinaryVersion)
 	// Every component accepts these two, which are not features.
-	defaults := map[string]bool{"AllAlpha": false, "AllBeta": false}
+	off := slices.Repeat([]string{"false"}, emulated+1)
+	defaults := map[string][]string{"AllAlpha": off, "AllBeta": off}
 	for _, gate := range decode[[]feature]("test/compatibility_lifecycle/reference/versioned_feature_list.yaml") {
 		if len(gate.VersionedSpecs) == 0 {
 			log.Fatalf("the feature gate %s has no default", gate.Name)
 		}
+		row := slices.Repeat([]string{"-"}, emulated+1)
 		for _, spec := range gate.VersionedSpecs {
-			if current.AtLeast(version.MustParse(spec.Version)) {
-				defaults[gate.Name] = spec.Default
+			for index := range row {
+				if current.SubtractMinor(uint(emulated - index)).AtLeast(version.MustParse(spec.Version)) {
+					row[index] = strconv.FormatBool(spec.Default)
+					defaults[gate.Name] = row
+				}
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(defaults)) {
-		fmt.Printf("%s=%t\n", name, defaults[name])
+		fmt.Println(name, strings.Join(defaults[name], " "))
 	}
 }

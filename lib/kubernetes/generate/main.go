@@ -18,9 +18,10 @@ func main() {
 		"enums":         enums,
 		"feature_gates": featureGates,
 		"go_types":      goTypes,
+		"later_fields":  laterFields,
 	}
 	if len(os.Args) != 2 || tables[os.Args[1]] == nil {
-		log.Fatal("usage: generate default_roles|enums|feature_gates|go_types")
+		log.Fatal("usage: generate default_roles|enums|feature_gates|go_types|later_fields")
 	}
 	tables[os.Args[1]]()
 }

@@ -4,10 +4,12 @@
 //! License 2.0 (see `NOTICE`). `docs/design/next-kubernetes.md` tells how to move to another release.
 //! The crate has no dependencies, so that build scripts and macros can use it.
 
+mod emulation;
 mod gated_fields;
 mod tables;
 mod version;
 
-pub use gated_fields::GATED_FIELDS;
-pub use tables::{DEFAULT_ROLES, ENUMS, FEATURE_GATES, GO_TYPES, KUBELET_SETTINGS, SCHEMA};
-pub use version::{GIT_VERSION, MAJOR, MINOR, VERSION, previous_minor};
+pub use emulation::{Minor, is_enabled, minor_of};
+pub use gated_fields::ClosedField;
+pub use tables::{DEFAULT_ROLES, ENUMS, GO_TYPES, KUBELET_SETTINGS, SCHEMA};
+pub use version::{GIT_VERSION, MAJOR, MINOR, VERSION};

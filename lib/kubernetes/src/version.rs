@@ -12,7 +12,3 @@ pub const MAJOR: &str = "1";
 pub const MINOR: &str = concat!(minor!());
 pub const VERSION: &str = concat!("v1.", minor!(), ".0");
 pub const GIT_VERSION: &str = concat!("v1.", minor!(), ".0+coracle");
-
-pub const fn previous_minor() -> u32 {
-    minor!() - 1
-}

@@ -26,6 +26,7 @@ const SELF_SIGNED_YEARS: u32 = 1;
 
 pub fn run(options: &Options) -> anyhow::Result<()> {
     let started = Instant::now();
+    envtest::version(options.api.version)?.into_iter().for_each(base::version::Minor::emulate);
     options.check()?;
     if let Some(warning) = options.features.judge()?.warning() {
         tracing::warn!("{warning}");

@@ -51,7 +51,7 @@ pub(super) struct Creation {
     /// kind's configuration file, or a coracle.yaml; - is standard input
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// kind's node image, of which only the version of Kubernetes counts; another needs $CORACLE_ANY_NODE_IMAGE=1
+    /// kind's node image, of which only the version of Kubernetes counts; one that Coracle cannot be needs $CORACLE_ANY_NODE_IMAGE=1
     #[arg(long)]
     pub image: Option<String>,
     /// Keep a cluster that does not start, with its log

@@ -19,7 +19,9 @@ pub async fn start(
     own: Config,
 ) -> anyhow::Result<Arc<ApiServer>> {
     settings.budget.warn_of_excess();
+    settings.version.emulate();
     let config = Config {
+        rows: ::resources::resource::builtin(),
         plugins: settings.admission.chosen()?,
         node_ports: settings.service_node_port_range.clone(),
         min_request_timeout: Duration::from_secs(settings.min_request_timeout.into()),

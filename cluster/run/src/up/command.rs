@@ -30,6 +30,9 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let mut options = Settings::of(record)?;
     let data_dir = DataDir::open(&options)?;
     if !inside::is_inside() {
+        if super::identity::has_run(data_dir.path()) && !record.is_temporary() {
+            record.check_version(data_dir.path())?;
+        }
         let chosen = isolated::choose(record, data_dir.path())?;
         if chosen != *record {
             options = Settings::of(&chosen)?;

@@ -9,6 +9,7 @@ use super::access::AccessOptions;
 use super::admission_plugins::AdmissionPlugins;
 use super::memory_budget::MemoryBudget;
 use crate::flags::{duration, duration_or_zero, port_range};
+use crate::kubernetes_version::KubernetesVersion;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ApiSettings {
@@ -24,6 +25,8 @@ pub struct ApiSettings {
     /// Timeout of all requests except watches, logs and streams
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration)]
     pub request_timeout: Duration,
+    #[command(flatten)]
+    pub version: KubernetesVersion,
     #[command(flatten)]
     pub admission: AdmissionPlugins,
     #[command(flatten)]

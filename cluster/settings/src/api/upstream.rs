@@ -72,7 +72,6 @@ const REFUSED: &[(&str, &str)] = &[
     ("delete-collection-workers", NOTHING),
     ("disabled-metrics", METRICS),
     ("egress-selector-config-file", NOTHING),
-    ("emulated-version", NOTHING),
     ("emulation-forward-compatible", NOTHING),
     ("enable-logs-handler", NOTHING),
     ("etcd-count-metric-poll-period", METRICS),

@@ -6,13 +6,15 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use kubernetes::Minor;
 use local::choice::{DEFAULT_NAME, LocalCluster};
 use local::exit::Usage;
 use local::nodes::Roster;
 
 use super::node_image;
 use super::sources::Resolved;
-use crate::{Record, Role, Values};
+use crate::kinds::Kind;
+use crate::{Record, Role, Values, kubernetes_version};
 
 /// The start of the nodes' names in a cluster that has no name.
 const PREFIX: &str = "kind";
@@ -61,8 +63,17 @@ impl Resolved {
     pub fn fit(&mut self, cluster: Option<&LocalCluster>) -> anyhow::Result<Vec<PathBuf>> {
         let Some(conventions) = self.conventions.take() else { return Ok(Vec::new()) };
         let former = cluster.filter(|cluster| has_run(cluster));
-        if former.is_none() {
-            node_image::check(&conventions.images, node_image::is_any_accepted())?;
+        let version = match former {
+            Some(cluster) => {
+                Record::of_directory(&cluster.data_dir)?.and_then(|kept| kept.version())
+            }
+            None => node_image::choose(&conventions.images, node_image::is_any_accepted())?,
+        };
+        // Without the flag, a cluster follows the releases of Coracle.
+        if let Some(version) =
+            version.filter(|version| *version != Minor::NEWEST && self.record.version().is_none())
+        {
+            self.record.values.set(kubernetes_version::FLAG, Kind::Plain, version);
         }
         let prefix = match former {
             Some(cluster) => Roster::read(&cluster.data_dir)?.isolated.map(|nodes| nodes.prefix),

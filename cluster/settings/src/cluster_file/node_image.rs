@@ -1,40 +1,48 @@
 //! kind's node image, by which callers ask for a version of Kubernetes.
 
-use kubernetes::GIT_VERSION;
+use kubernetes::{GIT_VERSION, Minor, minor_of};
 use local::exit::Usage;
 
-/// With the value 1, an image of another version is only a warning.
+/// With the value 1, an image of a version that Coracle cannot be is only a warning.
 const VARIABLE: &str = "CORACLE_ANY_NODE_IMAGE";
 
 pub(super) fn is_any_accepted() -> bool {
     std::env::var_os(VARIABLE).is_some_and(|value| value == "1" || value == "true")
 }
 
-/// Refuses an image of another minor version: a test would claim a version that it has not met.
-pub(super) fn check(images: &[String], accepts_any: bool) -> Result<(), Usage> {
-    let mut versions = images.iter().filter_map(|image| version_of(image));
-    match versions.find(|wanted| Some(*wanted) != minor_version(GIT_VERSION)) {
-        Some(wanted) if !accepts_any => Err(Usage(format!(
-            "the node image asks for Kubernetes 1.{wanted}, and Coracle is {GIT_VERSION} alone; set \
-             {VARIABLE}=1 to get this version in its place"
-        ))),
-        Some(_) | None => Ok(()),
+/// The version of the first image that has one. Refuses what cannot be had: a test would claim a version that it has
+/// not met.
+pub(super) fn choose(images: &[String], accepts_any: bool) -> Result<Option<Minor>, Usage> {
+    let versions = Vec::from_iter(images.iter().filter_map(|image| version_of(image)));
+    let chosen = versions.first().copied().and_then(Minor::new);
+    let fault = match versions.iter().find(|wanted| Some(**wanted) != chosen.map(Minor::number)) {
+        Some(wanted) if chosen.is_some() => {
+            format!("1.{wanted} beside another version, and all nodes have one")
+        }
+        Some(wanted) => {
+            format!("1.{wanted}, and Coracle can be {} to {}", Minor::OLDEST, Minor::NEWEST)
+        }
+        None => return Ok(chosen),
+    };
+    if accepts_any {
+        return Ok(chosen);
     }
+    let instead = chosen.unwrap_or(Minor::NEWEST);
+    Err(Usage(format!(
+        "the node image asks for Kubernetes {fault}; set {VARIABLE}=1 to get {instead} in its place"
+    )))
 }
 
-/// The warning for an image that is not known to have this minor version.
+/// The warning for an image that is not known to have a version that Coracle can be.
 pub(super) fn remark(image: &str) -> Option<String> {
     let tagged = image.split('@').next().unwrap_or(image);
-    (version_of(image) != minor_version(GIT_VERSION))
-        .then(|| format!("the node image {tagged} is not used: this is Kubernetes {GIT_VERSION}"))
+    let remark =
+        || format!("the node image {tagged} is not used: this is Kubernetes {GIT_VERSION}");
+    version_of(image).and_then(Minor::new).is_none().then(remark)
 }
 
 fn version_of(image: &str) -> Option<u32> {
-    minor_version(image.split('@').next()?.rsplit_once(':')?.1)
-}
-
-fn minor_version(tag: &str) -> Option<u32> {
-    tag.trim_start_matches('v').strip_prefix("1.")?.split(['.', '-']).next()?.parse().ok()
+    minor_of(image.split('@').next()?.rsplit_once(':')?.1)
 }
 
 #[cfg(test)]
@@ -42,25 +50,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_version_is_refused_and_an_unknown_one_is_told() {
-        for (image, expected) in [
-            ("kindest/node:v1.OWN.2", "accepted"),
-            ("localhost:5000/node:1.OWN@sha256:00", "accepted"),
+    fn a_version_is_chosen_or_refused_and_an_unknown_one_is_told() {
+        for (images, expected) in [
+            ("kindest/node:vOLD.2", "chosen"),
+            ("localhost:5000/node:OLD@sha256:00 kindest/node:vOLD.1", "chosen"),
+            ("kindest/node:vOLD.2 kindest/node:v1.20.0", "refused"),
             ("kindest/node:v1.31.0@sha256:00", "refused"),
             ("kindest/node:v1.3", "refused"),
             ("kindest/node@sha256:00", "warned"),
             ("localhost:5000/node", "warned"),
             ("kindest/node:latest", "warned"),
         ] {
-            let images = [image.replace("OWN", kubernetes::MINOR)];
-            let outcome = match (check(&images, false), remark(&images[0])) {
-                (Ok(()), None) => "accepted",
-                (Ok(()), Some(_)) => "warned",
+            let images = images.replace("OLD", &Minor::OLDEST.to_string());
+            let images = Vec::from_iter(images.split(' ').map(str::to_owned));
+            let outcome = match (choose(&images, false), remark(&images[0])) {
+                (Ok(Some(Minor::OLDEST)), None) => "chosen",
+                (Ok(None), Some(_)) => "warned",
                 (Err(Usage(refusal)), _) if refusal.contains(VARIABLE) => "refused",
-                (Err(_), _) => "refused without a way out",
+                _ => "something else",
             };
-            assert_eq!(outcome, expected, "{image}");
-            assert!(check(&images, true).is_ok());
+            assert_eq!(outcome, expected, "{images:?}");
+            assert!(choose(&images, true).is_ok());
         }
     }
 }

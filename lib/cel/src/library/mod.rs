@@ -68,9 +68,9 @@ pub(crate) struct Overload {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Known {
     All,
-    /// Those that are stored already. Kubernetes 1.37 brought the function, and the version before has
-    /// to read what is stored.
-    Stored,
+    /// Those of this minor version of Kubernetes. A new expression gets the function one version later, because the
+    /// version before has to read what is stored.
+    Since(u32),
     /// Those that make patches.
     Patches,
 }
@@ -105,8 +105,17 @@ const LIBRARIES: [&[Function]; 14] = [
     semver::FUNCTIONS,
 ];
 
-const LIMITED: [(&str, Known); 2] =
-    [("includes", Known::Stored), ("jsonpatch.escapeKey", Known::Patches)];
+const LIMITED: [(&str, Known); 9] = [
+    ("@sortByAssociatedKeys", Known::Since(34)),
+    ("distinct", Known::Since(34)),
+    ("flatten", Known::Since(34)),
+    ("includes", Known::Since(37)),
+    ("jsonpatch.escapeKey", Known::Patches),
+    ("lists.range", Known::Since(34)),
+    ("reverse", Known::Since(34)),
+    ("slice", Known::Since(34)),
+    ("sort", Known::Since(34)),
+];
 
 type Functions = HashMap<&'static str, Vec<Overload>>;
 

@@ -87,8 +87,15 @@ pub enum Event<K> {
 pub fn follow<K: Resource + Decode + 'static>(
     api: Api<K>,
     config: Config,
-    handle: impl FnMut(Event<K>) + Send + 'static,
+    mut handle: impl FnMut(Event<K>) + Send + 'static,
 ) -> BoxFuture<'static, ()> {
+    // A kind that the emulated version lacks has no objects.
+    if !base::version::Minor::current()
+        .serves(api.resource_url().rsplit('/').next().unwrap_or_default())
+    {
+        [Event::ListStarted, Event::ListEnded].into_iter().for_each(&mut handle);
+        return Box::pin(std::future::pending());
+    }
     let (requests, sink) = (Request::new(api.resource_url()), Parser::<K>(Box::new(handle)));
     let (client, is_metadata_only) = (api.into_client(), K::metadata_api());
     Box::pin(Feed { client, requests, is_metadata_only, config, sink: Box::new(sink) }.run())

@@ -1,22 +1,41 @@
-//! Removal of the fields behind disabled feature gates.
+//! Removal of the fields that the current version of Kubernetes does not know, or has behind disabled feature gates.
 
-use kubernetes::GATED_FIELDS;
+use kubernetes::{ClosedField, Minor};
 use serde_json::Value;
 
 use super::types::{Schema, Type};
 
-/// Large parts of objects without any such field.
+/// Large parts of objects in which the newest version closes no field.
 const SKIPPED: [&str; 3] = ["metadata", "containers", "containerStatuses"];
 
+/// A walk over an object that offers each closed field, with its path.
+struct Walk<'a> {
+    closed: &'static [ClosedField],
+    skipped: &'static [&'static str],
+    /// Kept only if it begins as `Some`.
+    path: Option<String>,
+    keep: &'a mut dyn FnMut(&ClosedField, &str) -> bool,
+}
+
 impl Schema {
-    /// Drops the fields of disabled gates, and returns a warning for each. As upstream, a gate that
-    /// the stored object already uses stays open for it.
+    /// Drops the fields of disabled gates. As upstream, a gate that the stored object already uses stays open for
+    /// it. Returns a warning for each gate that no version has on; the others' fields may be defaults.
     pub fn drop_disabled(&self, object: &mut Value, stored: Option<&Value>) -> Vec<String> {
+        self.drop_disabled_in(Minor::current(), object, stored)
+    }
+
+    fn drop_disabled_in(
+        &self,
+        minor: Minor,
+        object: &mut Value,
+        stored: Option<&Value>,
+    ) -> Vec<String> {
         let (mut in_use, mut warnings) = (None, Vec::new());
-        self.retain_gated(object, &mut |field, gate| {
-            let is_kept = in_use.get_or_insert_with(|| self.gates_in(stored)).contains(&gate);
-            let warning = format!("{field} was dropped: the feature gate {gate} is off");
-            if !is_kept && !warnings.contains(&warning) {
+        self.retain_gated(minor, object, &mut |&ClosedField { name, gate, .. }, _| {
+            let is_kept =
+                in_use.get_or_insert_with(|| self.gates_in(minor, stored)).contains(&gate);
+            let warning = format!("{name} was dropped: the feature gate {gate} is off");
+            if !is_kept && Minor::NEWEST.gate(gate) == Some(false) && !warnings.contains(&warning) {
                 warnings.push(warning);
             }
             is_kept
@@ -24,35 +43,79 @@ impl Schema {
         warnings
     }
 
-    fn gates_in(&self, object: Option<&Value>) -> Vec<&'static str> {
+    /// Drops the fields that came after the version, and returns their paths.
+    pub fn drop_later(&self, minor: Minor, object: &mut Value) -> Vec<String> {
+        let (closed, mut paths) = (minor.unknown_fields(), Vec::new());
+        let keep = &mut |field: &ClosedField, parent: &str| {
+            paths.push(format!("{parent}.{}", field.name)[1..].to_owned());
+            false
+        };
+        if !closed.is_empty() {
+            Walk { closed, skipped: &SKIPPED[..1], path: Some(String::new()), keep }
+                .object(self, object);
+        }
+        paths
+    }
+
+    fn gates_in(&self, minor: Minor, object: Option<&Value>) -> Vec<&'static str> {
         let mut gates = Vec::new();
-        self.retain_gated(&mut object.cloned().unwrap_or_default(), &mut |_, gate| {
-            gates.push(gate);
+        self.retain_gated(minor, &mut object.cloned().unwrap_or_default(), &mut |field, _| {
+            gates.push(field.gate);
             true
         });
         gates
     }
 
-    fn retain_gated(&self, object: &mut Value, keep: &mut dyn FnMut(&str, &'static str) -> bool) {
+    fn retain_gated(
+        &self,
+        minor: Minor,
+        object: &mut Value,
+        keep: &mut dyn FnMut(&ClosedField, &str) -> bool,
+    ) {
+        let skipped = if minor == Minor::NEWEST { &SKIPPED[..] } else { &SKIPPED[..1] };
+        Walk { closed: minor.gated_fields(), skipped, path: None, keep }.object(self, object);
+    }
+}
+
+impl Walk<'_> {
+    fn object(&mut self, schema: &Schema, object: &mut Value) {
         let Value::Object(members) = object else { return };
-        for &(definition, field, gate) in &GATED_FIELDS {
-            if definition == self.name && members.contains_key(field) && !keep(field, gate) {
-                members.remove(field);
+        let rest =
+            &self.closed[self.closed.partition_point(|field| field.definition < schema.name)..];
+        for field in rest.iter().take_while(|field| field.definition == schema.name) {
+            if members.contains_key(field.name)
+                && !(self.keep)(field, self.path.as_deref().unwrap_or_default())
+            {
+                members.remove(field.name);
             }
         }
         for (name, value) in members {
-            if !(value.is_object() || value.is_array()) || SKIPPED.contains(&name.as_str()) {
+            if !(value.is_object() || value.is_array()) || self.skipped.contains(&name.as_str()) {
                 continue;
             }
-            let Some(kind) = self.field(name).map(|field| &field.kind) else { continue };
-            let Some(schema) = kind.schema() else { continue };
-            let mut visit = |value: &mut Value| schema.retain_gated(value, keep);
+            let Some(kind) = schema.field(name).map(|field| &field.kind) else { continue };
+            let Some(inner) = kind.schema() else { continue };
             match (kind, value) {
-                (_, Value::Array(items)) => items.iter_mut().for_each(visit),
-                (Type::Map(_), Value::Object(entries)) => entries.values_mut().for_each(visit),
-                (_, value) => visit(value),
+                (_, Value::Array(items)) => {
+                    for (index, item) in items.iter_mut().enumerate() {
+                        self.below(format_args!(".{name}[{index}]"), inner, item);
+                    }
+                }
+                (Type::Map(_), Value::Object(entries)) => {
+                    for (key, entry) in entries {
+                        self.below(format_args!(".{name}.{key}"), inner, entry);
+                    }
+                }
+                (_, value) => self.below(format_args!(".{name}"), inner, value),
             }
         }
+    }
+
+    fn below(&mut self, step: std::fmt::Arguments<'_>, schema: &Schema, value: &mut Value) {
+        let inner = self.path.as_ref().map(|path| format!("{path}{step}"));
+        let outer = std::mem::replace(&mut self.path, inner);
+        self.object(schema, value);
+        self.path = outer;
     }
 }
 
@@ -65,9 +128,27 @@ mod tests {
 
     #[test]
     fn every_gated_field_exists() {
-        for (name, field, _) in GATED_FIELDS {
-            assert!(definition(name).and_then(|it| it.field(field)).is_some(), "{name} {field}");
+        for field in Minor::OLDEST.gated_fields() {
+            assert!(
+                definition(field.definition).and_then(|it| it.field(field.name)).is_some(),
+                "{field:?}"
+            );
         }
+    }
+
+    #[test]
+    fn an_earlier_version_names_the_fields_that_it_lacks_and_drops_gated_ones_in_silence() {
+        let (pod, earlier) = (lookup("", "v1", "Pod").expect("built in"), Minor::OLDEST);
+        let container =
+            json!({"restartPolicyRules": [], "volumeMounts": [{"bindMountOptions": []}]});
+        let mut object = json!({"spec": {"containers": [container]}});
+        assert_eq!(pod.drop_later(Minor::NEWEST, &mut object), [""; 0]);
+        assert_eq!(
+            pod.drop_later(earlier, &mut object),
+            ["spec.containers[0].volumeMounts[0].bindMountOptions"]
+        );
+        assert_eq!(pod.drop_disabled_in(earlier, &mut object, None), [""; 0]);
+        assert_eq!(object, json!({"spec": {"containers": [{"volumeMounts": [{}]}]}}));
     }
 
     #[test]
