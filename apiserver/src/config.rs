@@ -61,9 +61,10 @@ pub struct Config {
     pub store_quota: u64,
     /// Bounds the recent changes and the converted objects in the caches.
     pub memory_budget: Budget,
-    /// Time that watchers get to act: before a pod that is deleted at once goes, and before the first list after a
-    /// write is answered.
+    /// Time that watchers get to act before a pod that is deleted at once goes.
     pub head_start: Duration,
+    /// Takes the calls of all webhooks that name a Service, for a controller that runs outside of a test cluster.
+    pub webhook_route: Option<SocketAddr>,
     /// Serve `metrics.k8s.io` from the summaries of kubelets.
     pub resource_metrics: bool,
     /// The parts of this process, for the health checks.
@@ -97,6 +98,7 @@ impl Config {
             store_quota: DEFAULT_STORE_QUOTA,
             memory_budget: Budget::default(),
             head_start: Duration::ZERO,
+            webhook_route: None,
             resource_metrics: false,
             parts: Arc::new(Vec::new),
             plugins: Plugins::default(),

@@ -44,8 +44,11 @@ pub trait Observer: Send + Sync {
 /// components.
 #[async_trait]
 pub trait Injector: Send + Sync {
+    /// Called before the request's time limit begins, and before its body is read.
+    async fn admit(&self, request: &Request);
+
     /// Called before the request is served.
-    fn before(&self, request: &Request) -> Before;
+    async fn before(&self, request: &Request) -> Before;
 
     /// Called when a write is stored; the answer waits for it. A status replaces the answer.
     async fn stored(&self, request: &Request) -> Option<Status>;
@@ -57,10 +60,9 @@ pub trait Injector: Send + Sync {
 /// Faults of one request. The default is none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Before {
-    pub delay: Duration,
     /// The answer, in the place of the work.
     pub refusal: Option<Status>,
-    /// Number of the resource's latest changes that a list misses, if it [`Request::takes_any_version`].
+    /// Number of the resource's latest changes that a read misses, if it [`Request::may_be_stale`].
     pub behind: usize,
 }
 
@@ -102,8 +104,9 @@ pub struct Request {
     pub name: String,
     /// True for a write that names the resourceVersion that it is based on. False for components.
     pub has_precondition: bool,
-    /// True for a list with `resourceVersion=0`. False for components.
-    pub takes_any_version: bool,
+    /// True for a list, or a watch with initial events, that accepts any state from a resourceVersion on. False for
+    /// components.
+    pub may_be_stale: bool,
 }
 
 /// A change that a request made in the store.
@@ -154,6 +157,8 @@ struct Recording {
     begun: Instant,
     exchange: Mutex<Exchange>,
     guard: OnceLock<Option<Guard>>,
+    /// The revision of a watch's initial events, if they are stale.
+    stale_revision: OnceLock<i64>,
 }
 
 impl Drop for Recording {
@@ -198,8 +203,13 @@ pub(crate) async fn observe<B>(
         note(|exchange| exchange.code = response.status().as_u16());
         response
     };
-    let recording =
-        Recording { interception, begun: Instant::now(), exchange, guard: OnceLock::new() };
+    let recording = Recording {
+        interception,
+        begun: Instant::now(),
+        exchange,
+        guard: OnceLock::new(),
+        stale_revision: OnceLock::new(),
+    };
     RECORDING.scope(recording, answered).await
 }
 
@@ -245,6 +255,14 @@ pub(crate) fn identify(name_client: impl FnOnce(&mut Request)) {
         recording.guard.get_or_init(|| recording.interception.observer.began(&exchange.request));
     };
     RECORDING.try_with(identified).unwrap_or_default();
+}
+
+pub(crate) fn set_stale_revision(revision: i64) {
+    RECORDING.try_with(|recording| _ = recording.stale_revision.set(revision)).unwrap_or_default();
+}
+
+pub(crate) fn stale_revision() -> Option<i64> {
+    RECORDING.try_with(|recording| recording.stale_revision.get().copied()).ok()?
 }
 
 /// The running request with its hook; `None` if it can have no faults.

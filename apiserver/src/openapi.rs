@@ -16,7 +16,6 @@ use serde_json::json;
 
 use crate::api_service::Remotes;
 use crate::negotiation::Accept;
-use crate::version::GIT_VERSION;
 
 const JSON: &str = "application/json";
 
@@ -167,7 +166,8 @@ impl Documents {
 
 fn hash_of(rows: &[Arc<Resource>], foreign: &[Bytes]) -> String {
     let mut hasher = DefaultHasher::new();
-    (GIT_VERSION, env!("CARGO_PKG_VERSION"), foreign).hash(&mut hasher);
+    (kubernetes::Minor::current().git_version(), env!("CARGO_PKG_VERSION"), foreign)
+        .hash(&mut hasher);
     for row in rows {
         (&row.kind, &row.plural, row.namespaced, row.subresources.len()).hash(&mut hasher);
         row.custom.as_ref().map(|custom| custom.definition.digest).hash(&mut hasher);

@@ -83,6 +83,7 @@ impl ApiServer {
             config.plugins.clone(),
         );
         registry.head_start = config.head_start;
+        registry.webhook_route = config.webhook_route;
         let registry = Arc::new(registry);
         authorizer.start(&config.access.authorizers, &registry);
         if config.resource_metrics {
@@ -225,6 +226,15 @@ impl ApiServer {
     pub fn intercept(&self, interception: Interception) {
         let is_first = self.state.interception.set(interception).is_ok();
         assert!(is_first, "an apiserver is intercepted twice");
+    }
+
+    /// A function that tells the resources that are served at the time of its call.
+    pub fn resources(&self) -> impl Fn() -> Vec<Arc<Resource>> + Send + Sync + use<> {
+        let registry = Arc::downgrade(&self.state.registry);
+        move || {
+            let served = registry.upgrade().map(|registry| registry.served());
+            served.iter().flat_map(|served| served.kinds()).map(|kind| kind.row.clone()).collect()
+        }
     }
 
     /// The chain of authorizers that decides on requests.

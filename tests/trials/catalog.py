@@ -54,6 +54,7 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
     tested, checker, cluster = f"--binary={binary}", binary.with_name("robustness"), (*LAB, "kubectl")
     suite = (HERE / "conformance/run", tested, f"--peers={peers}", "--timeout=5h")
     availability = (HERE / "availability/run", tested, f"--checker={checker}")
+    verdicts = (HERE / "verdicts/run", binary, f"--stock={peers}/kube-apiserver")
     return [
         Trial("conformance", [*suite, f"--out={logs}/conformance"], SUITE),
         Trial("isolated", [*suite, "--isolated", "--nodes=3", f"--out={logs}/isolated"], SUITE),
@@ -87,6 +88,8 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             ["go", *upstream("etcd", "kube-apiserver")],
             needs_root=False,
         ),
+        Trial("verdicts", verdicts, ["openssl", *upstream("kube-apiserver")], needs_root=False),
+        Trial("verdicts-oldest", [*verdicts, "--minor=34"], ["openssl", *upstream("kube-apiserver")], needs_root=False),
         Trial(
             "store",
             [HERE / "peers/kube-apiserver-on-coracle", "--members", "3", "--peers", peers, "--", binary, "store"],

@@ -1,6 +1,6 @@
 //! Access to devices that others use: only in namespaces whose label allows it.
 
-use objects::fields::{entry, flag, items};
+use objects::fields::{entry, flag, has, items};
 use objects::validation::FieldError;
 use resources::Status;
 
@@ -10,7 +10,11 @@ const GROUP: &str = "resource.k8s.io";
 const LABEL: &str = "resource.kubernetes.io/admin-access";
 
 pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Status> {
+    let is_first_allocation = request.is_any(GROUP, "resourceclaims")
+        && request.subresource == "status"
+        && !request.old.is_some_and(|old| has(old, "status.allocation"));
     let path = match request.operation {
+        Operation::Update if is_first_allocation => "status.allocation.devices.results",
         Operation::Create if request.is(GROUP, "resourceclaims") => "spec.devices.requests",
         Operation::Create if request.is(GROUP, "resourceclaimtemplates") => {
             "spec.spec.devices.requests"
@@ -21,7 +25,7 @@ pub fn admit(request: &mut Request<'_>, lister: &dyn Lister) -> Result<(), Statu
     let asked: Vec<usize> = items(object, path)
         .iter()
         .enumerate()
-        .filter(|(_, claimed)| flag(claimed, "exactly.adminAccess"))
+        .filter(|(_, claimed)| flag(claimed, "exactly.adminAccess") || flag(claimed, "adminAccess"))
         .map(|(index, _)| index)
         .collect();
     if asked.is_empty() {

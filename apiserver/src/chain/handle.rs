@@ -134,6 +134,9 @@ async fn answer(
     {
         return connect::serve(state, path, &identity, request).await;
     }
+    if state.interception.get().is_some() && matches!(path, Path::Resource(_)) {
+        Box::pin(intercepted::admit(state)).await;
+    }
     let mut warnings = Vec::new();
     let work = async {
         if let Some(remote) = aggregation::route(&state.registry, &uri_path) {

@@ -11,6 +11,7 @@ use crate::negotiation::PatchType;
 use crate::request::{Path, Query, target};
 use crate::response::Reply;
 use crate::rest;
+use crate::state::State;
 
 /// The request as far as its head tells it.
 pub fn describe(verb: &str, uri_path: &str, path: &Path, query: &Query) -> Request {
@@ -27,6 +28,13 @@ pub fn describe(verb: &str, uri_path: &str, path: &Path, query: &Query) -> Reque
     }
 }
 
+/// Lets the injector hold the request back.
+pub async fn admit(state: &State) {
+    if let Some((Interception { injector, .. }, request)) = intercept::target() {
+        state.stopping.run_until_cancelled(injector.admit(&request)).await;
+    }
+}
+
 /// As [`rest::serve`], with the faults that the injector asks for.
 pub async fn serve(mut call: Call, warnings: &mut Vec<String>) -> Reply {
     let Some((Interception { injector, .. }, mut request)) = intercept::target() else {
@@ -34,12 +42,10 @@ pub async fn serve(mut call: Call, warnings: &mut Vec<String>) -> Reply {
     };
     complete(&mut request, &call);
     note(|exchange| exchange.request = request.clone());
-    let before = injector.before(&request);
-    if !before.delay.is_zero() {
-        call.state.stopping.run_until_cancelled(tokio::time::sleep(before.delay)).await;
-    }
-    if before.behind > 0 && request.takes_any_version {
-        read_earlier(&mut call, before.behind);
+    let before = call.state.stopping.run_until_cancelled(injector.before(&request)).await;
+    let before = before.unwrap_or_default();
+    if before.behind > 0 && request.may_be_stale {
+        read_earlier(&mut call, &request, before.behind);
     }
     let injected = match before.refusal {
         Some(refusal) => refusal,
@@ -80,10 +86,8 @@ fn is_meant_to_change(call: &Call) -> bool {
 fn complete(request: &mut Request, call: &Call) {
     let object = || call.any_object("").ok().flatten().unwrap_or_default();
     match request.verb.as_str() {
-        "list" => {
-            request.takes_any_version = call.query.get("resourceVersion") == Some("0")
-                && call.query.get("continue").is_none()
-                && call.query.get("resourceVersionMatch").is_none_or(|rule| rule == "NotOlderThan");
+        "list" | "watch" => {
+            request.may_be_stale = oldest_accepted(&request.verb, &call.query).is_some()
         }
         "create" if request.name.is_empty() => {
             request.name = text(&object(), "metadata.name").to_owned();
@@ -119,15 +123,36 @@ fn names_version(body: &Value) -> bool {
     }
 }
 
-/// Turns a list of any version into one of the state before the resource's latest changes.
-fn read_earlier(call: &mut Call, changes: usize) {
+/// The oldest revision whose state a list, or the initial events of a watch, may show. `None` unless the client leaves
+/// the choice to the server.
+fn oldest_accepted(verb: &str, query: &Query) -> Option<i64> {
+    let revision = query.get("resourceVersion")?.parse().ok()?;
+    let is_open = match (verb, query.get("resourceVersionMatch")) {
+        ("watch", None) => revision == 0,
+        ("watch", Some(_)) => query.flag("sendInitialEvents"),
+        // With a limit, the version is exact.
+        (_, None) => revision == 0 || query.get("limit").is_none_or(|limit| limit == "0"),
+        (_, Some(rule)) => rule == "NotOlderThan",
+    };
+    (is_open && query.get("continue").is_none()).then_some(revision)
+}
+
+/// Makes a read show the state before the resource's latest changes, as far as its client accepts that.
+fn read_earlier(call: &mut Call, request: &Request, changes: usize) {
     let (registry, path) = (&call.state.registry, &call.path);
     let Some(kind) = registry.kind(&path.group, &path.version, &path.plural) else { return };
-    let revision = kind.cache.revision_before(changes).max(registry.reflector.compacted()).max(1);
+    let Some(oldest) = oldest_accepted(&request.verb, &call.query) else { return };
+    let revision =
+        kind.cache.revision_before(changes).max(registry.reflector.compacted()).max(oldest).max(1);
+    if request.verb == "watch" {
+        return intercept::set_stale_revision(revision);
+    }
     call.query.set("resourceVersion", &revision.to_string());
     call.query.set("resourceVersionMatch", "Exact");
-    // A list of any version ignores its limit.
-    call.query.set("limit", "");
+    if oldest == 0 {
+        // A list of any version ignores its limit.
+        call.query.set("limit", "");
+    }
 }
 
 #[cfg(test)]
@@ -135,6 +160,28 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn only_a_read_that_names_a_least_version_can_be_stale() {
+        let streaming = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan";
+        for (verb, query, expected) in [
+            ("list", "resourceVersion=0&limit=500", Some(0)),
+            ("list", "resourceVersion=7", Some(7)),
+            ("list", "resourceVersion=7&limit=500", None),
+            ("list", "resourceVersion=7&resourceVersionMatch=Exact", None),
+            ("list", "", None),
+            ("watch", "resourceVersion=0", Some(0)),
+            ("watch", "resourceVersion=7", None),
+            ("watch", &format!("resourceVersion=7&{streaming}"), Some(7)),
+            ("watch", streaming, None),
+        ] {
+            assert_eq!(
+                oldest_accepted(verb, &Query::parse(Some(query))),
+                expected,
+                "{verb} {query}"
+            );
+        }
+    }
 
     #[test]
     fn only_a_body_that_sets_a_version_can_conflict() {

@@ -1,6 +1,6 @@
-//! Hooks of DeviceTaintRules: note when the taint was added.
+//! Hooks of DeviceTaintRules and ResourceSlices: note when a taint was added.
 
-use objects::fields::{at, at_mut, text};
+use objects::fields::{at, at_mut, items_mut, set_default, text};
 use serde_json::Value;
 
 use super::{Context, Hooks};
@@ -28,6 +28,22 @@ impl Hooks for RuleHooks {
         {
             note(rule, time.clone());
         }
+    }
+}
+
+pub struct SliceHooks;
+
+impl Hooks for SliceHooks {
+    fn prepare_for_create(&self, slice: &mut Value, context: &Context<'_>) {
+        for device in items_mut(slice, "spec.devices") {
+            for taint in items_mut(device, "taints") {
+                set_default(taint, "", "timeAdded", time_text(context.now));
+            }
+        }
+    }
+
+    fn prepare_for_update(&self, slice: &mut Value, _old: &Value, context: &Context<'_>) {
+        self.prepare_for_create(slice, context);
     }
 }
 

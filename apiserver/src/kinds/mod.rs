@@ -9,7 +9,7 @@ pub mod api_service;
 mod certificate_signing_request;
 mod cluster_trust_bundle;
 mod device_selector;
-mod device_taint_rule;
+mod device_taints;
 pub mod flow_schema;
 mod limit_range;
 mod persistent_volume;
@@ -52,7 +52,8 @@ pub fn hooks(row: &Resource) -> &'static dyn Hooks {
         ("resource.k8s.io", "deviceclasses" | "resourceclaims" | "resourceclaimtemplates") => {
             &device_selector::SelectorHooks
         }
-        ("resource.k8s.io", "devicetaintrules") => &device_taint_rule::RuleHooks,
+        ("resource.k8s.io", "devicetaintrules") => &device_taints::RuleHooks,
+        ("resource.k8s.io", "resourceslices") => &device_taints::SliceHooks,
         _ => &NoHooks,
     }
 }

@@ -16,7 +16,8 @@ impl Hooks for VolumeHooks {
     fn prepare_for_update(&self, volume: &mut Value, old: &Value, context: &Context<'_>) {
         const TIME: &str = "status.lastPhaseTransitionTime";
         let phase = |volume| text(volume, "status.phase");
-        if phase(volume) != phase(old) {
+        let has_own_time = at(volume, TIME).is_some_and(|time| Some(time) != at(old, TIME));
+        if phase(volume) != phase(old) && !has_own_time {
             note(volume, time_text(context.now).into());
         } else if at(volume, TIME).is_none()
             && let Some(time) = at(old, TIME)

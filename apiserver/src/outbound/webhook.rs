@@ -132,6 +132,9 @@ impl Webhook {
     fn server(&self, registry: Option<&Registry>) -> Result<String, Error> {
         let Some(service) = &self.service else { return Ok(self.authority().to_owned()) };
         let registry = registry.ok_or_else(|| Error::NoService(service.name.clone()))?;
+        if let Some(route) = registry.webhook_route {
+            return Ok(route.to_string());
+        }
         service.resolve(registry).map(|(host, port)| http_client::authority(&host, port))
     }
 

@@ -197,7 +197,9 @@ pub fn fit_schema(
         }
         schema.prune(object);
     }
+    let later = kind.schema.map(|schema| schema.drop_later(kubernetes::Minor::current(), object));
     if validation != FieldValidation::Ignore {
+        faults.extend(later.iter().flatten().map(|path| format!("unknown field \"{path}\"")));
         faults.extend(duplicates.into_iter().map(|path| format!("duplicate field \"{path}\"")));
     }
     faults.truncate(MAX_NAMED_FIELDS);

@@ -1,7 +1,7 @@
 //! The [`Registry`]: its parts, and look-up of resources.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -42,8 +42,8 @@ pub struct Registry {
     pub(super) holdings: Holdings,
     pub(super) event_leases: EventLeases,
     pub head_start: Duration,
-    /// The latest revision after which a list has waited for `head_start`.
-    paused_after: AtomicI64,
+    /// Takes the calls of all webhooks that name a Service.
+    pub webhook_route: Option<SocketAddr>,
 }
 
 /// The served resources.
@@ -76,24 +76,11 @@ impl Registry {
             event_leases: EventLeases::new(store, sources.clone()),
             holdings: Holdings::default(),
             head_start: Duration::ZERO,
-            paused_after: AtomicI64::new(0),
+            webhook_route: None,
             sources,
             authorizer,
             network,
         }
-    }
-
-    /// Gives watchers their head start, unless they have had it since the last write.
-    pub async fn pause_before_list(&self) -> Result<(), Status> {
-        if self.head_start.is_zero() {
-            return Ok(());
-        }
-        let revision = self.storage.revision().await?;
-        if revision > self.paused_after.load(Ordering::Relaxed) {
-            tokio::time::sleep(self.head_start).await;
-            self.paused_after.fetch_max(revision, Ordering::Relaxed);
-        }
-        Ok(())
     }
 
     /// Serves these resources from now on, and no others but custom ones. Objects that the store

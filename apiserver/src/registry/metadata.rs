@@ -40,11 +40,15 @@ pub fn stamp_new(object: &mut Value, counts_generation: bool, now: Timestamp, ui
 /// validation.
 pub fn carry_over(object: &mut Value, old: &Value) {
     let metadata = metadata_mut(object);
-    for owned in ["creationTimestamp", "deletionTimestamp", "generation"] {
+    for owned in ["creationTimestamp", "generation"] {
         restore(metadata, old, owned);
     }
+    // Validation refuses a deletion by update.
+    if is_deleting(old) || metadata.get("deletionTimestamp").is_some_and(Value::is_null) {
+        restore(metadata, old, "deletionTimestamp");
+    }
     for kept in ["uid", "deletionGracePeriodSeconds", "name", "namespace"] {
-        if metadata.get(kept).is_none_or(Value::is_null) {
+        if metadata.get(kept).is_none_or(|sent| sent.is_null() || sent == "") {
             restore(metadata, old, kept);
         }
     }

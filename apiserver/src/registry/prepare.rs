@@ -6,6 +6,7 @@
 //! validation → validating admission.
 
 use bytes::Bytes;
+use kubernetes::Minor;
 use objects::fields::{items, restore, text};
 use objects::object::decode;
 use objects::validation::{FieldError, metadata as checks, quote};
@@ -153,6 +154,10 @@ impl Registry {
         row.strategy.prepare_for_create(&mut object);
         hooks.prepare_for_create(&mut object, &context);
         set_defaults(scope, &mut object, None)?;
+        if Minor::current() != Minor::NEWEST {
+            // Some of the fields that an earlier version has gated have defaults.
+            drop_disabled(scope, &mut object, owner.as_ref());
+        }
         let unsettled = hooks.settle(&mut object, None, &context);
         refuse_if_any(scope, &object, unsettled)?;
         let mut errors = checks::validate(&object, row.namespaced, row.name_check);
@@ -205,8 +210,10 @@ impl Registry {
         errors.extend(row.validate_finalizers(&object));
         errors.extend(match endpoint {
             Endpoint::Internal => Vec::new(),
-            Endpoint::Main => row.validate_update(&object, old),
-            Endpoint::Status => row.strategy.validate_status_update(&object, old),
+            Endpoint::Main => new_faults(scope, &object, old, |new| row.validate_update(new, old)),
+            Endpoint::Status => {
+                new_faults(scope, &object, old, |new| row.strategy.validate_status_update(new, old))
+            }
             Endpoint::Approval => row.strategy.validate_approval(&object, old),
             Endpoint::Subresource => {
                 row.strategy.validate_subresource(scope.subresource, &object, old)
@@ -256,6 +263,25 @@ impl Registry {
     }
 }
 
+/// The faults of an update but those that the stored object has too: an earlier release may have taken it.
+fn new_faults(
+    scope: &Scope<'_>,
+    object: &Value,
+    old: &Value,
+    validate: impl Fn(&Value) -> Vec<FieldError>,
+) -> Vec<FieldError> {
+    let mut errors = validate(object);
+    // Custom resources have upstream's ratcheting.
+    if !errors.is_empty() && scope.kind.row.custom.is_none() {
+        let mut unchanged = old.clone();
+        if set_defaults(scope, &mut unchanged, Some(old)).is_ok() {
+            let stored = validate(&unchanged);
+            errors.retain(|error| !stored.contains(error));
+        }
+    }
+    errors
+}
+
 /// The `generateName` of an object that has no name yet.
 pub fn name_prefix(object: &Value) -> Option<&str> {
     let prefix = text(object, "metadata.generateName");
@@ -291,6 +317,8 @@ pub fn set_defaults(
 ) -> Result<(), Status> {
     if let Some(schema) = scope.kind.schema {
         schema.default(object);
+        // Such as an empty `status` that an earlier version does not have.
+        schema.drop_later(Minor::current(), object);
     }
     // An object that was stored before these defaults must still be able to lose its finalizers.
     if let Some(custom) = &scope.kind.row.custom

@@ -280,6 +280,12 @@ impl Registry {
         mut object: Value,
         warnings: &mut Vec<String>,
     ) -> Result<Written, Status> {
+        if text(&object, "metadata.name").is_empty() {
+            return Err(Status::bad_request(format!(
+                "the name of the object ({} based on URL) was undeterminable: name must be provided",
+                scope.name
+            )));
+        }
         match_url(scope, &mut object)?;
         // Admission can also answer 404, for an object that exists.
         let mut was_found = false;

@@ -81,7 +81,6 @@ async fn stored_page(
         ReadAt::Exact(revision) => Some(*revision),
         ReadAt::Continue(token) if token.revision > 0 => Some(token.revision),
         ReadAt::Latest | ReadAt::Continue(_) => {
-            registry.pause_before_list().await?;
             wait_for_latest(registry).await?;
             None
         }

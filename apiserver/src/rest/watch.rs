@@ -102,14 +102,23 @@ async fn begin(
         }
         ReadAt::Any | ReadAt::Exact(_) | ReadAt::Continue(_) => {}
     }
-    let newest = registry.reflector.revision();
-    let (snapshot, cursor) = kind.cache.snapshot_and_cursor(newest, &filter.interest());
+    let stale = crate::intercept::stale_revision().and_then(|revision| {
+        Some((
+            kind.cache.snapshot_at(revision, &filter.interest())?,
+            kind.cache.cursor_after(revision).ok()?,
+        ))
+    });
+    let (snapshot, (cursor, has_unread)) = stale.unwrap_or_else(|| {
+        let (snapshot, cursor) =
+            kind.cache.snapshot_and_cursor(registry.reflector.revision(), &filter.interest());
+        (snapshot, (cursor, false))
+    });
     let initial = if start.initial_events {
         page(&snapshot, filter, &ListOptions { at: ReadAt::Any, limit: 0 }).entries
     } else {
         Vec::new()
     };
-    Ok(Beginning { initial, cursor, has_unread: false, after: snapshot.revision })
+    Ok(Beginning { initial, cursor, has_unread, after: snapshot.revision })
 }
 
 /// As upstream, a watch without `timeoutSeconds` lasts between the configured minimum and twice that,

@@ -120,6 +120,12 @@ impl Collection {
         self.send("patch", name, self.requests.patch(name, &PatchParams::default(), patch)).await
     }
 
+    /// A forced server-side apply to an object, or with `name/subresource` to a part of one.
+    pub async fn apply(&self, name: &str, manager: &str, object: &Value) -> Result<Item> {
+        let params = PatchParams::apply(manager).force();
+        self.send("apply", name, self.requests.patch(name, &params, &Patch::Apply(object))).await
+    }
+
     /// Sends a merge patch, which every kind supports, and asks only for metadata in return.
     pub async fn patch_metadata(&self, name: &str, patch: Value) -> Result<Option<Item>> {
         let request =

@@ -166,6 +166,23 @@ impl Session {
         self.patch_as(Patch::Merge, object, change).await
     }
 
+    /// Applies all of `manager`'s fields. Only where upstream does, and with its name: GitOps tools match it.
+    pub async fn apply<K: Cached>(
+        &self,
+        manager: &str,
+        object: &K,
+        mut fields: Value,
+    ) -> Result<()> {
+        // With a uid, an object that is gone is not made again.
+        fields["metadata"]["uid"] = object.uid().into();
+        fields["metadata"]["name"] = object.name().into();
+        let (objects, target) = (self.objects::<K>(object.namespace()), target(object, &fields));
+        if let Some(new) = found(objects.apply(&target, manager, &typed::<K>(fields)).await)? {
+            self.written::<K>(&new.metadata).await;
+        }
+        Ok(())
+    }
+
     async fn patch_as<K: Cached>(
         &self,
         form: fn(Value) -> Patch<Value>,

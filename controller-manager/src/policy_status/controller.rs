@@ -52,7 +52,9 @@ impl Reconciler for Policies {
         let checked = type_checking(spec, &kinds, &params.unwrap_or_else(Schema::any));
         let status =
             json!({"observedGeneration": policy.metadata.generation, "typeChecking": checked});
-        api.update(policy, json!({"status": status})).await.map(|()| None)
+        api.apply("validatingadmissionpolicy-status", policy, json!({"status": status}))
+            .await
+            .map(|()| None)
     }
 }
 

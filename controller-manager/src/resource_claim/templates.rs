@@ -60,7 +60,18 @@ impl Reconciler for Templates {
             }
         }
         if !statuses.is_empty() {
-            api.patch(pod, json!({"status": {"resourceClaimStatuses": statuses}})).await?;
+            // What an apply leaves out is removed.
+            let is_kept = |old: &&DeviceClaim| statuses.iter().all(|new| new["name"] != *old.name);
+            let kept = pod.status.resource_claim_statuses.iter().filter(is_kept);
+            let kept = kept
+                .map(|old| json!({"name": old.name, "resourceClaimName": old.resource_claim_name}));
+            let all: Vec<_> = kept.chain(statuses.iter().cloned()).collect();
+            api.apply(
+                "ResourceClaimController",
+                pod,
+                json!({"status": {"resourceClaimStatuses": all}}),
+            )
+            .await?;
         }
         Ok(None)
     }

@@ -28,7 +28,7 @@ impl Sweeper for Aggregator {
             let Some(rules) = plan(role, &all) else { continue };
             let version = &role.metadata.resource_version;
             let patch = json!({"metadata": {"resourceVersion": version}, "rules": rules});
-            outcome = outcome.and(api.merge(&**role, patch).await.map(|_| None));
+            outcome = outcome.and(api.apply(Self::ACCOUNT, &**role, patch).await.map(|()| None));
         }
         outcome
     }

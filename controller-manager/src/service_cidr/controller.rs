@@ -69,7 +69,11 @@ async fn set_ready(
 ) -> Result<()> {
     let mut new = range.status.clone();
     new.conditions.set("Ready", status, reason, message, api.now());
-    api.set_status(range, &range.status, &new).await
+    if new.conditions == range.status.conditions {
+        return Ok(());
+    }
+    let status = json!({"status": {"conditions": [new.conditions.get("Ready")]}});
+    api.apply("service-cidr-controller", range, status).await
 }
 
 fn covers(range: &ServiceCidr, address: IpAddr) -> bool {

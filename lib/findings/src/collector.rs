@@ -72,7 +72,7 @@ impl Findings {
 }
 
 /// True if the texts differ in letter case, or by one letter that is missing, added or wrong.
-fn is_misspelling(given: &str, known: &str) -> bool {
+pub fn is_misspelling(given: &str, known: &str) -> bool {
     let [given, known] = [given, known].map(|text| text.to_ascii_lowercase().into_bytes());
     let head = given.iter().zip(&known).take_while(|(one, other)| one == other).count();
     let (given, known) = (&given[head..], &known[head..]);

@@ -9,7 +9,7 @@ mod syntax;
 mod typed;
 mod unread;
 
-pub use collector::{Findings, Ignored, Refusals};
+pub use collector::{Findings, Ignored, Refusals, is_misspelling};
 pub use syntax::{syntax_error, without_last_mark};
 pub use typed::{LetterCase, read};
 pub use unread::{Unread, as_flag};

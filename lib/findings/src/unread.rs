@@ -60,9 +60,10 @@ impl Findings {
     /// Refuses each gate of `A=true,B=false` that is not as in upstream's defaults.
     pub fn feature_gates(&mut self, field: &str, gates: &str) {
         for gate in gates.split(',').map(str::trim).filter(|gate| !gate.is_empty()) {
-            if !kubernetes::FEATURE_GATES
-                .split_whitespace()
-                .any(|default| default == gate && gate.contains('='))
+            let (name, value) = gate.split_once('=').unwrap_or_default();
+            if kubernetes::Minor::current()
+                .gate(name)
+                .is_none_or(|default| value.parse() != Ok(default))
             {
                 let reason = "is no default of this Kubernetes version, and features cannot be chosen; leave it out";
                 self.refuse(field, format!("{gate} {reason}"));

@@ -113,7 +113,8 @@ pub fn restore(object: &mut Value, old: &Value, field: &str) {
     }
 }
 
-/// True if two values are semantically equal, as in upstream: null, empty and absent are the same.
+/// True if two normalised values are semantically equal, as in upstream: null, an empty list and absent are the same.
+/// An empty text or object is a pointer that is set: `namespaceSelector: {}` selects all namespaces.
 pub fn same(a: &Value, b: &Value) -> bool {
     match (a, b) {
         (Value::Object(a), Value::Object(b)) => {
@@ -129,13 +130,7 @@ pub fn same(a: &Value, b: &Value) -> bool {
 }
 
 fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.is_empty(),
-        Value::Object(map) => map.values().all(is_empty),
-        Value::Bool(_) | Value::Number(_) => false,
-    }
+    value.is_null() || value.as_array().is_some_and(Vec::is_empty)
 }
 
 /// `same` of the values at one path of two objects.
@@ -173,15 +168,16 @@ mod tests {
     }
 
     #[test]
-    fn empty_and_absent_are_the_same() {
+    fn absent_is_the_same_as_null_or_an_empty_list() {
         for (a, b, wanted) in [
-            (json!({}), json!({"a": null, "b": [], "c": {"d": ""}}), true),
+            (json!({}), json!({"a": null, "b": []}), true),
+            (json!({}), json!({"a": ""}), false),
             (json!({"a": 1}), json!({"a": 1, "b": null}), true),
             (json!({"a": 0}), json!({}), false),
             (json!({"a": false}), json!({}), false),
             (json!([1, 2]), json!([1]), false),
             (json!([{"a": null}]), json!([{}]), true),
-            (json!(null), json!({}), true),
+            (json!(null), json!({}), false),
         ] {
             assert_eq!(same(&a, &b), wanted, "{a} {b}");
             assert_eq!(same(&b, &a), wanted, "{b} {a}");

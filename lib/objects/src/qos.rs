@@ -15,7 +15,14 @@ pub fn class(pod: &Value) -> &'static str {
     };
     let compute = ["cpu", "memory"];
     // Resources of the pod as a whole take the place of its containers'.
-    if !pod["spec"]["resources"].is_null() {
+    let has_own = if kubernetes::is_enabled("PodLevelResourcesFixKubeletQOSClass") {
+        compute.iter().any(|name| {
+            ["requests", "limits"].iter().any(|kind| amount(&pod["spec"], kind, name).is_some())
+        })
+    } else {
+        !pod["spec"]["resources"].is_null()
+    };
+    if has_own {
         let pairs = compute.map(|name| {
             let limit = amount(&pod["spec"], "limits", name);
             // A request that is left out defaults to the containers' or, without any, to the limit.

@@ -141,7 +141,9 @@ impl Model {
                     }
                 }
             }
-            Command::Auth(_) | Command::Downgrade { .. } => unreachable!("not generated"),
+            Command::Auth(_) | Command::Downgrade { .. } | Command::Cleanup(_) => {
+                unreachable!("not generated")
+            }
             Command::LeaseRevoke { id } => {
                 if !self.leases.remove(id) {
                     return false;

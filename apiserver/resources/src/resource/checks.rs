@@ -51,6 +51,26 @@ pub fn annotations(object: &Value, field: &str, path: &str) -> Vec<FieldError> {
     map(object, field).map(validate).unwrap_or_default()
 }
 
+/// Faults of the metadata of a claim's template, which has only labels and annotations.
+pub fn template_metadata(template: &Value, path: &str) -> Vec<FieldError> {
+    let mut errors = annotations(template, "metadata.annotations", path);
+    errors.extend(labels(template, "metadata.labels", path));
+    for (field, value) in map(template, "metadata").into_iter().flatten() {
+        if !value.is_null() && !matches!(field.as_str(), "labels" | "annotations") {
+            errors.push(FieldError::forbidden(format!("{path}.metadata.{field}"), "cannot be set"));
+        }
+    }
+    errors
+}
+
+/// Faults of the name of a Service.
+pub fn service_name(name: &str) -> Vec<String> {
+    match kubernetes::is_enabled("RelaxedServiceNameValidation") {
+        true => names::dns1123_label(name),
+        false => names::dns1035_label(name),
+    }
+}
+
 /// Refuses a text that is none of `known`, even an empty one.
 pub fn supported(path: impl Into<String>, value: &str, known: &[&str]) -> Option<FieldError> {
     (!known.contains(&value)).then(|| FieldError::not_supported(path, value, known))

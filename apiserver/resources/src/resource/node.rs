@@ -62,6 +62,11 @@ impl Strategy for NodeStrategy {
 
     fn prepare_for_status_update(&self, node: &mut Value, old: &Value) {
         restore(node, old, "spec");
+        if at(old, "status.config").is_none()
+            && let Some(Value::Object(status)) = at_mut(node, "status")
+        {
+            status.remove("config");
+        }
     }
 
     fn validate(&self, node: &Value) -> Vec<FieldError> {
@@ -152,6 +157,7 @@ fn validate_status(node: &Value) -> Vec<FieldError> {
                 .push(FieldError::duplicate(format!("status.addresses[{index}]"), address.clone()));
         }
     }
+    errors.extend(validate_features(node));
     for field in ["status.capacity", "status.allocatable"] {
         for (name, amount) in map(node, field).into_iter().flatten() {
             // Upstream's path.
@@ -163,6 +169,31 @@ fn validate_status(node: &Value) -> Vec<FieldError> {
                 errors.push(FieldError::invalid(path, shown, "must be an integer"));
             }
         }
+    }
+    errors
+}
+
+/// A feature is named as a gate, or as a part of one: `Gate/part`.
+fn validate_features(node: &Value) -> Vec<FieldError> {
+    const MAX_BYTES: usize = 253;
+    let is_word = |word: &str| {
+        word.starts_with(|first: char| first.is_ascii_alphabetic())
+            && word.bytes().all(|byte| byte.is_ascii_alphanumeric())
+    };
+    let (mut errors, mut last) = (Vec::new(), None);
+    for (name, path) in values::each(node, "status.declaredFeatures", "") {
+        let name = text(name, "");
+        let is_upper = name.starts_with(|first: char| first.is_ascii_uppercase());
+        if !is_upper || name.len() > MAX_BYTES || !name.split('/').all(is_word) {
+            let detail =
+                format!("invalid feature name {name:?}: must start with an UpperCamelCase segment");
+            errors.push(FieldError::invalid(path, name, detail));
+        } else if last == Some(name) {
+            errors.push(FieldError::duplicate(path, name));
+        } else if last > Some(name) {
+            errors.push(FieldError::invalid(path, name, "list must be sorted alphabetically"));
+        }
+        last = Some(name);
     }
     errors
 }
@@ -210,6 +241,9 @@ fn validate_immutable(node: &Value, old: &Value) -> Vec<FieldError> {
             "spec.podCIDRs",
             "node updates may not change podCIDR except from \"\" to valid",
         ));
+    }
+    if text(node, "spec.externalID") != text(old, "spec.externalID") {
+        errors.push(FieldError::forbidden("spec.externalID", "may not be updated"));
     }
     let (before, now) = (text(old, "spec.providerID"), text(node, "spec.providerID"));
     if !before.is_empty() && now.is_empty() {

@@ -87,7 +87,11 @@ fn validate_type(secret: &Value) -> Vec<FieldError> {
         "kubernetes.io/dockerconfigjson" => validate_json(secret, ".dockerconfigjson"),
         "kubernetes.io/dockercfg" => validate_json(secret, ".dockercfg"),
         "kubernetes.io/tls" => required(&["tls.crt", "tls.key"]),
-        "kubernetes.io/ssh-auth" => required(&["ssh-privatekey"]),
+        "kubernetes.io/ssh-auth"
+            if entry(secret, "data", "ssh-privatekey").is_none_or(str::is_empty) =>
+        {
+            vec![FieldError::required("data[ssh-privatekey]", "")]
+        }
         "kubernetes.io/basic-auth" if missing("username") && missing("password") => {
             required(&["username", "password"])
         }

@@ -8,7 +8,7 @@ use super::{
     secret, service, service_account,
 };
 
-/// Every built-in resource, in discovery order: groups as upstream orders them.
+/// Every built-in resource of the current version, in discovery order: groups as upstream orders them.
 pub fn builtin() -> Vec<Arc<Resource>> {
     let core = vec![
         binding::row(),
@@ -52,6 +52,7 @@ pub fn builtin() -> Vec<Arc<Resource>> {
     ]
     .into_iter()
     .flatten()
+    .filter(|row| kubernetes::Minor::current().serves(&row.plural))
     .map(Arc::new)
     .collect()
 }

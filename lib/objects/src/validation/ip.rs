@@ -7,6 +7,8 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 
+const HOST_BITS: &str = "must not have bits set beyond the prefix length";
+
 /// Checks an address in its canonical spelling.
 pub fn canonical_address(text: &str) -> Vec<String> {
     let fault = match parse_address(text) {
@@ -30,6 +32,23 @@ pub fn canonical_cidr(text: &str) -> Vec<String> {
         Ok(block) => not_canonical(&block.to_string()),
     };
     vec![fault]
+}
+
+/// Checks an address with the length of its network's prefix.
+pub fn interface_address(text: &str) -> Vec<String> {
+    const INVALID: &str =
+        "must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)";
+    text.parse::<IpNet>().err().map(|_| INVALID.to_owned()).into_iter().collect()
+}
+
+/// Parses a CIDR block in a field of an older kind, where earlier versions of Kubernetes ignore bits beyond the prefix.
+pub fn parse_legacy_cidr(text: &str) -> Result<IpNet, &'static str> {
+    match (parse_cidr(text), text.parse::<IpNet>()) {
+        (Err(HOST_BITS), Ok(block)) if !kubernetes::is_enabled("StrictIPCIDRValidation") => {
+            Ok(block.trunc())
+        }
+        (strict, _) => strict,
+    }
 }
 
 /// True if the text is an address, even one that no field takes, such as `010.0.0.1`.
@@ -84,7 +103,7 @@ pub fn parse_cidr(text: &str) -> Result<IpNet, &'static str> {
     if is_mapped(block.addr()) {
         Err("must not have an IPv4-mapped IPv6 address")
     } else if block.trunc() != block {
-        Err("must not have bits set beyond the prefix length")
+        Err(HOST_BITS)
     } else {
         Ok(block)
     }

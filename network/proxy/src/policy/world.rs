@@ -198,7 +198,7 @@ impl World<'_> {
         Some(match &peer.ip_block {
             None => Peer::Pods(addresses_of(&self.select(policy, selectors))),
             Some(block) => Peer::Block {
-                range: block.cidr.parse().ok()?,
+                range: block.cidr.parse::<IpNet>().ok()?.trunc(),
                 except: IpNet::aggregate(&addresses(&block.except)),
             },
         })

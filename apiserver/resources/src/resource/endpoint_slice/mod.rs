@@ -45,6 +45,9 @@ impl Strategy for EndpointSliceStrategy {
 
     /// Labels select the consumers of a slice, so they count as a part of it.
     fn prepare_for_update(&self, slice: &mut Value, old: &Value) {
+        if !same_at(slice, old, "endpoints") {
+            self.prepare_for_create(slice);
+        }
         if !same_at(slice, old, "metadata.labels")
             && let Some(metadata) = ensure(slice, "metadata")
         {

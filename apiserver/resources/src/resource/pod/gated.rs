@@ -60,6 +60,9 @@ pub(super) fn without_node_choice(spec: &Map<String, Value>) -> Map<String, Valu
     spec.remove("nodeSelector");
     if let Some(Value::Object(affinity)) = spec.get_mut("affinity") {
         affinity.remove("nodeAffinity");
+        if affinity.is_empty() {
+            spec.remove("affinity");
+        }
     }
     spec
 }

@@ -51,7 +51,15 @@ pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
     }
     let claims: BTreeSet<_> =
         items(pod, "spec.resourceClaims").iter().map(|claim| text(claim, "name")).collect();
+    let mut seen = BTreeSet::new();
     for (claim, path) in values::each(pod, "status.resourceClaimStatuses", "") {
+        errors.extend(checks::unique(&mut seen, format!("{path}.name"), text(claim, "name")));
+        errors.extend(values::optional_form(
+            claim,
+            "resourceClaimName",
+            &path,
+            names::dns1123_subdomain,
+        ));
         if !claims.contains(text(claim, "name")) {
             let detail = "must match the name of an entry in `spec.resourceClaims`";
             errors.push(FieldError::invalid(format!("{path}.name"), text(claim, "name"), detail));
@@ -75,6 +83,30 @@ pub(super) fn validate(pod: &Value, old: &Value) -> Vec<FieldError> {
         ("ephemeralContainerStatuses", "ephemeralContainers"),
     ] {
         errors.extend(validate_restarts(pod, old, statuses, containers));
+        for (status, path) in values::each(pod, &format!("status.{statuses}"), "") {
+            errors.extend(validate_user(status, &path));
+        }
+    }
+    errors
+}
+
+fn validate_user(status: &Value, path: &str) -> Vec<FieldError> {
+    let within = |holder, field, path: &str, most: u32| {
+        checks::within(
+            holder,
+            field,
+            path,
+            0..=i64::from(most),
+            &format!("must be between 0 and {most}, inclusive"),
+        )
+    };
+    let most_group = i32::MAX.unsigned_abs();
+    let mut errors = Vec::from_iter(within(status, "user.linux.uid", path, u32::MAX));
+    errors.extend(within(status, "user.linux.gid", path, most_group));
+    for (group, path) in values::each(status, "user.linux.supplementalGroups", path) {
+        errors.extend(
+            within(group, "", &path, most_group).map(|error| FieldError { field: path, ..error }),
+        );
     }
     errors
 }
@@ -91,7 +123,9 @@ fn validate_nomination(pod: &Value, old: &Value) -> Vec<FieldError> {
         return Vec::new();
     }
     let mut errors = values::form(PATH, node, names::dns1123_subdomain);
-    if !text(old, "spec.nodeName").is_empty() {
+    if !text(old, "spec.nodeName").is_empty()
+        && kubernetes::is_enabled("ClearingNominatedNodeNameAfterBinding")
+    {
         let detail = "may not be set on pods that are already bound to a node";
         errors.push(FieldError::forbidden(PATH, detail));
     }

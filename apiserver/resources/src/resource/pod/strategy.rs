@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::super::{Deletion, Resource, Strategy, Verb, pod_spec};
 use super::{cells, deletion, label_keys, status, subresource, update, validate};
-use objects::fields::{at_mut, ensure, flag, items, text};
+use objects::fields::{at_mut, ensure, flag, has, items, restore, text};
 use objects::qos;
 use objects::validation::{FieldError, names};
 
@@ -56,6 +56,16 @@ impl Strategy for PodStrategy {
         }
         pod["status"] = json!({"phase": "Pending", "qosClass": qos::class(pod)});
         label_keys::merge(pod);
+    }
+
+    /// A client that does not know the pod's own resources leaves them out.
+    fn prepare_for_update(&self, pod: &mut Value, old: &Value) {
+        let Some(spec) = at_mut(pod, "spec") else { return };
+        if !kubernetes::is_enabled("PodLevelResourcesFixDefaulting") {
+            pod_spec::default_pod_requests(spec);
+        } else if !has(spec, "resources") {
+            restore(spec, &old["spec"], "resources");
+        }
     }
 
     fn prepare_for_status_update(&self, pod: &mut Value, old: &Value) {

@@ -100,8 +100,11 @@ fn validate_ephemeral(context: &Context<'_>, path: &str) -> Vec<FieldError> {
         if !target.is_empty() && !others.contains(target) {
             errors.push(FieldError::not_found(format!("{here}.targetContainerName"), target));
         }
-        let is_set =
-            |field: &&str| at(container, field).is_some_and(|value| !same(value, &Value::Null));
+        // Every container has `resources`.
+        let is_set = |field: &&str| match at(container, field) {
+            Some(Value::Object(members)) => !members.is_empty(),
+            given => given.is_some_and(|value| !same(value, &Value::Null)),
+        };
         for field in NOT_FOR_DEBUGGING.into_iter().filter(is_set) {
             errors.push(FieldError::forbidden(format!("{here}.{field}"), NOT_HERE));
         }

@@ -36,6 +36,9 @@ pub fn default_pod(spec: &mut Value) {
 
 /// Sets the defaults that templates and pods share.
 pub fn default_spec(spec: &mut Value) {
+    if kubernetes::Minor::current() != kubernetes::Minor::NEWEST {
+        super::earlier::drop_disabled(spec);
+    }
     default_text(spec, "", "restartPolicy", "Always");
     set_default(spec, "", "terminationGracePeriodSeconds", 30);
     default_text(spec, "", "dnsPolicy", "ClusterFirst");

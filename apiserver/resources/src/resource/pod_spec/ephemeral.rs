@@ -4,19 +4,8 @@ use serde_json::Value;
 
 use super::super::groups::core::validate_claim_spec;
 use crate::resource::checks;
-use objects::fields::{at, has};
+use objects::fields::at;
 use objects::validation::{FieldError, names};
-
-/// Fields of a claim's metadata that a template cannot set.
-const NOT_IN_TEMPLATES: [&str; 7] = [
-    "name",
-    "generateName",
-    "namespace",
-    "resourceVersion",
-    "generation",
-    "ownerReferences",
-    "finalizers",
-];
 
 /// Validates a claim that is made for the pod, with the name of the pod and of the volume at `path`.
 pub(super) fn validate(source: &Value, volume: &str, pod: &str, path: &str) -> Vec<FieldError> {
@@ -25,13 +14,7 @@ pub(super) fn validate(source: &Value, volume: &str, pod: &str, path: &str) -> V
     match at(source, "volumeClaimTemplate") {
         None => errors.push(FieldError::required(here, "")),
         Some(claim) => {
-            let here_metadata = format!("{here}.metadata");
-            errors.extend(checks::annotations(claim, "metadata.annotations", &here));
-            errors.extend(checks::labels(claim, "metadata.labels", &here));
-            let set = |field: &&str| has(claim, &format!("metadata.{field}"));
-            errors.extend(NOT_IN_TEMPLATES.into_iter().filter(set).map(|field| {
-                FieldError::forbidden(format!("{here_metadata}.{field}"), "cannot be set")
-            }));
+            errors.extend(checks::template_metadata(claim, &here));
             let spec = at(claim, "spec").unwrap_or(&Value::Null);
             errors.extend(validate_claim_spec(spec, &format!("{here}.spec")));
         }

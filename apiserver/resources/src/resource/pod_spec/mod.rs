@@ -5,6 +5,7 @@ mod claims;
 mod containers;
 mod context;
 mod defaults;
+mod earlier;
 mod env;
 mod ephemeral;
 mod files;

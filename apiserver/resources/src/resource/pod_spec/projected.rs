@@ -8,7 +8,7 @@ use super::super::certificate_signing_request::validate_signer_name;
 use super::files::{validate_defaults, validate_fact, validate_keys, validate_place};
 use super::volumes::validate_user;
 use crate::resource::checks;
-use objects::fields::{at, has, items, number, text};
+use objects::fields::{at, has, items, map, number, text};
 use objects::validation::{FieldError, names, values};
 
 const SOURCES: [&str; 6] = [
@@ -151,6 +151,14 @@ fn validate_certificate(certificate: &Value, path: &str) -> Vec<FieldError> {
     let signer = text(certificate, "signerName");
     let mut errors = validate_signer_name(&format!("{path}.signerName"), signer);
     errors.extend(checks::annotations(certificate, "userAnnotations", path));
+    for (key, _) in map(certificate, "userAnnotations")
+        .into_iter()
+        .flatten()
+        .filter(|(key, _)| !key.contains('/'))
+    {
+        let detail = "must be a domain-prefixed key (such as \"acme.io/foo\")";
+        errors.push(FieldError::invalid(format!("{path}.userAnnotations"), key.as_str(), detail));
+    }
     let kind = text(certificate, "keyType");
     errors.extend(checks::supported(format!("{path}.keyType"), kind, &KEY_TYPES));
     if has(certificate, SECONDS) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kubernetes::is_enabled;
 use serde_json::Value;
 
 use super::paths::indexed;
@@ -30,8 +31,11 @@ pub(super) fn validate(container: &Value, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_rule(rule: &Value, path: &str) -> Vec<FieldError> {
-    const ACTIONS: [&str; 2] = ["Restart", "RestartAllContainers"];
-    let action = checks::supported(format!("{path}.action"), text(rule, "action"), &ACTIONS);
+    let actions: &[&str] = match is_enabled("RestartAllContainersOnContainerExits") {
+        true => &["Restart", "RestartAllContainers"],
+        false => &["Restart"],
+    };
+    let action = checks::supported(format!("{path}.action"), text(rule, "action"), actions);
     let mut errors = Vec::from_iter(action);
     let path = format!("{path}.exitCodes");
     let Some(codes) = at(rule, "exitCodes") else {

@@ -24,6 +24,10 @@ pub(super) fn set(service: &mut Value) {
     }
     if matches!(kind.as_str(), "ClusterIP" | "NodePort" | "LoadBalancer") {
         set_default(service, "spec", "internalTrafficPolicy", "Cluster");
+    } else if matches!(text(service, "spec.internalTrafficPolicy"), "Cluster" | "Local")
+        && let Some(Value::Object(spec)) = at_mut(service, "spec")
+    {
+        spec.remove("internalTrafficPolicy");
     }
     for ingress in items_mut(service, "status.loadBalancer.ingress") {
         if !text(ingress, "ip").is_empty() {

@@ -2,16 +2,15 @@
 
 use serde_json::{Value, json};
 
-use super::super::{Resource, Strategy};
+use super::super::{Resource, Strategy, checks};
 use super::{addresses, cells, change, defaults, ports, status, validate, warnings};
 use objects::validation::FieldError;
-use objects::validation::names;
 
 pub fn row() -> Resource {
     Resource::row("Service", "services", ServiceStrategy)
         .returning_deleted()
         .creating_on_update()
-        .named_by(names::dns1123_label)
+        .named_by(checks::service_name)
         .short_names(&["svc"])
         .in_all()
         .status()

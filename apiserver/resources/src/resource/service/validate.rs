@@ -139,7 +139,7 @@ fn validate_source_ranges(service: &Value, kind: &str) -> Vec<FieldError> {
     for (path, range) in given {
         let range = range.trim();
         errors.extend(
-            ip::parse_cidr(range).err().map(|fault| FieldError::invalid(path, range, fault)),
+            ip::parse_legacy_cidr(range).err().map(|fault| FieldError::invalid(path, range, fault)),
         );
     }
     errors

@@ -57,7 +57,16 @@ impl Strategy for PolicyStrategy {
     }
 
     fn validate_status_update(&self, policy: &Value, _old: &Value) -> Vec<FieldError> {
-        validate_conditions(items(policy, "status.conditions"), "status.conditions")
+        let mut errors =
+            validate_conditions(items(policy, "status.conditions"), "status.conditions");
+        for (warning, path) in values::each(policy, "status.typeChecking.expressionWarnings", "") {
+            errors.extend(
+                ["warning", "fieldRef"]
+                    .iter()
+                    .filter_map(|field| values::required(warning, field, &path)),
+            );
+        }
+        errors
     }
 }
 

@@ -1,11 +1,13 @@
 //! StatefulSet.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use crate::resource::deployment::{Share, share, validate_share};
 use crate::resource::groups::core::validate_claim_spec;
 use crate::resource::{Column, Resource, Strategy, checks, pod_spec, workload};
-use objects::fields::{at, ensure, has, items, items_mut, number, set_default, text};
+use objects::fields::{at, at_mut, ensure, has, items, items_mut, number, set_default, text};
 use objects::validation::{FieldError, names, values};
 
 const STRATEGY: &str = "spec.updateStrategy";
@@ -34,13 +36,20 @@ struct StatefulSetStrategy;
 impl Strategy for StatefulSetStrategy {
     fn default(&self, set: &mut Value) {
         ensure(set, "spec.template.spec");
+        // As upstream, one who names the type gets no `rollingUpdate`.
+        if !has(set, "spec.updateStrategy.type") {
+            ensure(set, "spec.updateStrategy.rollingUpdate");
+            set_default(set, STRATEGY, "type", "RollingUpdate");
+        }
         if text(set, "spec.updateStrategy.type") == "RollingUpdate" {
-            set_default(set, STRATEGY, "rollingUpdate", json!({}));
+            set_default(set, "spec.updateStrategy.rollingUpdate", "partition", 0);
             set_default(set, "spec.updateStrategy.rollingUpdate", "maxUnavailable", 1);
         }
         for claim in items_mut(set, "spec.volumeClaimTemplates") {
-            set_default(claim, "", "kind", "PersistentVolumeClaim");
-            set_default(claim, "", "apiVersion", "v1");
+            if let Value::Object(claim) = claim {
+                claim.insert("kind".to_owned(), "PersistentVolumeClaim".into());
+                claim.insert("apiVersion".to_owned(), "v1".into());
+            }
         }
         pod_spec::default_template(set, "spec.template");
     }
@@ -117,7 +126,7 @@ fn validate_spec(set: &Value) -> Vec<FieldError> {
     let (selector, faults) = workload::validate_selector(set, "statefulset");
     errors.extend(faults);
     if selector.is_some() {
-        let whole = with_claimed_volumes(set);
+        let whole = as_in_pods(set);
         errors.extend(workload::validate_template(&whole, selector.as_ref(), "StatefulSet"));
     }
     errors
@@ -156,15 +165,20 @@ fn validate_strategy(set: &Value) -> Vec<FieldError> {
     }
 }
 
-/// The set with a volume in its template for each claim, as its pods will have: containers may mount
-/// them. A claim replaces a volume of its name.
-fn with_claimed_volumes(set: &Value) -> Value {
+/// The set with the template as its pods will have it: without the names that the controller overwrites, and with a
+/// volume for each claim, which replaces one of its name.
+fn as_in_pods(set: &Value) -> Value {
     let claims = items(set, "spec.volumeClaimTemplates");
     let mut whole = set.clone();
+    if let Some(Value::Object(spec)) = at_mut(&mut whole, "spec.template.spec") {
+        spec.retain(|field, _| field != "hostname" && field != "subdomain");
+    }
     if claims.is_empty() || !has(set, "spec.template.spec") {
         return whole;
     }
-    let names: Vec<&str> = claims.iter().map(|claim| text(claim, "metadata.name")).collect();
+    let (names, mut seen) =
+        (claims.iter().map(|claim| text(claim, "metadata.name")), BTreeSet::new());
+    let names: Vec<&str> = names.filter(|name| seen.insert(*name)).collect();
     let claimed = names
         .iter()
         .map(|name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}}));

@@ -1,5 +1,6 @@
 //! HorizontalPodAutoscaler.
 
+use kubernetes::is_enabled;
 use serde_json::{Value, json};
 
 use super::{behavior, conversion, metrics, targets};
@@ -22,14 +23,10 @@ pub fn first_version() -> Resource {
 }
 
 fn common(version: &'static str, strategy: impl Strategy + 'static) -> Resource {
-    Resource::row("HorizontalPodAutoscaler", "horizontalpodautoscalers", strategy)
-        .in_group("autoscaling")
-        .in_version(version)
-        .with_generation()
-        .short_names(&["hpa"])
-        .in_all()
-        .status()
-        .columns(vec![
+    let row = Resource::row("HorizontalPodAutoscaler", "horizontalpodautoscalers", strategy);
+    let row = if is_enabled("HPAGeneration") { row.with_generation() } else { row };
+    row.in_group("autoscaling").in_version(version).short_names(&["hpa"]).in_all().status().columns(
+        vec![
             Column::object_name(),
             Column::new("Reference", "string", "What is scaled."),
             Column::new("Targets", "string", "Current and wanted values of the metrics."),
@@ -37,7 +34,8 @@ fn common(version: &'static str, strategy: impl Strategy + 'static) -> Resource 
             Column::new("MaxPods", "string", "The greatest number of pods."),
             Column::new("Replicas", "string", "Pods there are."),
             Column::age(),
-        ])
+        ],
+    )
 }
 
 struct AutoscalerStrategy;
@@ -63,6 +61,13 @@ impl Strategy for AutoscalerStrategy {
         let least = at(autoscaler, "spec.minReplicas").and_then(Value::as_i64);
         let most = number(autoscaler, "spec.maxReplicas");
         let mut errors = Vec::from_iter(values::not_negative(autoscaler, "spec.minReplicas", ""));
+        if least == Some(0) && !is_enabled("HPAScaleToZero") {
+            errors.push(FieldError::invalid(
+                "spec.minReplicas",
+                0,
+                "must be greater than or equal to 1",
+            ));
+        }
         if most < least.unwrap_or(1) {
             let detail = "must be greater than or equal to `minReplicas`";
             errors.push(FieldError::invalid("spec.maxReplicas", most, detail));
@@ -85,7 +90,12 @@ impl Strategy for AutoscalerStrategy {
     }
 
     fn validate_status_update(&self, autoscaler: &Value, _old: &Value) -> Vec<FieldError> {
-        workload::validate_counts(autoscaler, &["currentReplicas", "desiredReplicas"])
+        let mut errors =
+            workload::validate_counts(autoscaler, &["currentReplicas", "desiredReplicas"]);
+        for (condition, path) in values::each(autoscaler, "status.conditions", "") {
+            errors.extend(values::not_negative(condition, "observedGeneration", &path));
+        }
+        errors
     }
 
     fn cells(&self, autoscaler: &Value, now: i64) -> Option<Vec<Value>> {

@@ -100,7 +100,6 @@ fn validate_name(source: &Value, path: &str) -> Vec<FieldError> {
         errors.push(FieldError::required(format!("{path}.name"), detail));
     }
     errors.extend(values::form(format!("{path}.name"), name, names::path_segment));
-    errors.extend(checks::selector(&source["metric"], "selector", path));
     errors
 }
 

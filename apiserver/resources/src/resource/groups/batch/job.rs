@@ -122,7 +122,9 @@ impl Strategy for JobStrategy {
 /// Gives the job the labels of its template. If the job's name cannot be one of them, validation of the
 /// template says so, once.
 fn share_labels(job: &mut Value) {
-    if !names::label_value(text(job, "metadata.name")).is_empty() {
+    if !flag(job, "spec.manualSelector")
+        && !names::label_value(text(job, "metadata.name")).is_empty()
+    {
         return;
     }
     let Some(labels) = map(job, "spec.template.metadata.labels").cloned() else { return };

@@ -1,9 +1,10 @@
 //! Updates of a Job: the fields that may change.
 
+use kubernetes::is_enabled;
 use serde_json::Value;
 
 use super::job_status;
-use objects::fields::{at, flag, has, number, same, same_at, text};
+use objects::fields::{at, flag, has, map, number, same, same_at, text};
 use objects::validation::{FieldError, values};
 
 const IMMUTABLE: &str = "field is immutable";
@@ -45,12 +46,22 @@ fn validate_template(job: &Value, old: &Value) -> Option<FieldError> {
     let null = Value::Null;
     let new = at(job, "spec.template").unwrap_or(&null);
     let before = at(old, "spec.template").unwrap_or(&null);
+    let has_stopped = is_enabled("MutableSchedulingDirectivesForSuspendedJobs")
+        && job_status::has(old, "Suspended");
     let is_open = flag(old, "spec.suspend")
-        && (!has(old, "status.startTime") || job_status::has(old, "Suspended"))
+        && (!has(old, "status.startTime") || has_stopped)
         && number(old, "status.active") == 0;
     if !is_open {
         return (!same(new, before))
             .then(|| FieldError::invalid("spec.template", new.clone(), IMMUTABLE));
+    }
+    let rest = |template: &Value| {
+        let fields = map(template, "metadata").into_iter().flatten();
+        let fixed = fields.filter(|(name, _)| !matches!(name.as_str(), "labels" | "annotations"));
+        Value::Object(fixed.map(|(name, value)| (name.clone(), value.clone())).collect())
+    };
+    if !is_enabled("MutablePodResourcesForSuspendedJobs") && !same(&rest(new), &rest(before)) {
+        return Some(FieldError::invalid("spec.template", new.clone(), IMMUTABLE));
     }
     let spec = |template: &Value| at(template, "spec").map(fixed_part).unwrap_or_default();
     (!same(&spec(new), &spec(before))).then(|| {
@@ -68,6 +79,12 @@ fn fixed_part(spec: &Value) -> Value {
     }
     if let Some(Value::Object(affinity)) = members.get_mut("affinity") {
         affinity.remove("nodeAffinity");
+        if affinity.is_empty() {
+            members.remove("affinity");
+        }
+    }
+    if !is_enabled("MutablePodResourcesForSuspendedJobs") {
+        return spec;
     }
     for list in ["containers", "initContainers"] {
         let containers = members.get_mut(list).and_then(Value::as_array_mut);

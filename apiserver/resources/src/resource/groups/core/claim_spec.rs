@@ -94,7 +94,7 @@ pub fn align_sources(spec: &mut Value) {
     let (source, reference) = (at(spec, "dataSource").cloned(), at(spec, "dataSourceRef").cloned());
     let has_namespace = !text(spec, "dataSourceRef.namespace").is_empty();
     let Some(spec) = spec.as_object_mut() else { return };
-    match (source.filter(|_| is_known), reference) {
+    match (source.filter(|_| is_known || reference.is_some()), reference) {
         (Some(source), None) => {
             spec.insert("dataSourceRef".to_owned(), source);
         }

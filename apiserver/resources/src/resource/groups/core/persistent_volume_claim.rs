@@ -4,12 +4,20 @@ use serde_json::{Value, json};
 
 use super::claim_spec;
 use super::volume_cells::{access_modes, class, phase, size, text_or_unset};
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::amounts::amount;
-use objects::fields::{at, at_mut, text};
+use objects::fields::{at, at_mut, map, restore, same_at, text};
 use objects::quantity::Quantity;
-use objects::validation::{FieldError, values};
+use objects::validation::{FieldError, names, values};
 
+const SOURCES: [&str; 2] = ["dataSource", "dataSourceRef"];
+const RESIZE_STATES: [&str; 5] = [
+    "ControllerResizeInProgress",
+    "ControllerResizeInfeasible",
+    "NodeResizeInProgress",
+    "NodeResizeInfeasible",
+    "NodeResizePending",
+];
 const IMMUTABLE: &str = "spec is immutable after creation except resources.requests and \
                          volumeAttributesClassName for bound claims";
 
@@ -46,6 +54,33 @@ impl Strategy for ClaimStrategy {
         }
     }
 
+    /// A client that does not know the sources leaves them out.
+    fn prepare_for_update(&self, claim: &mut Value, old: &Value) {
+        if let Some(spec) = at_mut(claim, "spec") {
+            let is_kept =
+                |source: &&str| at(spec, source).is_none() || same_at(spec, &old["spec"], source);
+            if SOURCES.iter().all(is_kept) {
+                SOURCES.iter().for_each(|source| restore(spec, &old["spec"], source));
+            } else {
+                claim_spec::align_sources(spec);
+            }
+        }
+    }
+
+    fn warnings(&self, claim: &Value) -> Vec<String> {
+        let fractional = |kind| {
+            let size = amount(claim, &format!("spec.resources.{kind}"), "storage")?;
+            (size.milli_value() % 1000 != 0).then(|| {
+                format!("spec.resources.{kind}[storage]: fractional byte value \"{size}\" is invalid, must be an integer")
+            })
+        };
+        ["requests", "limits"].into_iter().filter_map(fractional).collect()
+    }
+
+    fn update_warnings(&self, claim: &Value, _old: &Value) -> Vec<String> {
+        self.warnings(claim)
+    }
+
     fn validate(&self, claim: &Value) -> Vec<FieldError> {
         claim_spec::validate(at(claim, "spec").unwrap_or(&Value::Null), "spec")
     }
@@ -63,8 +98,27 @@ impl Strategy for ClaimStrategy {
     fn validate_status_update(&self, claim: &Value, _old: &Value) -> Vec<FieldError> {
         let mut errors = objects::amounts::validate_quantities(claim, "status.capacity");
         errors.extend(values::required(claim, "status.phase", ""));
+        errors.extend(validate_resizing(claim));
         errors
     }
+}
+
+fn validate_resizing(claim: &Value) -> Vec<FieldError> {
+    const STATES: &str = "status.allocatedResourceStatuses";
+    const SIZES: &str = "status.allocatedResources";
+    let mut errors = objects::amounts::validate_quantities(claim, SIZES);
+    for path in [STATES, SIZES] {
+        for (name, _) in map(claim, path).into_iter().flatten() {
+            errors.extend(values::form(path, name, names::qualified_name));
+            if name != "storage" && (!name.contains('/') || name.contains("kubernetes.io/")) {
+                errors.push(FieldError::not_supported(path, name.as_str(), &["storage"]));
+            }
+        }
+    }
+    for (_, state) in map(claim, STATES).into_iter().flatten() {
+        errors.extend(checks::supported(STATES, text(state, ""), &RESIZE_STATES));
+    }
+    errors
 }
 
 /// A volume can be set once, so can a class; the size and the attributes of a bound claim can change.

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+use crate::resource::checks;
 use crate::resource::pod_spec::{HOST_PATH_TYPES, validate_network_volume, validate_no_steps_up};
 use objects::fields::{at, has, text};
 use objects::validation::{FieldError, names, values};
@@ -66,7 +67,7 @@ fn validate_one(source: &Value, kind: &str, path: &str) -> Vec<FieldError> {
 }
 
 fn validate_csi(source: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = values::required_form(source, "driver", path, names::caseless_subdomain);
+    let mut errors = checks::csi_driver(&format!("{path}.driver"), text(source, "driver"));
     errors.extend(values::required(source, "volumeHandle", path));
     for step in ["controllerPublish", "controllerExpand", "nodePublish", "nodeExpand"] {
         let Some(secret) = at(source, &format!("{step}SecretRef")) else { continue };

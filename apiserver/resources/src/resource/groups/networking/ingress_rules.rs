@@ -133,8 +133,12 @@ fn validate_backend(backend: &Value, path: &str) -> Vec<FieldError> {
 
 fn validate_service(service: &Value, path: &str) -> Vec<FieldError> {
     let at = |field: &str| format!("{path}.service.{field}");
-    let mut errors =
-        values::required_form(service, "name", &format!("{path}.service"), names::dns1123_label);
+    let mut errors = values::required_form(
+        service,
+        "name",
+        &format!("{path}.service"),
+        crate::resource::checks::service_name,
+    );
     match (text(service, "port.name"), number(service, "port.number")) {
         ("", 0) => errors.push(FieldError::required(path, "port name or number is required")),
         (name, 0) => {

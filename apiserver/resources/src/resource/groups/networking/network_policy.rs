@@ -168,7 +168,7 @@ fn validate_peer(peer: &Value, stored: &[&str], path: &str) -> Vec<FieldError> {
 }
 
 fn validate_block(block: &Value, stored: &[&str], path: &str) -> Vec<FieldError> {
-    let parse = |cidr: &str, path: &str| match ip::parse_cidr(cidr) {
+    let parse = |cidr: &str, path: &str| match ip::parse_legacy_cidr(cidr) {
         Ok(parsed) => Ok(Some(parsed)),
         Err(_) if stored.contains(&cidr) => Ok(None),
         Err(fault) => Err(FieldError::invalid(path, cidr, fault)),

@@ -1,12 +1,14 @@
 //! RuntimeClass.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
 use crate::resource::pod_spec::{validate_resource_name, validate_tolerations};
 use crate::resource::{Check, Column, Resource, Strategy, checks};
 use objects::amounts::validate_quantity;
-use objects::fields::{items, map};
-use objects::validation::{FieldError, names};
+use objects::fields::{items, map, text};
+use objects::validation::{FieldError, names, values};
 
 pub fn row() -> Resource {
     Resource::row("RuntimeClass", "runtimeclasses", RuntimeClassStrategy)
@@ -42,6 +44,14 @@ impl Strategy for RuntimeClassStrategy {
         errors.extend(checks::labels(class, "scheduling.nodeSelector", ""));
         let tolerations = items(class, "scheduling.tolerations");
         errors.extend(validate_tolerations(tolerations, "scheduling.tolerations"));
+        let mut seen = BTreeSet::new();
+        for (toleration, path) in values::each(class, "scheduling.tolerations", "") {
+            if !seen
+                .insert(["key", "operator", "value", "effect"].map(|field| text(toleration, field)))
+            {
+                errors.push(FieldError::duplicate(path, toleration.clone()));
+            }
+        }
         errors
     }
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::device_claim::{UNKNOWN_REQUEST, request_names};
+use super::device_claim::{UNKNOWN_REQUEST, request_names, validate_references};
+use super::driver_config;
 use crate::resource::checks;
 use crate::resource::pod_spec::validate_node_terms;
 use objects::fields::{at, has, items, text};
-use objects::validation::{FieldError, values};
+use objects::validation::{FieldError, names, validate_conditions, values};
 
 const MAX_CONSUMERS: usize = 256;
 
@@ -36,6 +37,20 @@ pub fn validate(claim: &Value, old: &Value) -> Vec<FieldError> {
         for field in ["driver", "pool", "device"] {
             errors.extend(values::required(result, field, &path));
         }
+        errors.extend(values::optional_form(result, "shareID", &path, share_id));
+        errors.extend(validate_binding(result, &path));
+    }
+    const DEVICES: &str = "status.allocation.devices";
+    let devices = at(claim, DEVICES).unwrap_or(&Value::Null);
+    // Those of the claim, and of its classes.
+    errors.extend(driver_config::validate_up_to(2 * driver_config::MAX_CONFIGS, devices, DEVICES));
+    for (config, path) in values::each(devices, "config", DEVICES) {
+        errors.extend(FieldError::one_of(
+            &format!("{path}.source"),
+            text(config, "source"),
+            &["FromClaim", "FromClass"],
+        ));
+        errors.extend(validate_references(config, &known, &path));
     }
     // Devices are given and taken back, not exchanged.
     if has(claim, "status.allocation") && has(old, "status.allocation") {
@@ -51,18 +66,71 @@ pub fn validate(claim: &Value, old: &Value) -> Vec<FieldError> {
 
 /// Drivers report only on devices of the claim. A report may outlast the allocation.
 fn validate_reports(claim: &Value, old: &Value) -> Vec<FieldError> {
-    let id =
-        |device: &Value| ["driver", "pool", "device"].map(|field| text(device, field)).join("/");
+    let id = |device: &Value| {
+        let share = at(device, "shareID").map(|share| text(share, ""));
+        let parts = ["driver", "pool", "device"].map(|field| text(device, field));
+        parts.into_iter().chain(share).collect::<Vec<_>>().join("/")
+    };
     let known = items(claim, "status.allocation.devices.results")
         .iter()
         .chain(items(old, "status.devices"));
     let known: BTreeSet<String> = known.map(id).collect();
-    values::each(claim, "status.devices", "")
-        .filter(|(device, _)| !known.contains(&id(device)))
-        .map(|(device, path)| {
-            FieldError::invalid(path, id(device), "must be an allocated device in the claim")
-        })
-        .collect()
+    let (mut errors, mut seen) = (Vec::new(), BTreeSet::new());
+    for (device, path) in values::each(claim, "status.devices", "") {
+        if !known.contains(&id(device)) {
+            errors.push(FieldError::invalid(
+                &path,
+                id(device),
+                "must be an allocated device in the claim",
+            ));
+        } else if !seen.insert(id(device)) {
+            errors.push(FieldError::duplicate(&path, device.clone()));
+        }
+        errors.extend(validate_conditions(
+            items(device, "conditions"),
+            &format!("{path}.conditions"),
+        ));
+        errors.extend(validate_network(&device["networkData"], &format!("{path}.networkData")));
+    }
+    errors
+}
+
+fn validate_network(data: &Value, path: &str) -> Vec<FieldError> {
+    let (mut errors, mut seen) = (Vec::new(), BTreeSet::new());
+    for (field, limit) in [("interfaceName", 256), ("hardwareAddress", 128)] {
+        errors.extend(checks::max_bytes(format!("{path}.{field}"), text(data, field), limit));
+    }
+    for (address, path) in values::each(data, "ips", path) {
+        let address = text(address, "");
+        errors.extend(checks::unique(&mut seen, &path, address));
+        errors.extend(values::form(path, address, objects::validation::ip::interface_address));
+    }
+    errors
+}
+
+fn share_id(id: &str) -> Vec<String> {
+    let is_hex = id.bytes().all(|byte| matches!(byte, b'-' | b'0'..=b'9' | b'a'..=b'f'));
+    let is_uuid = is_hex && id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+    Vec::from_iter((!is_uuid).then(|| "must be a lowercase UUID in 8-4-4-4-12 format".to_owned()))
+}
+
+/// The conditions of success and of failure come together.
+fn validate_binding(result: &Value, path: &str) -> Vec<FieldError> {
+    const LISTS: [&str; 2] = ["bindingConditions", "bindingFailureConditions"];
+    let is_used = LISTS.iter().any(|list| has(result, list));
+    let mut errors = Vec::new();
+    for list in LISTS {
+        if is_used && !has(result, list) {
+            errors.push(FieldError::required(
+                format!("{path}.{list}"),
+                "both lists of conditions are needed",
+            ));
+        }
+        for (name, path) in values::each(result, list, path) {
+            errors.extend(values::form(path, text(name, ""), names::qualified_name));
+        }
+    }
+    errors
 }
 
 fn validate_consumers(claim: &Value) -> Vec<FieldError> {

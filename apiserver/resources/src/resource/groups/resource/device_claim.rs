@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{device_request, driver_config};
+use crate::resource::checks;
 use objects::fields::{has, items, text};
 use objects::validation::{FieldError, names, values};
 
@@ -49,12 +50,16 @@ pub fn request_names(devices: &Value) -> BTreeSet<String> {
     names
 }
 
-fn validate_references(holder: &Value, known: &BTreeSet<String>, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    for (index, name) in items(holder, "requests").iter().enumerate() {
-        let name = name.as_str().unwrap_or_default();
+pub fn validate_references(
+    holder: &Value,
+    known: &BTreeSet<String>,
+    path: &str,
+) -> Vec<FieldError> {
+    let (mut errors, mut seen) = (Vec::new(), BTreeSet::new());
+    for (name, path) in values::each(holder, "requests", path) {
+        let name = text(name, "");
+        errors.extend(checks::unique(&mut seen, &path, name));
         if !known.contains(name) {
-            let path = format!("{path}.requests[{index}]");
             errors.push(FieldError::invalid(path, name, UNKNOWN_REQUEST));
         }
     }

@@ -10,7 +10,11 @@ pub const MAX_CONFIGS: usize = 32;
 
 /// Validates `config` of a claim or class at `path`.
 pub fn validate(holder: &Value, path: &str) -> Vec<FieldError> {
-    let mut errors = Vec::from_iter(values::at_most(holder, "config", path, MAX_CONFIGS));
+    validate_up_to(MAX_CONFIGS, holder, path)
+}
+
+pub fn validate_up_to(limit: usize, holder: &Value, path: &str) -> Vec<FieldError> {
+    let mut errors = Vec::from_iter(values::at_most(holder, "config", path, limit));
     for (config, path) in values::each(holder, "config", path) {
         let path = format!("{path}.opaque");
         let Some(opaque) = at(config, "opaque") else {

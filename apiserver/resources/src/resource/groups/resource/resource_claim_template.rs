@@ -18,8 +18,7 @@ struct TemplateStrategy;
 
 impl Strategy for TemplateStrategy {
     fn validate(&self, template: &Value) -> Vec<FieldError> {
-        let mut errors = checks::labels(template, "spec.metadata.labels", "");
-        errors.extend(checks::annotations(template, "spec.metadata.annotations", ""));
+        let mut errors = checks::template_metadata(&template["spec"], "spec");
         let devices = at(template, "spec.spec.devices").unwrap_or(&Value::Null);
         errors.extend(device_claim::validate(devices, "spec.spec.devices"));
         errors

@@ -53,6 +53,8 @@ impl Strategy for NodeStrategy {
             let before = items(old, "spec.drivers").iter().find(same_name);
             let is_same = |before: &Value| {
                 ["nodeID", "topologyKeys"].iter().all(|field| same_at(driver, before, field))
+                    && (kubernetes::is_enabled("MutableCSINodeAllocatableCount")
+                        || same_at(driver, before, "allocatable"))
             };
             if before.is_some_and(|before| !is_same(before)) {
                 errors.push(FieldError::invalid(

@@ -15,7 +15,8 @@ pub fn validate(terms: &[Value], path: &str) -> Vec<FieldError> {
         let expressions = items(term, "matchLabelExpressions");
         errors
             .extend(validate_term(expressions, &format!("{path}[{index}].matchLabelExpressions")));
-        if seen.contains(&expressions) {
+        // As upstream, which starts with an empty term for each.
+        if expressions.is_empty() || seen.contains(&expressions) {
             let path = format!("{path}[{index}].matchLabelExpressions");
             errors.push(FieldError::duplicate(path, ""));
         }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::resource::{Column, Resource, Strategy};
+use crate::resource::{Column, Resource, Strategy, checks};
 use objects::fields::{at, has, text};
 use objects::validation::{FieldError, names, values};
 
@@ -52,6 +52,27 @@ impl Strategy for AttachmentStrategy {
             values::unchanged(attachment, old, "spec")
                 .map(|error| FieldError { value: Some(Value::Null), ..error }),
         );
+        errors
+    }
+
+    fn validate_status_update(&self, attachment: &Value, _old: &Value) -> Vec<FieldError> {
+        const MAX_MESSAGE_BYTES: usize = 1024;
+        let mut errors = Vec::new();
+        for path in ["status.attachError", "status.detachError"] {
+            let Some(error) = at(attachment, path) else { continue };
+            errors.extend(checks::max_bytes(
+                format!("{path}.message"),
+                text(error, "message"),
+                MAX_MESSAGE_BYTES,
+            ));
+            errors.extend(checks::within(
+                error,
+                "errorCode",
+                path,
+                0..,
+                "must be between 0 and 2147483647, inclusive",
+            ));
+        }
         errors
     }
 }
