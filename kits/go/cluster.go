@@ -69,7 +69,8 @@ func (o Options) arguments() []string {
 	return append(args, o.Flags...)
 }
 
-// Cluster is a running cluster. It ends with [Cluster.Stop] or with this process.
+// Cluster is a running cluster. It ends with [Cluster.Stop] or with this process. KUBECONFIG names it while it is the
+// only one, and an empty file while there are several.
 type Cluster struct {
 	// Config is the administrator's, for the test itself.
 	Config *rest.Config `json:"-"`
@@ -165,8 +166,10 @@ func (c *Cluster) connect(line []byte) (err error) {
 	if c.Config, err = load(c.Kubeconfig); err != nil {
 		return err
 	}
-	c.ControllerConfig, err = load(c.ControllerKubeconfig)
-	return err
+	if c.ControllerConfig, err = load(c.ControllerKubeconfig); err != nil {
+		return err
+	}
+	return c.enterDefaults()
 }
 
 func load(kubeconfig string) (*rest.Config, error) {
@@ -183,10 +186,11 @@ func load(kubeconfig string) (*rest.Config, error) {
 func (c *Cluster) Stop() error {
 	c.stdin.Close() // Fails only if it is closed already.
 	<-c.ended
+	left := c.leaveDefaults()
 	if c.exit != nil {
 		return fmt.Errorf("%s test-cluster: %w", c.binary, c.exit)
 	}
-	return nil
+	return left
 }
 
 // Log returns the log of the cluster so far.

@@ -2,7 +2,7 @@
 // One CommonJS file serves `import` too: Node finds the names in the assignment to module.exports.
 const { execFile, spawn } = require("node:child_process");
 const fs = require("node:fs");
-const { tmpdir } = require("node:os");
+const { devNull, tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { createInterface } = require("node:readline");
 
@@ -60,6 +60,27 @@ function openLog() {
   return { file, read, close };
 }
 
+/** @type {Set<string>} The kubeconfigs of the running clusters. */
+const running = new Set();
+/** @type {Record<string, string | undefined>} */
+let before = {};
+
+/**
+ * Keeps code that loads the default configuration from the developer's own cluster, and from that of a pod.
+ * @param {() => unknown} edit Changes `running`.
+ */
+function changeDefault(edit) {
+  const { KUBECONFIG, KUBERNETES_SERVICE_HOST } = process.env;
+  if (running.size === 0) before = { KUBECONFIG, KUBERNETES_SERVICE_HOST };
+  edit();
+  // Of several clusters, nobody can tell which is the caller's.
+  const during = { KUBECONFIG: running.size > 1 ? devNull : [...running][0], KUBERNETES_SERVICE_HOST: undefined };
+  for (const [name, value] of Object.entries(running.size === 0 ? before : during)) {
+    if (value === undefined) delete process.env[name];
+    else process.env[name] = value;
+  }
+}
+
 /** @type {typeof api.start} */
 async function start({ binary = findBinary(), flags = [], ...options } = {}) {
   const args = ["test-cluster", ...flagsOf(options), ...flags];
@@ -73,6 +94,7 @@ async function start({ binary = findBinary(), flags = [], ...options } = {}) {
     stdin.destroy();
     await ended;
     log.close();
+    changeDefault(() => running.delete(ready?.kubeconfig));
   };
 
   let line = "";
@@ -92,6 +114,7 @@ async function start({ binary = findBinary(), flags = [], ...options } = {}) {
   }
   // A cluster that nobody stops must not keep the test runner alive.
   for (const handle of [child, stdin, stdout]) handle.unref();
+  changeDefault(() => running.add(ready.kubeconfig));
   return { ...ready, ...controls(binary, ready.kubeconfig), log: log.read, stop, [Symbol.asyncDispose]: stop };
 }
 

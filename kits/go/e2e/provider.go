@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	coraclekube "coracle-kube"
 
@@ -47,7 +46,7 @@ func (p *Provider) WithName(name string) support.E2EClusterProvider {
 	return p
 }
 
-// WithVersion makes Create fail unless Coracle is this version of Kubernetes, such as "v1.37".
+// WithVersion chooses the version of Kubernetes, such as "v1.34".
 func (p *Provider) WithVersion(version string) support.E2EClusterProvider {
 	p.version = version
 	return p
@@ -74,13 +73,12 @@ func (p *Provider) Create(ctx context.Context, flags ...string) (string, error) 
 	}
 	options := p.options
 	options.Flags = slices.Concat(options.Flags, flags)
+	if p.version != "" {
+		options.Flags = append(options.Flags, "--kubernetes-version="+p.version)
+	}
 	cluster, err := coraclekube.Start(ctx, options)
 	if err != nil {
 		return "", err
-	}
-	if p.version != "" && !strings.HasPrefix(dotted(cluster.Version), dotted(p.version)) {
-		err := fmt.Errorf("the cluster is Kubernetes %s, not %s; leave WithVersion out", cluster.Version, p.version)
-		return "", errors.Join(err, cluster.Stop())
 	}
 	file, err := clientcmd.LoadFromFile(cluster.Kubeconfig)
 	if err != nil {
@@ -88,12 +86,6 @@ func (p *Provider) Create(ctx context.Context, flags ...string) (string, error) 
 	}
 	p.Cluster, p.context = cluster, file.CurrentContext
 	return cluster.Kubeconfig, nil
-}
-
-// Makes "v1.37" a prefix of "1.37.0+coracle", but not "v1.3".
-func dotted(version string) string {
-	version, _, _ = strings.Cut(strings.TrimPrefix(version, "v"), "+")
-	return version + "."
 }
 
 // CreateWithConfig refuses a file, since a test cluster is described by options alone.

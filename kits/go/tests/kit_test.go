@@ -142,3 +142,22 @@ func TestTheProviderServesE2EFramework(t *testing.T) {
 	_, err = provider.WithVersion("v1.3").Create(ctx)
 	mustFail(t, err, "not v1.3")
 }
+
+func TestTheDefaultIsTheOnlyClusterOrNone(t *testing.T) {
+	t.Setenv("KUBECONFIG", "own")
+	t.Setenv("KUBERNETES_SERVICE_HOST", "192.0.2.1")
+	expect := func(kubeconfig, host string) {
+		t.Helper()
+		if os.Getenv("KUBECONFIG") != kubeconfig || os.Getenv("KUBERNETES_SERVICE_HOST") != host {
+			t.Fatalf("want %q and %q, got %q", kubeconfig, host, os.Getenv("KUBECONFIG"))
+		}
+	}
+	first := coraclekube.New(t, coraclekube.Options{Level: "api"})
+	expect(first.Kubeconfig, "")
+	second := coraclekube.New(t, coraclekube.Options{Level: "api"})
+	expect(os.DevNull, "")
+	must(t, first.Stop())
+	expect(second.Kubeconfig, "")
+	must(t, second.Stop())
+	expect("own", "192.0.2.1")
+}

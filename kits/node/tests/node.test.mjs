@@ -65,3 +65,15 @@ test("a cluster that nobody stops lets its program end, and ends with it", { tim
   assert.match(done.stdout, /^\//);
   while (existsSync(done.stdout)) await setTimeout(10, null, { signal: t.signal });
 });
+
+test("the default is the only cluster, or none", async () => {
+  process.env.KUBECONFIG = "own";
+  const first = await start({ level: "api" });
+  assert.equal(process.env.KUBECONFIG, first.kubeconfig);
+  const second = await start({ level: "api" });
+  assert.equal(process.env.KUBECONFIG, "/dev/null");
+  await first.stop();
+  assert.equal(process.env.KUBECONFIG, second.kubeconfig);
+  await second.stop();
+  assert.equal(process.env.KUBECONFIG, "own");
+});

@@ -13,11 +13,10 @@ from importlib import metadata
 from pathlib import Path
 from typing import Any, Literal, Self
 
+from .defaults import as_default
+from .error import Error
+
 StrPath = str | os.PathLike[str]
-
-
-class Error(Exception):
-    """A failed start or command, with the program's own message."""
 
 
 def find_binary() -> str:
@@ -72,6 +71,7 @@ class Options:
 class Cluster:
     """A running cluster. It ends with `stop`, with its `with` block, or with this process.
 
+    The newest running cluster is the default of the process.
     Durations are written as on the command line, such as "200ms" or "24h".
     """
 
@@ -106,6 +106,7 @@ class Cluster:
                 raise Error(f"{self.binary} test-cluster did not start:\n{output}{self.log()}") from None
             self.server, self.version, self.pid = ready["server"], ready["version"], ready["pid"]
             self.kubeconfig, self.controller_kubeconfig = Path(ready["kubeconfig"]), Path(ready["controllerKubeconfig"])
+            undo.enter_context(as_default(self.kubeconfig, self.server))
             self._undo = undo.pop_all()
 
     def __enter__(self) -> Self:

@@ -5,24 +5,59 @@ may have loaded a configuration or made a client before any fixture runs.
 """
 
 import os
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, wraps
 from importlib import import_module
 from pathlib import Path
+from threading import Lock
 from typing import Any
+from unittest.mock import patch
 
-import pytest
-
-from .cluster import Cluster, Error
+from .error import Error
 
 CLIENTS = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
-# Read when pytest loads the plug-in, before a fixture changes the variable.
+# Read on import, before a cluster changes the variable.
 OWN_KUBECONFIGS = [os.path.expanduser("~/.kube/config"), *os.environ.get("KUBECONFIG", "").split(os.pathsep)]
+_running: list[tuple[Path, str]] = []
+_patches = ExitStack()
+_lock = Lock()
 
 
-def make_default(cluster: Cluster, patch: pytest.MonkeyPatch) -> None:
-    """Lasts until `patch` is undone."""
+@contextmanager
+def as_default(kubeconfig: Path, server: str) -> Iterator[None]:
+    """Of several clusters, the newest is the default: a test's own hides that of the session."""
+    try:
+        _change(_running.append, (kubeconfig, server))
+        yield
+    finally:
+        _change(_running.remove, (kubeconfig, server))
+
+
+def _change(edit: Callable[[tuple[Path, str]], None], cluster: tuple[Path, str]) -> None:
+    with _lock:
+        _patches.close()
+        edit(cluster)
+        if _running:
+            _patch_clients(*_running[-1])
+            _set_variable("KUBECONFIG", str(_running[-1][0]))
+            _set_variable("KUBERNETES_SERVICE_HOST", None)
+
+
+def _set_variable(name: str, value: str | None) -> None:
+    def assign(value: str | None) -> None:
+        os.environ.pop(name, None)
+        if value is not None:
+            os.environ[name] = value
+
+    _patches.callback(assign, os.environ.get(name))
+    assign(value)
+
+
+def _patch_clients(kubeconfig: Path, server: str) -> None:
+    def replace(owner: object, name: str, value: object) -> None:
+        _patches.enter_context(patch.object(owner, name, value, create=True))
+
     for package in CLIENTS:
         # Imported before the variable is set, or a client would keep this cluster's path for good.
         try:
@@ -31,16 +66,15 @@ def make_default(cluster: Cluster, patch: pytest.MonkeyPatch) -> None:
         except ImportError:
             continue
         for module in (config, loader):
-            patch.setattr(module, "KUBE_CONFIG_DEFAULT_LOCATION", str(cluster.kubeconfig), raising=False)
+            replace(module, "KUBE_CONFIG_DEFAULT_LOCATION", str(kubeconfig))
         # What the test loads ends with it.
-        patch.setattr(client.Configuration, "_default", client.Configuration._default)
+        replace(client.Configuration, "_default", client.Configuration._default)
         if package == "kubernetes":  # The others need an event loop to load.
             config.load_kube_config()
         # In newer versions, exec and port forwarding pass only the second method.
         for name in ("call_api", "param_serialize"):
             if method := getattr(client.ApiClient, name, None):
-                patch.setattr(client.ApiClient, name, _refusing(_own_servers() - {cluster.server}, method))
-    patch.setenv("KUBECONFIG", str(cluster.kubeconfig))
+                replace(client.ApiClient, name, _refusing(_own_servers() - {server}, method))
 
 
 @cache

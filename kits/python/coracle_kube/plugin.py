@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 
 from .cluster import Cluster, Options
-from .defaults import make_default
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -20,24 +19,20 @@ def coracle_options() -> Options:
 
 
 @pytest.fixture
-def coracle(
-    request: pytest.FixtureRequest, coracle_options: Options, monkeypatch: pytest.MonkeyPatch
-) -> Iterator[Cluster]:
+def coracle(request: pytest.FixtureRequest, coracle_options: Options) -> Iterator[Cluster]:
     """A cluster for this test alone. KUBECONFIG names it meanwhile."""
     for marker in reversed(list(request.node.iter_markers("coracle"))):
         if marker.args:
             raise TypeError("the marker coracle takes keywords only, as in coracle(nodes=2)")
         coracle_options = replace(coracle_options, **marker.kwargs)
     with Cluster(coracle_options) as cluster:
-        make_default(cluster, monkeypatch)
         yield cluster
 
 
 @pytest.fixture(scope="session")
 def coracle_session(coracle_options: Options) -> Iterator[Cluster]:
     """One cluster for all tests of this process. KUBECONFIG names it from now on, except in tests with `coracle`."""
-    with Cluster(coracle_options) as cluster, pytest.MonkeyPatch.context() as patch:
-        make_default(cluster, patch)
+    with Cluster(coracle_options) as cluster:
         yield cluster
 
 

@@ -12,9 +12,10 @@ use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, Command};
 
-use crate::{Error, Options};
+use crate::{Error, Options, defaults};
 
 /// A running cluster. It ends when this value is dropped or this process ends, since either closes its stdin.
+/// `KUBECONFIG` names it while it is the only one, and an empty file while there are several.
 #[derive(Debug)]
 #[must_use = "the cluster ends when this value is dropped"]
 pub struct Cluster {
@@ -22,6 +23,7 @@ pub struct Cluster {
     process: Child,
     log: File,
     ready: Ready,
+    _default: defaults::Default,
 }
 
 #[derive(Debug, Deserialize)]
@@ -55,7 +57,14 @@ impl Cluster {
             process.wait().await?;
             return Err(Error::Start { binary, log: read_log(&log)? });
         }
-        Ok(Self { binary, process, log, ready: serde_json::from_str(&line)? })
+        let ready: Ready = serde_json::from_str(&line)?;
+        Ok(Self {
+            binary,
+            process,
+            log,
+            _default: defaults::Default::enter(&ready.kubeconfig),
+            ready,
+        })
     }
 
     /// Ends the cluster and waits for that.

@@ -4,6 +4,7 @@
 
 mod cluster;
 mod controls;
+mod defaults;
 mod error;
 mod options;
 

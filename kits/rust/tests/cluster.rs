@@ -82,3 +82,15 @@ async fn a_failed_start_tells_why() {
     let error = Cluster::start(absent).await.unwrap_err();
     assert!(error.to_string().contains("/no/coracle; set CORACLE"), "{error}");
 }
+
+/// Other tests may have clusters meanwhile.
+#[tokio::test]
+async fn the_default_is_never_another_cluster() {
+    let start = || Cluster::start(Options { level: Some(Level::Api), ..options() });
+    let default = || std::env::var("KUBECONFIG").unwrap();
+    let first = start().await.unwrap();
+    assert!([first.kubeconfig(), Path::new("/dev/null")].contains(&Path::new(&default())));
+    let _second = start().await.unwrap();
+    assert_eq!(default(), "/dev/null");
+    assert!(kube::Config::infer().await.is_err());
+}
