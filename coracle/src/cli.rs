@@ -63,13 +63,6 @@ pub enum Command {
     Node(Box<node::Command>),
     #[command(flatten)]
     Testing(test_commands::Command),
-    /// Print a directory that makes envtest run its suites on Coracle
-    ///
-    /// The directory is for KUBEBUILDER_ASSETS, and for KUBE_API_TEST_DIR of fabric8's kube-api-test. It has this
-    /// binary as `etcd` and `kube-apiserver`, which end with the suite, and the `kubectl` of PATH. The variable
-    /// CORACLE_ENVTEST adds to the API: `cleanup` the garbage collector and the namespace controller, `cluster` all
-    /// controllers, the scheduler and a simulated node.
-    Envtest,
     /// Run one member of the store alone, with etcd's flags
     ///
     /// Also under the name `etcd`, by a link to this binary. `coracle store --help` lists every flag.

@@ -107,7 +107,6 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::Apiserver(options) => apiserver::run(&options),
         Command::ControllerManager(options) => alone::component::run_controllers(*options),
         Command::Scheduler(options) => alone::component::run_scheduler(*options),
-        Command::Envtest => test_clusters::envtest::run(),
         Command::Explain(arguments) => alone::explain::run(&arguments),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),

@@ -26,6 +26,14 @@ pub enum Command {
     /// Acts on the cluster of $KUBECONFIG. Only a cluster of `coracle run`, `coracle test-cluster` or envtest
     /// has these controls.
     Test(Box<test_clusters::TestArguments>),
+    /// Run envtest's suites on Coracle, or print the directory for that
+    ///
+    /// The directory is for KUBEBUILDER_ASSETS, and for KUBE_API_TEST_DIR of fabric8's kube-api-test. It has this
+    /// binary as `etcd` and `kube-apiserver`, which end with the suite, and the `kubectl` of PATH. A command gets both
+    /// variables, and its `setup-envtest` downloads nothing. ENVTEST_K8S_VERSION chooses the version. CORACLE_ENVTEST
+    /// adds to the API: `cleanup` the garbage collector and the namespace controller, `cluster` all controllers, the
+    /// scheduler and a simulated node.
+    Envtest(Box<test_clusters::envtest::EnvtestArguments>),
 }
 
 /// Starts the logging too.
@@ -34,6 +42,11 @@ pub fn run(command: &Command, log: &LogOptions) -> ExitCode {
         Command::Run(arguments) => test_clusters::cluster::run(arguments)
             .unwrap_or_else(|error| exit::of_result(Err(error))),
         Command::TestCluster(options) => exit::of_result(test_clusters::cluster::serve(options)),
+        Command::Envtest(arguments) => {
+            logging::start(log);
+            test_clusters::envtest::run(arguments)
+                .unwrap_or_else(|error| exit::of_result(Err(error)))
+        }
         Command::Test(arguments) => {
             logging::start(log);
             exit::of_result(test_clusters::run(arguments))

@@ -123,3 +123,24 @@ fn a_failed_run_writes_its_report_and_sums_it_up() {
     let report: Value = serde_json::from_slice(&written).expect("JSON");
     assert_eq!(report["denials"][0]["user"], "jane");
 }
+
+#[test]
+fn a_kustomization_is_read_as_it_is() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let write =
+        |name: &str, text: &str| fs::write(directory.path().join(name), text).expect("written");
+    write("settings.yaml", SETTINGS);
+    write("unlisted.yaml", "nameReference: []");
+    let apply = format!("--apply={}", directory.path().display());
+    let names = || {
+        let mut command = coracle();
+        let kubectl = require_tool("kubectl");
+        command.env("HOME", directory.path()).env("PATH", kubectl.parent().expect("a directory"));
+        command.args(["run", "--level=api", &apply, "--"]).arg(&kubectl);
+        run(command.args(["get", "configmaps", "--all-namespaces"]), "").ok()
+    };
+    write("kustomization.yaml", "resources: [settings.yaml]");
+    assert!(names().contains(" settings "));
+    write("kustomization.yaml", "{resources: [settings.yaml], namePrefix: shop-, namespace: made}");
+    assert!(names().contains(" shop-settings "));
+}

@@ -55,10 +55,11 @@ fn requests_meet_only_the_faults_that_kubernetes_has() {
     let cluster = TestCluster::start(&["--level", "api"]);
     set(
         &cluster,
-        "{fault: throttle, name: a}, {fault: lostAnswer, name: b}, {fault: conflict}, \
+        "{fault: throttle, name: a}, {fault: error, code: 503, name: a, nth: 2}, {fault: lostAnswer, name: b}, {fault: conflict}, \
          {fault: staleList}",
     );
-    assert!(create(&cluster, "a").err().contains("TooManyRequests"));
+    // By `Retry-After` the client repeats the request, and so meets the second rule.
+    assert!(create(&cluster, "a").err().contains("ServiceUnavailable"));
     create(&cluster, "a").ok();
     assert!(create(&cluster, "b").err().contains("Timeout"));
     assert_eq!(names(&cluster, ""), ["a", "b"]);
@@ -71,7 +72,15 @@ fn requests_meet_only_the_faults_that_kubernetes_has() {
     let stored = replace(&cluster.controller_kubeconfig, r#"{"metadata": {"name": "a"}}"#).ok();
     replace(&cluster.kubeconfig, &stored).ok();
     assert!(replace(&cluster.controller_kubeconfig, &stored).err().contains("has been modified"));
-    replace(&cluster.controller_kubeconfig, &stored).ok();
+    // The conflict is a real one: only the new version can be written.
+    assert!(replace(&cluster.controller_kubeconfig, &stored).err().contains("has been modified"));
+    let new = cluster.controller(&["get", "--raw", &path]).ok();
+    assert!(!new.contains("annotations"), "{new}");
+    replace(&cluster.controller_kubeconfig, &new).ok();
+
+    let refusal =
+        cluster.test(&["rules", "set", "-"], "faults: [{fault: error, resource: configmap}]").err();
+    assert!(refusal.contains("write configmaps"), "{refusal}");
 }
 
 #[test]
@@ -106,19 +115,33 @@ fn run_suite(flags: &[&str], suite: &str) -> Answer {
     std::fs::write(&account, ACCOUNT).expect("written");
     let mut command = coracle();
     command.env("KUBECTL", require_tool("kubectl")).env("HOME", directory.path());
-    command.args(["run", "--level", "api", "--controller-account", "default/operator"]);
+    command.args([
+        "run",
+        "--controller-wait=0s",
+        "--level",
+        "api",
+        "--controller-account",
+        "default/operator",
+    ]);
     command.arg("--apply").arg(account).args(["--controller", CONTROLLER]).args(flags);
     run(command.args(["--", "sh", "-c", suite]), "")
 }
 
 #[test]
 fn a_seed_is_shrunk_to_a_rule_that_replays_the_failure() {
-    let found = run_suite(&["--seeds", "20"], SUITE);
+    let junit = tempfile::NamedTempFile::new().expect("a file");
+    let found = run_suite(
+        &["--seeds", "20", "--patience=1s", "--junit", junit.path().to_str().expect("UTF-8")],
+        SUITE,
+    );
+    assert!(std::fs::read_to_string(&junit).expect("written").contains("<failure"));
     assert_eq!(found.code, Some(1), "{found:?}");
     assert!(found.stderr.contains("found 2 secrets"), "{found:?}");
     let rules = Vec::from_iter(found.stdout.lines().filter(|line| line.starts_with("- ")));
     assert_eq!(rules, ["- {fault: crash, verb: create, resource: secrets, nth: 1}"], "{found:?}");
     assert!(found.stdout.contains("default:operator: list nodes"), "{found:?}");
+
+    assert!(found.stderr.contains("--fault '{fault: crash, verb: create"), "{found:?}");
 
     let file = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(&file, &found.stdout).expect("written");
@@ -131,4 +154,24 @@ fn a_suite_that_hangs_without_faults_is_stopped_and_no_seed_is_tried() {
     let stopped = run_suite(&["--seeds", "3", "--run-timeout", "100ms"], "exec sleep 600");
     assert_eq!(stopped.code, Some(124), "{stopped:?}");
     assert!(stopped.stderr.contains("fails without faults"), "{stopped:?}");
+}
+
+#[test]
+fn a_leak_that_the_suite_does_not_assert_is_found() {
+    let suite = r#"until [ -e "$CORACLE_CONTROLLER_KUBECONFIG.done" ]; do sleep 0.02; done"#;
+    let found = run_suite(&["--seeds", "20", "--patience=1s"], suite);
+    assert_eq!(found.code, Some(1), "{found:?}");
+    assert!(found.stdout.contains("leaked Secret: 2 instead of 1"), "{found:?}");
+}
+
+#[test]
+fn a_role_is_written_once_the_suite_has_passed_with_it() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("role.yaml");
+    run_suite(&["--prove-role", file.to_str().expect("UTF-8")], SUITE).ok();
+    let role = std::fs::read_to_string(file).expect("written");
+    assert!(
+        role.contains("secrets") && role.contains("nodes") && !role.contains("delete"),
+        "{role}"
+    );
 }

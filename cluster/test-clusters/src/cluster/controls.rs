@@ -2,6 +2,8 @@
 //!
 //! It has two steps, because some controls are part of the server's configuration and others are its clients.
 
+use std::fs::File;
+use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -25,9 +27,10 @@ use super::components::Components;
 use super::kubelet_tls::KubeletTls;
 use super::nodes::Nodes;
 use super::plan::CONTROLLER;
-use crate::faults::Faults;
+use crate::faults::{Faults, Surroundings};
 use crate::report::{Activity, Recorder};
 use crate::rules::RuleBook;
+use crate::seeds::Outcome;
 use crate::state::{Keys, States};
 
 /// The largest body is a saved state.
@@ -52,6 +55,8 @@ pub struct Setup {
     pub clock: Clock,
     /// Knows the controller's user, and whether the controller can be crashed.
     pub faults: Arc<Faults>,
+    /// Gets the outcome when the cluster stops.
+    pub outcome_file: Option<File>,
 }
 
 impl Setup {
@@ -69,6 +74,7 @@ impl Setup {
             parts,
             keys: None,
             rules: None,
+            outcome_file: None,
         }
     }
 }
@@ -87,7 +93,9 @@ pub struct Running {
     pub router: Router,
     pub recorder: Recorder,
     pub states: Arc<States>,
+    pub faults: Arc<Faults>,
     components: Arc<Components>,
+    outcome_file: Option<File>,
 }
 
 impl Controls {
@@ -135,19 +143,45 @@ impl Controls {
         components.start().await.context("cannot start the cluster's components")?;
         // Only now, so that the record leaves out the start, and the start does not pay for it.
         let recorder = Recorder::new(activity);
-        setup.faults.report_to(&recorder);
+        let (admin, resources) = (run::api::admin(&connector), Box::new(apiserver.resources()));
+        setup.faults.attach(Surroundings { recorder: recorder.clone(), admin, resources });
         let (injector, observer) = (setup.faults.clone(), Arc::new(recorder.clone()));
         apiserver.intercept(Interception { injector, observer });
         routes.push(recorder.routes());
         let controls = run::control::mount(routes).layer(DefaultBodyLimit::max(MAX_BODY_BYTES));
         let router = apiserver.router_with_controls(controls);
-        Ok(Running { router: states.holding_writes(router), states, recorder, components })
+        let Setup { faults, outcome_file, .. } = setup;
+        Ok(Running {
+            router: states.holding_writes(router),
+            states,
+            recorder,
+            faults,
+            components,
+            outcome_file,
+        })
     }
 }
 
 impl Running {
     /// Stops the components. The API server has to outlive them.
     pub async fn stop(&self) {
+        if let Some(mut file) = self.outcome_file.as_ref()
+            && let Err(error) = file.write_all(json!(self.outcome()).to_string().as_bytes())
+        {
+            tracing::warn!(%error, "cannot tell `coracle envtest` of this server's run");
+        }
         self.components.stop().await;
+    }
+
+    /// As far as the cluster knows it.
+    pub(crate) fn outcome(&self) -> Outcome {
+        let (faults, report) = (&self.faults, self.recorder.report());
+        Outcome {
+            fired: faults.fired(),
+            idle: faults.idle(),
+            sites: faults.sites(),
+            report,
+            ..Outcome::default()
+        }
     }
 }

@@ -36,15 +36,19 @@ impl Credentials {
     }
 
     pub fn server(&self) -> anyhow::Result<LiveServer> {
-        let pair = self.authority.issue(&Leaf {
-            common_name: "kube-apiserver".to_owned(),
-            organization: None,
-            usage: Usage::Server,
-            dns_names: SERVER_NAMES.map(String::from).into(),
-            ip_addresses: vec![IpAddr::V4(Ipv4Addr::LOCALHOST)],
-        })?;
+        let pair = self
+            .authority
+            .issue(&server("kube-apiserver", SERVER_NAMES.map(String::from).into()))?;
         let clients = &self.keys.authority_certificate;
         Ok(certs::server_config(&pair, clients, ClientAuth::Optional, &settings::tls::ALPN)?.into())
+    }
+
+    /// Writes `tls.crt` and `tls.key` of a webhook's server.
+    pub fn write_server(&self, directory: &Path, names: Vec<String>) -> anyhow::Result<()> {
+        let pair = self.authority.issue(&server("webhook", names))?;
+        std::fs::create_dir_all(directory)?;
+        write(&directory.join("tls.crt"), &pair.certificate)?;
+        write(&directory.join("tls.key"), &pair.key)
     }
 
     /// Writes `NAME.kubeconfig` with a client certificate, which an advance of the clock does not expire.
@@ -59,6 +63,17 @@ impl Credentials {
             certs::kubeconfig("coracle-test", server, &self.keys.authority_certificate, &pair);
         let path = self.directory.join(format!("{name}.kubeconfig"));
         write(&path, &text).map(|()| path)
+    }
+}
+
+fn server(name: &str, dns_names: Vec<String>) -> Leaf {
+    let ip_addresses = vec![IpAddr::V4(Ipv4Addr::LOCALHOST)];
+    Leaf {
+        common_name: name.to_owned(),
+        organization: None,
+        usage: Usage::Server,
+        dns_names,
+        ip_addresses,
     }
 }
 

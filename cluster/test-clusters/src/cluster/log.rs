@@ -1,9 +1,11 @@
-//! The log of `coracle run`, which stays out of the command's output unless the cluster fails.
+//! The logs of `coracle run`: the cluster's, which stays out of the output unless the cluster fails, and the controller's.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
+use std::thread::JoinHandle;
+use std::time::Duration;
 
 use anyhow::Context;
 use run::logging;
@@ -11,6 +13,7 @@ use settings::logging::LogOptions;
 
 /// The end of the log that is shown.
 const SHOWN_BYTES: u64 = 16 << 10;
+const ECHO_INTERVAL: Duration = Duration::from_millis(50);
 
 /// `None` if the user has named a file, and can read it there.
 pub struct ClusterLog(Option<Arc<File>>);
@@ -36,7 +39,50 @@ impl ClusterLog {
     }
 }
 
-pub fn tail(file: &File) -> std::io::Result<String> {
+/// The controller's output in a file, from which a thread may copy it to standard error.
+pub struct Echo {
+    file: File,
+    /// Dropping the sender ends the thread.
+    copier: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
+}
+
+impl Echo {
+    pub fn create(is_shown: bool) -> anyhow::Result<Self> {
+        let named = tempfile::NamedTempFile::new()
+            .context("cannot create a temporary file; check TMPDIR")?;
+        let (mut reader, (running, ended)) = (named.reopen()?, mpsc::channel());
+        let copy = move || loop {
+            let is_last = ended.recv_timeout(ECHO_INTERVAL) != Err(mpsc::RecvTimeoutError::Timeout);
+            if std::io::copy(&mut reader, &mut std::io::stderr()).is_err() || is_last {
+                return;
+            }
+        };
+        Ok(Self {
+            file: named.into_file(),
+            copier: is_shown.then(|| (running, std::thread::spawn(copy))),
+        })
+    }
+
+    pub fn file(&self) -> std::io::Result<File> {
+        self.file.try_clone()
+    }
+
+    /// Returns the end of the output.
+    pub fn finish(self) -> std::io::Result<String> {
+        tail(&self.file)
+    }
+}
+
+impl Drop for Echo {
+    fn drop(&mut self) {
+        if let Some((running, copier)) = self.copier.take() {
+            drop(running);
+            copier.join().unwrap_or_default();
+        }
+    }
+}
+
+fn tail(file: &File) -> std::io::Result<String> {
     let length = file.metadata()?.len();
     let start = length.saturating_sub(SHOWN_BYTES);
     let mut bytes = vec![0; (length - start) as usize];

@@ -2,26 +2,27 @@
 //!
 //! [`Controls`] and [`Components`](components::Components) fit any API server. Nothing here needs Linux.
 
-mod child;
 mod components;
 mod controller;
 mod controls;
 mod credentials;
 mod hollow_node;
-mod janitor;
 mod kubelet_tls;
+mod kustomize;
 mod log;
 mod nodes;
 mod options;
 mod plan;
+mod readiness;
 mod run;
-mod seeds;
 mod serve;
 mod start;
+mod webhooks;
 
 pub use settings::test_cluster::Level;
 
 pub use self::controls::{Controls, Running, Setup};
 pub use self::options::TestClusterOptions;
+pub(crate) use self::plan::CONTROLLER;
 pub use self::run::{RunArguments, run};
 pub use self::serve::serve;

@@ -1,20 +1,24 @@
 //! The flags of a test cluster with the contents of their files, checked before anything starts.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use base::version::Minor;
 use jiff::{SignedDuration, Timestamp};
 use local::exit::Usage;
 use objects::Identity;
-use serde_json::Value;
+use objects::fields::{text, text_or};
+use serde_json::{Value, json};
 use settings::Record;
 use settings::manifests::Manifest;
 use settings::test_cluster::TestSettings;
 
-use super::TestClusterOptions;
+use super::{TestClusterOptions, kustomize};
 use crate::state::State;
 
 /// The user of the controller's kubeconfig, unless it is a ServiceAccount.
 pub const CONTROLLER: &str = "controller";
+const BUILT_IN_NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
 pub struct Plan {
     pub options: TestClusterOptions,
@@ -23,11 +27,16 @@ pub struct Plan {
     pub manifests: Vec<Manifest>,
     pub rules: Option<Value>,
     pub state: Option<State>,
+    /// Set if the caller runs the controller.
+    pub webhook_port: Option<u16>,
+    /// True if the manifests have all of the controller's rights.
+    pub is_restricted: bool,
 }
 
 impl Plan {
     pub fn read(options: &TestClusterOptions, record: &Record) -> anyhow::Result<Self> {
         let settings = TestSettings::of(record)?;
+        settings.api.version.for_tests()?.into_iter().for_each(Minor::emulate);
         anyhow::ensure!(
             options.rules.as_deref() != Some(Path::new("-")),
             Usage("--rules: standard input has another use here; give a file".to_owned())
@@ -37,7 +46,11 @@ impl Plan {
         for path in &options.crds {
             all.extend(definitions(path).map_err(|error| refused("--crds", error))?);
         }
-        all.extend(settings.manifests.read()?);
+        all.extend(
+            kustomize::read(&settings.manifests.paths())
+                .map_err(|error| refused("--apply", error))?,
+        );
+        add_namespaces(&mut all);
         let rules = options.rules.as_deref().map(crate::rules::read).transpose();
         let state = options.from.as_deref().map(State::read).transpose();
         Ok(Self {
@@ -46,7 +59,36 @@ impl Plan {
             manifests: all,
             rules: rules.map_err(|error| refused("--rules", error))?,
             state: state.map_err(|error| refused("--from", error))?,
+            webhook_port: None,
+            is_restricted: options.controller_account.is_some(),
         })
+    }
+
+    /// Takes the controller out of all bindings, and gives it the rights of `role`.
+    pub fn grant_only(&mut self, role: &[Value]) {
+        let controller = self.controller();
+        for Manifest { object, .. } in &mut self.manifests {
+            let namespace = text_or(object, "metadata.namespace", "default").to_owned();
+            let is_it = |subject: &Value| match (text(subject, "kind"), text(subject, "name")) {
+                ("ServiceAccount", name) => {
+                    let own = Some(text(subject, "namespace")).filter(|own| !own.is_empty());
+                    Identity::service_account(own.unwrap_or(&namespace), name).user
+                        == controller.user
+                }
+                ("Group", name) => controller.is_in(name),
+                (_, name) => name == controller.user,
+            };
+            if text(object, "kind").ends_with("RoleBinding")
+                && let Some(Value::Array(subjects)) = object.get_mut("subjects")
+            {
+                subjects.retain(|subject| !is_it(subject));
+            }
+        }
+        self.manifests.extend(
+            role.iter()
+                .map(|object| Manifest { file: "--prove-role".into(), object: object.clone() }),
+        );
+        self.is_restricted = true;
     }
 
     pub fn controller(&self) -> Identity {
@@ -65,9 +107,23 @@ impl Plan {
     }
 }
 
+/// A project's parts, such as kubebuilder's `config/rbac`, name a namespace that another part makes.
+fn add_namespaces(all: &mut Vec<Manifest>) {
+    let mut known = BTreeSet::from(BUILT_IN_NAMESPACES.map(str::to_owned));
+    let made = all.iter().filter(|one| one.object["kind"] == "Namespace");
+    known.extend(made.map(|one| text(&one.object, "metadata.name").to_owned()));
+    let missing = all.iter().filter_map(|Manifest { file, object }| {
+        let name = text_or(object, "metadata.namespace", "default");
+        let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
+        known.insert(name.to_owned()).then(|| Manifest { file: file.clone(), object })
+    });
+    let missing = Vec::from_iter(missing);
+    all.splice(..0, missing);
+}
+
 /// Other objects are passed over, as envtest does, so that a whole bundle can be given.
 fn definitions(path: &Path) -> anyhow::Result<Vec<Manifest>> {
-    let mut found = settings::manifests::read(&[path.to_owned()])?;
+    let mut found = kustomize::read(&[path.to_owned()])?;
     found.retain(|manifest| manifest.definition().is_some());
     anyhow::ensure!(
         !found.is_empty(),

@@ -1,7 +1,6 @@
 //! The command `coracle run`: a cluster around another command.
 
 use std::ffi::OsString;
-use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -11,17 +10,22 @@ use local::exit::Usage;
 use run::host::runtime;
 use settings::Record;
 use tokio::process::Command;
+use tokio::sync::Notify;
 
-use super::child::Guarded;
-use super::controller::Controller;
-use super::janitor::Scratch;
-use super::log::ClusterLog;
+use super::controller::{Controller, End};
+use super::log::{ClusterLog, Echo};
 use super::plan::Plan;
-use super::seeds::{Search, SeedOptions, TRIAL_VARIABLE, Trial};
 use super::start::TestCluster;
 use super::{Setup, TestClusterOptions};
 use crate::faults::{Fault, Faults};
-use crate::report::{ReportFile, print_summary};
+use crate::janitor::Scratch;
+use crate::report::{Downtime, output_file};
+use crate::seeds::{Inventory, Outcome, Search, SuiteOptions, Trial};
+use crate::suite;
+
+/// A controller counts as done after this time without a request. A patient run waits longer.
+const SETTLED: Duration = Duration::from_millis(300);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, clap::Args)]
 pub struct RunArguments {
@@ -30,11 +34,17 @@ pub struct RunArguments {
     /// Start the controller by this shell command, with its own kubeconfig; it is restarted when it ends or a fault crashes it
     #[arg(long, value_name = "CMD", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     controller: Option<String>,
+    /// Longest wait for the controller to be ready before the command starts; 0s does not wait
+    #[arg(long, value_name = "DURATION", default_value = "1m", requires = "controller", value_parser = base::duration::parse)]
+    controller_wait: Duration,
+    /// Port of 127.0.0.1 on which the controller serves the webhooks of the manifests
+    #[arg(long, value_name = "PORT", default_value_t = 9443, requires = "controller")]
+    webhook_port: u16,
     #[command(flatten)]
-    seeds: SeedOptions,
-    /// Write a report of the run to a file that ends in .html, .json, .txt, or .yaml for the smallest role
-    #[arg(long, value_name = "FILE", value_parser = ReportFile::parse)]
-    report: Option<ReportFile>,
+    suite: SuiteOptions,
+    /// Write the smallest role of the controller to this file, once the command has passed with only that role
+    #[arg(long, value_name = "FILE", conflicts_with = "from", value_parser = output_file)]
+    prove_role: Option<PathBuf>,
     /// Write the cluster's log to this file [default: it is shown only if the cluster fails]
     #[arg(long, value_name = "FILE")]
     cluster_log: Option<PathBuf>,
@@ -56,99 +66,118 @@ pub fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
 
 impl RunArguments {
     fn run(&self, record: &Record) -> anyhow::Result<u8> {
-        if let Some(trial) = Trial::of_process()? {
-            let mut plan =
-                Plan::read(&TestClusterOptions { rules: None, ..self.cluster.clone() }, record)?;
+        let (trial, mut options) = (Trial::of_process()?, self.cluster.clone());
+        options.rules.take_if(|_| trial.is_some());
+        let mut plan = Plan::read(&options, record)?;
+        plan.webhook_port = self.controller.is_some().then_some(self.webhook_port);
+        if let Some(trial) = trial {
             plan.rules = Some(trial.order.rules.clone());
-            return self.once(&plan, Some(&trial));
+            trial.order.role.iter().for_each(|role| plan.grant_only(role));
+            return trial.finish(&self.once(&plan, Some(&trial))?).map(|()| 0);
         }
-        let plan = Plan::read(&self.cluster, record)?;
-        if !self.seeds.is_search() {
-            return self.once(&plan, None);
+        let rules = self.suite.rules(plan.rules.as_ref())?;
+        if self.suite.is_search() || self.prove_role.is_some() {
+            let excluded = self.controller.is_none().then_some(Fault::Crash);
+            let search =
+                Search::new(&self.suite, rules, plan.controller().user, self.command.len());
+            return search.run(excluded.as_slice(), self.prove_role.as_deref());
         }
-        let excluded = self.controller.is_none().then_some(Fault::Crash);
-        Search::new(&self.seeds, &plan, self.report.as_ref())?.run(excluded.as_slice())
+        plan.rules = Some(rules.into());
+        suite::conclude(&self.once(&plan, None)?, &self.suite)
     }
 
-    /// One cluster with the controller and the command. A trial leaves all verdicts to its search.
-    fn once(&self, plan: &Plan, trial: Option<&Trial>) -> anyhow::Result<u8> {
+    /// One cluster with the controller and the command.
+    fn once(&self, plan: &Plan, trial: Option<&Trial>) -> anyhow::Result<Outcome> {
         let scratch = Scratch::create()?;
-        let output = trial.map(Trial::controller_output).transpose()?;
+        // Else the controller keeps the terminal.
+        let is_logged =
+            self.controller.is_some() && (trial.is_some() || self.suite.report.is_some());
+        let log = is_logged.then(|| Echo::create(trial.is_none())).transpose()?;
+        let output = log.as_ref().map(Echo::file).transpose()?;
         let controller = self.controller.as_deref().map(|line| Controller::new(line, output));
-        let (controller, crashes) = controller.transpose()?.unzip();
+        let (mut controller, crashes) = controller.transpose()?.unzip();
         let faults = Faults::new(plan.controller().user, crashes);
-        let setup = Setup { faults: faults.clone(), ..plan.setup(scratch.path()) };
-        runtime::serve_small(async {
+        trial
+            .and_then(|trial| trial.order.patience)
+            .into_iter()
+            .for_each(|it| faults.polls.be_patient(it));
+        let setup = Setup { faults, ..plan.setup(scratch.path()) };
+        let mut outcome = runtime::serve_small(async {
             let cluster = TestCluster::start(plan, setup).await?;
-            let limit = trial.and_then(|trial| trial.order.time_limit);
-            let code = self.run_beside(&cluster, controller, limit).await?;
-            let recorder = &cluster.running.recorder;
-            if let Some(trial) = trial {
-                return trial.finish(code, &faults, recorder.report()).map(|()| 0);
-            }
-            faults.idle().iter().for_each(|warning| eprintln!("warning: {warning}"));
-            if code != Some(0) {
-                print_summary(&recorder.report());
-            }
-            if let Some(file) = &self.report {
-                file.write(&recorder.report())?;
-            }
-            code.context("the command has not ended")
-        })
+            let Some(controller) = &mut controller else {
+                return self.run_suite(&cluster, trial).await;
+            };
+            let died = Notify::new();
+            let suite = async {
+                self.await_controller(&cluster, &plan.controller().user, &died).await;
+                self.run_suite(&cluster, trial).await
+            };
+            let outcome = tokio::select! {
+                biased;
+                failed = controller.keep_running(&cluster, || died.notify_one()) => failed.map(|never| match never {}),
+                outcome = suite => outcome,
+            };
+            controller.stop().await.and(outcome)
+        })?;
+        let ends = controller.iter().flat_map(|controller| &controller.ends);
+        let downtime = |End { at, pause, exit_code }: &End| {
+            let at = outcome.report.seconds_until(*at);
+            Downtime { at, seconds: pause.as_secs_f64(), exit_code: *exit_code }
+        };
+        let (downtimes, log) = (ends.map(downtime).collect(), log.map(Echo::finish).transpose()?);
+        outcome.describe_run(downtimes, log.unwrap_or_default());
+        Ok(outcome)
     }
 
-    /// The command's exit code; `None` if it has not ended within `limit`.
-    async fn run_beside(
+    /// A controller that dies may need something from the suite, such as its definitions.
+    async fn await_controller(&self, cluster: &TestCluster, user: &str, died: &Notify) {
+        let wait = self.controller_wait;
+        tokio::select! {
+            () = cluster.until_ready(user) => {}
+            () = died.notified() => {}
+            () = tokio::time::sleep(wait) => if !wait.is_zero() {
+                let (wait, port) = (base::duration::format(wait), self.webhook_port);
+                let webhooks = cluster.webhooks.as_ref().map(|_| format!(", or does not listen on port {port}"));
+                eprintln!("warning: the controller has made no request within {wait}{}; see --controller-wait", webhooks.unwrap_or_default());
+            },
+        }
+    }
+
+    async fn run_suite(
         &self,
         cluster: &TestCluster,
-        controller: Option<Controller>,
-        limit: Option<Duration>,
-    ) -> anyhow::Result<Option<u8>> {
-        let command = async {
-            let limit = limit.unwrap_or(base::time::FOREVER);
-            tokio::time::timeout(limit, cluster.run(&self.command)).await.ok().transpose()
-        };
-        let Some(mut controller) = controller else { return command.await };
+        trial: Option<&Trial>,
+    ) -> anyhow::Result<Outcome> {
+        let (program, arguments) = self.command.split_first().context("no command is given")?;
+        let mut command = cluster.command(program)?;
         let code = tokio::select! {
-            biased;
-            failed = controller.keep_running(cluster) => failed.map(|never| match never {}),
-            code = command => code,
+            code = suite::run(command.args(arguments), trial) => code?,
+            failure = cluster.failed() => return Err(failure.context("the cluster has failed")),
         };
-        controller.stop().await?;
-        code
+        let running = &cluster.running;
+        if trial.is_none() || self.controller.is_none() {
+            return Ok(Outcome { code, ..running.outcome() });
+        }
+        let at_end = Inventory::of(&running.states.objects().await?);
+        running.faults.set(Vec::new());
+        running.faults.polls.until_recovered().await;
+        running.recorder.is_quiet(SETTLED, SETTLE_TIMEOUT).await;
+        let settled = Inventory::of(&running.states.objects().await?);
+        Ok(Outcome {
+            code,
+            has_changed_late: settled != at_end,
+            inventory: Some(settled),
+            ..running.outcome()
+        })
     }
 }
 
 impl TestCluster {
     /// A command whose environment names this cluster.
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> anyhow::Result<Command> {
-        let mut command = Command::new(program);
-        command
-            .env("KUBECONFIG", &self.kubeconfig)
-            .env("CORACLE_CONTROLLER_KUBECONFIG", &self.controller_kubeconfig)
-            .env("USE_EXISTING_CLUSTER", "true")
-            .env("CORACLE", std::env::current_exe().context("cannot find this program's file")?)
-            .env_remove(TRIAL_VARIABLE)
-            // In a pod, many clients would prefer the cluster around them to KUBECONFIG.
-            .env_remove("KUBERNETES_SERVICE_HOST")
-            .env_remove("KUBERNETES_SERVICE_PORT");
+        let mut command = suite::command(program, &self.kubeconfig)?;
+        command.env("CORACLE_CONTROLLER_KUBECONFIG", &self.controller_kubeconfig);
+        command.env("USE_EXISTING_CLUSTER", "true");
         Ok(command)
-    }
-
-    /// Runs the user's command, and returns its exit code as a shell tells it.
-    pub async fn run(&self, words: &[OsString]) -> anyhow::Result<u8> {
-        let (program, arguments) = words.split_first().context("no command is given")?;
-        let mut child = match Guarded::foreground(self.command(program)?.args(arguments)) {
-            Ok(child) => child,
-            Err(error) => {
-                eprintln!("error: {}", local::output::error_text(&error));
-                let kind = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
-                return Ok(if kind == Some(ErrorKind::NotFound) { 127 } else { 126 });
-            }
-        };
-        tokio::select! {
-            code = child.wait() => code,
-            failure = self.failed() => Err(failure.context("the cluster has failed")),
-        }
     }
 }

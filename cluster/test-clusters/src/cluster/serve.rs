@@ -12,9 +12,9 @@ use serde_json::json;
 use tokio::sync::oneshot;
 
 use super::TestClusterOptions;
-use super::janitor::Scratch;
 use super::plan::Plan;
 use super::start::TestCluster;
+use crate::janitor::Scratch;
 
 pub fn serve(options: &TestClusterOptions) -> anyhow::Result<()> {
     parent::end_with_parent()?;
@@ -41,7 +41,7 @@ fn announce(cluster: &TestCluster) -> anyhow::Result<()> {
         "server": cluster.server,
         "kubeconfig": cluster.kubeconfig.to_string_lossy(),
         "controllerKubeconfig": cluster.controller_kubeconfig.to_string_lossy(),
-        "version": apiserver::GIT_VERSION,
+        "version": base::version::Minor::current().git_version(),
         "pid": std::process::id(),
     });
     let mut output = std::io::stdout().lock();

@@ -20,11 +20,13 @@ use run::api::authority::FilesAuthority;
 use run::supervisor::Supervisor;
 use run::{assembly, manifests};
 use serde_json::json;
+use settings::manifests::Manifest;
 use store::{Embedded, Store};
 use tokio::net::TcpListener;
 
 use super::credentials::Credentials;
 use super::plan::{CONTROLLER, Plan};
+use super::webhooks::Webhooks;
 use super::{Controls, Running, Setup};
 use crate::faults::Faults;
 
@@ -45,6 +47,7 @@ pub struct TestCluster {
     pub kubeconfig: PathBuf,
     pub controller_kubeconfig: PathBuf,
     pub running: Running,
+    pub webhooks: Option<Webhooks>,
     supervisor: Supervisor,
 }
 
@@ -79,6 +82,11 @@ impl TestCluster {
         let kubeconfig = credentials.kubeconfig("admin", &server, ADMINISTRATOR)?;
         let controller_kubeconfig =
             credentials.kubeconfig("controller", &server, (&controller.user, &groups))?;
+        let mut manifests = plan.manifests.clone();
+        let webhooks = match plan.webhook_port {
+            Some(port) => Webhooks::prepare(&mut manifests, port, &credentials, &setup.directory)?,
+            None => None,
+        };
 
         let supervisor = Supervisor::default();
         let given = plan.settings.service_ranges.service_cluster_ip_range;
@@ -87,6 +95,7 @@ impl TestCluster {
         let mut config = apiserver::Config::new(store, ranges, listener.local_addr()?);
         // Only encryption reads the prefix, and there is none.
         config.access = plan.settings.api.access.open("")?;
+        config.webhook_route = webhooks.as_ref().map(|webhooks| webhooks.address);
         configure(&mut config, &mut setup, &credentials)?;
         let controls = Controls::prepare(setup, &mut config)?;
         let apiserver = assembly::api::start(&plan.settings.api, &supervisor, config).await?;
@@ -102,11 +111,12 @@ impl TestCluster {
         let (tls, router) = (credentials.server()?, running.router.clone());
         let connector = client::connector(apiserver.router());
         assembly::api::serve(&stage, apiserver, listener, tls, router);
-        preload(plan, &connector).await?;
+        preload(plan, &manifests, &connector).await?;
+        running.faults.check_all().map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
         running.states.keep().await?;
         // The report is about the test, not about its start.
-        drop(running.recorder.take());
-        Ok(Self { server, kubeconfig, controller_kubeconfig, running, supervisor })
+        running.recorder.restart();
+        Ok(Self { server, kubeconfig, controller_kubeconfig, running, webhooks, supervisor })
     }
 
     /// Waits until a part has failed for good.
@@ -147,19 +157,18 @@ fn configure(
 }
 
 /// Applies the manifests, and settles the controller's rights.
-async fn preload(plan: &Plan, connector: &Connector) -> anyhow::Result<()> {
+async fn preload(plan: &Plan, all: &[Manifest], connector: &Connector) -> anyhow::Result<()> {
     let admin = admin(connector);
-    if !plan.manifests.is_empty() {
-        manifests::apply(connector, &plan.manifests, APPLY_TIMEOUT).await?;
+    if !all.is_empty() {
+        manifests::apply(connector, all, APPLY_TIMEOUT).await?;
     }
-    for name in plan.manifests.iter().filter_map(settings::manifests::Manifest::definition) {
+    for name in all.iter().filter_map(Manifest::definition) {
         manifests::until_served(&admin, name).await?;
     }
-    let Some(account) = &plan.options.controller_account else {
-        return grant_everything(&admin)
-            .await
-            .context("cannot give the controller its permissions");
-    };
+    if !plan.is_restricted {
+        grant_everything(&admin).await.context("cannot give the controller its permissions")?;
+    }
+    let Some(account) = &plan.options.controller_account else { return Ok(()) };
     let accounts: Api<ServiceAccount> = Api::namespaced(admin, &account.namespace);
     if accounts.get_opt(&account.name).await?.is_none() {
         anyhow::bail!(Usage(format!(

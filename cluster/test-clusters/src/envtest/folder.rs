@@ -1,44 +1,55 @@
 //! The folder of links that a suite starts its programs from.
 //!
-//! Its name is a hash of the links' targets. So a folder in use never changes: another binary, or the same one at
+//! Its name is a hash of the links' targets and the version. So a folder in use never changes: another binary, or the same one at
 //! another place, gets a folder of its own.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use aws_lc_rs::digest;
+use base::version::Minor;
 use data_encoding::HEXLOWER;
 
-/// Tells the programs that they belong to a suite.
+/// Tells the programs that they belong to a suite, and has their version of Kubernetes.
 const MARKER: &str = ".coracle-envtest";
+/// `setup-envtest` accepts a folder only with all three programs.
+const NO_KUBECTL: &str =
+    "#!/bin/sh\necho 'kubectl was not in PATH when `coracle envtest` ran' >&2\nexit 127\n";
 
-/// Makes the folder, and prints its path.
-pub fn run() -> anyhow::Result<()> {
-    // envtest would hide the server's refusal of a wrong value.
-    super::suite::chosen_level()?;
+/// Makes the folder, and returns its path.
+pub fn prepare(version: Minor) -> anyhow::Result<PathBuf> {
     let program = std::env::current_exe().and_then(fs::canonicalize);
     let program = program.context("cannot find this program's own file")?;
     let mut links = vec![("etcd", program.clone()), ("kube-apiserver", program)];
     links.extend(kubectl().map(|kubectl| ("kubectl", kubectl)));
-    let folder = cache()?.join("coracle/envtest").join(name_of(&links));
-    [folder.clone(), folder.join("k8s").join(release())]
+    let folder = cache()?.join("coracle/envtest").join(name_of(&links, version));
+    [folder.clone(), folder.join("k8s").join(release(version))]
         .iter()
-        .try_for_each(|directory| fill(directory, &links))
+        .try_for_each(|directory| fill(directory, &links, version))
         .with_context(|| {
             format!("cannot create {}; choose another place with $XDG_CACHE_HOME", folder.display())
         })?;
-    let line = [folder.as_os_str().as_encoded_bytes(), b"\n"].concat();
-    io::stdout().write_all(&line).context("cannot print the folder")
+    Ok(folder)
 }
 
 /// True if this process was started by a path into such a folder.
 pub fn is_origin() -> bool {
-    let called = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
+    marker().is_some()
+}
+
+/// The version of the folder that this process was started from.
+pub fn version() -> Option<Minor> {
+    fs::read_to_string(marker()?).ok()?.parse().ok()
+}
+
+fn marker() -> Option<PathBuf> {
+    let called = PathBuf::from(std::env::args_os().next()?);
     // A bare name was found on PATH, and says nothing about the working directory.
-    called.components().count() > 1 && called.with_file_name(MARKER).exists()
+    Some(called.with_file_name(MARKER))
+        .filter(|marker| called.components().count() > 1 && marker.exists())
 }
 
 fn cache() -> anyhow::Result<PathBuf> {
@@ -57,27 +68,40 @@ fn kubectl() -> Option<PathBuf> {
     std::env::split_paths(&path).map(|directory| directory.join("kubectl")).find(is_program)
 }
 
-fn name_of(links: &[(&str, PathBuf)]) -> String {
-    let targets: Vec<&[u8]> =
-        links.iter().map(|(_, target)| target.as_os_str().as_encoded_bytes()).collect();
+fn name_of(links: &[(&str, PathBuf)], version: Minor) -> String {
+    let version = version.to_string();
+    let targets: Vec<&[u8]> = links
+        .iter()
+        .map(|(_, target)| target.as_os_str().as_encoded_bytes())
+        .chain([version.as_bytes()])
+        .collect();
     HEXLOWER.encode(&digest::digest(&digest::SHA256, &targets.join(&0_u8)).as_ref()[..8])
 }
 
 /// The name under which fabric8's kube-api-test looks for the programs, as in `1.37.0-linux-amd64`.
-fn release() -> String {
-    let version = base::version::GIT_VERSION.trim_start_matches('v');
-    let version = version.split('+').next().unwrap_or(version);
+fn release(version: Minor) -> String {
     let fields = base::version::fields();
     let platform = fields.iter().find(|(name, ..)| *name == "platform").map(|(.., value)| value);
     let platform = platform.expect("a field of every version");
-    format!("{version}-{}", platform.replace('/', "-").replace("macos", "darwin"))
+    format!("{version}.0-{}", platform.replace('/', "-").replace("macos", "darwin"))
 }
 
 /// Any number of processes may do this at once. The directory is private, since kube-api-test puts keys there.
-fn fill(directory: &Path, links: &[(&str, PathBuf)]) -> io::Result<()> {
+fn fill(directory: &Path, links: &[(&str, PathBuf)], version: Minor) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
-    if !directory.join(MARKER).exists() {
-        File::create(directory.join(MARKER))?;
+    let add = |name: &str, text: &str, mode: u32| {
+        if directory.join(name).exists() {
+            return Ok(());
+        }
+        let mut made = tempfile::Builder::new()
+            .permissions(fs::Permissions::from_mode(mode))
+            .tempfile_in(directory)?;
+        made.write_all(text.as_bytes())?;
+        made.into_temp_path().persist(directory.join(name)).map_err(|failure| failure.error)
+    };
+    add(MARKER, &version.to_string(), 0o600)?;
+    if links.iter().all(|(name, _)| *name != "kubectl") {
+        add("kubectl", NO_KUBECTL, 0o700)?;
     }
     for (name, target) in links {
         let link = directory.join(name);

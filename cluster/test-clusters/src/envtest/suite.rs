@@ -1,18 +1,24 @@
 //! The servers of a suite: their end with it, and the level that `CORACLE_ENVTEST` chooses.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
 use apiserver::access::{DefaultRoles, Mode};
+use base::version::Minor;
 use clap::ValueEnum;
 use local::exit::Usage;
+use settings::kubernetes_version::KubernetesVersion;
 use tempfile::TempDir;
 
 use super::folder;
 use crate::cluster::{Controls, Level, Setup};
+use crate::seeds::{self, Order};
 
 const VARIABLE: &str = "CORACLE_ENVTEST";
+/// Names the directory that has the order of `coracle envtest COMMAND`, and gets the outcomes.
+pub(super) const DIRECTORY_VARIABLE: &str = "CORACLE_INTERNAL_SUITE";
+pub(super) const ORDER: &str = "order.json";
 /// A few round trips between kube-apiserver and etcd on a busy machine.
 const HEAD_START: Duration = Duration::from_millis(20);
 
@@ -22,16 +28,26 @@ pub fn end_with_suite() -> anyhow::Result<()> {
     if folder::is_origin() { run::host::parent::end_with_parent() } else { Ok(()) }
 }
 
-/// Suites count on their controller to see a pod's `deletionTimestamp` before the pod goes, and to have acted on a
-/// write by the time that they have listed something. Upstream's slower answers leave it the time.
+/// Suites count on their controller to see a pod's `deletionTimestamp` before the pod goes. Upstream's slower
+/// writes leave it the time.
 pub fn head_start() -> Duration {
     if folder::is_origin() { HEAD_START } else { Duration::ZERO }
+}
+
+/// The version of this API server. For a suite, its variable and then its folder stand in for the flag.
+pub fn version(flag: KubernetesVersion) -> Result<Option<Minor>, Usage> {
+    if folder::is_origin() {
+        Ok(flag.for_tests()?.or_else(folder::version))
+    } else {
+        Ok(flag.kubernetes_version)
+    }
 }
 
 /// The level of this API server. `None` is a plain one, without the controls of a test cluster.
 pub fn level() -> Result<Option<Level>, Usage> {
     if folder::is_origin() {
-        return chosen_level();
+        let is_ordered = std::env::var_os(DIRECTORY_VARIABLE).is_some();
+        return Ok(chosen_level()?.or(is_ordered.then_some(Level::Api)));
     }
     if std::env::var_os(VARIABLE).is_some_and(|value| !value.is_empty()) {
         tracing::warn!("{VARIABLE} has no effect outside of the folder of `coracle envtest`");
@@ -70,5 +86,12 @@ pub fn prepare(
     let mut setup = Setup::new(level, defaults, directory.path().to_owned());
     // No flag names the authority, and Go's clients accept the certificate in its place.
     setup.root_ca = Some(base::textfile::read(serving_certificate)?);
+    if let Some(suite) = std::env::var_os(DIRECTORY_VARIABLE).map(PathBuf::from) {
+        let order: Order = seeds::read(&suite.join(ORDER))?;
+        order.patience.into_iter().for_each(|patience| setup.faults.polls.be_patient(patience));
+        let (file, _) = tempfile::NamedTempFile::new_in(suite)?.keep()?;
+        file.lock()?;
+        (setup.rules, setup.outcome_file) = (Some(order.rules), Some(file));
+    }
     Ok((Controls::prepare(setup, config)?, directory))
 }

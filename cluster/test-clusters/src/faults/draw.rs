@@ -16,6 +16,8 @@ const MOST_RULES: u64 = 8;
 const MAX_OCCASIONS: u64 = 4;
 /// Lots of a watch that lags throughout. It is one rule, where other faults have one for each occasion.
 const STEADY_LAG_LOTS: u64 = 16;
+/// Changes that a stale list misses.
+const BEHIND: usize = 3;
 /// Faults in leader election and in events only slow a run down.
 const SPARED: [&str; 3] = ["leases.coordination.k8s.io", "events", "events.events.k8s.io"];
 
@@ -55,7 +57,25 @@ pub fn draw(seed: u64, sites: &[(Site, u64)], excluded: &[Fault]) -> Vec<FaultRu
     candidates.retain(|(_, rule)| !excluded.contains(&rule.fault));
     candidates.sort_by_key(|(lot, _)| *lot);
     let wanted = FEWEST_RULES + hash(seed, "rules", 0) % (MOST_RULES - FEWEST_RULES + 1);
-    candidates.into_iter().take(wanted as usize).map(|(_, rule)| rule).collect()
+    let mut drawn =
+        Vec::from_iter(candidates.into_iter().take(wanted as usize).map(|(_, rule)| rule));
+    // An informer's first streaming list is consistent, so a run without faults has no site for the later ones.
+    let expiring = drawn
+        .iter()
+        .filter(|rule| rule.fault == Fault::Expire && !excluded.contains(&Fault::StaleList));
+    let stale = |rule: &FaultRule| FaultRule {
+        fault: Fault::StaleList,
+        nth: None,
+        behind: Some(BEHIND),
+        ..rule.clone()
+    };
+    let stale = Vec::from_iter(expiring.map(stale));
+    for rule in stale {
+        if !drawn.contains(&rule) {
+            drawn.push(rule);
+        }
+    }
+    drawn
 }
 
 fn rule(fault: Fault, site: &Site) -> FaultRule {
@@ -63,7 +83,8 @@ fn rule(fault: Fault, site: &Site) -> FaultRule {
         verb: (site.occasion != Occasion::Event).then(|| site.verb.clone()),
         resource: Some(site.resource.clone()),
         duration: matches!(fault, Fault::Delay | Fault::Lag).then(|| "1s".to_owned()),
-        behind: (fault == Fault::StaleList).then_some(3),
+        behind: (fault == Fault::StaleList).then_some(BEHIND),
+        shared: site.is_shared.then_some(true),
         ..FaultRule::new(fault)
     }
 }
@@ -83,7 +104,7 @@ mod tests {
     use crate::faults::rule::tests::rule as parsed;
 
     fn site(occasion: Occasion, verb: &str, resource: &str, count: u64) -> (Site, u64) {
-        (Site { occasion, verb: verb.into(), resource: resource.into() }, count)
+        (Site { occasion, verb: verb.into(), resource: resource.into(), is_shared: false }, count)
     }
 
     /// The sites of a small operator.
@@ -131,7 +152,8 @@ mod tests {
         for seed in 1..=10 {
             let mut kept = draw(seed, &more, &[Fault::Crash]);
             kept.retain(|rule| rule.resource.as_deref() != Some("nodes"));
-            assert!(draw(seed, &operator(), &[Fault::Crash]).starts_with(&kept));
+            let before = draw(seed, &operator(), &[Fault::Crash]);
+            assert!(kept.iter().all(|rule| before.contains(rule)));
             assert!(kept.iter().all(|rule| rule.fault != Fault::Crash));
         }
     }

@@ -6,20 +6,25 @@ use std::time::SystemTime;
 
 use apiserver::intercept::{Before, BeforeEvent, Injector, Request, WatchEnd};
 use async_trait::async_trait;
-use findings::Findings;
+use findings::{Findings, Refusals};
 use resources::Status;
-use resources::status::{Reason, ResourceName, Target};
+use resources::resource::Resource;
+use resources::status::Reason;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
+use super::polls::Polls;
 use super::rule::{Fault, FaultRule, Occasion, is_well_formed, resource_of};
+use super::{rival, served};
 use crate::report::Recorder;
-use crate::rules::{Rule, RuleBook};
+use crate::rules::RuleBook;
 
 /// Rules that are remembered as fired; a suite can set new ones without end.
 const MAX_FIRED: usize = 4096;
 /// Sites that are counted; a client can make up resources.
 const MAX_SITES: usize = 4096;
+/// Seconds, as upstream's limit of requests in flight asks for.
+const RETRY_AFTER: u32 = 1;
 
 /// A request to kill the controller, which is answered once it is dead.
 pub type Crash = oneshot::Sender<()>;
@@ -41,6 +46,15 @@ pub struct Site {
     pub verb: String,
     /// As a rule names it.
     pub resource: String,
+    /// True if the user is not the controller's own, and so may be the test too.
+    pub is_shared: bool,
+}
+
+/// The running cluster, as far as faults need it.
+pub struct Surroundings {
+    pub recorder: Recorder,
+    pub admin: kube::Client,
+    pub resources: Box<dyn Fn() -> Vec<Arc<Resource>> + Send + Sync>,
 }
 
 /// A rule in force, with the number of occasions that it has selected.
@@ -56,7 +70,8 @@ pub struct Faults {
     controller: String,
     crashes: Option<mpsc::Sender<Crash>>,
     state: Mutex<State>,
-    recorder: OnceLock<Recorder>,
+    surroundings: OnceLock<Surroundings>,
+    pub polls: Polls,
 }
 
 #[derive(Default)]
@@ -66,43 +81,48 @@ struct State {
     sites: BTreeMap<Site, u64>,
 }
 
-/// A rule in a cluster that has not started the controller.
-#[derive(Deserialize)]
-#[serde(transparent)]
-struct WithoutCrash(FaultRule);
-
-impl Rule for WithoutCrash {
-    fn check(&self, findings: &mut Findings) {
-        self.0.check(findings);
-        if self.0.fault == Fault::Crash {
-            let reason =
-                "a crash needs a controller that `coracle run --controller CMD` has started";
-            findings.refuse("fault", reason);
-        }
-    }
-}
-
 impl Faults {
     /// Without `crashes`, rules for a crash are refused.
     pub fn new(controller: String, crashes: Option<mpsc::Sender<Crash>>) -> Arc<Self> {
-        Arc::new(Self { controller, crashes, state: Mutex::default(), recorder: OnceLock::new() })
+        let (state, surroundings, polls) = Default::default();
+        Arc::new(Self { controller, crashes, state, surroundings, polls })
     }
 
-    /// Tells the report of each fault that fires. The first recorder stays.
-    pub fn report_to(&self, recorder: &Recorder) {
-        self.recorder.get_or_init(|| recorder.clone());
+    /// The first call counts.
+    pub fn attach(&self, surroundings: Surroundings) {
+        self.surroundings.get_or_init(|| surroundings);
     }
 
     /// Adds the list `faults`.
     pub fn add_to(self: &Arc<Self>, book: &mut RuleBook) {
-        let faults = self.clone();
-        if self.crashes.is_some() {
-            book.add("faults", move |rules: Vec<FaultRule>| faults.set(rules));
-        } else {
-            book.add("faults", move |rules: Vec<WithoutCrash>| {
-                faults.set(rules.into_iter().map(|rule| rule.0).collect());
-            });
+        let (checker, faults) = (self.clone(), self.clone());
+        book.add_checked(
+            "faults",
+            move |rule, findings| checker.check(rule, findings),
+            move |rules| faults.set(rules),
+        );
+    }
+
+    /// Checks the rules in force again, for definitions that have come since.
+    pub fn check_all(&self) -> Result<(), Refusals> {
+        let mut findings = Findings::default();
+        for (index, tally) in self.state().rules.iter().enumerate() {
+            let mut own = Findings::default();
+            self.check(&tally.rule, &mut own);
+            findings.include(&format!("faults[{index}]"), own);
         }
+        findings.finish().map(drop)
+    }
+
+    fn check(&self, rule: &FaultRule, findings: &mut Findings) {
+        if rule.fault == Fault::Crash && self.crashes.is_none() {
+            findings.refuse(
+                "fault",
+                "a crash needs a controller that `coracle run --controller CMD` has started",
+            );
+        }
+        let resources = self.surroundings.get().map(|around| (around.resources)());
+        served::check(rule, &resources.unwrap_or_else(resources::resource::builtin), findings);
     }
 
     /// Replaces all rules. They count from now on, also on the watches that are open.
@@ -119,14 +139,15 @@ impl Faults {
     /// A warning for each rule in force that has not fired.
     pub fn idle(&self) -> Vec<String> {
         let warning = |Tally { rule, selected, .. }: &Tally| {
+            let own = if rule.is_shared() { "the suite" } else { &self.controller };
             let (user, occasions) =
-                (rule.user.as_ref().unwrap_or(&self.controller), rule.fault.occasion().plural());
+                (rule.user.as_deref().unwrap_or(own), rule.fault.occasion().plural());
             format!("the rule {rule} never fired; it selected {selected} {occasions} of {user}")
         };
         self.state().rules.iter().filter(|tally| !tally.has_fired).map(warning).collect()
     }
 
-    /// The number of the controller's occasions at each site, whether or not a rule selected them.
+    /// The number of occasions at each site, whether or not a rule selected them.
     pub fn sites(&self) -> Vec<(Site, u64)> {
         self.state().sites.clone().into_iter().collect()
     }
@@ -135,44 +156,74 @@ impl Faults {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts the occasions, and offers each rule that hits one to `apply`, which returns false if an earlier
-    /// rule has taken its place.
-    fn meet(
-        &self,
-        occasions: &[Occasion],
-        request: &Request,
-        mut apply: impl FnMut(&FaultRule) -> bool,
-    ) {
+    /// Counts the occasions, and returns the rules that hit one.
+    fn meet(&self, occasions: &[Occasion], request: &Request) -> Vec<Arc<FaultRule>> {
         let mut state = self.state();
-        let State { rules, fired, sites } = &mut *state;
-        let resource = resource_of(request);
-        if request.user == self.controller && is_well_formed(&resource) {
+        let State { rules, sites, .. } = &mut *state;
+        let (resource, is_shared) = (resource_of(request), request.user != self.controller);
+        if is_well_formed(&resource) && !(is_shared && is_tests_read(request)) {
             for &occasion in occasions {
-                let site =
-                    Site { occasion, verb: request.verb.clone(), resource: resource.clone() };
+                let site = Site {
+                    occasion,
+                    verb: request.verb.clone(),
+                    resource: resource.clone(),
+                    is_shared,
+                };
                 if sites.len() < MAX_SITES || sites.contains_key(&site) {
                     *sites.entry(site).or_default() += 1;
                 }
             }
         }
-        for tally in rules {
-            let rule = &tally.rule;
-            if !occasions.contains(&rule.fault.occasion())
-                || !rule.selects(request, &self.controller)
-            {
-                continue;
-            }
+        let selecting = rules.iter_mut().filter(|Tally { rule, .. }| {
+            occasions.contains(&rule.fault.occasion())
+                && rule.selects(request, &self.controller)
+                && !(rule.is_shared() && is_tests_read(request))
+        });
+        let hits = selecting.filter_map(|tally| {
             tally.selected += 1;
-            if rule.hits(tally.selected) && apply(rule) {
-                if !std::mem::replace(&mut tally.has_fired, true) && fired.len() < MAX_FIRED {
-                    fired.push(FaultRule::clone(rule));
-                }
-                if let Some(recorder) = self.recorder.get() {
-                    let (rule, request) = (rule.clone(), request.clone());
-                    recorder.fault(&Fired { at: SystemTime::now(), rule, request });
-                }
-            }
+            tally.rule.hits(tally.selected).then(|| tally.rule.clone())
+        });
+        hits.collect()
+    }
+
+    /// As [`Self::meet`], without the shared rules if the request may be a write of the test itself.
+    async fn meet_sparing(&self, occasions: &[Occasion], request: &Request) -> Vec<Arc<FaultRule>> {
+        let mut hits = self.meet(occasions, request);
+        let is_write = !matches!(request.verb.as_str(), "get" | "list" | "watch");
+        if is_write
+            && hits.iter().any(|rule| rule.is_shared())
+            && !self.polls.is_test_waiting().await
+        {
+            hits.retain(|rule| !rule.is_shared());
         }
+        hits
+    }
+
+    fn fire(&self, rule: Arc<FaultRule>, request: &Request) {
+        let mut state = self.state();
+        let State { rules, fired, .. } = &mut *state;
+        let tally = rules.iter_mut().find(|tally| Arc::ptr_eq(&tally.rule, &rule));
+        if tally.is_none_or(|tally| !std::mem::replace(&mut tally.has_fired, true))
+            && fired.len() < MAX_FIRED
+        {
+            fired.push(FaultRule::clone(&rule));
+        }
+        drop(state);
+        let has_failed = matches!(
+            rule.fault,
+            Fault::Conflict | Fault::Throttle | Fault::Error | Fault::LostAnswer
+        );
+        self.polls.note_fault(request, has_failed);
+        if let Some(around) = self.surroundings.get() {
+            around.recorder.fault(&Fired { at: SystemTime::now(), rule, request: request.clone() });
+        }
+    }
+
+    async fn change_meanwhile(&self, request: &Request) -> bool {
+        let Some(around) = self.surroundings.get() else { return false };
+        let (admin, request) = (around.admin.clone(), request.clone());
+        // A task of its own ends the change even if the client leaves.
+        tokio::spawn(async move { rival::change(&admin, &request).await }).await.unwrap_or(false)
     }
 
     async fn crash(&self) {
@@ -184,66 +235,69 @@ impl Faults {
     }
 }
 
+/// True for the reads that no informer makes.
+fn is_tests_read(request: &Request) -> bool {
+    matches!(request.verb.as_str(), "get" | "list") && !request.may_be_stale
+}
+
 #[async_trait]
 impl Injector for Faults {
-    fn before(&self, request: &Request) -> Before {
+    async fn admit(&self, request: &Request) {
+        self.polls.admit(request, request.user != self.controller).await;
+    }
+
+    async fn before(&self, request: &Request) -> Before {
         let mut occasions = vec![Occasion::Request];
         occasions.extend(request.has_precondition.then_some(Occasion::Precondition));
-        occasions.extend(request.takes_any_version.then_some(Occasion::AnyVersion));
-        let mut before = Before::default();
-        self.meet(&occasions, request, |rule| {
-            if rule.fault == Fault::Delay {
-                before.delay += rule.duration();
-            } else if before.refusal.is_some() {
-                return false;
-            } else if rule.fault == Fault::StaleList {
-                before.behind = before.behind.max(rule.behind.unwrap_or(1));
-            } else {
-                before.refusal = Some(refusal(rule, request));
+        occasions.extend(request.may_be_stale.then_some(Occasion::AnyVersion));
+        let (mut before, mut is_decided) = (Before::default(), false);
+        for rule in self.meet_sparing(&occasions, request).await {
+            let delay = rule.duration();
+            match rule.fault {
+                Fault::Delay => {}
+                _ if is_decided => continue,
+                Fault::StaleList => before.behind = before.behind.max(rule.behind.unwrap_or(1)),
+                // The server then refuses the write by itself.
+                Fault::Conflict if self.change_meanwhile(request).await => is_decided = true,
+                Fault::Conflict => continue,
+                _ => (before.refusal, is_decided) = (Some(refusal(&rule)), true),
             }
-            true
-        });
+            self.fire(rule, request);
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
+            }
+        }
         before
     }
 
     async fn stored(&self, request: &Request) -> Option<Status> {
-        let mut hits = Vec::new();
-        self.meet(&[Occasion::Stored], request, |rule| {
-            hits.push(rule.fault);
-            true
-        });
-        if hits.contains(&Fault::Crash) {
+        let hits = self.meet_sparing(&[Occasion::Stored], request).await;
+        hits.iter().for_each(|rule| self.fire(rule.clone(), request));
+        let has = |fault| hits.iter().any(|rule| rule.fault == fault);
+        if has(Fault::Crash) {
             self.crash().await;
         }
-        hits.contains(&Fault::LostAnswer).then(Status::request_timeout)
+        has(Fault::LostAnswer).then(Status::request_timeout)
     }
 
     fn event(&self, watch: &Request) -> BeforeEvent {
         let mut before = BeforeEvent::default();
-        self.meet(&[Occasion::Event], watch, |rule| {
-            if rule.fault == Fault::Lag {
-                before.lag = before.lag.max(rule.duration());
-            } else if before.end.is_some() {
-                return false;
-            } else if rule.fault == Fault::Cut {
-                before.end = Some(WatchEnd::Cut);
-            } else {
-                before.end = Some(WatchEnd::Expired);
+        for rule in self.meet(&[Occasion::Event], watch) {
+            match rule.fault {
+                Fault::Lag => before.lag = before.lag.max(rule.duration()),
+                _ if before.end.is_some() => continue,
+                Fault::Cut => before.end = Some(WatchEnd::Cut),
+                _ => before.end = Some(WatchEnd::Expired),
             }
-            true
-        });
+            self.fire(rule, watch);
+        }
         before
     }
 }
 
-/// The answer of a conflict, a throttle or an error, in upstream's words. With `Retry-After` client-go tries
-/// again by itself, so only a rule that asks for the header has it.
-fn refusal(rule: &FaultRule, request: &Request) -> Status {
+/// The answer of a throttle or an error, in upstream's words. With `Retry-After` client-go tries again by itself.
+fn refusal(rule: &FaultRule) -> Status {
     let status = match (rule.fault, rule.code) {
-        (Fault::Conflict, _) => {
-            let resource = ResourceName { group: &request.group, plural: &request.resource };
-            Status::modified(Target::new(resource, &request.name))
-        }
         (Fault::Throttle, _) => {
             Status::new(429, Reason::TooManyRequests, "Too many requests, please try again later.")
         }
@@ -253,7 +307,7 @@ fn refusal(rule: &FaultRule, request: &Request) -> Status {
         (_, Some(504)) => Status::request_timeout(),
         _ => Status::internal("etcdserver: leader changed"),
     };
-    match rule.retry_after {
+    match rule.retry_after.or((rule.fault == Fault::Throttle).then_some(RETRY_AFTER)) {
         Some(seconds) => status.retry_after(seconds),
         None => status,
     }
@@ -266,20 +320,45 @@ mod tests {
     use super::*;
     use crate::faults::rule::tests::{request, rule};
 
-    #[test]
-    fn a_conflict_waits_for_a_write_with_a_version_and_the_first_refusal_wins() {
+    async fn code(faults: &Faults, request: &Request) -> Option<u16> {
+        faults.before(request).await.refusal.map(|status| status.code)
+    }
+
+    #[tokio::test]
+    async fn each_rule_counts_the_controllers_requests_and_the_first_refusal_wins() {
         let faults = Faults::new("controller".into(), None);
-        faults.set(vec![rule("{fault: conflict}"), rule("{fault: throttle, nth: 2, times: 2}")]);
-        let code = |request: &Request| faults.before(request).refusal.map(|status| status.code);
-        let blind = request("update", "");
-        let versioned = Request { has_precondition: true, ..blind.clone() };
-        let other = Request { user: "admin".into(), ..versioned.clone() };
-        let codes = [&other, &blind, &versioned, &versioned, &versioned].map(code);
-        assert_eq!(codes, [None, None, Some(409), Some(429), None]);
+        faults
+            .set(vec![rule("{fault: error, nth: 2}"), rule("{fault: throttle, nth: 2, times: 2}")]);
+        let own = request("update", "");
+        let other = Request { user: "admin".into(), ..own.clone() };
+        for (request, expected) in
+            [(&other, None), (&own, None), (&own, Some(500)), (&own, Some(429)), (&own, None)]
+        {
+            assert_eq!(code(&faults, request).await, expected);
+        }
         let fired = Vec::from_iter(faults.fired().iter().map(|rule| rule.fault));
-        assert_eq!(fired, [Fault::Conflict, Fault::Throttle]);
-        let counts = Vec::from_iter(faults.sites().into_iter().map(|(site, n)| (site.occasion, n)));
-        assert_eq!(counts, [(Occasion::Request, 4), (Occasion::Precondition, 3)]);
+        assert_eq!(fired, [Fault::Error, Fault::Throttle]);
+        let counts =
+            Vec::from_iter(faults.sites().into_iter().map(|(site, n)| (site.is_shared, n)));
+        assert_eq!(counts, [(false, 4), (true, 1)]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_shared_rule_spares_the_tests_reads_and_the_writes_that_it_waits_for() {
+        let faults = Faults::new("controller".into(), None);
+        faults.set(vec![rule("{fault: error, shared: true, times: always}")]);
+        let [read, write, watch] = ["get", "update", "watch"]
+            .map(|verb| Request { user: "admin".into(), ..request(verb, "") });
+        for (request, expected) in [(&read, None), (&write, None), (&watch, Some(500))] {
+            assert_eq!(code(&faults, request).await, expected, "{request:?}");
+        }
+        let test = async {
+            for _ in 0..5 {
+                faults.admit(&read).await;
+                tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+            }
+        };
+        assert_eq!(tokio::join!(code(&faults, &write), test).0, Some(500));
     }
 
     #[test]

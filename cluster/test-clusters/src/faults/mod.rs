@@ -3,10 +3,13 @@
 
 mod draw;
 mod injector;
+mod polls;
+mod rival;
 mod rule;
+mod served;
 mod shrink;
 
 pub use self::draw::draw;
-pub use self::injector::{Crash, Faults, Fired, Site};
+pub use self::injector::{Crash, Faults, Fired, Site, Surroundings};
 pub use self::rule::{Fault, FaultRule, Occasion};
 pub use self::shrink::shrink;

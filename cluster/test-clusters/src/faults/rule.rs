@@ -34,7 +34,7 @@ pub enum Occasion {
     Request,
     /// A write that names a resourceVersion.
     Precondition,
-    /// A list with `resourceVersion=0`.
+    /// A list, or a watch with initial events, that accepts an earlier state.
     AnyVersion,
     /// A write that changed the store.
     Stored,
@@ -75,7 +75,7 @@ impl Occasion {
         match self {
             Self::Request => &VERBS,
             Self::Precondition => &["update", "patch", "delete"],
-            Self::AnyVersion => &["list"],
+            Self::AnyVersion => &["list", "watch"],
             Self::Stored => &WRITES,
             Self::Event => &["watch"],
         }
@@ -85,7 +85,7 @@ impl Occasion {
         match self {
             Self::Request => "requests",
             Self::Precondition => "writes with a resourceVersion",
-            Self::AnyVersion => "lists with resourceVersion=0",
+            Self::AnyVersion => "lists that accept an earlier state",
             Self::Stored => "stored writes",
             Self::Event => "watch events",
         }
@@ -99,6 +99,8 @@ pub struct FaultRule {
     pub fault: Fault,
     /// By default the controller's.
     pub user: Option<String>,
+    /// True for a controller with the test's credentials: all other users are selected, and the test is spared.
+    pub shared: Option<bool>,
     pub verb: Option<String>,
     /// `PLURAL[.GROUP][/SUBRESOURCE]`; the subresource `*` is any or none.
     pub resource: Option<String>,
@@ -125,6 +127,7 @@ impl FaultRule {
         Self {
             fault,
             user: None,
+            shared: None,
             verb: None,
             resource: None,
             namespace: None,
@@ -139,6 +142,10 @@ impl FaultRule {
         }
     }
 
+    pub fn is_shared(&self) -> bool {
+        self.shared == Some(true)
+    }
+
     pub fn selects(&self, request: &Request, controller: &str) -> bool {
         let fits = |pattern: &Option<String>, text: &str| match pattern.as_deref() {
             None => true,
@@ -146,7 +153,11 @@ impl FaultRule {
                 pattern.strip_suffix('*').map_or(pattern == text, |start| text.starts_with(start))
             }
         };
-        self.user.as_deref().unwrap_or(controller) == request.user
+        let is_of_user = match &self.user {
+            Some(user) => *user == request.user,
+            None => self.is_shared() != (request.user == controller),
+        };
+        is_of_user
             && self.verb.as_ref().is_none_or(|verb| *verb == request.verb)
             && self.resource.as_ref().is_none_or(|resource| is_resource(resource, request))
             && fits(&self.namespace, &request.namespace)
@@ -179,6 +190,9 @@ impl FaultRule {
         }
         if self.user.as_ref().is_some_and(|user| user.is_empty() || user.contains('*')) {
             findings.refuse("user", "name one user, or leave the field out for the controller");
+        }
+        if self.is_shared() && (self.fault == Fault::Crash || self.verb.as_deref() == Some("get")) {
+            findings.refuse("shared", "a crash or a failed get would hit the test too; remove it");
         }
         if self.resource.as_ref().is_some_and(|resource| !is_well_formed(resource)) {
             let form = "write a plural in lower case, as in pods, deployments.apps or jobs/status";
@@ -250,7 +264,8 @@ impl std::fmt::Display for FaultRule {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{{fault: {}", self.fault.name())?;
         let fields = serde_json::to_value(self).map_err(|_| std::fmt::Error)?;
-        let aim = ["user", "verb", "resource", "namespace", "name", "nth", "every", "times"];
+        let aim =
+            ["user", "shared", "verb", "resource", "namespace", "name", "nth", "every", "times"];
         for name in aim.into_iter().chain(["duration", "code", "retryAfter", "behind"]) {
             match (name, &fields[name]) {
                 (_, Value::Null) => {}
@@ -334,6 +349,7 @@ pub(super) mod tests {
             ("{fault: error, resource: Pods}", "resource"),
             ("{fault: error, resource: pods/}", "resource"),
             ("{fault: error, user: '*'}", "user"),
+            ("{fault: error, verb: get, shared: true}", "shared"),
             ("{fault: error, name: '*-web'}", "name"),
             ("{fault: error, nth: 0}", "nth"),
             ("{fault: error, times: often}", "times"),
@@ -353,6 +369,7 @@ pub(super) mod tests {
         for (selectors, subresource, expected) in [
             ("", "status", true),
             ("user: admin", "", false),
+            ("shared: true", "", false),
             ("verb: patch", "", false),
             ("resource: deployments", "", true),
             ("resource: deployments", "status", false),

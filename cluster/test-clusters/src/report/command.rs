@@ -1,6 +1,6 @@
 //! `coracle test report` and `coracle test quiet`, and the file of `coracle run --report`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -94,7 +94,7 @@ pub struct ReportFile {
 }
 
 impl ReportFile {
-    /// A value parser for clap. It looks at the directory too, so that no suite runs in vain.
+    /// A value parser for clap.
     pub fn parse(text: &str) -> Result<Self, String> {
         let path = PathBuf::from(text);
         let form = match path.extension().and_then(|extension| extension.to_str()) {
@@ -104,16 +104,24 @@ impl ReportFile {
             Some("yaml" | "yml") => Form::Role,
             _ => return Err("end the name in .html, .json, .txt, or .yaml for the role".to_owned()),
         };
-        let directory = base::file::parent(&path);
-        if !directory.is_dir() {
-            return Err(format!("{} is not a directory; create it first", directory.display()));
-        }
-        Ok(Self { path, form })
+        Ok(Self { path: output_file(text)?, form })
     }
 
     pub fn write(&self, report: &Report) -> anyhow::Result<()> {
-        let rendered = self.form.render(report)?;
-        base::file::replace(&self.path, rendered.as_bytes(), PUBLIC, Survives::ProcessCrash)
-            .with_context(|| format!("cannot write --report {}", self.path.display()))
+        write_file(&self.path, &self.form.render(report)?)
     }
+}
+
+/// A value parser for clap. It looks at the directory, so that no suite runs in vain.
+pub fn output_file(text: &str) -> Result<PathBuf, String> {
+    let directory = base::file::parent(Path::new(text));
+    match directory.is_dir() {
+        true => Ok(text.into()),
+        false => Err(format!("{} is not a directory; create it first", directory.display())),
+    }
+}
+
+pub fn write_file(path: &Path, text: &str) -> anyhow::Result<()> {
+    base::file::replace(path, text.as_bytes(), PUBLIC, Survives::ProcessCrash)
+        .with_context(|| format!("cannot write {}", path.display()))
 }

@@ -15,12 +15,12 @@ mod observed;
 mod permissions;
 mod record;
 mod recorder;
-mod role;
+pub(crate) mod role;
 mod table;
 mod text;
 
 pub use self::activity::{Activity, Busy, NotQuiet, Work};
-pub use self::command::{QuietCommand, ReportCommand, ReportFile};
-pub use self::model::Report;
+pub use self::command::{QuietCommand, ReportCommand, ReportFile, output_file, write_file};
+pub use self::model::{Action, Downtime, Refused, Report, Run};
 pub use self::recorder::Recorder;
 pub use self::text::print_summary;

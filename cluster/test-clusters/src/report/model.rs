@@ -1,7 +1,7 @@
 //! The report, in the form of its JSON. The API server makes it, and the commands render it.
 
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,12 +16,58 @@ pub struct Report {
     pub requests: Vec<Count>,
     /// The rights that users lacked.
     pub denials: Vec<Finding>,
+    #[serde(default)]
+    pub refusals: Vec<Refused>,
     pub unchanged_writes: Vec<Finding>,
     pub loops: Vec<Loop>,
     pub permissions: Vec<Permission>,
     /// In the order in which the entries ended.
     pub timeline: Vec<Entry>,
     pub dropped: Dropped,
+    /// Only in the report of a whole command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub run: Option<Run>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Run {
+    pub has_passed: bool,
+    pub verdict: String,
+    /// Repeats the run.
+    pub command: String,
+    pub downtimes: Vec<Downtime>,
+    /// Its end.
+    pub controller_log: String,
+}
+
+/// The time from an end of the controller to its restart.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Downtime {
+    pub at: f64,
+    pub seconds: f64,
+    /// `None` if a fault has killed it.
+    pub exit_code: Option<u8>,
+}
+
+/// Requests of one kind that the server has refused for their content.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refused {
+    /// Without namespace and name.
+    #[serde(flatten)]
+    pub action: Action,
+    pub code: u16,
+    /// The most for one object.
+    pub count: u64,
+    /// The last of these.
+    pub message: String,
+}
+
+impl fmt::Display for Refused {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}, {} times {}: {}", self.action, self.count, self.code, self.message)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -223,10 +269,17 @@ impl Report {
         self.users.retain(|row| row.name == user);
         self.requests.retain(|row| row.action.user == user);
         self.denials.retain(|row| row.action.user == user);
+        self.refusals.retain(|row| row.action.user == user);
         self.unchanged_writes.retain(|row| row.action.user == user);
         self.loops.retain(|row| row.user == user);
         self.permissions.retain(|row| row.user == user);
         self.timeline.retain(|row| row.action.user == user);
+    }
+
+    /// On the scale of the timeline.
+    pub fn seconds_until(&self, time: SystemTime) -> f64 {
+        let since = self.since.parse::<jiff::Timestamp>().unwrap_or_default();
+        rounded(time.duration_since(since.into()).unwrap_or_default())
     }
 
     pub(super) fn users_of(&self, kind: UserKind) -> impl Iterator<Item = &User> {

@@ -4,13 +4,17 @@ use std::time::SystemTime;
 
 use apiserver::intercept::{CLIENT_LEFT, Exchange, Request, Write};
 use bytes::Bytes;
-use objects::fields::text;
+use objects::fields::{items, text};
+use serde_json::Value;
 
 use super::fields::{self, shortened};
 use super::model::{Action, Change, ChangeKind, Entry, Outcome, Target, UserKind, rounded};
+use super::role::GROUP as RBAC;
 
 /// The user of a request that failed before it had one.
 pub(super) const UNKNOWN_USER: &str = "(unknown)";
+/// Rights in one role, from which its author gets `escalate` in their place.
+const MAX_GRANTED: usize = 10_000;
 
 pub(super) struct Observed {
     pub began: SystemTime,
@@ -33,12 +37,21 @@ impl From<Exchange> for Observed {
             Some(check) if exchange.code == 403 => Some(action(&check.right)),
             _ => None,
         };
-        // A user who may not `bind` or `escalate` passes with the rights that it grants, which no check shows.
-        let further = exchange.checks.iter().filter(|check| {
-            check.is_allowed || matches!(check.right.verb.as_str(), "bind" | "escalate")
-        });
-        let further = further.map(|check| action(&check.right));
-        let needed = further.chain([own.clone()]).chain(lacked.clone()).collect();
+        // What a role or a binding needs is taken from the object. The server asks first for the mightier verb.
+        let is_asked_first = |right: &Action| matches!(right.verb.as_str(), "bind" | "escalate");
+        let further = exchange
+            .checks
+            .iter()
+            .filter(|check| check.is_allowed)
+            .map(|check| action(&check.right));
+        let mut needed = Vec::from_iter(further.filter(|right| !is_asked_first(right)));
+        needed.extend(lacked.clone().filter(|right| right.verb != "escalate"));
+        needed.extend(exchange.writes.iter().flat_map(|write| granted(&own, write)));
+        // An informer falls back to a list when its streaming list fails.
+        needed.extend(
+            (request.verb == "watch").then(|| Action { verb: "list".to_owned(), ..own.clone() }),
+        );
+        needed.push(own.clone());
         let outcome = match exchange.code {
             _ if lacked.is_some() => Outcome::Denied,
             400.. => Outcome::Failed,
@@ -65,6 +78,47 @@ impl From<Exchange> for Observed {
         }
         Self { began: exchange.began, kind: user_kind(request), entry, needed, lacked }
     }
+}
+
+/// The rights that RBAC demands of the author of a role or a binding.
+fn granted(Action { user, target, .. }: &Action, write: &Write) -> Vec<Action> {
+    let decode = |value: &Option<Bytes>| Some(objects::object::decode(value.as_ref()?).ok()?.0);
+    let Some(object) = (target.group == RBAC).then(|| decode(&write.value)).flatten() else {
+        return Vec::new();
+    };
+    let right = |verb: &str, group: &str, resource: &str, name: &str| {
+        let [group, resource, name] = [group, resource, name].map(str::to_owned);
+        let target = Target { group, resource, name, namespace: target.namespace.clone() };
+        Action { user: user.clone(), target, verb: verb.to_owned() }
+    };
+    if target.resource.ends_with("bindings") {
+        let plural = if text(&object, "roleRef.kind") == "Role" { "roles" } else { "clusterroles" };
+        return vec![right("bind", RBAC, plural, text(&object, "roleRef.name"))];
+    }
+    if object.get("aggregationRule").is_some() {
+        return vec![right("escalate", RBAC, &target.resource, "")];
+    }
+    let mut rights = Vec::new();
+    for rule in items(&object, "rules") {
+        let list = |name| Vec::from_iter(items(rule, name).iter().filter_map(Value::as_str));
+        let names =
+            Some(list("resourceNames")).filter(|names| !names.is_empty()).unwrap_or(vec![""]);
+        let (groups, resources) = (list("apiGroups"), list("resources"));
+        let targets = groups
+            .iter()
+            .flat_map(|group| resources.iter().map(move |resource| (*group, *resource)));
+        for (group, resource) in
+            targets.chain(list("nonResourceURLs").into_iter().map(|path| ("", path)))
+        {
+            for verb in list("verbs") {
+                rights.extend(names.iter().map(|name| right(verb, group, resource, name)));
+                if rights.len() > MAX_GRANTED {
+                    return vec![right("escalate", RBAC, &target.resource, "")];
+                }
+            }
+        }
+    }
+    rights
 }
 
 pub(super) fn action(request: &Request) -> Action {

@@ -2,7 +2,7 @@
 //! exact when it drops its oldest entries.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::SystemTime;
 
 use jiff::Timestamp;
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::loops::Loops;
 use super::model::{
-    Action, Count, Dropped, Entry, Field, Finding, Numbers, Outcome, Report, Target, User,
+    Action, Count, Dropped, Entry, Field, Finding, Numbers, Outcome, Refused, Report, Target, User,
     UserKind, rounded,
 };
 use super::observed::Observed;
@@ -28,6 +28,8 @@ pub(super) struct Record {
     users: BTreeMap<String, UserKind>,
     counts: Table<Action, Numbers>,
     denials: Table<Action, u64>,
+    /// By request and status code, with the last message.
+    refusals: Table<(Action, u16), (u64, String)>,
     unchanged: Table<Action, u64>,
     permissions: Permissions,
     loops: Loops,
@@ -43,6 +45,7 @@ impl Record {
             users: BTreeMap::new(),
             counts: Table::default(),
             denials: Table::default(),
+            refusals: Table::default(),
             unchanged: Table::default(),
             permissions: Permissions::default(),
             loops: Loops::default(),
@@ -50,6 +53,18 @@ impl Record {
             timeline_bytes: 0,
             dropped_entries: 0,
         }
+    }
+
+    /// A record that follows this one, and still knows the namespaces and roles that clients have made.
+    pub fn next(&self, since: SystemTime) -> Self {
+        Self { permissions: self.permissions.next(), ..Self::new(since) }
+    }
+
+    pub fn verbs_of(&self, user: &str) -> BTreeSet<String> {
+        let rows = self.counts.rows.range(Action { user: user.to_owned(), ..Action::default() }..);
+        rows.take_while(|(action, _)| action.user == user)
+            .map(|(action, _)| action.verb.clone())
+            .collect()
     }
 
     pub fn add(&mut self, Observed { began, kind, mut entry, needed, lacked }: Observed) {
@@ -67,7 +82,21 @@ impl Record {
             increment(&mut self.denials, right);
         }
         if kind != UserKind::BuiltIn {
+            entry
+                .changes
+                .iter()
+                .for_each(|change| self.permissions.note(&entry.action.user, change));
             needed.into_iter().for_each(|right| self.permissions.add(right));
+            // A controller meets 404 and 409 whenever its cache lags.
+            if let (Outcome::Failed, Some(code @ (400 | 403 | 405 | 413 | 415 | 422 | 500))) =
+                (entry.outcome, entry.code)
+                && entry.faults.is_empty()
+                && !entry.message.contains("because it is being terminated")
+                && let Some((count, message)) = self.refusals.row((entry.action.clone(), code))
+            {
+                *count += 1;
+                message.clone_from(&entry.message);
+            }
             if entry.outcome == Outcome::Unchanged {
                 increment(&mut self.unchanged, entry.action.clone());
             }
@@ -124,6 +153,8 @@ impl Record {
                 .map(|(action, &numbers)| Count { action: action.clone(), numbers })
                 .collect(),
             denials: findings(&self.denials),
+            refusals: self.refusals(),
+            run: None,
             unchanged_writes: findings(&self.unchanged),
             loops,
             permissions: self.permissions.list(),
@@ -132,11 +163,34 @@ impl Record {
                 entries: self.dropped_entries,
                 resources: self.counts.refused,
                 findings: self.denials.refused
+                    + self.refusals.refused
                     + self.unchanged.refused
                     + self.loops.longest.refused,
                 permissions: self.permissions.refused(),
             },
         }
+    }
+
+    /// The most repeated first. Tests make up names, so the objects of a resource share a row.
+    fn refusals(&self) -> Vec<Refused> {
+        let mut all =
+            Vec::from_iter(self.refusals.rows.iter().map(|((action, code), (count, message))| {
+                let target = Target {
+                    namespace: String::new(),
+                    name: String::new(),
+                    ..action.target.clone()
+                };
+                Refused {
+                    action: Action { target, ..action.clone() },
+                    code: *code,
+                    count: *count,
+                    message: message.clone(),
+                }
+            }));
+        all.sort_by_key(|refused| Reverse(refused.count));
+        let mut seen = BTreeSet::new();
+        all.retain(|refused| seen.insert((refused.action.clone(), refused.code)));
+        all
     }
 
     /// Clients first, and the busiest of each kind first.

@@ -1,5 +1,6 @@
 //! The observer of a test cluster's API server, and its routes.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
@@ -43,8 +44,22 @@ impl Recorder {
     /// Returns the report, and begins a new record.
     pub fn take(&self) -> Report {
         let now = SystemTime::now();
-        let old = std::mem::replace(&mut *self.record(), Record::new(now));
-        old.report(now)
+        let mut record = self.record();
+        let next = record.next(now);
+        std::mem::replace(&mut *record, next).report(now)
+    }
+
+    /// Forgets all so far. What exists now counts as part of the cluster.
+    pub fn restart(&self) {
+        *self.record() = Record::new(SystemTime::now());
+    }
+
+    pub fn verbs_of(&self, user: &str) -> BTreeSet<String> {
+        self.record().verbs_of(user)
+    }
+
+    pub async fn is_quiet(&self, period: Duration, limit: Duration) -> bool {
+        self.activity.quiet(period, limit).await.is_ok()
     }
 
     /// Notes a fault as it fires: with the running request, or by itself if it hits the event of a watch.

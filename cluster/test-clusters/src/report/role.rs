@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::model::{Permission, Report, UserKind};
 
-const GROUP: &str = "rbac.authorization.k8s.io";
+pub(super) const GROUP: &str = "rbac.authorization.k8s.io";
 const ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
 /// The manifests for the clients, or else for the administrators, as whom envtest's suites run their controllers.
@@ -19,13 +19,18 @@ pub(super) fn yaml(report: &Report) -> anyhow::Result<String> {
     let has_rights = |user: &str| report.permissions.iter().any(|right| right.user == user);
     let has_clients = report.users_of(UserKind::Client).any(|user| has_rights(&user.name));
     let kind = if has_clients { UserKind::Client } else { UserKind::Administrator };
-    let documents =
-        report.users_of(kind).flat_map(|user| manifests(&user.name, &report.permissions));
-    let mut documents = documents.peekable();
-    if documents.peek().is_none() {
+    let all = Vec::from_iter(
+        report.users_of(kind).flat_map(|user| manifests(&user.name, &report.permissions)),
+    );
+    if all.is_empty() {
         text += "# No request needed a right beyond those of every user.\n";
     }
-    for document in documents {
+    Ok(text + &documents(all)?)
+}
+
+pub fn documents(manifests: Vec<Value>) -> anyhow::Result<String> {
+    let mut text = String::new();
+    for document in manifests {
         text += "---\n";
         text += str::from_utf8(&objects::yaml::from_json(&serde_json::to_vec(&document)?)?)?;
     }
@@ -33,10 +38,15 @@ pub(super) fn yaml(report: &Report) -> anyhow::Result<String> {
 }
 
 /// A ClusterRole, and a Role for each namespace that needs more.
-fn manifests(user: &str, permissions: &[Permission]) -> Vec<Value> {
+pub fn manifests(user: &str, permissions: &[Permission]) -> Vec<Value> {
     let mut by_namespace: BTreeMap<&str, Vec<&Permission>> = BTreeMap::new();
-    for right in permissions.iter().filter(|right| right.user == user) {
-        by_namespace.entry(&right.target.namespace).or_default().push(right);
+    let own = BTreeSet::from_iter(permissions.iter().filter(|right| right.user == user));
+    for &right in &own {
+        let mut everywhere = right.clone();
+        everywhere.target.namespace.clear();
+        if everywhere == *right || !own.contains(&everywhere) {
+            by_namespace.entry(&right.target.namespace).or_default().push(right);
+        }
     }
     let account = user.strip_prefix(ACCOUNT_PREFIX);
     let name = format!("{}-minimal", account.unwrap_or(user).replace(['/', '%'], "-"));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 /// Above the rows that 5,000 nodes take in the table of counts.
 pub(super) const MAX_ROWS: usize = 100_000;
 
+#[derive(Clone)]
 pub(super) struct Table<K, V> {
     pub rows: BTreeMap<K, V>,
     /// Number of times that a new row was refused.

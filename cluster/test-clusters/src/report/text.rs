@@ -3,7 +3,7 @@
 use local::output::{cut, printable, table_text};
 use serde_json::Value;
 
-use super::model::{Change, ChangeKind, Entry, Field, Finding, Numbers, Report, UserKind};
+use super::model::{Change, ChangeKind, Entry, Field, Finding, Numbers, Refused, Report, UserKind};
 
 /// Rows in a section of the whole report, and in one of the summary.
 const ROWS: usize = 50;
@@ -17,6 +17,7 @@ pub(super) fn whole(report: &Report) -> String {
         totals(report),
         requests(report),
         denials(report, ROWS),
+        refusals(report, ROWS),
         loops(report, ROWS),
         findings("Writes that changed nothing", &report.unchanged_writes, ROWS),
         faults(report, ROWS),
@@ -37,6 +38,7 @@ pub fn print_summary(report: &Report) {
 pub(super) fn summary(report: &Report) -> String {
     join([
         denials(report, SUMMARY_ROWS),
+        refusals(report, SUMMARY_ROWS),
         loops(report, SUMMARY_ROWS),
         changes(report, SUMMARY_ROWS),
     ])
@@ -81,6 +83,24 @@ fn requests(report: &Report) -> String {
 
 fn denials(report: &Report, limit: usize) -> String {
     findings("Denied requests", &report.denials, limit)
+}
+
+fn refusals(report: &Report, limit: usize) -> String {
+    let rows = report.refusals.iter().map(|Refused { action, code, count, message }| {
+        vec![
+            action.user.clone(),
+            action.verb.clone(),
+            action.target.to_string(),
+            count.to_string(),
+            format!("{code} {message}"),
+        ]
+    });
+    section(
+        "Refused requests",
+        &["USER", "VERB", "RESOURCE", "COUNT", "ANSWER"],
+        rows.collect(),
+        limit,
+    )
 }
 
 fn findings(title: &str, findings: &[Finding], limit: usize) -> String {

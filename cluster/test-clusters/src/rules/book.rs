@@ -33,6 +33,16 @@ impl RuleBook {
         name: &'static str,
         install: impl Fn(Vec<R>) + Send + Sync + 'static,
     ) {
+        self.add_checked(name, |_, _| (), install);
+    }
+
+    /// As [`Self::add`], with a further check of each rule that depends on the cluster.
+    pub fn add_checked<R: Rule>(
+        &mut self,
+        name: &'static str,
+        fits: impl Fn(&R, &mut Findings) + Send + Sync + 'static,
+        install: impl Fn(Vec<R>) + Send + Sync + 'static,
+    ) {
         let install = Arc::new(install);
         let check = move |values: &[Value], findings: &mut Findings| -> Install {
             let mut rules = Vec::new();
@@ -41,6 +51,9 @@ impl RuleBook {
                 if let Some(rule) = own.typed::<R>(value, LetterCase::Exact) {
                     if !own.has_refusals() {
                         rule.check(&mut own);
+                    }
+                    if !own.has_refusals() {
+                        fits(&rule, &mut own);
                     }
                     rules.push(rule);
                 }

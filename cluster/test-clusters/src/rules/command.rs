@@ -41,7 +41,7 @@ pub fn read(file: &Path) -> anyhow::Result<Value> {
     parse(&text).with_context(|| file.display().to_string())
 }
 
-pub(super) fn parse(text: &str) -> Result<Value, Refusals> {
+pub fn parse(text: &str) -> Result<Value, Refusals> {
     let document =
         decode(Format::Yaml, text.as_bytes()).map_err(|error| Refusals::of("", error))?;
     match document.duplicate_fields.first() {

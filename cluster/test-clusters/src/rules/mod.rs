@@ -4,4 +4,4 @@ mod book;
 mod command;
 
 pub use self::book::{Rule, RuleBook};
-pub use self::command::{RulesCommand, read};
+pub use self::command::{RulesCommand, parse, read};

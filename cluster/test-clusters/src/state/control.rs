@@ -59,6 +59,14 @@ impl States {
         Arc::new(Self { store, components, clock, keys, kept, writes })
     }
 
+    pub async fn objects(&self) -> anyhow::Result<Vec<serde_json::Value>> {
+        let entries = snapshot::lasting(&*self.store).await?;
+        Ok(entries
+            .values()
+            .filter_map(|value| Some(objects::object::decode(value).ok()?.0))
+            .collect())
+    }
+
     /// Makes the present state the target of resets without a file.
     pub async fn keep(&self) -> anyhow::Result<()> {
         let mut kept = self.kept.lock().await;

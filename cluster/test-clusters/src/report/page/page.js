@@ -367,7 +367,14 @@ function drawChart() {
   canvas.height = (height + AXIS_HEIGHT) * devicePixelRatio;
   pen.scale(devicePixelRatio, devicePixelRatio);
   drawGrid(pen, height);
-  const { x } = scale();
+  const { x, left } = scale();
+  pen.fillStyle = colour("denied");
+  pen.globalAlpha = 0.25;
+  for (const { at, seconds } of report.run?.downtimes ?? []) {
+    const [from, to] = [Math.max(left, x(at)), x(at + seconds) + 3];
+    if (to > from) pen.fillRect(from, 0, to - from, height);
+  }
+  pen.globalAlpha = 1;
   // The rare kinds come last, so that they lie on top.
   for (const tag of TAG_NAMES.toReversed()) {
     pen.fillStyle = colour(tag);
@@ -473,6 +480,12 @@ function drawTables() {
       report.denials.map((denial) => [denial.user, denial.verb, actionLink(denial, "denied"), denial.count]),
     ),
     ...table(
+      "Refused requests",
+      "The server refused these for their content. The number is the highest for one object.",
+      ["User", "Verb", "Resource", "Requests", "Answer"],
+      report.refusals.map((row) => [row.user, row.verb, actionLink(row, "failed"), row.count, row.message]),
+    ),
+    ...table(
       "Objects written in a loop",
       "One user wrote these again and again. A field that differs each time, such as a timestamp, starts the next round.",
       ["User", "Object", "Writes", "Within", "Fields", "Also changed by"],
@@ -503,6 +516,25 @@ function drawTables() {
     const header = ["Resource", "Verb", "Requests", "Failed", "Denied", "No change", "Faults"];
     byId("requests").append(...table(user.name, `Requests of ${kind}: ${number(user.requests)}.`, header, rows));
   }
+}
+
+/** @param {NonNullable<typeof report.run>} run */
+function drawRun({ hasPassed, verdict, command, downtimes, controllerLog }) {
+  byId("run").hidden = false;
+  byId("verdict").textContent = verdict;
+  byId("verdict").classList.toggle("passed", hasPassed);
+  byId("command").textContent = command;
+  byId("controller-tab").hidden = downtimes.length === 0 && controllerLog === "";
+  const rows = downtimes.map(({ at, seconds, exitCode }) => [
+    `${at.toFixed(3)} s`,
+    duration(seconds),
+    exitCode === null ? "A fault killed it." : `It ended with code ${exitCode}.`,
+  ]);
+  byId("controller").append(
+    ...table("Downtime", "The chart shows these times in red.", ["From", "Restarted after", "Cause"], rows),
+    element("h2", "", "The end of its output"),
+    element("pre", "", controllerLog),
+  );
 }
 
 // Views and keys
@@ -549,7 +581,7 @@ function actionOf({ key, target, ctrlKey, metaKey, altKey }) {
   if (ctrlKey || metaKey || altKey || target === userChoice) return undefined;
   if (target === search) return SEARCH_KEYS[key];
   const tab = tabs[Number(key) - 1];
-  if (tab) return () => tab.click();
+  if (tab && !tab.hidden) return () => tab.click();
   return byId("timeline").hidden ? undefined : TIMELINE_KEYS[key];
 }
 
@@ -593,7 +625,7 @@ function start() {
   const requests = report.users.reduce((sum, user) => sum + user.requests, 0);
   const since = new Date(report.since).toLocaleString();
   byId("summary").textContent = `${number(requests)} requests in ${duration(report.seconds)} from ${since}`;
-  const findings = report.denials.length + report.loops.length + report.unchangedWrites.length;
+  const findings = report.denials.length + report.refusals.length + report.loops.length + report.unchangedWrites.length;
   byId("finding-count").textContent = findings ? number(findings) : "";
   byId("dropped").textContent = dropped.join(" ");
   byId("dropped").hidden = dropped.length === 0;
@@ -603,6 +635,7 @@ function start() {
   userChoice.append(new Option("All users", "all"), new Option("Without built-in", "outside"));
   for (const { name } of report.users) if (users.has(name)) userChoice.append(new Option(name, `user:${name}`));
   drawTables();
+  if (report.run) drawRun(report.run);
   listen();
   state.selected = items.find((item) => isProblem(item) && !builtIn.has(item.entry.user));
   showOnly(undefined);

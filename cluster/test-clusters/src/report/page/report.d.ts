@@ -35,9 +35,17 @@ export interface Report {
   users: { name: string; kind: "client" | "administrator" | "builtIn"; requests: number }[];
   requests: (Action & Record<"count" | "failed" | "denied" | "unchanged" | "faults", number>)[];
   denials: (Action & { count: number })[];
+  refusals: (Action & { code: number; count: number; message: string })[];
   unchangedWrites: (Action & { count: number })[];
   loops: (Target & { user: string; writes: number; seconds: number; fields: string[]; others: string[] })[];
   timeline: Entry[];
+  run?: {
+    hasPassed: boolean;
+    verdict: string;
+    command: string;
+    downtimes: { at: number; seconds: number; exitCode: number | null }[];
+    controllerLog: string;
+  };
 }
 
 export interface Data {

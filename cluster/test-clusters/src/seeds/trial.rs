@@ -1,11 +1,13 @@
 //! One run of a search in a process of its own, and the files by which the two processes talk.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use local::command_line::CommandLine;
 use local::exit::Usage;
 use local::progress::Progress;
 use run::host::runtime;
@@ -14,35 +16,81 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::process::Command;
 
+use super::Inventory;
 use super::finding::Symptom;
-use crate::cluster::child::Guarded;
-use crate::cluster::janitor::Scratch;
-use crate::cluster::log;
-use crate::faults::{FaultRule, Faults, Site};
-use crate::report::Report;
+use crate::child::Guarded;
+use crate::faults::{FaultRule, Site};
+use crate::janitor::Scratch;
+use crate::report::{Downtime, Report, Run};
 
 /// Names the directory of a trial.
 pub const TRIAL_VARIABLE: &str = "CORACLE_INTERNAL_TRIAL";
 const ORDER: &str = "order.json";
 const OUTCOME: &str = "outcome.json";
 const OUTPUT: &str = "output";
-const CONTROLLER_OUTPUT: &str = "controller";
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Order {
     /// In the place of `--rules`.
     pub rules: Value,
     pub time_limit: Option<Duration>,
+    /// Set if the test's polls wait for the controller to recover.
+    pub patience: Option<Duration>,
+    /// Manifests with the controller's only rights.
+    pub role: Option<Vec<Value>>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Outcome {
     /// The command's exit code; `None` if the time ran out.
     pub code: Option<u8>,
     /// The rules that fired.
     pub fired: Vec<FaultRule>,
+    /// A warning for each of the others.
+    pub idle: Vec<String>,
     pub sites: Vec<(Site, u64)>,
     pub report: Report,
+    /// The objects once the controller has settled; `None` if it has ended with the command.
+    pub inventory: Option<Inventory>,
+    /// True if they were others at the command's end.
+    pub has_changed_late: bool,
+}
+
+impl Outcome {
+    /// Of several API servers. The timeline is that of the busiest one in which a rule has fired.
+    pub fn merge(mut all: Vec<Self>) -> Self {
+        all.sort_by_key(|one| (!one.fired.is_empty(), one.report.timeline.len()));
+        let mut merged = all.pop().unwrap_or_default();
+        let mut sites = BTreeMap::from_iter(std::mem::take(&mut merged.sites));
+        for other in all {
+            for (site, count) in other.sites {
+                let most = sites.entry(site).or_default();
+                *most = count.max(*most);
+            }
+            merged.fired.extend(other.fired);
+            merged.report.denials.extend(other.report.denials);
+            merged.report.refusals.extend(other.report.refusals);
+        }
+        merged
+            .idle
+            .retain(|warning| merged.fired.iter().all(|rule| !warning.contains(&rule.to_string())));
+        Self { sites: sites.into_iter().collect(), ..merged }
+    }
+
+    pub fn ending(&self) -> String {
+        self.code
+            .map_or("stopped; see --run-timeout".to_owned(), |code| format!("exit code {code}"))
+    }
+
+    /// Completes the report with what the cluster does not see.
+    pub fn describe_run(&mut self, downtimes: Vec<Downtime>, controller_log: String) {
+        let words = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
+        let (command, has_passed) =
+            (CommandLine(words.collect()).to_string(), self.code == Some(0));
+        let verdict =
+            if has_passed { "Passed".to_owned() } else { format!("Failed ({})", self.ending()) };
+        self.report.run = Some(Run { has_passed, verdict, command, downtimes, controller_log });
+    }
 }
 
 /// A trial, as the process that performs it sees it.
@@ -67,13 +115,8 @@ impl Trial {
         Ok(Some(Self { order: read(&directory.join(ORDER))?, directory }))
     }
 
-    pub fn controller_output(&self) -> anyhow::Result<File> {
-        create(&self.directory.join(CONTROLLER_OUTPUT))
-    }
-
-    pub fn finish(&self, code: Option<u8>, faults: &Faults, report: Report) -> anyhow::Result<()> {
-        let outcome = Outcome { code, fired: faults.fired(), sites: faults.sites(), report };
-        write(&self.directory.join(OUTCOME), &outcome)
+    pub fn finish(&self, outcome: &Outcome) -> anyhow::Result<()> {
+        write(&self.directory.join(OUTCOME), outcome)
     }
 }
 
@@ -97,7 +140,7 @@ impl Order {
         })?;
         drop(progress);
         if !directory.join(OUTCOME).exists() {
-            show(directory)?;
+            eprint!("{}", output_in(directory)?);
             let text = "the run could not be started; its output is above".to_owned();
             return Err(if code == 2 { Usage(text).into() } else { anyhow::Error::msg(text) });
         }
@@ -115,47 +158,36 @@ impl Finished {
         self.outcome.code.unwrap_or(124)
     }
 
-    pub fn ending(&self) -> String {
-        match self.outcome.code {
-            Some(code) => format!("exit code {code}"),
-            None => format!("stopped after {:.1} s; see --run-timeout", self.took.as_secs_f64()),
-        }
-    }
-
     pub fn symptom(&self) -> anyhow::Result<Symptom> {
-        let output = std::fs::read(self.scratch.path().join(OUTPUT))?;
-        Ok(Symptom::of(&String::from_utf8_lossy(&output)))
+        Ok(Symptom::of(&output_in(self.scratch.path())?))
     }
 
-    /// Prints the end of the controller's output and all of the command's, on standard error.
-    pub fn show(&self) -> anyhow::Result<()> {
-        show(self.scratch.path())
+    /// The end of the controller's output, and all of the command's.
+    pub fn outputs(&self) -> anyhow::Result<String> {
+        let log = self.outcome.report.run.as_ref().map_or("", |run| run.controller_log.trim_end());
+        let title = if log.is_empty() {
+            String::new()
+        } else {
+            format!("--- the end of the controller's output\n{log}\n")
+        };
+        Ok(format!("{title}--- the output of the run\n{}---\n", output_in(self.scratch.path())?))
     }
 }
 
-fn show(directory: &Path) -> anyhow::Result<()> {
-    if let Some(file) = base::file::optional(File::open(directory.join(CONTROLLER_OUTPUT)))? {
-        let text = log::tail(&file)?;
-        if !text.is_empty() {
-            eprintln!("--- the end of the controller's output\n{}", text.trim_end());
-        }
-    }
-    eprintln!("--- the output of the run");
-    std::io::copy(&mut File::open(directory.join(OUTPUT))?, &mut std::io::stderr())?;
-    eprintln!("---");
-    Ok(())
+fn output_in(directory: &Path) -> anyhow::Result<String> {
+    Ok(String::from_utf8_lossy(&std::fs::read(directory.join(OUTPUT))?).into_owned())
 }
 
 fn create(path: &Path) -> anyhow::Result<File> {
     File::create(path).with_context(|| format!("cannot create {}", path.display()))
 }
 
-fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
+pub fn read<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
     let context = || format!("cannot read {}", path.display());
     serde_json::from_slice(&std::fs::read(path).with_context(context)?).with_context(context)
 }
 
-fn write(path: &Path, value: &impl Serialize) -> anyhow::Result<()> {
+pub fn write(path: &Path, value: &impl Serialize) -> anyhow::Result<()> {
     std::fs::write(path, serde_json::to_vec(value)?)
         .with_context(|| format!("cannot write {}", path.display()))
 }

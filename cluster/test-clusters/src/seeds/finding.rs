@@ -2,30 +2,33 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 
+use super::judge::{Failure, Harm};
 use crate::faults::{Fault, FaultRule};
 
 pub struct Finding {
     pub seed: u64,
     /// The drawn rules that the failure needs; empty if it needs none.
     pub rules: Vec<FaultRule>,
-    /// Such as "exit code 1".
-    pub ending: String,
+    pub failure: Failure,
     /// True if a second run with these rules has failed too.
     pub is_repeated: bool,
     pub symptom: Symptom,
 }
 
 /// The lines of a run's output, without their order and without words that have digits, as times and ports do.
+/// The names of tests stay.
 #[derive(Default, PartialEq, Eq)]
 pub struct Symptom(BTreeSet<String>);
 
 impl Symptom {
     pub fn of(output: &str) -> Self {
+        let is_name = |word: &str| word.starts_with("Test") || word.contains("test_");
         let steady = |line: &str| {
             let words = line.split_whitespace();
-            Vec::from_iter(words.filter(|word| !word.contains(char::is_numeric))).join(" ")
+            Vec::from_iter(words.filter(|word| !word.contains(char::is_numeric) || is_name(word)))
+                .join(" ")
         };
         Self(output.lines().map(steady).filter(|line| !line.is_empty()).collect())
     }
@@ -49,8 +52,17 @@ impl Finding {
 
     /// True if the suite has printed the same, so that both are likely one bug. Silence proves nothing.
     pub fn looks_like(&self, other: &Self) -> bool {
-        let is_telling = |one: &Self| !one.symptom.0.is_empty() && !one.rules.is_empty();
-        is_telling(self) && is_telling(other) && self.symptom == other.symptom
+        let is_same = match self.failure.harm {
+            Harm::Suite => !self.symptom.0.is_empty() && self.symptom == other.symptom,
+            Harm::Death => false,
+            Harm::Refusals | Harm::State => {
+                Symptom::of(&self.failure.text) == Symptom::of(&other.failure.text)
+            }
+        };
+        is_same
+            && self.failure.harm == other.failure.harm
+            && !self.rules.is_empty()
+            && !other.rules.is_empty()
     }
 
     /// Removes enough of `drawn` that this failure does not come again, and hide another.
@@ -62,15 +74,13 @@ impl Finding {
         }
     }
 
-    /// YAML for `--rules`, which has the user's own rules too. The findings `alike` are comments.
-    fn document(&self, own: &Map<String, Value>, alike: &[&Self]) -> String {
-        let Self { seed, ending, .. } = self;
+    /// YAML for `--rules`, which has the user's own rules too.
+    pub fn document(&self, own: &Map<String, Value>) -> String {
+        let (seed, failure) = (self.seed, &self.failure.text);
         if self.rules.is_empty() {
-            return format!(
-                "# The run of seed {seed} failed ({ending}) without a drawn fault: the suite is flaky.\n"
-            );
+            return format!("# Seed {seed} {failure} without a drawn fault: the suite is flaky.\n");
         }
-        let mut text = format!("# Seed {seed} breaks the suite ({ending}) with these faults.\n");
+        let mut text = format!("# Seed {seed} {failure} with these faults.\n");
         if !self.is_repeated {
             text += "# A replay passed, so the failure also depends on timing.\n";
         }
@@ -82,46 +92,18 @@ impl Finding {
         for line in lines.chain(self.rules.iter().map(FaultRule::to_string)) {
             text += &format!("- {line}\n");
         }
-        if !alike.is_empty() {
-            text += "# The suite prints the same with:\n";
-        }
-        for other in alike {
-            let rules = Vec::from_iter(other.rules.iter().map(FaultRule::to_string)).join(", ");
-            text += &format!("#   {rules} (seed {})\n", other.seed);
-        }
         text
     }
-}
-
-/// A document for each finding that looks like no earlier one.
-pub fn documents(findings: &[Finding], own: &Map<String, Value>) -> Vec<String> {
-    let mut documents = Vec::new();
-    for (at, finding) in findings.iter().enumerate() {
-        if !findings[..at].iter().any(|earlier| earlier.looks_like(finding)) {
-            let later = findings[at + 1..].iter();
-            let alike = Vec::from_iter(later.filter(|other| other.looks_like(finding)));
-            documents.push(finding.document(own, &alike));
-        }
-    }
-    documents
 }
 
 fn own_faults(own: &Map<String, Value>) -> &[Value] {
     own.get("faults").and_then(Value::as_array).map_or(&[][..], Vec::as_slice)
 }
 
-/// The user's own rules with drawn ones. Without these, the trial judges the user's document as it is.
-pub fn with_drawn(own: &Map<String, Value>, drawn: &[FaultRule]) -> Value {
-    let mut document = own.clone();
-    if !drawn.is_empty() {
-        let faults = own_faults(own).iter().cloned().chain(drawn.iter().map(|rule| json!(rule)));
-        document.insert("faults".to_owned(), faults.collect());
-    }
-    Value::Object(document)
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn rule(fault: Fault, nth: u64) -> FaultRule {
@@ -129,8 +111,8 @@ mod tests {
     }
 
     fn finding(rules: Vec<FaultRule>) -> Finding {
-        let (ending, symptom) = ("exit code 1".into(), Symptom::default());
-        Finding { seed: 7, rules, ending, is_repeated: true, symptom }
+        let failure = Failure { harm: Harm::Suite, text: "breaks the suite (exit code 1)".into() };
+        Finding { seed: 7, rules, failure, is_repeated: true, symptom: Symptom::default() }
     }
 
     #[test]
@@ -150,7 +132,7 @@ mod tests {
     fn a_document_has_the_users_own_rules_too() {
         let own = json!({"pods": [{"ready": false}], "faults": [{"fault": "cut"}]});
         assert_eq!(
-            finding(vec![rule(Fault::Crash, 2)]).document(own.as_object().expect("a map"), &[]),
+            finding(vec![rule(Fault::Crash, 2)]).document(own.as_object().expect("a map")),
             "# Seed 7 breaks the suite (exit code 1) with these faults.\n\
              pods: [{\"ready\":false}]\nfaults:\n- {\"fault\":\"cut\"}\n\
              - {fault: crash, resource: pods, nth: 2}\n"
@@ -158,20 +140,18 @@ mod tests {
     }
 
     #[test]
-    fn failures_with_the_same_output_share_a_document() {
-        let findings = [
-            (Fault::Crash, "FAIL address (0.3s)"),
-            (Fault::Lag, "FAIL jobs (0.3s)"),
-            (Fault::Error, "FAIL address (1.5s)"),
-            (Fault::Cut, "12"),
-            (Fault::Expire, ""),
-        ];
-        let findings = findings.map(|(fault, output)| Finding {
-            symptom: Symptom::of(output),
-            ..finding(vec![rule(fault, 1)])
-        });
-        let documents = documents(&findings, &Map::new());
-        assert_eq!(documents.len(), 4);
-        assert!(documents[0].ends_with("#   {fault: error, resource: pods, nth: 1} (seed 7)\n"));
+    fn failures_look_alike_if_the_suite_prints_the_same() {
+        for (one, other, expected) in [
+            ("FAIL address (0.3s)", "FAIL address (1.5s)", true),
+            ("FAIL address (0.3s)", "FAIL jobs (0.3s)", false),
+            ("FAIL: TestUpgradeFromV1", "FAIL: TestUpgradeFromV2", false),
+            ("12", "", false),
+        ] {
+            let [first, second] = [one, other].map(|output| Finding {
+                symptom: Symptom::of(output),
+                ..finding(vec![rule(Fault::Cut, 1)])
+            });
+            assert_eq!(first.looks_like(&second), expected, "{one} {other}");
+        }
     }
 }
