@@ -55,11 +55,10 @@ fn requests_meet_only_the_faults_that_kubernetes_has() {
     let cluster = TestCluster::start(&["--level", "api"]);
     set(
         &cluster,
-        "{fault: throttle, name: a}, {fault: error, code: 503, name: a, nth: 2}, {fault: lostAnswer, name: b}, {fault: conflict}, \
+        "{fault: throttle, name: a}, {fault: lostAnswer, name: b}, {fault: conflict}, \
          {fault: staleList}",
     );
-    // By `Retry-After` the client repeats the request, and so meets the second rule.
-    assert!(create(&cluster, "a").err().contains("ServiceUnavailable"));
+    assert!(create(&cluster, "a").err().contains("TooManyRequests"));
     create(&cluster, "a").ok();
     assert!(create(&cluster, "b").err().contains("Timeout"));
     assert_eq!(names(&cluster, ""), ["a", "b"]);

@@ -32,3 +32,13 @@ fn envtests_variable_chooses_the_version_and_an_impossible_one_is_named() {
     assert!(ask("1.35.2").ok().contains("v1.35.0"));
     assert!(ask("1.29").err().contains("and not 1.29"));
 }
+
+#[test]
+fn gates_are_judged_by_the_chosen_version() {
+    let start = |gate: &str| {
+        let flags = ["--level=api", "--kubernetes-version=1.34", "--kube-apiserver-arg", gate];
+        run(coracle().arg("run").args(flags).args(["--", "true"]), "")
+    };
+    start("feature-gates=ImageVolume=false").ok();
+    assert!(start("feature-gates=ImageVolume=true").err().contains("ImageVolume"));
+}

@@ -133,3 +133,15 @@ fn kind_loads_an_image_and_deletes_a_killed_cluster() {
     shell.ok("kind delete cluster --name e2e");
     assert_eq!(shell.ok("kind get clusters; kubectl config get-contexts -o name; ls clusters"), "");
 }
+
+#[test]
+fn a_cluster_keeps_its_version_of_kubernetes_and_can_only_raise_it() {
+    let shell = Shell::new();
+    shell.ok("coracle up -d --runtime hollow --kubernetes-version 1.35");
+    shell.ok("coracle up -d --runtime hollow --nodes 2");
+    assert!(shell.ok("kubectl get --raw /version").contains("v1.35.0"));
+    shell.refuses("coracle up -d --runtime hollow --kubernetes-version 1.34", "cannot go back");
+    shell.ok("coracle up -d --runtime hollow --kubernetes-version 1.36");
+    assert!(shell.ok("kubectl get --raw /version").contains("v1.36.0"));
+    shell.ok("coracle rm");
+}

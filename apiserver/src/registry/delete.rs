@@ -1,6 +1,7 @@
 //! Execution of deletes: the optimistic loop around the plan in `deletion`.
 
 use futures::StreamExt;
+use objects::fields::{at, items, text};
 use resources::Status;
 use resources::status::{Details, ResourceName, Target};
 use serde_json::Value;
@@ -140,13 +141,29 @@ impl Registry {
         Err(self.too_contended(scope))
     }
 
-    /// True if `commit` changes an object that is being deleted, alone or with its namespace.
+    /// True if `commit` is a step of a deletion. Other writes to such objects would use up the store's allowance.
     pub(super) fn furthers_deletion(&self, scope: &Scope<'_>, commit: &Commit) -> bool {
         let Action::Put { value, .. } = &commit.action else { return false };
-        let is_marked =
-            scope.kind.decode_owned(value).is_ok_and(|(object, _)| is_deleting(&object));
-        let namespace = self.cached("", "namespaces", "", scope.namespace).ok().flatten();
-        commit.expected != 0 && (is_marked || namespace.is_some_and(|found| is_deleting(&found)))
+        let Ok((new, _)) = scope.kind.decode_owned(value) else { return false };
+        let cached =
+            scope.kind.cached(text(&new, "metadata.namespace"), text(&new, "metadata.name"));
+        let old = cached.ok().flatten().unwrap_or_default();
+        let owners = |object| items(object, "metadata.ownerReferences").len();
+        let is_step = match (&*scope.kind.row.group, &*scope.kind.row.plural) {
+            // Their deletions go through their status.
+            ("", "pods" | "namespaces" | "persistentvolumes")
+            | ("batch", "jobs")
+            | ("apiextensions.k8s.io" | "resource.k8s.io", _) => true,
+            _ => at(&new, "metadata.finalizers") != at(&old, "metadata.finalizers"),
+        };
+        // A Job counts a pod before it releases it.
+        let counts = |job: &Value| {
+            at(job, "status.uncountedTerminatedPods")
+                .is_some_and(|pods| pods != &serde_json::json!({}))
+        };
+        let is_counting = scope.kind.is("batch", "jobs") && (counts(&new) || counts(&old));
+        let is_own = is_deleting(&new) && (is_step || !is_deleting(&old));
+        commit.expected != 0 && (is_own || is_counting || owners(&new) < owners(&old))
     }
 
     /// Removes an object that was marked at the revision `marked`, unless another write does so first. Returns the

@@ -85,6 +85,9 @@ async fn a_full_store_takes_the_steps_of_a_deletion_and_no_other_write() {
     };
     with(json!(["example.com/a"])).await.refused_with(507, "free disk space");
     world.delete(&path).await.expect(200);
+    let mut changed = world.get(&path).await.expect(200);
+    changed["data"] = json!({"a": "b"});
+    world.put(&path, &changed).await.refused_with(507, "free disk space");
     with(json!(["example.com/a"])).await.expect(200);
     with(json!([])).await.expect(200);
     world.get(&path).await.expect(404);

@@ -28,8 +28,9 @@ pub fn manage(command: Command) -> anyhow::Result<()> {
 
 pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let started = Instant::now();
-    let ServerSettings { flags, up: mut options } = ServerSettings::of(record)?;
-    let data_dir = DataDir::open(&options)?;
+    let data_dir = DataDir::open(&ServerSettings::of(record)?.up)?;
+    let record = run::up::keeping_version(record, data_dir.path())?;
+    let ServerSettings { flags, up: mut options } = ServerSettings::of(&record)?;
     ensure!(
         run::isolated::inside::is_inside() || !local::data_dir::is_isolated(data_dir.path()),
         "the nodes of {} are isolated, and a server would run their pods on this machine; start it with `coracle up`",

@@ -165,20 +165,22 @@ impl Record {
         self.values.get(crate::kubernetes_version::FLAG)?.parse().ok()
     }
 
-    /// Refuses an earlier version than the directory has run with, which would hide objects and drop fields.
-    pub fn check_version(&self, data_dir: &Path) -> anyhow::Result<()> {
-        let Some(wanted) = self.version() else { return Ok(()) };
+    /// For a directory that has run: keeps its version if none is chosen. Refuses an earlier one, which would hide
+    /// objects and drop fields.
+    pub fn keeping_version(&self, data_dir: &Path) -> anyhow::Result<Self> {
         let former = files::read_json::<File>(&Entry::Settings.at(data_dir)).ok();
-        let former =
-            former.and_then(|file| file.record.version()).unwrap_or(kubernetes::Minor::NEWEST);
-        anyhow::ensure!(
-            wanted >= former,
-            Usage(format!(
+        let (mut record, former) = (self.clone(), former.and_then(|file| file.record.version()));
+        match (self.version(), former.unwrap_or(kubernetes::Minor::NEWEST)) {
+            (Some(wanted), former) if wanted < former => anyhow::bail!(Usage(format!(
                 "this cluster has run as Kubernetes {former}, and cannot go back to {wanted}; create another with \
                  --cluster NAME or --data-dir"
-            ))
-        );
-        Ok(())
+            ))),
+            (None, former) if former != kubernetes::Minor::NEWEST => {
+                record.values.set(crate::kubernetes_version::FLAG, Kind::Plain, former);
+            }
+            _ => {}
+        }
+        Ok(record)
     }
 
     /// `Auto` if the host decides.

@@ -18,7 +18,8 @@ static STATE: Mutex<State> = Mutex::new(State { running: Vec::new(), before: Vec
 
 /// Adding a variable moves the C library's table under the readers of other threads, so that is done before `main`.
 #[used]
-#[unsafe(link_section = ".init_array")]
+#[cfg_attr(target_vendor = "apple", unsafe(link_section = "__DATA,__mod_init_func"))]
+#[cfg_attr(not(target_vendor = "apple"), unsafe(link_section = ".init_array"))]
 static RESERVE: extern "C" fn() = {
     extern "C" fn reserve() {
         if env::var_os(KUBECONFIG).is_none() {

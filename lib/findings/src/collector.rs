@@ -10,6 +10,8 @@ pub struct Findings {
     /// Each a field, which is empty for the file as a whole, and the reason.
     refused: Vec<(String, String)>,
     ignored: Vec<String>,
+    /// The version of Kubernetes by which gates are judged, if it is not that of this process.
+    pub version: Option<kubernetes::Minor>,
 }
 
 /// All refused settings of a file, each on a line.
@@ -97,7 +99,7 @@ impl From<Refusals> for Findings {
 
 impl From<Ignored> for Findings {
     fn from(ignored: Ignored) -> Self {
-        Self { refused: Vec::new(), ignored: ignored.0 }
+        Self { refused: Vec::new(), ignored: ignored.0, version: None }
     }
 }
 

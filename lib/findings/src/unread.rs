@@ -61,7 +61,9 @@ impl Findings {
     pub fn feature_gates(&mut self, field: &str, gates: &str) {
         for gate in gates.split(',').map(str::trim).filter(|gate| !gate.is_empty()) {
             let (name, value) = gate.split_once('=').unwrap_or_default();
-            if kubernetes::Minor::current()
+            if self
+                .version
+                .unwrap_or_else(kubernetes::Minor::current)
                 .gate(name)
                 .is_none_or(|default| value.parse() != Ok(default))
             {

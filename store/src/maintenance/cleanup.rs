@@ -49,7 +49,11 @@ impl Embedded {
             let question = Question::Members(pb::Members {});
             let answer = self.links.ask(member.id, question, ASK_TIMEOUT).await;
             let answer = answer.and_then(|answer| expect_answer!(answer, Members));
-            answer.is_ok_and(|answer| answer.storage_version >= SINCE_VERSION)
+            let reads = answer.is_ok_and(|answer| answer.storage_version >= SINCE_VERSION);
+            if !reads {
+                tracing::warn!("the full store takes no deletion's write: member {:x} is silent or of an earlier release", member.id);
+            }
+            reads
         });
         join_all(asked).await.into_iter().all(|reads| reads)
     }

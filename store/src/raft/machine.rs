@@ -19,6 +19,7 @@ use super::log::LogStore;
 use super::snapshot_policy::Backlog;
 use super::snapshots::{Builder, Current, Snapshot};
 use super::types::*;
+use crate::alarm::AlarmKind;
 use crate::auth;
 use crate::command::{Command, Envelope};
 use crate::meters;
@@ -50,6 +51,8 @@ pub struct StateMachine {
     snapshots: Option<SnapshotDir>,
     current: Current,
     backlog: Backlog,
+    /// True while the log since the last snapshot has an entry that the former release cannot replay.
+    has_cleanup: bool,
 }
 
 /// Initial state of a state machine.
@@ -150,6 +153,7 @@ impl StateMachine {
             membership: StoredMembership::default(),
             snapshots,
             backlog,
+            has_cleanup: false,
         }
     }
 
@@ -215,7 +219,9 @@ impl StateMachine {
         let size = self.machine.state().size();
         // A snapshot in memory shares everything with the state.
         let cost = if self.snapshots.is_some() { size } else { 0 };
-        if self.backlog.is_due(cost, self.published.space.snapshot_count()) {
+        let has_space = !self.machine.state().side.alarms.any(AlarmKind::NoSpace);
+        let ends_cleanups = has_space && std::mem::take(&mut self.has_cleanup);
+        if ends_cleanups || self.backlog.is_due(cost, self.published.space.snapshot_count()) {
             self.backlog = Backlog::after(size);
             self.published.snapshot_due.notify_one();
         }
@@ -275,6 +281,7 @@ impl StateMachine {
             }
             Content::Command(envelope) => {
                 let request_id = envelope.request_id;
+                self.has_cleanup |= matches!(envelope.command, Command::Cleanup(_));
                 let reply = self.apply_envelope(&log_id, envelope, decision, pending);
                 if request_id != 0 && self.published.waiters.has(request_id) {
                     pending.forwarded.push((request_id, reply.clone()));

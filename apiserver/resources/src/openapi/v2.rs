@@ -41,7 +41,7 @@ pub fn v2_document_protobuf(resources: &[&Resource], foreign: &[Bytes]) -> Vec<u
 }
 
 fn info() -> Value {
-    json!({"title": "Kubernetes", "version": kubernetes::VERSION})
+    json!({"title": "Kubernetes", "version": format!("v{}.0", kubernetes::Minor::current())})
 }
 
 /// Makes a document of all built-in resources, and one of each version of a custom group with what

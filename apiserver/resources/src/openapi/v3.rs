@@ -27,7 +27,7 @@ fn document(group: &str, version: &str, resources: &[&Resource]) -> Value {
     }
     json!({
         "openapi": "3.0.0",
-        "info": {"title": "Kubernetes", "version": kubernetes::VERSION},
+        "info": {"title": "Kubernetes", "version": format!("v{}.0", kubernetes::Minor::current())},
         "paths": paths,
         "components": {
             "schemas": components.into_schemas(),

@@ -144,7 +144,7 @@ mod tests {
     fn rules_name_the_field_at_fault() {
         let object = json!({"mode": "Now", "size": -1, "empty": "", "name": "A",
             "hooks": [{"name": "x"}, {}], "modes": ["a", "b"]});
-        let old = json!({"mode": "Later", "modes": ["a", "b"], "gone": {}});
+        let old = json!({"mode": "Later", "modes": ["a", "b"], "gone": []});
         let rule = |path: &'static str, check| Rule { path: path.into(), check };
         for (rule, wanted) in [
             (rule("empty", Check::Required("")), vec!["empty: Required value"]),

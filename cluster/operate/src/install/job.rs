@@ -112,7 +112,9 @@ fn fit_to_kind(resolved: &mut Resolved, install: &Install) -> anyhow::Result<()>
         return Ok(());
     }
     let places = places(install)?;
-    let mut cluster = match (resolved.record.values.get("data-dir"), &resolved.name) {
+    let mut values = resolved.record.values.clone();
+    values.overlay(resolved.record.values.left_to_environment(&Role::Up.command()));
+    let mut cluster = match (values.get("data-dir"), &resolved.name) {
         (Some(data_dir), _) => places.at(Path::new(data_dir))?,
         (None, Some(name)) => places.named(name),
         (None, None) => places.of_up(),

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context, anyhow, ensure};
+use certs::cluster::{AuthorityKind, ClusterAuthority};
 use client::https::Kubeconfig;
 use container_runtime::containers::nest;
 use container_runtime::image::Store;
@@ -143,7 +144,13 @@ impl Fleet {
         let has_followed = || {
             let own = Kubeconfig::read(&Entry::AgentKubeconfig.at(&directory)).ok();
             let trusted = own.and_then(|own| own.authority_pem().ok());
-            survivor::is_running(&directory) && trusted.map(String::into_bytes) == authorities
+            // A node has only the roots, encoded anew.
+            let pki = Entry::Pki.at(&self.plan.data_dir);
+            let own = ClusterAuthority::read(&pki, AuthorityKind::Kubernetes, &Default::default())
+                .ok()
+                .flatten();
+            survivor::is_running(&directory)
+                && own.is_some_and(|own| trusted.as_deref() == Some(own.roots_pem()))
         };
         std::fs::read(directory.join(INVITED_BY)).ok() != authorities && !has_followed()
     }

@@ -25,15 +25,23 @@ use crate::host::signals::Signals;
 use crate::isolated::{self, inside};
 use crate::supervisor::{Stage, Supervisor};
 
+/// The settings with the version of Kubernetes that the directory has run as, unless they raise it.
+pub fn keeping_version(
+    record: &settings::Record,
+    data_dir: &std::path::Path,
+) -> anyhow::Result<settings::Record> {
+    match super::identity::has_run(data_dir) && !record.is_temporary() && !inside::is_inside() {
+        true => record.keeping_version(data_dir),
+        false => Ok(record.clone()),
+    }
+}
+
 pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     let started = Instant::now();
     let mut options = Settings::of(record)?;
     let data_dir = DataDir::open(&options)?;
     if !inside::is_inside() {
-        if super::identity::has_run(data_dir.path()) && !record.is_temporary() {
-            record.check_version(data_dir.path())?;
-        }
-        let chosen = isolated::choose(record, data_dir.path())?;
+        let chosen = isolated::choose(&keeping_version(record, data_dir.path())?, data_dir.path())?;
         if chosen != *record {
             options = Settings::of(&chosen)?;
         }

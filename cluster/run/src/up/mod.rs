@@ -34,4 +34,4 @@ pub mod tls;
 pub mod volume_places;
 pub mod workloads;
 
-pub use self::command::run;
+pub use self::command::{keeping_version, run};

@@ -75,6 +75,9 @@ impl Resolved {
         {
             self.record.values.set(kubernetes_version::FLAG, Kind::Plain, version);
         }
+        if let Some(warning) = node_image::mismatch(&conventions.images, self.record.version()) {
+            eprintln!("warning: {warning}");
+        }
         let prefix = match former {
             Some(cluster) => Roster::read(&cluster.data_dir)?.isolated.map(|nodes| nodes.prefix),
             None => {

@@ -1,6 +1,6 @@
 //! kind's node image, by which callers ask for a version of Kubernetes.
 
-use kubernetes::{GIT_VERSION, Minor, minor_of};
+use kubernetes::{Minor, minor_of};
 use local::exit::Usage;
 
 /// With the value 1, an image of a version that Coracle cannot be is only a warning.
@@ -36,9 +36,24 @@ pub(super) fn choose(images: &[String], accepts_any: bool) -> Result<Option<Mino
 /// The warning for an image that is not known to have a version that Coracle can be.
 pub(super) fn remark(image: &str) -> Option<String> {
     let tagged = image.split('@').next().unwrap_or(image);
-    let remark =
-        || format!("the node image {tagged} is not used: this is Kubernetes {GIT_VERSION}");
+    let remark = || {
+        format!(
+            "the node image {tagged} is not used: Coracle can be Kubernetes {} to {}",
+            Minor::OLDEST,
+            Minor::NEWEST
+        )
+    };
     version_of(image).and_then(Minor::new).is_none().then(remark)
+}
+
+/// The warning for an image of a version that Coracle could be, while the cluster has another.
+pub(super) fn mismatch(images: &[String], version: Option<Minor>) -> Option<String> {
+    let version = version.unwrap_or(Minor::NEWEST);
+    let mut asked = images.iter().filter_map(|image| version_of(image).and_then(Minor::new));
+    let other = asked.find(|asked| *asked != version)?;
+    Some(format!(
+        "the node image of {other} is not used: this cluster is Kubernetes {version}; see --kubernetes-version"
+    ))
 }
 
 fn version_of(image: &str) -> Option<u32> {

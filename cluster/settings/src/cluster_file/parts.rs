@@ -130,7 +130,12 @@ impl Flags {
         }
         match (part, name) {
             (Part::Store, _) => self.add_to_store(field, name, value),
-            (_, "feature-gates") => self.findings.feature_gates(field, value),
+            (_, "feature-gates") => {
+                let chosen =
+                    self.value(crate::kubernetes_version::FLAG).and_then(|text| text.parse().ok());
+                self.findings.version = chosen.or(self.findings.version);
+                self.findings.feature_gates(field, value);
+            }
             (Part::ApiServer, "runtime-config") => judge_versions(&mut self.findings, field, value),
             // Its former name.
             (Part::ApiServer, "service-account-api-audiences") => {

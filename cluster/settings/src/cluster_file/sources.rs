@@ -8,6 +8,7 @@ use super::conventions::Conventions;
 use super::flags::Flags;
 use super::translation::{is_cluster, is_of_kind, source, translate};
 use crate::kinds::Input;
+use crate::kubernetes_version::KubernetesVersion;
 use crate::{Record, Role, Values};
 
 const ARGUMENTS: [&str; 4] =
@@ -69,6 +70,11 @@ impl Resolved {
     ) -> Result<(), Usage> {
         let mut flags =
             Flags::new(self.record.role, directory).yielding_to(self.record.values.clone());
+        let chosen = KubernetesVersion { kubernetes_version: self.record.version() };
+        flags.findings.version = match self.record.role {
+            Role::Test => chosen.for_tests()?,
+            _ => chosen.kubernetes_version,
+        };
         fill(&mut flags);
         let outcome = flags.finish();
         let warnings = outcome.verdict.map_err(|refusals| Usage(format!("{origin}{refusals}")))?;

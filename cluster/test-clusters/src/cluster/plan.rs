@@ -88,6 +88,7 @@ impl Plan {
             role.iter()
                 .map(|object| Manifest { file: "--prove-role".into(), object: object.clone() }),
         );
+        add_namespaces(&mut self.manifests);
         self.is_restricted = true;
     }
 

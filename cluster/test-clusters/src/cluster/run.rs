@@ -165,7 +165,8 @@ impl RunArguments {
         let settled = Inventory::of(&running.states.objects().await?);
         Ok(Outcome {
             code,
-            has_changed_late: settled != at_end,
+            has_grown_late: settled.has_more_than(&at_end),
+            has_given_up: running.faults.polls.awaits_retry(),
             inventory: Some(settled),
             ..running.outcome()
         })

@@ -97,6 +97,7 @@ impl TestCluster {
         config.access = plan.settings.api.access.open("")?;
         config.webhook_route = webhooks.as_ref().map(|webhooks| webhooks.address);
         configure(&mut config, &mut setup, &credentials)?;
+        setup.faults.check_later();
         let controls = Controls::prepare(setup, &mut config)?;
         let apiserver = assembly::api::start(&plan.settings.api, &supervisor, config).await?;
         if let Some(saved) = given.and_then(|_| apiserver.other_service_ranges()) {

@@ -97,9 +97,8 @@ impl EnvtestArguments {
             .env("KUBEBUILDER_ASSETS", folder)
             .env("ENVTEST_USE_ENV", "true")
             .env("KUBE_API_TEST_DIR", folder);
-        if self.version.kubernetes_version.is_some() {
-            command.env_remove("ENVTEST_K8S_VERSION");
-        }
+        // The folder has the version. make would pass the variable on with the value of its Makefile.
+        command.env_remove("ENVTEST_K8S_VERSION");
         for name in OVERRIDES {
             command.env_remove(name);
         }

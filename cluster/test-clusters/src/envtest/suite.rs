@@ -34,10 +34,12 @@ pub fn head_start() -> Duration {
     if folder::is_origin() { HEAD_START } else { Duration::ZERO }
 }
 
-/// The version of this API server. For a suite, its variable and then its folder stand in for the flag.
+/// The version of this API server. For a suite, a folder of an earlier version and then the variable stand in for
+/// the flag.
 pub fn version(flag: KubernetesVersion) -> Result<Option<Minor>, Usage> {
     if folder::is_origin() {
-        Ok(flag.for_tests()?.or_else(folder::version))
+        let of_folder = folder::version().filter(|version| *version != Minor::NEWEST);
+        KubernetesVersion { kubernetes_version: flag.kubernetes_version.or(of_folder) }.for_tests()
     } else {
         Ok(flag.kubernetes_version)
     }

@@ -38,6 +38,13 @@ pub fn draw(seed: u64, sites: &[(Site, u64)], excluded: &[Fault]) -> Vec<FaultRu
     for (site, count) in sites.iter().filter(|(site, _)| !SPARED.contains(&site.resource.as_str()))
     {
         for &(fault, lots) in faults(site.occasion) {
+            // A test may watch too, and does not try again.
+            if site.is_shared
+                && site.verb == "watch"
+                && matches!(fault, Fault::Error | Fault::Throttle)
+            {
+                continue;
+            }
             let of_site = rule(fault, site);
             for slot in 1..=MAX_OCCASIONS.min(*count) {
                 let name = format!("{of_site} {slot}");

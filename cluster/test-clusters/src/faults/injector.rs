@@ -1,6 +1,7 @@
 //! The fault rules in force, and the record of the faults that fired.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::SystemTime;
 
@@ -71,6 +72,7 @@ pub struct Faults {
     crashes: Option<mpsc::Sender<Crash>>,
     state: Mutex<State>,
     surroundings: OnceLock<Surroundings>,
+    is_checked_later: AtomicBool,
     pub polls: Polls,
 }
 
@@ -84,8 +86,8 @@ struct State {
 impl Faults {
     /// Without `crashes`, rules for a crash are refused.
     pub fn new(controller: String, crashes: Option<mpsc::Sender<Crash>>) -> Arc<Self> {
-        let (state, surroundings, polls) = Default::default();
-        Arc::new(Self { controller, crashes, state, surroundings, polls })
+        let (state, surroundings, is_checked_later, polls) = Default::default();
+        Arc::new(Self { controller, crashes, state, surroundings, is_checked_later, polls })
     }
 
     /// The first call counts.
@@ -101,6 +103,11 @@ impl Faults {
             move |rule, findings| checker.check(rule, findings),
             move |rules| faults.set(rules),
         );
+    }
+
+    /// Leaves the resources of the first rules to [`Self::check_all`], since the manifests may define them.
+    pub fn check_later(&self) {
+        self.is_checked_later.store(true, Ordering::Relaxed);
     }
 
     /// Checks the rules in force again, for definitions that have come since.
@@ -121,8 +128,11 @@ impl Faults {
                 "a crash needs a controller that `coracle run --controller CMD` has started",
             );
         }
-        let resources = self.surroundings.get().map(|around| (around.resources)());
-        served::check(rule, &resources.unwrap_or_else(resources::resource::builtin), findings);
+        match self.surroundings.get() {
+            Some(around) => served::check(rule, &(around.resources)(), findings),
+            None if self.is_checked_later.load(Ordering::Relaxed) => {}
+            None => served::check(rule, &resources::resource::builtin(), findings),
+        }
     }
 
     /// Replaces all rules. They count from now on, also on the watches that are open.
@@ -147,9 +157,18 @@ impl Faults {
         self.state().rules.iter().filter(|tally| !tally.has_fired).map(warning).collect()
     }
 
-    /// The number of occasions at each site, whether or not a rule selected them.
+    /// The number of occasions at each site, whether or not a rule selected them. A client may probe a resource that
+    /// no rule can name.
     pub fn sites(&self) -> Vec<(Site, u64)> {
-        self.state().sites.clone().into_iter().collect()
+        let builtin = resources::resource::builtin();
+        let can_be_named = |site: &Site| {
+            let rule =
+                FaultRule { resource: Some(site.resource.clone()), ..FaultRule::new(Fault::Error) };
+            let mut findings = Findings::default();
+            served::check(&rule, &builtin, &mut findings);
+            findings.finish().is_ok()
+        };
+        self.state().sites.clone().into_iter().filter(|(site, _)| can_be_named(site)).collect()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

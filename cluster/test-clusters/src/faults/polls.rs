@@ -72,6 +72,10 @@ impl Polls {
         }
     }
 
+    pub fn awaits_retry(&self) -> bool {
+        !self.state().failed.is_empty()
+    }
+
     /// Returns at once without patience.
     pub async fn until_recovered(&self) {
         let (Some(&patience), begun) = (self.patience.get(), Instant::now()) else { return };

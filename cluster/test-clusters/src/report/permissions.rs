@@ -64,17 +64,21 @@ impl Permissions {
             right.target.name.clear();
         }
         let namespace = std::mem::take(&mut right.target.namespace);
-        let is_made = self.made_namespaces.rows.contains_key(&namespace);
         let Some(namespaces) = self.rights.row(right) else { return };
         namespaces.insert(namespace);
-        if is_made || namespaces.len() > MAX_NAMESPACES || namespaces.contains("") {
+        if namespaces.len() > MAX_NAMESPACES || namespaces.contains("") {
             *namespaces = BTreeSet::from([String::new()]);
         }
     }
 
     pub fn list(&self) -> Vec<Permission> {
         let mut list = Vec::new();
+        let everywhere = BTreeSet::from([String::new()]);
         for (right, namespaces) in &self.rights.rows {
+            // A controller may watch a namespace before the test makes it.
+            let is_made =
+                namespaces.iter().any(|name| self.made_namespaces.rows.contains_key(name));
+            let namespaces = if is_made { &everywhere } else { namespaces };
             list.extend(namespaces.iter().map(|namespace| Permission {
                 target: Target { namespace: namespace.clone(), ..right.target.clone() },
                 ..right.clone()

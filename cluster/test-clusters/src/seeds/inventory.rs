@@ -8,6 +8,7 @@ use serde_json::Value;
 
 /// Kinds whose number depends on timing alone.
 const PASSING: [&str; 3] = ["Event", "Lease", "IPAddress"];
+const IN_DELETION: &str = " in deletion";
 /// Names in a difference.
 const NAMED: usize = 5;
 
@@ -40,7 +41,7 @@ impl Inventory {
                 continue;
             }
             let kind =
-                if is_deleted(object) { format!("{kind} in deletion") } else { kind.to_owned() };
+                if is_deleted(object) { format!("{kind}{IN_DELETION}") } else { kind.to_owned() };
             inventory
                 .0
                 .entry(kind)
@@ -48,6 +49,12 @@ impl Inventory {
                 .insert(format!("{namespace}/{name}").trim_start_matches('/').to_owned());
         }
         inventory
+    }
+
+    /// True if an object has come since `earlier`. What a test's own cleaning up causes does not count.
+    pub fn has_more_than(&self, earlier: &Self) -> bool {
+        let mut kinds = self.0.iter().filter(|(kind, _)| !kind.ends_with(IN_DELETION));
+        kinds.any(|(kind, names)| earlier.0.get(kind).is_none_or(|before| !names.is_subset(before)))
     }
 
     /// A line for each kind of which this has another number than all of `usual`. Numbers decide, since tests make up

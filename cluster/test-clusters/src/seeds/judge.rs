@@ -70,8 +70,10 @@ impl Usual {
 
     /// True if a patient run shows that the controller only needs more time than the suite gives it.
     pub fn is_late(&self, patient: &Outcome) -> bool {
-        let has_caught_up = patient.has_changed_late && self.differences(patient).is_empty();
-        self.judge(patient).is_none_or(|failure| failure.harm == Harm::Suite && has_caught_up)
+        // Where the suite fails again, the controller must have repeated what failed, and made what was missing.
+        let passed = Outcome { code: Some(0), ..patient.clone() };
+        let has_caught_up = patient.has_grown_late && !patient.has_given_up;
+        (patient.code == Some(0) || has_caught_up) && self.judge(&passed).is_none()
     }
 
     fn differences(&self, outcome: &Outcome) -> Vec<String> {
@@ -125,15 +127,18 @@ mod tests {
     fn a_controller_is_late_if_it_reaches_the_usual_state_after_the_suite_has_given_up() {
         let mut usual = Usual::default();
         usual.add(&outcome(0, &[], 0, 1));
-        for (code, secrets, has_changed_late, expected) in [
+        for (code, secrets, has_grown_late, expected) in [
             (0, 1, false, true),
             (1, 1, true, true),
             (1, 1, false, false),
             (1, 2, true, false),
             (0, 0, true, false),
         ] {
-            let patient = Outcome { has_changed_late, ..outcome(code, &[], 0, secrets) };
-            assert_eq!(usual.is_late(&patient), expected, "{code} {secrets} {has_changed_late}");
+            let patient = Outcome { has_grown_late, ..outcome(code, &[], 0, secrets) };
+            assert_eq!(usual.is_late(&patient), expected, "{code} {secrets} {has_grown_late}");
         }
+        let grown = |ends| Outcome { has_grown_late: true, ..outcome(1, ends, 0, 1) };
+        assert!(!usual.is_late(&Outcome { has_given_up: true, ..grown(&[]) }));
+        assert!(!usual.is_late(&grown(&[Some(2)])));
     }
 }

@@ -40,7 +40,7 @@ pub struct Order {
     pub role: Option<Vec<Value>>,
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Outcome {
     /// The command's exit code; `None` if the time ran out.
     pub code: Option<u8>,
@@ -52,8 +52,10 @@ pub struct Outcome {
     pub report: Report,
     /// The objects once the controller has settled; `None` if it has ended with the command.
     pub inventory: Option<Inventory>,
-    /// True if they were others at the command's end.
-    pub has_changed_late: bool,
+    /// True if some of them came after the command's end.
+    pub has_grown_late: bool,
+    /// True if a request that a fault has failed has not come again.
+    pub has_given_up: bool,
 }
 
 impl Outcome {

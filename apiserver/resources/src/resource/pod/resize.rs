@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::ephemeral::is_static;
 use super::subresource::stored;
-use objects::fields::{at_mut, ensure, has, items, map, restore, same, same_at, text};
+use objects::fields::{ensure, has, items, map, restore, same, same_at, text};
 use objects::qos;
 use objects::validation::FieldError;
 
@@ -149,8 +149,9 @@ fn is_removed(now: &Value, before: &Value, kind: &str) -> bool {
 /// The parts of a container or a spec that a resize may not change.
 fn without_compute(container: &Value) -> Value {
     let mut container = container.clone();
+    // Absent maps become empty ones, so that a first request or limit is no other change.
     for kind in ["requests", "limits"] {
-        if let Some(Value::Object(amounts)) = at_mut(&mut container, &format!("resources.{kind}")) {
+        if let Some(amounts) = ensure(&mut container, &format!("resources.{kind}")) {
             amounts.retain(|name, _| !RESIZABLE.contains(&name.as_str()));
         }
     }
