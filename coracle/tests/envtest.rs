@@ -196,3 +196,18 @@ fn the_controls_work_in_a_suite() {
     eventually("the CronJob has run", || !suite.kubectl("get jobs -o name").ok().is_empty());
     suite.kill();
 }
+
+#[test]
+fn a_makefiles_version_reaches_the_servers_and_an_impossible_one_is_named() {
+    let directory = tempfile::tempdir().expect("a temporary directory can be made");
+    let makefile = "ENVTEST_K8S_VERSION ?= $(shell echo 1.29)\ntest:\n\t$(KUBEBUILDER_ASSETS)/kube-apiserver \
+                    --etcd-servers=http://127.0.0.1:1 2>/dev/null\n";
+    fs::write(directory.path().join("Makefile"), makefile).expect("written");
+    let mut command = envtest(PROGRAM, directory.path());
+    command.current_dir(&directory).arg("--").arg(require_tool("make")).arg("test");
+    let refusal = run(&mut command, "").err();
+    assert!(
+        refusal.contains("and not 1.29; choose another with --kubernetes-version"),
+        "{refusal}"
+    );
+}

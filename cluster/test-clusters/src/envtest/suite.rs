@@ -18,6 +18,9 @@ use crate::seeds::{self, Order};
 const VARIABLE: &str = "CORACLE_ENVTEST";
 /// Names the directory that has the order of `coracle envtest COMMAND`, and gets the outcomes.
 pub(super) const DIRECTORY_VARIABLE: &str = "CORACLE_INTERNAL_SUITE";
+/// Has the value of a Makefile's `ENVTEST_K8S_VERSION`, which make does not export.
+pub(super) const MAKEFILE_VARIABLE: &str = "CORACLE_INTERNAL_VERSION";
+pub(super) const REFUSAL: &str = "refusal.txt";
 pub(super) const ORDER: &str = "order.json";
 /// A few round trips between kube-apiserver and etcd on a busy machine.
 const HEAD_START: Duration = Duration::from_millis(20);
@@ -39,9 +42,32 @@ pub fn head_start() -> Duration {
 pub fn version(flag: KubernetesVersion) -> Result<Option<Minor>, Usage> {
     if folder::is_origin() {
         let of_folder = folder::version().filter(|version| *version != Minor::NEWEST);
-        KubernetesVersion { kubernetes_version: flag.kubernetes_version.or(of_folder) }.for_tests()
+        let chosen =
+            KubernetesVersion { kubernetes_version: flag.kubernetes_version.or(of_folder) };
+        chosen
+            .for_tests()
+            .and_then(|version| version.map_or_else(version_of_makefile, |it| Ok(Some(it))))
+            .inspect_err(tell_command)
     } else {
         Ok(flag.kubernetes_version)
+    }
+}
+
+fn version_of_makefile() -> Result<Option<Minor>, Usage> {
+    let given = std::env::var(MAKEFILE_VARIABLE).ok().filter(|text| !text.is_empty());
+    let refusal = |fault| {
+        Usage(format!(
+            "the Makefile's ENVTEST_K8S_VERSION: {fault}; choose another with --kubernetes-version"
+        ))
+    };
+    given.map(|text| text.trim().parse().map_err(refusal)).transpose()
+}
+
+/// envtest hides why a server does not start.
+fn tell_command(refusal: &Usage) {
+    let file = std::env::var_os(DIRECTORY_VARIABLE).map(|suite| Path::new(&suite).join(REFUSAL));
+    if let Some(Err(error)) = file.map(|file| std::fs::write(file, &refusal.0)) {
+        tracing::warn!(%error, "cannot tell `coracle envtest` of the refusal");
     }
 }
 

@@ -107,6 +107,12 @@ impl<'a> Search<'a> {
         if !self.options.is_search() {
             return Ok(0);
         }
+        ensure!(
+            deaths(&first.outcome).is_empty()
+                || first.outcome.sites.iter().any(|(site, _)| !site.is_shared),
+            "the controller has exited before its first request:\n{}",
+            first.outputs()?
+        );
         let sites = self.choose(first.outcome.sites)?;
         let (mut code, mut tried, mut fired) = (None, 0_u64, 0);
         for seed in self.options.range() {
@@ -234,12 +240,25 @@ impl<'a> Search<'a> {
         let listed = Vec::from_iter(rules.iter().map(FaultRule::to_string)).join(", ");
         let may_be_late =
             is_repeated && !rules.is_empty() && matches!(failure.harm, Harm::Suite | Harm::State);
-        if may_be_late && self.is_late(seed, &rules)? {
+        let patient = if may_be_late { self.with_patience(seed, &rules)? } else { None };
+        if patient.as_ref().is_some_and(|run| self.usual.is_late(&run.outcome)) {
             let note = format!(
                 "seed {seed} is no failure: the controller recovers from {listed}, but later than the suite waits"
             );
             eprintln!("{note}");
             return Ok((None, note));
+        }
+        // The first run may only show that the suite gave up, and this one what went wrong after that.
+        if let Some((again, run)) =
+            patient.and_then(|run| Some((self.usual.judge(&run.outcome)?, run)))
+        {
+            if run.outcome.has_given_up {
+                let patience = base::duration::format(self.options.patience);
+                eprintln!(
+                    "seed {seed}: the failed request has not come again within {patience}; see --patience"
+                );
+            }
+            (failure.text, failed) = (again.text, run);
         }
         let finding = Finding { seed, rules, failure, is_repeated, symptom: failed.symptom()? };
         let (verdict, outputs) =
@@ -266,14 +285,19 @@ impl<'a> Search<'a> {
         Ok((Some(verdict), format!("{document}\n{replay}\n\n{outputs}")))
     }
 
-    /// Repeats the run, and holds the test's polls back while the controller recovers.
-    fn is_late(&mut self, seed: u64, rules: &[FaultRule]) -> anyhow::Result<bool> {
+    /// Repeats the run, and holds the test's polls back while the controller recovers. `None` if a rule has not
+    /// fired this time.
+    fn with_patience(
+        &mut self,
+        seed: u64,
+        rules: &[FaultRule],
+    ) -> anyhow::Result<Option<Finished>> {
         let patience = self.options.patience;
         let time_limit =
             self.time_limit.map(|limit| limit.saturating_add(patience).saturating_mul(2));
         let order = Order { patience: Some(patience), time_limit, ..self.order(rules) };
         let run = self.perform(&format!("seed {seed} with patience"), &order, rules)?;
-        Ok(run.outcome.fired == rules && self.usual.is_late(&run.outcome))
+        Ok(Some(run).filter(|run| run.outcome.fired == rules))
     }
 
     fn replay(&self, finding: &Finding) -> String {

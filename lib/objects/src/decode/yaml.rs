@@ -121,6 +121,8 @@ fn options(text: &str) -> Options {
     // `Tree` reports duplicates itself, with their paths.
     options.duplicate_keys = DuplicateKeyPolicy::LastWins;
     options.with_snippet = false;
+    // Else the parser refuses a block after more than 32 lines of them.
+    options.emit_comments = false;
     // The parser's own limits apply before `Tree` counts anything.
     let mut budget = serde_saphyr::Budget::default();
     budget.max_depth = MAX_DEPTH;
@@ -139,6 +141,12 @@ fn options(text: &str) -> Options {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn any_number_of_comments_may_stand_before_a_block() {
+        let decoded = super::decode_text(&format!("a:\n{}  - b\n", "# c\n".repeat(5000)));
+        assert_eq!(decoded.expect("YAML").object, serde_json::json!({"a": ["b"]}));
+    }
+
     #[test]
     fn aliases_expand_in_proportion_to_the_body() {
         let doubled = |times: u32| {
