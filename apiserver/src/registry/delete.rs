@@ -1,7 +1,7 @@
 //! Execution of deletes: the optimistic loop around the plan in `deletion`.
 
 use futures::StreamExt;
-use objects::fields::{at, items, text};
+use objects::fields::{at, flag, items, text};
 use resources::Status;
 use resources::status::{Details, ResourceName, Target};
 use serde_json::Value;
@@ -148,22 +148,24 @@ impl Registry {
         let cached =
             scope.kind.cached(text(&new, "metadata.namespace"), text(&new, "metadata.name"));
         let old = cached.ok().flatten().unwrap_or_default();
-        let owners = |object| items(object, "metadata.ownerReferences").len();
-        let is_step = match (&*scope.kind.row.group, &*scope.kind.row.plural) {
-            // Their deletions go through their status.
-            ("", "pods" | "namespaces" | "persistentvolumes")
-            | ("batch", "jobs")
-            | ("apiextensions.k8s.io" | "resource.k8s.io", _) => true,
-            _ => at(&new, "metadata.finalizers") != at(&old, "metadata.finalizers"),
+        // The garbage collector removes a reference, or lets it block no more.
+        let ties = |object| -> usize {
+            let owners = items(object, "metadata.ownerReferences").iter();
+            owners.map(|owner| 1 + usize::from(flag(owner, "blockOwnerDeletion"))).sum()
         };
-        // A Job counts a pod before it releases it.
-        let counts = |job: &Value| {
-            at(job, "status.uncountedTerminatedPods")
-                .is_some_and(|pods| pods != &serde_json::json!({}))
-        };
-        let is_counting = scope.kind.is("batch", "jobs") && (counts(&new) || counts(&old));
-        let is_own = is_deleting(&new) && (is_step || !is_deleting(&old));
-        commit.expected != 0 && (is_own || is_counting || owners(&new) < owners(&old))
+        // Controllers write a status before they remove their finalizer, and a Job's before they release its pods.
+        let is_step = !is_deleting(&old)
+            || [
+                "metadata.finalizers",
+                "metadata.deletionGracePeriodSeconds",
+                "status",
+                "spec.finalizers",
+            ]
+            .iter()
+            .any(|path| at(&new, path) != at(&old, path));
+        let is_of_job = scope.subresource == "status" && scope.kind.is("batch", "jobs");
+        commit.expected != 0
+            && (is_deleting(&new) && is_step || is_of_job || ties(&new) < ties(&old))
     }
 
     /// Removes an object that was marked at the revision `marked`, unless another write does so first. Returns the

@@ -145,6 +145,8 @@ impl StateMachine {
         snapshots: Option<SnapshotDir>,
     ) -> Self {
         let backlog = Backlog::after(state.size());
+        // A start from a checkpoint does not see the entries before it.
+        let has_cleanup = state.side.alarms.any(AlarmKind::NoSpace);
         Self {
             machine: Machine::new(identity, state).keeping_in(&published.values),
             current: Current::new(Arc::clone(&published)),
@@ -153,7 +155,7 @@ impl StateMachine {
             membership: StoredMembership::default(),
             snapshots,
             backlog,
-            has_cleanup: false,
+            has_cleanup,
         }
     }
 

@@ -63,12 +63,15 @@ def answers(server: Server, schema: Schema, seed: Seed) -> Iterator[tuple[str, A
 
     yield from tries("create", "POST", collection, seed.valid)
     code, created = server.ask("POST", collection, seed.valid)
+    # Without these, a failure here would only take the requests below out of the comparison.
+    yield f"{seed} stored", (code, None)
     if code != 201:
         if server.is_oracle and server.minor == server.NEWEST:
             raise Failure(f"the seed {seed} is invalid: {created['message']}")
         return
     path = f"{collection}/{seed.valid['metadata']['name']}"
     code, stored = server.ask("GET", path)
+    yield f"{seed} read", (code, None)
     if code != 200:  # A review.
         return
     if condition := SETTLED.get(seed.valid["kind"]):

@@ -24,8 +24,14 @@ pub const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time between the searches for volumes of deleted claims.
 const VOLUMES_PAUSE: Duration = Duration::from_secs(3);
 /// The controller of Jobs removes the finalizers of their pods.
-const DELETING_CONTROLLERS: [&str; 5] =
-    ["namespace", "garbage-collector", "pod-garbage-collector", "storage-protection", "job"];
+const DELETING_CONTROLLERS: [&str; 6] = [
+    "namespace",
+    "garbage-collector",
+    "pod-garbage-collector",
+    "storage-protection",
+    "resourceclaim",
+    "job",
+];
 
 /// Makes a write of the start. If there is no space, the job `name` repeats it until it succeeds: the start
 /// has to end, because the API is needed to make room.

@@ -166,6 +166,7 @@ impl Flags {
         // Of kind's patches the later one wins.
         while let Some((field, document, file)) = self.kubelet_documents.pop() {
             let mut own = Findings::default();
+            own.version = self.findings.version;
             let words = arguments_of_file(&document, &file, &[], &mut own);
             self.findings.include(&field, own);
             for (name, value) in words.iter().map(|word| name_and_value(word)) {

@@ -21,9 +21,18 @@ use crate::documents::decode_all;
 
 const STANDARD_INPUT: &str = "-";
 
-/// Reads a file of either kind; `-` is standard input. The error lists all mistakes.
-pub fn read(path: &Path) -> Result<Resolved, Usage> {
+/// Reads a file of either kind; `-` is standard input. The error lists all mistakes. A node `image` replaces
+/// the file's, so gates are judged by its version.
+pub fn read(path: &Path, image: Option<&str>) -> Result<Resolved, Usage> {
     let mut resolved = Resolved::default();
+    let version = super::node_image::choose(&Vec::from_iter(image.map(str::to_owned)), true)?;
+    if let Some(version) = version.filter(|version| *version != kubernetes::Minor::NEWEST) {
+        resolved.record.values.set(
+            crate::kubernetes_version::FLAG,
+            crate::kinds::Kind::Plain,
+            version,
+        );
+    }
     translate(&source(path)?, path, Path::new("."), &mut resolved).map(|()| resolved)
 }
 

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use settings::kubernetes_version::KubernetesVersion;
 
 use super::folder;
-use super::suite::{DIRECTORY_VARIABLE, MAKEFILE_VARIABLE, ORDER, REFUSAL, chosen_level};
+use super::suite::{DIRECTORY_VARIABLE, ORDER, REFUSAL, VERSION_VARIABLE, chosen_level};
 use crate::cluster::CONTROLLER;
 use crate::faults::{Fault, Faults};
 use crate::janitor::Scratch;
@@ -99,9 +99,10 @@ impl EnvtestArguments {
             .env("KUBE_API_TEST_DIR", folder);
         // The folder has the version. make would pass the variable on with the value of its Makefile.
         command.env_remove("ENVTEST_K8S_VERSION");
-        if self.version.for_tests()?.is_none() {
-            command.env("MAKEFILES", makefiles(scratch.path())?);
-        }
+        match self.version.for_tests()? {
+            Some(version) => command.env(VERSION_VARIABLE, version.to_string()),
+            None => command.env("MAKEFILES", makefiles(scratch.path())?),
+        };
         for name in OVERRIDES {
             command.env_remove(name);
         }
@@ -124,7 +125,7 @@ impl EnvtestArguments {
 /// The files that make reads first, with one that passes the Makefile's version to the servers.
 fn makefiles(directory: &Path) -> anyhow::Result<OsString> {
     let file = directory.join("version.mk");
-    std::fs::write(&file, format!("export {MAKEFILE_VARIABLE} = $(ENVTEST_K8S_VERSION)\n"))?;
+    std::fs::write(&file, format!("export {VERSION_VARIABLE} = $(ENVTEST_K8S_VERSION)\n"))?;
     let all = Vec::from_iter(std::env::var_os("MAKEFILES").into_iter().chain([file.into()]));
     Ok(all.join(" ".as_ref()))
 }

@@ -18,8 +18,8 @@ use crate::seeds::{self, Order};
 const VARIABLE: &str = "CORACLE_ENVTEST";
 /// Names the directory that has the order of `coracle envtest COMMAND`, and gets the outcomes.
 pub(super) const DIRECTORY_VARIABLE: &str = "CORACLE_INTERNAL_SUITE";
-/// Has the value of a Makefile's `ENVTEST_K8S_VERSION`, which make does not export.
-pub(super) const MAKEFILE_VARIABLE: &str = "CORACLE_INTERNAL_VERSION";
+/// Has the version that was chosen, or else a Makefile's `ENVTEST_K8S_VERSION`, which make does not export.
+pub(super) const VERSION_VARIABLE: &str = "CORACLE_INTERNAL_VERSION";
 pub(super) const REFUSAL: &str = "refusal.txt";
 pub(super) const ORDER: &str = "order.json";
 /// A few round trips between kube-apiserver and etcd on a busy machine.
@@ -37,24 +37,21 @@ pub fn head_start() -> Duration {
     if folder::is_origin() { HEAD_START } else { Duration::ZERO }
 }
 
-/// The version of this API server. For a suite, a folder of an earlier version and then the variable stand in for
-/// the flag.
+/// The version of this API server. For a suite, these stand in for the flag, in this order: the choice of the command
+/// around it, a folder of an earlier version, and the variable.
 pub fn version(flag: KubernetesVersion) -> Result<Option<Minor>, Usage> {
-    if folder::is_origin() {
-        let of_folder = folder::version().filter(|version| *version != Minor::NEWEST);
-        let chosen =
-            KubernetesVersion { kubernetes_version: flag.kubernetes_version.or(of_folder) };
-        chosen
-            .for_tests()
-            .and_then(|version| version.map_or_else(version_of_makefile, |it| Ok(Some(it))))
-            .inspect_err(tell_command)
-    } else {
-        Ok(flag.kubernetes_version)
+    if !folder::is_origin() || flag.kubernetes_version.is_some() {
+        return Ok(flag.kubernetes_version);
     }
+    let of_folder = folder::version().filter(|version| *version != Minor::NEWEST);
+    let chosen = |of_command: Option<Minor>| {
+        KubernetesVersion { kubernetes_version: of_command.or(of_folder) }.for_tests()
+    };
+    version_of_command().and_then(chosen).inspect_err(tell_command)
 }
 
-fn version_of_makefile() -> Result<Option<Minor>, Usage> {
-    let given = std::env::var(MAKEFILE_VARIABLE).ok().filter(|text| !text.is_empty());
+fn version_of_command() -> Result<Option<Minor>, Usage> {
+    let given = std::env::var(VERSION_VARIABLE).ok().filter(|text| !text.is_empty());
     let refusal = |fault| {
         Usage(format!(
             "the Makefile's ENVTEST_K8S_VERSION: {fault}; choose another with --kubernetes-version"

@@ -296,7 +296,10 @@ impl Injector for Faults {
         if has(Fault::Crash) {
             self.crash().await;
         }
-        has(Fault::LostAnswer).then(Status::request_timeout)
+        has(Fault::LostAnswer).then(|| {
+            self.polls.note_stored(request);
+            Status::request_timeout()
+        })
     }
 
     fn event(&self, watch: &Request) -> BeforeEvent {

@@ -42,6 +42,8 @@ struct State {
     reads: BTreeMap<Key, Instant>,
     /// Requests that a fault has failed, and that have not come again.
     failed: BTreeSet<Key>,
+    /// Writes whose answer was lost.
+    stored: BTreeSet<Key>,
     /// Time of the last fault, or of the retry after it.
     disturbed: Option<Instant>,
 }
@@ -72,8 +74,17 @@ impl Polls {
         }
     }
 
+    /// A controller may see in its cache that a write was stored, and so need not repeat it.
+    pub fn note_stored(&self, request: &Request) {
+        let mut state = self.state();
+        if state.stored.len() < MAX_PATHS {
+            state.stored.insert(key(request));
+        }
+    }
+
     pub fn awaits_retry(&self) -> bool {
-        !self.state().failed.is_empty()
+        let state = self.state();
+        !state.failed.is_subset(&state.stored)
     }
 
     /// Returns at once without patience.
