@@ -134,7 +134,9 @@ fn each_place_of_the_binary_has_one_folder() {
     assert_eq!(target(first.join("etcd")), target(PROGRAM.into()));
 
     let without_kubectl = folder(envtest(PROGRAM, cache.path()).env("PATH", cache.path()));
-    assert!(without_kubectl.join("etcd").exists() && !without_kubectl.join("kubectl").exists());
+    assert!(without_kubectl.join("etcd").exists());
+    let stand_in = run(&mut Command::new(without_kubectl.join("kubectl")), "").err();
+    assert!(stand_in.contains("kubectl was not in PATH"), "{stand_in}");
     let refused = run(envtest(PROGRAM, cache.path()).env("CORACLE_ENVTEST", "all"), "");
     assert!(refused.stderr.contains("use api, cleanup or cluster"), "{}", refused.stderr);
 }

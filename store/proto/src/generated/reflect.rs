@@ -559,6 +559,7 @@ Field { number: 5, name: "is_learner", json_name: "isLearner", kind: Kind::Bool,
 pub static CORACLE_PEER_MEMBERSANSWER: Message = Message { name: "coracle.peer.MembersAnswer", fields: &[
 Field { number: 1, name: "cluster_id", json_name: "clusterId", kind: Kind::Uint64, repeated: false, oneof: None },
 Field { number: 2, name: "members", json_name: "members", kind: Kind::Message(&CORACLE_PEER_KNOWNMEMBER), repeated: true, oneof: None },
+Field { number: 3, name: "storage_version", json_name: "storageVersion", kind: Kind::Uint32, repeated: false, oneof: None },
 ] };
 pub static CORACLE_PEER_REMOVED: Message = Message { name: "coracle.peer.Removed", fields: &[
 Field { number: 1, name: "index", json_name: "index", kind: Kind::Uint64, repeated: false, oneof: None },
