@@ -39,7 +39,7 @@ pub struct Search<'a> {
     /// Number of the findings that have a document.
     distinct: usize,
     cases: Vec<Case>,
-    /// What RBAC has denied, with the first run that had each.
+    /// The denied requests, with the first run that had each.
     denials: Vec<(String, String)>,
     /// Those that the controller has needed in any run.
     pub(super) rights: BTreeSet<Action>,

@@ -1,4 +1,4 @@
-//! What an earlier version of Kubernetes drops from a pod's spec, beyond the fields of the table of gates.
+//! Parts of a pod's spec that an earlier version of Kubernetes drops, beyond the fields of the table of gates.
 
 use kubernetes::is_enabled;
 use serde_json::Value;
