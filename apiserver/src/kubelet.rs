@@ -7,7 +7,7 @@ use objects::fields::{items, number, text};
 use resources::Status;
 use serde_json::Value;
 
-use crate::outbound::{Destination, Tls};
+use crate::outbound::{Destination, Tls, Tunnels};
 
 /// Port of kubelets whose Node has none in its status.
 const DEFAULT_KUBELET_PORT: u16 = 10250;
@@ -15,11 +15,12 @@ const DEFAULT_KUBELET_PORT: u16 = 10250;
 #[derive(Clone, Default)]
 pub struct KubeletClient {
     tls: Option<LiveClient>,
+    pub tunnels: Tunnels,
 }
 
 impl KubeletClient {
     pub fn new(tls: Option<LiveClient>) -> Self {
-        Self { tls }
+        Self { tls, tunnels: Tunnels::default() }
     }
 
     /// The kubelet of a Node, with the apiserver's client certificate.
@@ -43,7 +44,7 @@ impl KubeletClient {
         }
         let [server_name, other] = names;
         let tls = Some(Tls { config: tls.current(), server_name, other_name: Some(other) });
-        Ok(Destination { host, port, tls })
+        Ok(Destination { host, port, tls, tunnels: self.tunnels.of(name) })
     }
 }
 

@@ -82,7 +82,7 @@ pub use encryption::{REWRITE_DONE, REWRITE_KEY};
 pub use kinds::service::{BadRanges, ServiceRanges};
 pub use listener::serve_within;
 pub use metrics::component_metrics;
-pub use outbound::set_dialer;
+pub use outbound::{Tunnels, set_dialer};
 pub use parts::{Part, Parts};
 pub use permission::Authorizer;
 pub use request::{Attributes, ClientAddress, Path, ResourcePath};

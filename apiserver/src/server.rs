@@ -194,6 +194,11 @@ impl ApiServer {
         bootstrap::other_ranges(&self.state.registry)
     }
 
+    /// The ways to kubelets that their nodes have opened.
+    pub fn tunnels(&self) -> crate::Tunnels {
+        self.state.kubelets.tunnels.clone()
+    }
+
     /// The whole API as a service. The client is the `objects::Identity` in the request's extensions;
     /// without one it is `system:anonymous`.
     pub fn router(&self) -> Router {

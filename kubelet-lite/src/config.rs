@@ -35,6 +35,8 @@ pub struct KubeletConfig {
     pub node_ip: IpAddr,
     /// The host's changing state. Its address takes the place of `node_ip`.
     pub host: Option<tokio::sync::watch::Receiver<HostState>>,
+    /// The addresses of the type ExternalIP.
+    pub external_ips: Vec<IpAddr>,
     /// Finds the routable IPv6 address of the interface that has the given one, for a dual-stack node.
     pub ipv6_beside: fn(IpAddr) -> Option<Ipv6Addr>,
     /// Port of `KubeletServer`, published as `daemonEndpoints.kubeletEndpoint.Port`.
@@ -147,6 +149,7 @@ impl KubeletConfig {
             certificates: Default::default(),
             host: None,
             local_volumes: None,
+            external_ips: Vec::new(),
             ipv6_beside: |_| None,
             kubelet_port,
             pod_cidr: String::new(),

@@ -44,6 +44,7 @@ mod write_behind;
 use store_contract::types;
 
 pub use alarm::{Alarm, AlarmKind, Alarms};
+pub use bolt::read_bolt_bucket;
 pub use clock::{Clock, Instant, TokioClock};
 pub use config::*;
 pub use data_dir::{entries as directory_entries, lock_exclusively};

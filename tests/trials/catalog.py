@@ -98,6 +98,12 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
         ),
         Trial("patroni", [HERE / "patroni/run", tested, f"--logs={logs}/patroni"], [*LAB, "patroni", "pg_config"]),
         Trial(
+            "moving",
+            [HERE / "moving/run", tested, f"--peers={peers}", f"--logs={logs}/moving", "kubeadm", "k3s"],
+            [*LAB, "busybox", "containerd", "runc", "helm", "pg_config", *upstream(*CONTROL_PLANE, "kubeadm", "kubelet", "kine")],
+            probe=missing_cni_plugins,
+        ),
+        Trial(
             "swap",
             [HERE / "peers/swap", tested, f"--peers={peers}"],
             [*LAB, "busybox", "containerd", "runc", *upstream(*SWAPPED)],

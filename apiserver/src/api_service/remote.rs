@@ -97,7 +97,7 @@ impl Remote {
             server_name: self.service.server_name(),
             other_name: None,
         };
-        Ok(Destination { host, port, tls: Some(tls) })
+        Ok(Destination { host, port, tls: Some(tls), tunnels: Vec::new() })
     }
 
     fn unresolved(&self, error: &outbound::Error) -> Unavailable {

@@ -113,7 +113,7 @@ impl<'a> Target<'a> {
             server_name: address.to_owned(),
             other_name: None,
         });
-        Ok(Destination { host: address.to_owned(), port, tls })
+        Ok(Destination { host: address.to_owned(), port, tls, tunnels: Vec::new() })
     }
 }
 

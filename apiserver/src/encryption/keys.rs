@@ -145,6 +145,26 @@ impl Encryption {
         (!plugins.is_empty()).then(|| failure.map_or(Ok(()), |error| Err(error.to_string())))
     }
 
+    /// The clear text of a value, for a program that reads a store by itself. `None` if no key opens it.
+    pub async fn reveal(
+        &self,
+        key: &[u8],
+        mut value: Bytes,
+    ) -> Result<Option<Bytes>, store_contract::Error> {
+        self.open(key, &mut value).await?;
+        Ok(Some(value).filter(|value| !value.starts_with(MARK.as_bytes())))
+    }
+
+    /// The value as such a program has to store it.
+    pub async fn conceal(
+        &self,
+        key: &[u8],
+        mut value: Bytes,
+    ) -> Result<Bytes, store_contract::Error> {
+        self.seal(key, &mut value).await?;
+        Ok(value)
+    }
+
     pub(super) async fn seal(&self, key: &[u8], value: &mut Bytes) -> Result<(), Error> {
         let keys = self.keys();
         let Some(provider) = keys.providers(key).next() else { return Ok(()) };

@@ -34,6 +34,8 @@ pub struct Destination {
     pub port: u16,
     /// Without it, plain HTTP.
     pub tls: Option<Tls>,
+    /// Ways to it that are tried before its address.
+    pub tunnels: Vec<http_client::reverse::ReverseTunnel>,
 }
 
 #[derive(Clone, Debug)]

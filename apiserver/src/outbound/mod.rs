@@ -5,10 +5,12 @@ mod error;
 mod relay;
 mod service;
 mod splice;
+mod tunnels;
 mod webhook;
 
 pub use connection::{Destination, Tls, connector, set_dialer, trusting_bundle};
 pub use error::Error;
 pub use relay::relay;
 pub use service::ServicePort;
+pub use tunnels::Tunnels;
 pub use webhook::{Credentials, Webhook};

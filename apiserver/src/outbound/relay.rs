@@ -54,6 +54,7 @@ pub async fn relay(
             ("https", connector.server_name(server_name.clone()))
         }
     };
+    let connector = connector.tunnels(to.tunnels.clone());
     let server = format!("{scheme}://{}", to.authority()).parse();
     let server = server.map_err(|_| Error::Host(to.host.clone()))?;
     let mut response = match to.tls.as_ref().and_then(|tls| tls.other_name.clone()) {

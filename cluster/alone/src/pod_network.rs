@@ -94,7 +94,8 @@ async fn serve(options: &Options, stop: CancellationToken) -> anyhow::Result<()>
     if let Some(kubeconfig) = &options.kubeconfig_file {
         let client = Kubeconfig::read(kubeconfig)?.client("flanneld")?;
         let node_name = options.node_name.clone().unwrap_or_else(host_name);
-        let cluster = Cluster { client, node_name, file: options.net_config_path.clone() };
+        let cluster =
+            Cluster { client, node_name, external_ip: None, file: options.net_config_path.clone() };
         pod_network::kubernetes::run(config, cluster, stop).await;
     } else if let Some(store) = stop.run_until_cancelled(options.etcd().reach()).await {
         let store = store.context("cannot use the etcd of --etcd-endpoints")?;

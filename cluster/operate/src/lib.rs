@@ -18,4 +18,7 @@ mod repository;
 mod restore;
 mod upgrade;
 
+pub use self::backup::snapshot::save as save_snapshot;
 pub use self::command::{Command, Host, run};
+pub use self::instance::readiness;
+pub use self::restore::{Staging, is_occupied};

@@ -23,6 +23,8 @@ pub mod control;
 pub mod data_plane;
 #[cfg(feature = "node")]
 pub mod endpoint;
+#[cfg(feature = "node")]
+pub mod helm;
 pub mod host;
 #[cfg(feature = "node")]
 pub mod isolated;

@@ -20,7 +20,7 @@ use crate::join;
 use crate::token::Token;
 
 pub fn run(record: &settings::Record) -> anyhow::Result<()> {
-    let AgentSettings { server, token, data_dir, version, preset, kubelet: mut options } =
+    let AgentSettings { server, token, data_dir, volumes, version, preset, kubelet: mut options } =
         record.settings()?;
     version.emulate();
     let path = std::path::absolute(data_dir::or_default(settings::kinds::owned(&data_dir))?)?;
@@ -31,6 +31,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     );
     local::service::data_disk::check(&path)?;
     let _lock = data_dir::claim(&path)?;
+    volumes.link(&path)?;
     if preset.hardened {
         preset::close(&path)?;
         options.metrics.is_hardened = true;
@@ -95,6 +96,25 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
     };
     let token = token.map(|token| token.secret);
     kubelet::run_joining(&options, kubelet::Joining { token, on_bound: Some(Arc::new(on_bound)) })
+}
+
+/// Makes a claimed directory that of an agent that has joined, with the client certificate of another kubelet.
+pub fn adopt(
+    data_dir: &Path,
+    name: &str,
+    server: &str,
+    authorities: &str,
+    pair: &certs::Pair,
+) -> anyhow::Result<()> {
+    let paths = kubelet_lite::certificate::Paths {
+        kubeconfig: data_dir.join(data_dir::AGENT_KUBECONFIG),
+        bootstrap_kubeconfig: None,
+        certificates: data_dir.join("pki"),
+    };
+    certs::write_public(&data_dir.join(NAME_FILE), name.as_bytes())?;
+    write_bootstrap(&data_dir.join(BOOTSTRAP_KUBECONFIG), server, authorities)?;
+    let key = certs::x509::PrivateKey::from_pem(&pair.key)?;
+    Ok(paths.install(server, authorities, &pair.certificate, &key)?)
 }
 
 fn write_bootstrap(path: &Path, server: &str, authorities: &str) -> anyhow::Result<()> {

@@ -37,6 +37,9 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         data_dir.path().display()
     );
     options.harden_in(data_dir.path())?;
+    options.network.follow_watched_directory();
+    options.tls_san.extend(settings::moved::Moved::recall(data_dir.path())?.names);
+    flags.volumes.link(data_dir.path())?;
     settings::cluster::service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = crate::life::name(options.node_name.as_deref(), data_dir.path())?;
     let preload = Preload::prepare(&options, &data_dir)?;

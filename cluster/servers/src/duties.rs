@@ -27,6 +27,8 @@ pub struct Duties {
     pub provisions: watch::Sender<bool>,
     /// Names of the other servers that serve.
     pub others: watch::Sender<Vec<String>>,
+    /// The API's addresses outside of the NAT of the servers that serve.
+    pub externals: watch::Sender<Vec<SocketAddr>>,
     /// Cancelled when this server's record is deleted.
     pub removed: CancellationToken,
 }
@@ -66,6 +68,10 @@ impl Duties {
         let live = records.iter().filter(|record| serving.contains(&record.address));
         let replicas = live.clone().filter_map(|record| Some((record.name.clone(), record.dns?)));
         self.dns_replicas.send_replace(replicas.collect());
+        let externals = live.clone().flat_map(|record| {
+            record.external.iter().map(|ip| SocketAddr::new(*ip, record.address.port()))
+        });
+        self.externals.send_replace(externals.filter(|one| !serving.contains(one)).collect());
         self.others.send_replace(
             live.map(|record| record.name.clone()).filter(|name| name != own).collect(),
         );
@@ -94,7 +100,13 @@ pub async fn label_node(
     name: &str,
     labels: &[(String, String)],
 ) -> anyhow::Result<()> {
-    let labels: serde_json::Value = labels.iter().cloned().collect();
+    // k3s gives the role the value `true`, which the selectors of a moved cluster have too.
+    let present =
+        kubelet_lite::rest::get::<serde_json::Value>(&admin, &format!("/api/v1/nodes/{name}"))
+            .await;
+    let present = present.unwrap_or_default();
+    let missing = labels.iter().filter(|(key, _)| present["metadata"]["labels"][key].is_null());
+    let labels: serde_json::Value = missing.cloned().collect();
     // An agent that had this name has no way back to it.
     let metadata =
         serde_json::json!({"labels": labels, "annotations": {certs::node::HOST_KEY: null}});

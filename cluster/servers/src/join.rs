@@ -73,6 +73,23 @@ pub async fn apply(
     Ok(serde_json::from_str(&answer)?)
 }
 
+/// Refuses a host whose authorities were copied without the key of service-account tokens.
+pub async fn require_token_key(server: &str, kubeconfig: &Path, pki: &Path) -> anyhow::Result<()> {
+    let mut admin = Kubeconfig::read(kubeconfig)?;
+    server.clone_into(&mut admin.server);
+    let known: serde_json::Value =
+        kubelet_lite::rest::get(&admin.client("coracle")?, "/openid/v1/jwks").await?;
+    let own = certs::LiveTokenKeys::open(pki)?.current();
+    match objects::fields::items(&known, "keys").iter().any(|key| key["kid"] == own.signing().id())
+    {
+        true => Ok(()),
+        false => Err(refused(
+            409,
+            "it has another sa.key; reset this host, and copy sa.key and sa.pub with the CAs",
+        )),
+    }
+}
+
 fn client(server: &str, trust: ServerTrust, token: Option<&str>) -> anyhow::Result<kube::Client> {
     let tls = Arc::new(certs::client_config_trusting(trust, None)?);
     client::https::client(server, tls.into(), token, "coracle").map_err(anyhow::Error::msg)

@@ -23,6 +23,7 @@ mod rotation;
 mod routes;
 mod state;
 mod token;
+mod tunnel;
 mod vip;
 pub mod witness;
 
@@ -31,4 +32,6 @@ pub use self::commands::{manage, run};
 pub use self::protocol::SHARED_FILES;
 pub use self::rotation::{Rotate, file_tokens};
 pub use self::state::State;
-pub use self::token::{AGENT_FILE, SERVER_FILE, WITNESS_FILE, pin_of};
+pub use self::token::{
+    AGENT_FILE, SERVER_FILE, WITNESS_FILE, is_usable_token, password_of, pin_of,
+};

@@ -15,7 +15,8 @@ pub const AUTHORITY: &str = "authority";
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Files of `pki/` that all servers share. `ca.crt` is last: a directory that has it has all.
-pub const SHARED_FILES: [&str; 10] = [
+pub const SHARED_FILES: [&str; 11] = [
+    settings::moved::FILE,
     "encryption.yaml",
     certs::rotation::REVOCATION_LISTS,
     "sa.key",

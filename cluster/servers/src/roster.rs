@@ -15,6 +15,9 @@ pub struct Record {
     pub name: String,
     /// Address of the API.
     pub address: SocketAddr,
+    /// Its addresses outside of its NAT.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub external: Vec<IpAddr>,
     pub cluster_cidr: PodRanges,
     pub vip: Option<IpAddr>,
     /// Address of its DNS server.

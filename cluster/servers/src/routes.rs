@@ -36,6 +36,9 @@ pub struct Routes {
     pub api: Router,
     pub data_dir: PathBuf,
     pub membership: Membership,
+    pub entrance: crate::tunnel::Entrance,
+    /// The addresses that servers have outside of their NAT.
+    pub externals: tokio::sync::watch::Receiver<Vec<std::net::SocketAddr>>,
 }
 
 impl Routes {
@@ -72,8 +75,8 @@ impl Routes {
         }
         let Ok(mut response) = self.api.clone().oneshot(request).await;
         if asks && response.status().is_success() {
-            let all: Vec<String> =
-                self.membership.serving.borrow().iter().map(ToString::to_string).collect();
+            let all = [&self.membership.serving, &self.externals].map(|list| list.borrow().clone());
+            let all = Vec::from_iter(all.iter().flatten().map(ToString::to_string));
             if let Ok(list) = HeaderValue::try_from(all.join(",")) {
                 response.headers_mut().insert(SERVERS_HEADER, list);
             }
@@ -128,7 +131,7 @@ impl Routes {
 
 type Shared = State<Arc<Routes>>;
 
-/// Each checks a token or a signature itself.
+/// Each checks a token, a signature or a certificate itself.
 fn for_joins() -> Router<Arc<Routes>> {
     let authority = |own: Shared, id: Path<String>| answer(async move { own.authority(&id).await });
     let keys =
@@ -142,6 +145,10 @@ fn for_joins() -> Router<Arc<Routes>> {
         .route("/authority/{*id}", get(authority))
         .route("/keys", get(keys))
         .route("/certificate", post(certificate))
+        .route(
+            "/tunnel",
+            get(async |own: Shared, request: Request<Body>| own.entrance.clone().admit(request)),
+        )
 }
 
 fn for_administrators() -> Router<Arc<Routes>> {

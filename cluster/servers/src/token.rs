@@ -29,6 +29,18 @@ fn is_token(text: &str) -> bool {
     text.contains(PIN) || BootstrapToken::parse(text).is_ok()
 }
 
+/// A token without what k3s's long form has before it: K10, the hash of its authority, and a user.
+pub fn password_of(token: &str) -> &str {
+    let of_k3s = token.trim().strip_prefix("K10").and_then(|rest| rest.split_once("::"));
+    of_k3s.map_or(token.trim(), |(_, rest)| {
+        rest.split_once(':').map_or(rest, |(_, password)| password)
+    })
+}
+
+pub fn is_usable_token(text: &str) -> bool {
+    Token::parse(text).is_ok()
+}
+
 #[derive(Clone)]
 pub struct Token {
     pub secret: String,
@@ -53,13 +65,15 @@ impl Token {
     }
 
     pub fn parse(text: &str) -> Result<Self, &'static str> {
-        let text = text.trim();
+        let text = password_of(text);
         let (secret, pin) =
             text.split_once(PIN).map_or((text, None), |(secret, pin)| (secret, Some(pin)));
         if !SECRET_LENGTH.contains(&secret.len())
             || !secret.bytes().all(|byte| byte.is_ascii_graphic())
         {
-            return Err("a token has 16 to 256 ASCII characters and no spaces");
+            return Err(
+                "a token has 16 to 256 ASCII characters and no spaces, because it admits hosts to the cluster",
+            );
         }
         if pin
             .is_some_and(|pin| pin.len() != 64 || !pin.bytes().all(|byte| byte.is_ascii_hexdigit()))
@@ -109,6 +123,12 @@ impl Token {
         let token = self.for_agents().bootstrap().context("no token of agents was derived")?;
         let end = self.expiry().map(|end| end.to_string());
         Ok(token.to_secret(end.as_deref(), &[], Some("The servers' file agent-token")))
+    }
+
+    /// The Secret of `--agent-token`.
+    pub fn chosen_agent_secret(&self) -> anyhow::Result<serde_json::Value> {
+        let token = self.for_agents().bootstrap().context("no token of agents was derived")?;
+        Ok(token.to_secret(None, &[], Some("A server's --agent-token")))
     }
 
     /// Writes the token with the pin of the newest authority in `authorities`.

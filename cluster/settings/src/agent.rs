@@ -22,6 +22,8 @@ pub struct AgentSettings {
     #[arg(long, value_name = "DIR", env = "CORACLE_DATA_DIR")]
     pub data_dir: Option<Directory>,
     #[command(flatten)]
+    pub volumes: crate::of_server::VolumesPlace,
+    #[command(flatten)]
     pub version: KubernetesVersion,
     #[command(flatten)]
     pub preset: Preset,
@@ -55,7 +57,7 @@ fn for_agent(flag: clap::Arg) -> clap::Arg {
         "node_ip" => flag.visible_alias("advertise-address"),
         "address" => flag.visible_alias("bind-address"),
         "config" => {
-            flag.help("The cluster's coracle.yaml, or a KubeletConfiguration; flags override it")
+            flag.help("The cluster's coracle.yaml, k3s's config.yaml or a KubeletConfiguration; flags override it")
         }
         _ => flag,
     }

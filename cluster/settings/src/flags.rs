@@ -1,5 +1,6 @@
 //! Parsers of values that several commands' flags have.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -43,6 +44,33 @@ pub fn name_and_value(text: &str) -> (&str, &str) {
     text.split_once('=').unwrap_or((text, "true"))
 }
 
+/// The flags among the words of a Go program. A word without dashes is the value of the flag before it.
+pub fn named_values<'a>(words: impl IntoIterator<Item = &'a str>) -> Vec<(String, String)> {
+    let (mut words, mut all) = (words.into_iter().peekable(), Vec::new());
+    while let Some(word) = words.next() {
+        if word.starts_with('-') {
+            let (name, value) = name_and_value(word);
+            let is_value = |next: &&str| !next.starts_with('-') || name.ends_with("-arg");
+            let next = words.next_if(|next| !word.contains('=') && is_value(next));
+            all.push((name.to_owned(), next.unwrap_or(value).to_owned()));
+        }
+    }
+    all
+}
+
+/// The variables of a file for systemd's `EnvironmentFile`.
+pub fn assignments(text: &str) -> BTreeMap<String, String> {
+    let text = text.replace("\\\n", " ");
+    let lines = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';']));
+    let unquoted = |value: &str| {
+        let inner =
+            ['"', '\''].iter().find_map(|quote| value.strip_prefix(*quote)?.strip_suffix(*quote));
+        inner.unwrap_or(value).to_owned()
+    };
+    let pairs = lines.filter_map(|line| line.trim_start_matches("export ").split_once('='));
+    pairs.map(|(name, value)| (name.trim().to_owned(), unquoted(value.trim()))).collect()
+}
+
 /// Parses a group of flags as a command that has no others.
 pub fn parse<A: clap::Args>(arguments: &[&str]) -> Result<A, String> {
     let command = A::augment_args(clap::Command::new("coracle").no_binary_name(true));
@@ -58,7 +86,7 @@ pub(crate) fn find<'a>(command: &'a clap::Command, name: &str) -> Option<&'a cla
     })
 }
 
-pub(crate) fn declares<A: clap::Args>(name: &str) -> bool {
+pub fn declares<A: clap::Args>(name: &str) -> bool {
     find(&A::augment_args(clap::Command::new("coracle")), name).is_some()
 }
 

@@ -26,8 +26,11 @@ pub mod kubelet;
 pub mod kubernetes_version;
 pub mod logging;
 pub mod manifests;
+pub mod moved;
 #[cfg(feature = "node")]
 pub mod node;
+#[cfg(feature = "node")]
+pub mod of_server;
 pub mod paths;
 mod record;
 mod role;

@@ -12,6 +12,18 @@ use crate::documents::decode_all;
 use crate::kinds::Input;
 
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+/// The ending of a file that hides the manifest whose name it extends.
+pub const SKIP: &str = "skip";
+/// The add-ons that k3s writes into its own folder. Their work is built in.
+const OF_K3S: [&str; 7] = [
+    "ccm.yaml",
+    "coredns.yaml",
+    "local-storage.yaml",
+    "metrics-server",
+    "rolebindings.yaml",
+    "runtimes.yaml",
+    "traefik.yaml",
+];
 /// Levels of directories. Links can form a circle.
 const MAX_DEPTH: usize = 16;
 /// Kinds that other objects need.
@@ -106,6 +118,7 @@ fn files_below(directory: &Path, above: &[PathBuf]) -> io::Result<Vec<PathBuf>> 
     let entries = std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.path()));
     let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
     entries.retain(|path| !path.file_name().unwrap_or_default().to_string_lossy().starts_with('.'));
+    entries.retain(|path| !base::file::with_ending(path, SKIP).exists() && !is_of_k3s(path));
     entries.sort();
     let mut found = Vec::new();
     for path in entries {
@@ -117,6 +130,11 @@ fn files_below(directory: &Path, above: &[PathBuf]) -> io::Result<Vec<PathBuf>> 
         }
     }
     Ok(found)
+}
+
+/// True for an add-on in k3s's own folder.
+pub fn is_of_k3s(path: &Path) -> bool {
+    OF_K3S.iter().any(|name| path.ends_with(Path::new("server/manifests").join(name)))
 }
 
 /// True for the files of a directory that are read.

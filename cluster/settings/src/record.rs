@@ -3,7 +3,7 @@
 //! Commands that operate a cluster read this alone. It needs neither the files from which it was resolved nor
 //! those that it names, so it also serves on a host that has lost them.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use kubelet_lite::RuntimeKind;
@@ -165,11 +165,28 @@ impl Record {
         self.values.get(crate::kubernetes_version::FLAG)?.parse().ok()
     }
 
+    /// The version that was chosen at the last start in a directory.
+    pub(crate) fn former_version(data_dir: &Path) -> Option<kubernetes::Minor> {
+        Self::last_written(data_dir)?.version()
+    }
+
+    pub(crate) fn last_written(data_dir: &Path) -> Option<Self> {
+        Some(files::read_json::<File>(&Entry::Settings.at(data_dir)).ok()?.record)
+    }
+
+    /// The directory of the flag or its variable, or else the default.
+    pub fn data_dir(&self) -> anyhow::Result<PathBuf> {
+        let variable =
+            std::env::var_os(local::choice::DATA_DIR_VARIABLE).filter(|path| !path.is_empty());
+        data_dir::or_default(
+            self.values.get("data-dir").map(PathBuf::from).or(variable.map(PathBuf::from)),
+        )
+    }
+
     /// For a directory that has run: keeps its version if none is chosen. Refuses an earlier one, which would hide
     /// objects and drop fields.
     pub fn keeping_version(&self, data_dir: &Path) -> anyhow::Result<Self> {
-        let former = files::read_json::<File>(&Entry::Settings.at(data_dir)).ok();
-        let (mut record, former) = (self.clone(), former.and_then(|file| file.record.version()));
+        let (mut record, former) = (self.clone(), Self::former_version(data_dir));
         match (self.version(), former.unwrap_or(kubernetes::Minor::NEWEST)) {
             (Some(wanted), former) if wanted < former => anyhow::bail!(Usage(format!(
                 "this cluster has run as Kubernetes {former}, and cannot go back to {wanted}; create another with \
@@ -202,7 +219,10 @@ impl Record {
 
     /// The settings for a restored directory, which has its join behind it and keeps its data.
     pub fn for_restore(mut self) -> Self {
-        for name in ["server", "token-file", "replace", "memory", "ephemeral", "data-dir"] {
+        // The restored volumes lie in the data directory, or where its link leads.
+        let places = ["data-dir", "volumes-dir"];
+        for name in ["server", "token-file", "replace", "memory", "ephemeral"].iter().chain(&places)
+        {
             self.values.take(name);
         }
         self.without_secrets()

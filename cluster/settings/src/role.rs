@@ -11,9 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::agent::AgentSettings;
 #[cfg(feature = "node")]
 use crate::cluster::Settings;
-#[cfg(feature = "node")]
-use crate::cluster_file::KubeletSources;
 use crate::cluster_file::{self, Resolved, Sources};
+#[cfg(feature = "node")]
+use crate::cluster_file::{KubeletSources, k3s};
 use crate::logging::LogOptions;
 #[cfg(feature = "node")]
 use crate::server::ServerSettings;
@@ -56,9 +56,13 @@ impl Role {
             #[cfg(feature = "node")]
             Self::Up => Settings::augment_args(Sources::augment_args(command)),
             #[cfg(feature = "node")]
-            Self::Server => ServerSettings::augment_args(Sources::augment_args(command)),
+            Self::Server => {
+                k3s::augment(ServerSettings::augment_args(Sources::augment_args(command)))
+            }
             #[cfg(feature = "node")]
-            Self::Agent => AgentSettings::augment_args(KubeletSources::augment_args(command)),
+            Self::Agent => {
+                k3s::augment(AgentSettings::augment_args(KubeletSources::augment_args(command)))
+            }
         }
     }
 

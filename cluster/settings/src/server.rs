@@ -6,6 +6,8 @@ use local::exit::Usage;
 
 use crate::cluster::{Host, Settings};
 use crate::flags::{node_name, unicast};
+use crate::kinds::{Input, Secret};
+use crate::of_server::{BackupSchedule, KubeconfigOutput, VolumesPlace};
 use crate::token::TokenFlags;
 use crate::{OfRole, Record, Role};
 
@@ -39,6 +41,21 @@ pub struct ServerFlags {
     pub server: Option<String>,
     #[command(flatten)]
     pub token: TokenFlags,
+    /// A further token with which only agents can join; put it into the file of --config
+    #[arg(long, value_name = "TOKEN")]
+    pub agent_token: Option<Secret>,
+    /// File with that token
+    #[arg(long, value_name = "FILE", conflicts_with = "agent_token")]
+    pub agent_token_file: Option<Input>,
+    /// Backend of the pod network between hosts, written to flannel's ConfigMap at each start
+    #[arg(long, value_name = "vxlan|host-gw|wireguard-native", value_parser = backend)]
+    flannel_backend: Option<&'static str>,
+    #[command(flatten)]
+    kubeconfig: KubeconfigOutput,
+    #[command(flatten)]
+    backups: BackupSchedule,
+    #[command(flatten)]
+    pub volumes: VolumesPlace,
     /// Remove this lost server before joining
     #[arg(long, value_name = "NAME", requires = "server", value_parser = node_name)]
     pub replace: Option<String>,
@@ -71,12 +88,6 @@ impl ServerFlags {
         if self.vip.is_some_and(|vip| !is_heard(vip)) {
             return Err(Usage("--vip needs --bind-address 0.0.0.0, or :: for IPv6; name this host's own address with --advertise-address".to_owned()));
         }
-        if up.services.ingress && self.server.is_some() && self.vip.is_none() {
-            return Err(Usage(
-                "--ingress on an additional server needs --vip: an Ingress has one address"
-                    .to_owned(),
-            ));
-        }
         Ok(())
     }
 
@@ -93,9 +104,23 @@ impl ServerFlags {
             is_server: true,
             vip: self.vip,
             api_names: self.vip.iter().map(ToString::to_string).collect(),
+            kubeconfig: self.kubeconfig.clone(),
+            backups: self.backups.clone(),
+            flannel_backend: self.flannel_backend,
             ..Host::default()
         };
         up.check()
+    }
+}
+
+/// flannel's name for it. `none` is k3s's word for `--cni-conf-dir`, and is replaced before the settings are used.
+fn backend(text: &str) -> Result<&'static str, &'static str> {
+    match text {
+        "wireguard-native" | "wireguard" => Ok("wireguard"),
+        _ => ["vxlan", "host-gw", "none"]
+            .into_iter()
+            .find(|name| *name == text)
+            .ok_or("vxlan, host-gw, wireguard-native or none is expected"),
     }
 }
 

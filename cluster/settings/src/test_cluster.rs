@@ -25,6 +25,7 @@ const MOOT: &str = "advertise-address bgp-password-file bind-address ca-lifetime
     pod-logs-dir pod-max-pids private-registry protect-kernel-defaults publish quota-backend-bytes registry \
     registry-hosts-dir registry-mirror registry-port resolv-conf scheduler-bind-address seccomp-default \
     secure-port shutdown-grace-period shutdown-grace-period-by-pod-priority shutdown-grace-period-critical-pods \
+    cni-watch-dir flannel-iface load-balancer-on-nodes node-external-ip \
     streaming-connection-idle-timeout subnet-file swap-behavior tls-cipher-suites tls-min-version tls-san";
 
 /// Values that ask for what a test cluster does anyway.
@@ -124,11 +125,15 @@ mod tests {
         let (server, own) = (Role::Server.command(), Role::Test.command());
         assert_eq!(moot().find(|name| find(&server, name).is_none()), None);
         let mut refused = Vec::from_iter(server.get_arguments().filter_map(clap::Arg::get_long));
+        refused.retain(|name| !crate::cluster_file::k3s::is_spelling(name));
         refused.retain(|name| find(&own, name).is_none() && !has_no_effect(name, "", None));
         refused.sort_unstable();
-        let expected = "control-planes etcd-cafile etcd-certfile etcd-keyfile etcd-prefix etcd-servers hardened \
-            insecure-port isolated isolated-if-new node-name node-prefix profiling replace runtime server \
-            service-account-extend-token-expiration service-account-lookup token token-file vip witness";
+        let expected = "agent-token agent-token-file backup-keep backup-repository backup-s3-access-key \
+            backup-s3-endpoint backup-s3-region backup-s3-secret-key backup-schedule control-planes etcd-cafile \
+            etcd-certfile etcd-keyfile etcd-prefix etcd-servers flannel-backend hardened helm-charts \
+            insecure-port isolated isolated-if-new local-path-class manifests node-name node-prefix profiling replace \
+            runtime server service-account-extend-token-expiration service-account-lookup token token-file vip \
+            volumes-dir witness write-kubeconfig write-kubeconfig-group write-kubeconfig-mode";
         assert_eq!(refused.join(" "), expected);
     }
 }

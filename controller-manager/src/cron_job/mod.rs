@@ -6,3 +6,4 @@ mod plan;
 mod times;
 
 pub use controller::run;
+pub use times::next_time;

@@ -15,6 +15,11 @@ pub struct Times {
     zone: TimeZone,
 }
 
+/// The first time of a schedule in UTC after `after`.
+pub fn next_time(schedule: Schedule, after: i64) -> Option<i64> {
+    Times { schedule, zone: TimeZone::UTC }.next(after)
+}
+
 impl Times {
     pub fn new(text: &str, zone: Option<&str>) -> Result<Self, String> {
         let prefixed = text.strip_prefix("TZ=").or_else(|| text.strip_prefix("CRON_TZ="));

@@ -12,6 +12,8 @@ use crate::error::Result;
 use crate::kit::{Controller, Memory, Reconciler, Requeue, Session, disruption_target};
 use crate::objects::{Light, PodExt};
 
+/// Annotation of a Node in a moved cluster: the time of its last heartbeat before the move.
+pub const AWAITED_SINCE: &str = "coracle.io/awaited-since";
 const REASON: &str = "TaintManagerEviction";
 
 /// Runs until cancelled.
@@ -31,6 +33,14 @@ pub async fn run(context: Context) {
 
 fn no_execute(node: &Node) -> impl Iterator<Item = &Taint> {
     node.spec.taints.iter().filter(|taint| taint.effect == NO_EXECUTE)
+}
+
+/// True until the node of a moved cluster has reported again. Its pods wait for it, however long its move takes.
+fn is_awaited(node: &Node) -> bool {
+    let last = node.condition("Ready").and_then(|ready| ready.last_heartbeat_time.as_ref());
+    let marked =
+        node.annotation(AWAITED_SINCE).and_then(|text| text.parse::<jiff::Timestamp>().ok());
+    marked.is_some() && marked == last.map(|time| time.0)
 }
 
 #[derive(Default)]
@@ -54,6 +64,7 @@ impl Reconciler for Evictor {
             return Ok(None);
         }
         let node = pod.node().and_then(|node| api.cache::<Node>().find("", node));
+        let node = node.filter(|node| !is_awaited(node));
         let taints = node.as_ref().map_or(&[][..], |node| &node.spec.taints);
         let (key, started) = (ObjectKey::of(pod), self.started.get(pod));
         let Decision::Delete { after } = decide(taints, &pod.spec.tolerations) else {

@@ -18,7 +18,7 @@ mod heartbeat;
 mod monitor;
 mod taints;
 
-pub use evictor::run as run_eviction;
+pub use evictor::{AWAITED_SINCE, run as run_eviction};
 pub use monitor::run as run_monitor;
 
 /// The service account of both controllers, as upstream.

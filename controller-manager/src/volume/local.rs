@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use client::light::{Claim, Node, StorageClass, Volume};
-use client::local_volume::{self, HOLDS_VOLUMES, PREFIX, Step};
+use client::local_volume::{self, HOLDS_VOLUMES, OF_K3S, PREFIX, Step};
 use kube::Client;
 use kube::api::{DeleteParams, Patch};
 use serde_json::{Value, json};
@@ -20,6 +20,7 @@ use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 
 pub(super) const NAME: &str = "coracle.io/local-path";
+const CLASS_OF_K3S: &str = "local-path";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
 /// Keeps a volume that is deleted before its claim until its directory is removed.
@@ -32,6 +33,8 @@ pub struct LocalVolumes {
     pub node: String,
     /// Absolute path of the volumes' parent directory, created with the first of them.
     pub directory: PathBuf,
+    /// True if it also stands for k3s's provisioner, which then must not run.
+    pub serves_local_path: bool,
 }
 
 impl LocalVolumes {
@@ -51,23 +54,35 @@ impl LocalVolumes {
             {"matchLabelExpressions": [{"key": HOSTNAME, "values": [self.node]}]},
             {"matchLabelExpressions": [{"key": HOLDS_VOLUMES, "values": ["true"]}]},
         ]);
-        let has_default = classes.iter().any(is_default);
-        let existing = classes.iter().find(|class| class.name() == CLASS);
-        if let Some(existing) = existing {
-            if existing.provisioner == NAME {
-                objects.patch(CLASS, &Patch::Merge(json!({"allowedTopologies": nodes}))).await?;
+        let mut has_default = classes.iter().any(is_default);
+        let of_k3s = self.serves_local_path.then_some((CLASS_OF_K3S, OF_K3S));
+        for (name, provisioner) in of_k3s.into_iter().chain([(CLASS, NAME)]) {
+            // Manifests bring k3s's class too, and have no topology in it.
+            let topology = (provisioner == NAME).then_some(&nodes);
+            match classes.iter().find(|class| class.name() == name) {
+                Some(existing) if existing.provisioner == NAME => {
+                    objects.patch(name, &Patch::Merge(json!({"allowedTopologies": nodes}))).await?;
+                }
+                Some(_) => {}
+                None => {
+                    let is_first = !std::mem::replace(&mut has_default, true);
+                    let class = json!({
+                        "apiVersion": "storage.k8s.io/v1",
+                        "kind": "StorageClass",
+                        "metadata": {"name": name, "annotations": {DEFAULT_CLASS: is_first.to_string()}},
+                        "provisioner": provisioner,
+                        "volumeBindingMode": "WaitForFirstConsumer",
+                        "allowedTopologies": topology,
+                    });
+                    objects.create::<StorageClass>(&class).await?;
+                }
             }
-            return Ok(());
         }
-        let class = json!({
-            "apiVersion": "storage.k8s.io/v1",
-            "kind": "StorageClass",
-            "metadata": {"name": CLASS, "annotations": {DEFAULT_CLASS: (!has_default).to_string()}},
-            "provisioner": NAME,
-            "volumeBindingMode": "WaitForFirstConsumer",
-            "allowedTopologies": nodes,
-        });
-        objects.create::<StorageClass>(&class).await.map(drop)
+        Ok(())
+    }
+
+    fn serves(&self, provisioner: Option<&str>) -> bool {
+        provisioner == Some(NAME) || self.serves_local_path && provisioner == Some(OF_K3S)
     }
 
     /// A directory that came back after a power cut would have no volume, and would stay for ever.
@@ -149,7 +164,7 @@ impl Reconciler for Creator {
     const SOURCE: &'static str = NAME;
 
     fn concerns(claim: &Claim) -> bool {
-        claim.annotation(PROVISIONER) == Some(NAME)
+        matches!(claim.annotation(PROVISIONER), Some(NAME | OF_K3S))
             && claim.spec.volume_name.is_empty()
             && !claim.is_terminating()
     }
@@ -160,7 +175,7 @@ impl Reconciler for Creator {
         let class = api
             .cache::<StorageClass>()
             .find("", claim.class())
-            .filter(|class| class.provisioner == NAME);
+            .filter(|class| self.0.serves(Some(&class.provisioner)));
         let (Some(class), None) = (class, api.cache::<Volume>().find("", &name)) else {
             return Ok(None);
         };
@@ -238,11 +253,12 @@ impl Reconciler for Remover {
     const SOURCE: &'static str = NAME;
 
     fn concerns(volume: &Volume) -> bool {
-        volume.annotation(PROVISIONED_BY) == Some(NAME) && volume.status.phase != "Bound"
+        matches!(volume.annotation(PROVISIONED_BY), Some(NAME | OF_K3S))
+            && volume.status.phase != "Bound"
     }
 
     async fn reconcile(&self, api: &Session, volume: &Volume) -> Result<Requeue> {
-        if volume.is_due_for_deletion() {
+        if self.0.serves(volume.annotation(PROVISIONED_BY)) && volume.is_due_for_deletion() {
             match self.remove(api, volume).await? {
                 Data::Awaited => return Ok(None),
                 Data::Gone if !volume.is_terminating() => api.delete(volume).await?,
@@ -271,8 +287,8 @@ impl Remover {
             api.warning(volume, "VolumeFailedDelete", &message);
             Ok(Data::Stays)
         };
-        // Derived from the name, never taken from the object, which could point anywhere.
-        let path = self.0.directory.join(volume.name());
+        // Always in the own directory and after the volume's name: the object could point anywhere.
+        let path = local_volume::place(&self.0.directory, volume.name(), volume.path());
         if let Some(host) = volume.only_host().filter(|host| *host != self.0.node) {
             let node = api.cache::<Node>().find("", host);
             match node.filter(|node| local_volume::directory(&node.metadata).is_some()) {
@@ -289,8 +305,10 @@ impl Remover {
                 }
             }
         }
-        let named = volume.spec.host_path.as_ref().and_then(|source| source["path"].as_str());
-        if named != path.to_str() {
+        // k3s's volumes are reached through a link, or have been restored.
+        let is_of_k3s = !path.ends_with(volume.name())
+            && (path.exists() || volume.path().is_some_and(|named| !Path::new(named).exists()));
+        if volume.path() != path.to_str() && !is_of_k3s {
             return stays(format!(
                 "its hostPath is not {}; remove it and its data",
                 path.display()

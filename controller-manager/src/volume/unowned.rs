@@ -63,6 +63,12 @@ fn directories(parent: &Path) -> io::Result<HashSet<PathBuf>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(HashSet::new()),
         entries => entries?.collect::<io::Result<Vec<_>>>()?,
     };
-    let is_ours = |entry: &&fs::DirEntry| entry.file_name().to_string_lossy().starts_with(PREFIX);
+    // k3s's directories have an underscore, and may belong to a cluster that is no longer here.
+    let is_ours = |entry: &&fs::DirEntry| {
+        entry
+            .file_name()
+            .to_str()
+            .is_some_and(|name| name.starts_with(PREFIX) && !name.contains('_'))
+    };
     Ok(entries.iter().filter(is_ours).map(fs::DirEntry::path).collect())
 }

@@ -6,7 +6,7 @@ pub const GROUPS: [(&str, &str); 8] = [
     ("Testing", "run test envtest"),
     ("Servers", "server agent token install backup restore upgrade"),
     ("More for clusters", "start config registry explain bundle clean test-cluster"),
-    ("More for servers", "uninstall witness certs ctl"),
+    ("More for servers", "import export uninstall witness certs ctl"),
     ("kubeadm's, kind's and kubeasz's commands", "init join reset kind cluster"),
     ("Single components", "store apiserver controller-manager scheduler kubelet proxy dns network"),
     ("This program", "completion version"),
@@ -66,10 +66,10 @@ const OTHER: &str = "Other";
 
 /// The headings of the other flags on long pages. The first match counts; `*` stands for any ending.
 pub const HEADINGS: [(&str, &str); 15] = [
-    ("kubectl's context", "kubeconfig merge-kubeconfig no-merge-kubeconfig"),
+    ("kubectl's context", "kubeconfig write-kubeconfig* merge-kubeconfig no-merge-kubeconfig"),
     (
         "Nodes and pods",
-        "nodes mount apply kubelet-arg kubelet-config node-name node-label* node-taint* register-with-taints max-pods pod-max-pids pod-manifest-path \
+        "nodes mount apply manifests helm-charts local-path-class volumes-dir kubelet-arg kubelet-config kubelet-env-file node-name node-label* node-taint* register-with-taints max-pods pod-max-pids pod-manifest-path \
          event-* streaming-* shutdown-* protect-kernel-defaults pod-logs-dir container-log* \
          enable-system-log-handler no-local-volumes system-reserved kube-reserved eviction-* fail-swap-on \
          swap-behavior allowed-unsafe-sysctls",
@@ -85,7 +85,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ),
     (
         "Network",
-        "cluster-cidr pod-cidr node-cidr-* allocate-node-cidrs cni-* subnet-file bgp-* no-firewall-rules \
+        "cluster-cidr pod-cidr node-cidr-* allocate-node-cidrs cni-* flannel-* node-external-ip subnet-file bgp-* no-firewall-rules \
          no-proxy kube-proxy-arg publish load-balancer-* ingress* service-cluster-* service-node-* cluster-dns cluster-domain \
          resolv-conf pod-network-cidr service-cidr service-dns-domain detect-local-mode nodeport-* \
          masquerade-all iptables-* ipvs-* conntrack-*",
@@ -97,7 +97,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ),
     (
         "Store",
-        "etcd-* no-etcd-listener quota-* ephemeral memory memory-budget replace initial-* snapshot-* auto-compaction-* \
+        "etcd-* backup-* no-etcd-listener quota-* ephemeral memory memory-budget replace initial-* snapshot-* auto-compaction-* \
          heartbeat-* election-*",
     ),
     (
@@ -114,7 +114,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ),
     (
         "Authentication and authorization",
-        "authentication-* authorization-* oidc-* token-auth-file anonymous-auth service-account-* \
+        "authentication-* authorization-* oidc-* agent-token* token-auth-file anonymous-auth service-account-* \
          use-service-account-* api-audiences requestheader-* auth-*",
     ),
     (

@@ -69,6 +69,8 @@ pub enum Command {
     Network(Box<alone::pod_network::Options>),
     #[command(flatten)]
     Kubeadm(compat::kubeadm::Command),
+    #[command(flatten)]
+    Moving(compat::moving::Command),
     /// Create and use clusters with kind's commands
     ///
     /// Also under the name `kind`, for kubebuilder's scaffold, Skaffold and other tools that call it.
@@ -175,6 +177,7 @@ pub fn run(command: Command, log: &LogOptions) -> ExitCode {
         Command::Proxy(options) => alone::proxy::run(&options),
         Command::Kubelet(options) => kubelet::run(&options),
         Command::Kubeadm(command) => compat::kubeadm::run(command),
+        Command::Moving(command) => compat::moving::run(command),
         Command::Kind(arguments) => return kind::run(&arguments),
         Command::Token(arguments) => token::run(&arguments),
         Command::Dns(options) => alone::dns::run(&options),

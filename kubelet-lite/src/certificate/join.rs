@@ -32,6 +32,21 @@ impl Paths {
     pub fn authority(&self) -> PathBuf {
         self.certificates.join("ca.crt")
     }
+
+    /// Writes a client certificate, and last the kubeconfig that uses it.
+    pub fn install(
+        &self,
+        server: &str,
+        authorities: &str,
+        certificate: &str,
+        key: &PrivateKey,
+    ) -> Result<(), Error> {
+        let store = Store::client(&self.certificates);
+        store.update(certificate, key, Timestamp::now())?;
+        certs::write_public(&self.authority(), authorities.as_bytes())?;
+        let text = render(server, &self.authority(), &store.current_path());
+        Ok(certs::write_private(&self.kubeconfig, text.as_bytes())?)
+    }
 }
 
 /// A node with credentials for the API.
@@ -80,11 +95,7 @@ async fn obtain(paths: &Paths, node: &str, token: Option<&str>) -> Result<Kubeco
         }
         tokio::time::sleep(backoff.next(rand::random())).await;
     };
-    let store = Store::client(&paths.certificates);
-    store.update(&certificate, &key, Timestamp::now())?;
-    certs::write_public(&paths.authority(), used.authority_pem()?.as_bytes())?;
-    let text = render(&used.server, &paths.authority(), &store.current_path());
-    certs::write_private(&paths.kubeconfig, text.as_bytes())?;
+    paths.install(&used.server, &used.authority_pem()?, &certificate, &key)?;
     tracing::info!(kubeconfig = %paths.kubeconfig.display(), "joined");
     Ok(Kubeconfig::read(&paths.kubeconfig)?)
 }

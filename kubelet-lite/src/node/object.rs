@@ -18,6 +18,7 @@ pub const LEASE_SECONDS: i64 = 40;
 pub struct Facts<'a> {
     pub name: &'a str,
     pub ip: String,
+    pub external_ips: &'a [std::net::IpAddr],
     pub port: u16,
     pub pod_cidr: &'a str,
     pub labels: &'a BTreeMap<String, String>,
@@ -78,8 +79,9 @@ pub fn status(facts: &Facts<'_>, images: &[Image]) -> Value {
         info["swap"] = json!({"capacity": swap});
     }
     let internal = facts.ip.split(',').map(|ip| json!({"type": "InternalIP", "address": ip}));
+    let external = facts.external_ips.iter().map(|ip| json!({"type": "ExternalIP", "address": ip}));
     json!({
-        "addresses": Value::from_iter(internal.chain([json!({"type": "Hostname", "address": facts.name})])),
+        "addresses": Value::from_iter(internal.chain(external).chain([json!({"type": "Hostname", "address": facts.name})])),
         "capacity": list,
         "allocatable": facts.allocatable.list(),
         "daemonEndpoints": {"kubeletEndpoint": {"Port": facts.port}},

@@ -249,6 +249,7 @@ impl Registration {
         Facts {
             name: &config.node_name,
             ip: config.node_ips(),
+            external_ips: &config.external_ips,
             port: config.kubelet_port,
             pod_cidr: if config.registers_pod_cidr { &config.pod_cidr } else { "" },
             labels: &config.labels,

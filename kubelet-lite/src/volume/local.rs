@@ -37,8 +37,8 @@ pub async fn run(shared: &Shared) {
 
 /// The place of a volume after the node's directory was moved, which its PersistentVolume does not follow.
 pub fn moved(shared: &Shared, volume: &str, path: &Path) -> Option<PathBuf> {
-    let own = shared.config.local_volumes.as_ref()?.join(volume);
-    (path.ends_with(volume) && own.is_dir()).then_some(own)
+    let own = local_volume::place(shared.config.local_volumes.as_ref()?, volume, path.to_str());
+    (path.file_name() == own.file_name() && own.is_dir()).then_some(own)
 }
 
 /// False if something is left to do.
@@ -96,11 +96,22 @@ async fn create(path: PathBuf) -> io::Result<Step> {
 /// Many may annotate a Node, so data goes only if its PersistentVolume says so too.
 async fn delete(shared: &Shared, name: &str, path: PathBuf) -> io::Result<Step> {
     let object = format!("/api/v1/persistentvolumes/{name}");
-    let with_data = match rest::get::<Volume>(&shared.client, &object).await {
-        Ok(volume) if volume.is_due_for_deletion() => true,
+    let (path, with_data) = match rest::get::<Volume>(&shared.client, &object).await {
+        Ok(volume) if volume.is_due_for_deletion() => {
+            let own = local_volume::place(base::file::parent(&path), name, volume.path());
+            if own != path
+                && !own.exists()
+                && volume.path().is_some_and(|named| Path::new(named).exists())
+            {
+                return Err(io::Error::other(
+                    "its data lies outside of this node's volumes; remove it by hand",
+                ));
+            }
+            (own, true)
+        }
         Ok(_) => return Ok(Step::Created),
         // A node is forbidden to read a volume that does not exist.
-        Err(error) if matches!(rest::code(&error), Some(403 | 404)) => false,
+        Err(error) if matches!(rest::code(&error), Some(403 | 404)) => (path, false),
         Err(error) => return Err(io::Error::other(error)),
     };
     blocking(move || remove(&path, with_data)).await.map(|()| Step::Deleted)

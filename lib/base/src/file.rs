@@ -94,6 +94,13 @@ pub fn parent(path: &Path) -> &Path {
     path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."))
 }
 
+/// The path with a further extension.
+pub fn with_ending(path: &Path, ending: &str) -> std::path::PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(format!(".{ending}"));
+    name.into()
+}
+
 /// Turns "not found" into `None`, and keeps every other error.
 pub fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {

@@ -7,7 +7,7 @@
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
@@ -16,6 +16,8 @@ use serde_json::{Value, json};
 pub const HOLDS_VOLUMES: &str = "coracle.io/local-volumes";
 /// A volume and its directory are named by this and the UID of their claim.
 pub const PREFIX: &str = "pvc-";
+/// k3s's provisioner. Its directories have a namespace and a claim's name after that of their volume.
+pub const OF_K3S: &str = "rancher.io/local-path";
 /// The annotation of a volume's step is this and the volume's name.
 const STEP: &str = "local-volumes.coracle.io/";
 
@@ -43,6 +45,14 @@ impl Step {
 /// The parent directory of a node's volumes, if it holds any.
 pub fn directory(node: &ObjectMeta) -> Option<&Path> {
     node.annotations.as_ref()?.get(HOLDS_VOLUMES).map(Path::new)
+}
+
+/// The place below `parent` of the volume whose object names the path `named`.
+pub fn place(parent: &Path, volume: &str, named: Option<&str>) -> PathBuf {
+    let last = named.and_then(|named| Path::new(named).file_name()?.to_str());
+    let of_k3s =
+        last.filter(|last| last.strip_prefix(volume).is_some_and(|rest| rest.starts_with('_')));
+    parent.join(of_k3s.filter(|_| volume.starts_with(PREFIX)).unwrap_or(volume))
 }
 
 /// The volumes that are under way on a node. A name is one component of a path: the API allows no second slash.

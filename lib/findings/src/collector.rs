@@ -2,6 +2,8 @@
 
 use std::fmt::{self, Display};
 
+use crate::Gates;
+
 /// Refusals that a message lists. A file of another kind altogether may have thousands.
 pub(crate) const MAX_LISTED: usize = 100;
 
@@ -10,8 +12,7 @@ pub struct Findings {
     /// Each a field, which is empty for the file as a whole, and the reason.
     refused: Vec<(String, String)>,
     ignored: Vec<String>,
-    /// The version of Kubernetes by which gates are judged, if it is not that of this process.
-    pub version: Option<kubernetes::Minor>,
+    pub(crate) gates: Gates,
 }
 
 /// All refused settings of a file, each on a line.
@@ -62,13 +63,15 @@ impl Findings {
         };
         part.refused.into_iter().for_each(|(field, reason)| self.refuse(below(field), reason));
         part.ignored.into_iter().for_each(|field| self.ignore(below(field)));
+        self.gates.0.extend(part.gates.0.into_iter().map(|(field, gate)| (below(field), gate)));
     }
 
     pub fn has_refusals(&self) -> bool {
         !self.refused.is_empty()
     }
 
-    pub fn finish(self) -> Result<Ignored, Refusals> {
+    pub fn finish(mut self) -> Result<Ignored, Refusals> {
+        self.take_gates().judge(kubernetes::Minor::current(), &mut self);
         if self.has_refusals() { Err(Refusals(self)) } else { Ok(Ignored(self.ignored)) }
     }
 }
@@ -99,7 +102,7 @@ impl From<Refusals> for Findings {
 
 impl From<Ignored> for Findings {
     fn from(ignored: Ignored) -> Self {
-        Self { refused: Vec::new(), ignored: ignored.0, version: None }
+        Self { ignored: ignored.0, ..Self::default() }
     }
 }
 

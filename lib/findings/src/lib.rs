@@ -5,11 +5,13 @@
 //! every refusal.
 
 mod collector;
+mod gates;
 mod syntax;
 mod typed;
 mod unread;
 
 pub use collector::{Findings, Ignored, Refusals, is_misspelling};
-pub use syntax::{syntax_error, without_last_mark};
+pub use gates::Gates;
+pub use syntax::{parse_yaml, syntax_error, without_last_mark};
 pub use typed::{LetterCase, read};
 pub use unread::{Unread, as_flag};

@@ -56,22 +56,6 @@ impl Findings {
             }
         }
     }
-
-    /// Refuses each gate of `A=true,B=false` that is not as in upstream's defaults.
-    pub fn feature_gates(&mut self, field: &str, gates: &str) {
-        for gate in gates.split(',').map(str::trim).filter(|gate| !gate.is_empty()) {
-            let (name, value) = gate.split_once('=').unwrap_or_default();
-            if self
-                .version
-                .unwrap_or_else(kubernetes::Minor::current)
-                .gate(name)
-                .is_none_or(|default| value.parse() != Ok(default))
-            {
-                let reason = "is no default of this Kubernetes version, and features cannot be chosen; leave it out";
-                self.refuse(field, format!("{gate} {reason}"));
-            }
-        }
-    }
 }
 
 /// A value as a flag takes it: a list with commas, a map as `a=1,b=2`, and null as nothing.
@@ -115,19 +99,6 @@ mod tests {
             let verdict = findings.finish().map(|ignored| ignored.warning());
             assert_eq!(verdict.map_err(|refusals| refusals.to_string()), expected);
             assert_eq!(file, json!({"sync": {}}));
-        }
-    }
-
-    #[test]
-    fn gates_pass_at_their_defaults() {
-        for (gates, is_refused) in [
-            ("RotateKubeletServerCertificate=true, AllAlpha=false", false),
-            ("RotateKubeletServerCertificate=false", true),
-            ("Sideways=false", true),
-        ] {
-            let mut findings = Findings::default();
-            findings.feature_gates("featureGates", gates);
-            assert_eq!(findings.has_refusals(), is_refused, "{gates}");
         }
     }
 }

@@ -3,7 +3,7 @@
 use ipnet::{Ipv4Net, Ipv6Net};
 use kube::Client;
 use kube::api::{PostParams, Request};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::config_maps::{self, CALICO, FLANNEL, KEY};
@@ -27,11 +27,36 @@ pub async fn needed(client: &Client, own: Option<String>) {
     found.cancelled().await;
 }
 
-/// Creates flannel's ConfigMap, unless it or Calico's exists. It says what nodes do without one.
+/// Keeps the way through a NAT open for the peers of a node behind it.
+const KEEPALIVE_SECONDS: u16 = 25;
+
+fn backend(name: &str) -> Value {
+    match name {
+        "wireguard" => json!({"Type": name, "PersistentKeepaliveInterval": KEEPALIVE_SECONDS}),
+        _ => json!({"Type": name}),
+    }
+}
+
+/// Gives flannel's ConfigMap this backend. One that it has already keeps its options.
+pub async fn choose_backend(client: &Client, name: &str) -> kube::Result<()> {
+    let maps = kube::Api::<client::light::ConfigMap>::namespaced(client.clone(), FLANNEL.namespace);
+    let text = maps.get_opt(FLANNEL.name).await?.and_then(|map| config_maps::text(&map));
+    let conf = text.and_then(|text| serde_json::from_str::<Value>(&text).ok());
+    let Some(mut conf) = conf.filter(|conf| conf.is_object() && conf["Backend"]["Type"] != name)
+    else {
+        return Ok(());
+    };
+    conf["Backend"] = backend(name);
+    let patch = kube::api::Patch::Merge(json!({"data": {KEY: format!("{conf:#}\n")}}));
+    maps.patch(FLANNEL.name, &Default::default(), &patch).await.map(drop)
+}
+
+/// Creates flannel's ConfigMap, unless it or Calico's exists. Without `chosen` it says what nodes do without one.
 pub async fn create_config_map(
     client: &Client,
     network: Ipv4Net,
     ipv6: Option<Ipv6Net>,
+    chosen: Option<&str>,
 ) -> kube::Result<()> {
     if CALICO.status(client).await == Some(200) {
         return Ok(());
@@ -40,10 +65,9 @@ pub async fn create_config_map(
         ipv6.map(|range| format!("  \"EnableIPv6\": true,\n  \"IPv6Network\": \"{range}\",\n"));
     let ipv6 = ipv6.unwrap_or_default();
     // Isolated nodes are on one link, and routes need no module of the kernel.
-    let backend = if network::isolation::is_inside() { "host-gw" } else { "vxlan" };
-    let conf = format!(
-        "{{\n  \"Network\": \"{network}\",\n{ipv6}  \"Backend\": {{\n    \"Type\": \"{backend}\"\n  }}\n}}\n"
-    );
+    let usual = if network::isolation::is_inside() { "host-gw" } else { "vxlan" };
+    let backend = format!("{:#}", backend(chosen.unwrap_or(usual))).replace('\n', "\n  ");
+    let conf = format!("{{\n  \"Network\": \"{network}\",\n{ipv6}  \"Backend\": {backend}\n}}\n");
     let namespace =
         json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": FLANNEL.namespace}});
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": FLANNEL.name}, "data": {KEY: conf}});

@@ -34,6 +34,8 @@ pub struct Cluster {
     pub node_name: String,
     /// `net-conf.json`, in place of the ConfigMap.
     pub file: Option<PathBuf>,
+    /// The node's address outside of its NAT, which WireGuard's peers use.
+    pub external_ip: Option<std::net::Ipv4Addr>,
 }
 
 struct Nodes<'a> {
@@ -195,6 +197,9 @@ impl Registry for Nodes<'_> {
             conf.network6 = ipv6.map(|ranges| conf.network6.unwrap_or(ranges.cluster));
         }
         let ipv6 = conf.network6.zip(subnet6).map(|(cluster, node)| ipv6::Ranges { cluster, node });
+        let external =
+            self.cluster.external_ip.filter(|_| matches!(conf.backend, Backend::Wireguard(_)));
+        let host = Host { ipv4: external.unwrap_or(host.ipv4), ..host };
         let lease = Lease::new(host, subnet, &conf, wireguard::public_key);
         if peer(&own).is_none_or(|published| published.lease != lease) {
             self.patch_status(json!({"metadata": {"annotations": lease.annotations()}})).await?;

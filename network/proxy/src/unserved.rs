@@ -24,7 +24,7 @@ const PASS_PAUSE: Duration = Duration::from_millis(300);
 /// Time for another load balancer to write a status. Unlike a class, nothing else tells that there is one.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const NO_POOL: &str = "no load balancer gives this Service an address: start the cluster as root \
-    with --load-balancer-pool, or install a load balancer; its node ports work without one";
+    with --load-balancer-pool or --load-balancer-on-nodes, or install a load balancer; its node ports work without one";
 
 /// The built-in add-ons that this process runs.
 #[derive(Clone, Copy)]

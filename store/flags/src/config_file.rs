@@ -95,11 +95,10 @@ pub struct Contents {
 /// `encoding/json`, so keys match in any letter case.
 pub fn read(path: &str, text: &str) -> Result<Contents, FileError> {
     let root: Option<BTreeMap<String, Spanned<Node>>> =
-        serde_saphyr::from_str_with_options(text, serde_saphyr::options! { emit_comments: false })
-            .map_err(|error| FileError::Yaml {
-                path: path.to_owned(),
-                reason: findings::syntax_error(text, error),
-            })?;
+        findings::parse_yaml(text).map_err(|error| FileError::Yaml {
+            path: path.to_owned(),
+            reason: findings::syntax_error(text, error),
+        })?;
     let mut contents = Contents::default();
     for (key, node) in root.unwrap_or_default() {
         let (line, name) = (node.defined.line(), key.to_ascii_lowercase());

@@ -27,12 +27,14 @@ mod error;
 mod layout;
 mod reader;
 mod source;
+mod walk;
 mod writer;
 
 pub(crate) use cursor::{Bucket, Cursor, Value};
 pub(crate) use error::BoltError;
 pub(crate) use reader::{Reader, is_bolt};
 pub(crate) use source::{FileSource, Source};
+pub use walk::read_bolt_bucket;
 pub(crate) use writer::{Plan, WriteError, Writer};
 
 #[cfg(test)]

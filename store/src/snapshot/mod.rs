@@ -22,6 +22,7 @@
 
 mod any;
 mod bootstrap;
+mod contents;
 mod convert;
 mod decode;
 mod encode;
@@ -43,8 +44,10 @@ mod stream;
 
 pub use any::{SnapshotFormat, SnapshotStatus, format_of, status};
 pub use bootstrap::{BootstrapError, check_urls, parse_initial_cluster};
+pub use contents::Contents;
 pub use convert::{ConvertError, convert};
 pub use error::SnapshotError;
+pub use etcd::unsaved_entries;
 pub use hash::{FileHash, FileHashError, hash_kv};
 pub use progress::{OnProgress, Phase, Progress};
 pub use restore::{RestoreError, RestoreOptions, Restored, restore};

@@ -39,7 +39,8 @@ fn holds(node: &str, volume: &Value) -> bool {
     const HOST: &str =
         "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
     let at = |pointer| volume.pointer(pointer).and_then(Value::as_str);
-    at(PROVISIONER) == Some("coracle.io/local-path") && at(HOST) == Some(node)
+    matches!(at(PROVISIONER), Some("coracle.io/local-path" | "rancher.io/local-path"))
+        && at(HOST) == Some(node)
 }
 
 /// The object, if a name occurs in it. That test saves parsing most.

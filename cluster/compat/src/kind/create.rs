@@ -11,11 +11,7 @@ use super::arguments::Creation;
 use super::command::{Call, context_of};
 
 pub(super) fn run(call: &Call, creation: &Creation) -> anyhow::Result<()> {
-    let config = creation
-        .config
-        .as_deref()
-        .map(|path| cluster_file::read(path, creation.image.as_deref()))
-        .transpose()?;
+    let config = creation.config.as_deref().map(cluster_file::read).transpose()?;
     let mut resolved = config.unwrap_or_default();
     let name =
         parse_name(creation.name.or(resolved.name.as_deref())).map_err(anyhow::Error::msg)?;

@@ -73,9 +73,10 @@ impl Init {
             "" => certs::cluster::certificate_key()?,
             key => key.to_owned(),
         };
+        let host = Host::new(arguments.common.data_dir.as_ref())?;
         Ok(Self {
-            host: Host::new(arguments.common.data_dir.as_ref())?,
-            command: translate::command(&config, &arguments.common.flags)?,
+            command: translate::command_on(&host, &config, &arguments.common.flags)?,
+            host,
             config,
             token_secrets,
             shown_token: shown_token

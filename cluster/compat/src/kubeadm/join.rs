@@ -78,12 +78,13 @@ impl Join {
                 "a server cannot join an upstream control plane; leave out --control-plane"
             );
             config.kubelet = cluster.document("kubelet-config", "kubelet")?;
-            format!("--server={server}")
+            Some(format!("--server={server}"))
         } else {
-            format!("--config={}", host.data_dir.join(KUBELET_CONFIG).display())
+            (!host.is_system_wide)
+                .then(|| format!("--config={}", host.data_dir.join(KUBELET_CONFIG).display()))
         };
-        let mut command = translate::command(&config, &arguments.flags)?;
-        command.push(own);
+        let mut command = translate::command_on(&host, &config, &arguments.flags)?;
+        command.extend(own);
         Ok(Self { host, config, command, discovered, cluster })
     }
 
@@ -147,7 +148,12 @@ impl Join {
         };
         host.claim()?;
         process::stop(host)?;
-        certs::write_public(&host.data_dir.join(KUBELET_CONFIG), yaml(&kubelet).as_bytes())?;
+        match host.is_system_wide {
+            true => super::node_files::write(&self.config, &kubelet)?,
+            false => {
+                certs::write_public(&host.data_dir.join(KUBELET_CONFIG), yaml(&kubelet).as_bytes())?
+            }
+        }
         certs::write_private(
             &host.data_dir.join(BOOTSTRAP_KUBECONFIG),
             bootstrap.render().as_bytes(),

@@ -3,16 +3,17 @@
 
 mod arguments;
 mod certificates;
-mod cluster;
+pub(crate) mod cluster;
 mod command;
-mod config;
+pub(crate) mod config;
 mod discovery;
-mod host;
+pub(crate) mod host;
 mod init;
 mod join;
+mod node_files;
 mod objects;
 mod phases;
-mod process;
+pub(crate) mod process;
 mod reset;
 mod server_check;
 mod translate;

@@ -47,6 +47,9 @@ pub fn shown(host: &Host, words: &[String]) -> String {
 pub fn start_server(host: &Host, config: &Configuration, words: &[String]) -> anyhow::Result<()> {
     host.import_authorities(config)?;
     stop(host)?;
+    if host.is_system_wide {
+        super::node_files::write(config, &config.kubelet)?;
+    }
     let run_file = host.data_dir.join("run.json");
     // A killed server has left its own.
     let _ = fs::remove_file(&run_file);

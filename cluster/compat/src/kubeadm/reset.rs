@@ -112,5 +112,6 @@ fn clean(host: &Host) -> anyhow::Result<()> {
             local::output::error_text(&error)
         );
     }
-    cluster(host)?.reset()
+    cluster(host)?.reset()?;
+    if host.is_system_wide { super::node_files::remove() } else { Ok(()) }
 }

@@ -13,6 +13,7 @@ use settings::server::ServerSettings;
 use settings::{Record, Values};
 
 use super::config::{Configuration, Role, texts};
+use super::host::Host;
 
 /// Fields of the ClusterConfiguration that are one flag each.
 const PLAIN: [(&str, &str); 8] = [
@@ -44,6 +45,16 @@ impl Flags {
             self.0.push((field.to_owned(), format!("--{name}={value}")));
         }
     }
+}
+
+/// As [`command`]. A host with kubeadm's files has the kubelet's settings there, and they are only checked here.
+pub fn command_on(
+    host: &Host,
+    config: &Configuration,
+    further: &[String],
+) -> anyhow::Result<Vec<String>> {
+    let whole = command(config, further)?;
+    if host.is_system_wide { super::node_files::command(config, further) } else { Ok(whole) }
 }
 
 /// The arguments of this binary, as its own parser accepts them.

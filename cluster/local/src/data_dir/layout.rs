@@ -70,6 +70,7 @@ entries! {
     StatusSocket            "status.sock"               Never       File;
     Audit                   "audit"                     Never       Only(&["audit.log", "audit-#-*.log"]);
     Registry                "registry"                  Never       Only(&["blobs", "port", "repositories", "uploads"]);
+    Manifests               "manifests.json"            Never       File;
     // Certificates.
     Pki                     "pki"                       Always      Only(KEYS);
     Kubeconfig              "admin.kubeconfig"          Always      File;
@@ -110,6 +111,7 @@ entries! {
     Saved                   "cluster.json"              Never       File;
     Log                     "coracle.log"               Never       File;
     FormerLog               "coracle.log.1"             Never       File;
+    Imported                "imported.yaml"             Never       File;
     Links                   "links"                     Never       File;
     Snapshots               "backup"                    Never       Only(&["snapshot.db", "snapshot_#-#-#.db"]);
     Config                  "config"                    Otherwise   Only(FORMER_INPUTS);
@@ -141,7 +143,7 @@ const KEYS: &[&str] = &[
     "kubelet-{client,server}-{current,#-#-#-#-#-#}.pem",
     ".kubelet-{client,server}-current.#",
     "sa.{key,pub,next.key}",
-    "{.lock,crl.pem,encryption.yaml,host.key,etcd/}",
+    "{.lock,crl.pem,encryption.yaml,host.key,moved.json,etcd/}",
 ];
 const BEFORE_UPGRADE: &[&str] =
     &["coracle", "store.db", "format", "instance.json", "report.json", "unit"];

@@ -13,7 +13,7 @@ use local::service::unit::Service;
 use serde::{Deserialize, Serialize};
 use settings::Record;
 use settings::kinds::Kind;
-use settings::manifests::is_manifest;
+use settings::manifests::{SKIP, is_manifest, is_of_k3s};
 use settings::node::registries::RegistryOptions;
 
 use super::references::Dialect;
@@ -161,7 +161,10 @@ impl Collector<'_> {
                 let is_skipped =
                     name.as_encoded_bytes().starts_with(b".") || data_dir::exists(&child);
                 // A folder of manifests may be a whole project, with its backups.
-                let is_read = self.setting != "apply" || is_manifest(&child);
+                let is_read = !["apply", "manifests"].contains(&&*self.setting)
+                    || is_manifest(&child)
+                    || child.extension().is_some_and(|ending| ending == SKIP);
+                let is_skipped = is_skipped || self.setting == "manifests" && is_of_k3s(&child);
                 if !is_skipped && (child.is_dir() || child.is_file() && is_read) {
                     let dialect = dialect.filter(|_| child.is_dir() || name == "hosts.toml");
                     self.copy(&child, &copy.join(name), dialect, path)?;

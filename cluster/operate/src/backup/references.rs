@@ -58,11 +58,7 @@ impl Dialect {
     fn parse(self, text: &str) -> Option<Value> {
         match self {
             Self::Hosts => toml::from_str(text).ok(),
-            _ => serde_saphyr::from_str_with_options(
-                text,
-                serde_saphyr::options! { emit_comments: false },
-            )
-            .ok(),
+            _ => findings::parse_yaml(text).ok(),
         }
     }
 

@@ -137,11 +137,7 @@ fn unlimited() -> store::Config {
 /// A plug-in runs on the cluster's host, if anywhere.
 fn without_kms(file: &Path) -> anyhow::Result<Encryption> {
     // The parser's error could quote a key.
-    let parsed = serde_saphyr::from_str_with_options::<Value>(
-        &base::textfile::read(file)?,
-        serde_saphyr::options! { emit_comments: false },
-    )
-    .ok();
+    let parsed = findings::parse_yaml::<Value>(&base::textfile::read(file)?).ok();
     let mut document = parsed.context("the file is not YAML")?;
     let entries = document.get_mut("resources").and_then(Value::as_array_mut).into_iter().flatten();
     let providers =

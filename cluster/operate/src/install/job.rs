@@ -71,6 +71,11 @@ impl Job {
         if token.is_some() {
             values.set("token-file", Kind::Input, systemd::installed_token(role).display());
         }
+        if let Some((name, ..)) = values.entries().find(|(_, kind, _)| *kind == Kind::Secret) {
+            anyhow::bail!(
+                "all users can read a service's flags; put {name} into the file of --config"
+            );
+        }
         let default = match role {
             "kubelet" => "/var/lib/kubelet".into(),
             _ => places(install)?.default_data_dir,
@@ -108,7 +113,7 @@ fn assignment(name: &str) -> Option<String> {
 
 /// Applies kind's conventions as `up` would to the service's cluster.
 fn fit_to_kind(resolved: &mut Resolved, install: &Install) -> anyhow::Result<()> {
-    if resolved.record.role != Role::Up || resolved.conventions.is_none() {
+    if resolved.record.role != Role::Up {
         return Ok(());
     }
     let places = places(install)?;

@@ -7,4 +7,4 @@ mod target;
 
 pub use self::command::{Arguments, run};
 pub use self::staging::{Staging, replace_store};
-pub use self::target::volume_names;
+pub use self::target::{is_occupied, volume_names};

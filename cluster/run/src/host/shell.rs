@@ -36,3 +36,19 @@ pub fn reset() {
     }
     let _ = SigSet::empty().thread_set_mask(); // Fails only for an invalid operation.
 }
+
+/// Replaces this process by a new one with the same command line. Returns only on failure.
+pub fn start_again() -> anyhow::Error {
+    use std::os::unix::process::CommandExt;
+
+    let mut arguments = std::env::args_os();
+    let name = arguments.next().unwrap_or_default();
+    // The file may have been replaced by an upgrade.
+    let program = std::env::current_exe().ok().filter(|path| path.exists());
+    let error = std::process::Command::new(program.unwrap_or_else(|| (&name).into()))
+        .arg0(name)
+        .args(arguments)
+        .envs(local::service::notify::variable())
+        .exec();
+    anyhow::Error::from(error).context("cannot start this program again; start it by hand")
+}

@@ -197,7 +197,8 @@ impl Life<'_> {
         let (name, client) = (fleet.roster.name(1), admin.clone());
         let events = EventRecorder::start(admin.clone(), "coracle", &name, parts.stage.token());
         let connector: client::Connector = std::sync::Arc::new(move |_| client.clone());
-        let target = Target { connector, node: name, ready: Default::default(), is_read_only };
+        let target =
+            Target { connector, node: name, ready: Default::default(), is_read_only, shared: None };
         notes.extend(signals.or_stop(preload.apply(target, &parts.stage, events, faults)).await?);
         let kubeconfig = self.data_dir.kubeconfig();
         let run_file =

@@ -24,15 +24,22 @@ pub const API_PORT: u16 = 6443;
 pub const STORE_PORT: u16 = 2379;
 /// Settings that the machine's process carries out, or gives each node in another form.
 #[rustfmt::skip]
-const OF_MACHINE: [&str; 18] = [
+const OF_MACHINE: [&str; 20] = [
     "apply", "bind-address", "client-port", "config", "data-dir", "ephemeral", "image", "ingress-http-port",
     "ingress-https-port", "mount", "node-label", "node-taint", "nodes", "peer-port", "publish", "registry",
-    "registry-port", "secure-port",
+    "registry-port", "secure-port", "manifests", "helm-charts",
 ];
-const OF_FIRST_NODE: [&str; 2] = ["ingress", "pod-manifest-path"];
+const OF_FIRST_NODE: [&str; 4] =
+    ["flannel-iface", "ingress", "node-external-ip", "pod-manifest-path"];
 /// Settings whose paths are the node's own. All other paths are the machine's.
-const NODE_PATHS: [&str; 5] =
-    ["cni-bin-dir", "cni-conf-dir", "container-logs-dir", "pod-logs-dir", "subnet-file"];
+const NODE_PATHS: [&str; 6] = [
+    "cni-bin-dir",
+    "cni-conf-dir",
+    "cni-watch-dir",
+    "container-logs-dir",
+    "pod-logs-dir",
+    "subnet-file",
+];
 /// Has the directories of the files that a node writes to the machine, by their flags.
 const OUTPUTS: &str = "/run/coracle-outputs";
 const SERVER_TOKEN: &str = "/run/coracle-server-token";

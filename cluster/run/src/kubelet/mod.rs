@@ -4,6 +4,7 @@
 mod network;
 mod run;
 mod serving;
+mod tunnels;
 
-pub use self::network::ranges;
+pub use self::network::{inherited_ranges, ranges};
 pub use self::run::{Joining, run, run_joining};

@@ -43,6 +43,23 @@ pub async fn ranges(
     ranges
 }
 
+/// The ranges of a Node that was moved here from another cluster. `None` for a new one.
+pub async fn inherited_ranges(
+    client: &Client,
+    name: &str,
+    cluster: Option<PodRanges>,
+) -> Option<AssignedRanges> {
+    let node = Api::<Node>::all(client.clone()).get_opt(name).await.ok()??;
+    let own =
+        range_of(&node).filter(|own| cluster.is_some_and(|cluster| cluster.ipv4.contains(own)))?;
+    Some(AssignedRanges {
+        cluster,
+        own: Some(own),
+        own_ipv6: ipv6_range_of(&node),
+        others: Vec::new(),
+    })
+}
+
 async fn ask(
     client: &Client,
     name: &str,

@@ -25,6 +25,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::serving::{self, Serving};
+use super::tunnels::{Tunnels, api_beyond_nat};
 use crate::built_in::Board;
 use crate::built_in::ports::Exposure;
 use crate::built_in::service_proxy::ProxyPorts;
@@ -57,6 +58,9 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
 
 pub fn run_joining(options: &Options, joining: Joining) -> anyhow::Result<()> {
     options.check()?;
+    let mut options = options.clone();
+    options.network.follow_watched_directory();
+    let options = &options;
     check_runtime(options.containers.kind(options.runtime), &options.root_dir.join("runtime"))?;
     crate::host::runtime::serve(serve(options, joining))
 }
@@ -138,7 +142,12 @@ impl Node<'_> {
         let client = joined.kubeconfig.client("kubelet")?;
         let plan = self.plan(&client).await?;
         let port = listener.local_addr()?.port();
-        let runs_containers = plan.is_real;
+        let (runs_containers, is_remote) = (plan.is_real, !inside::is_inside());
+        if is_remote {
+            let tunnels =
+                Tunnels { kubeconfig: joined.kubeconfig.clone(), kubelet: listener.local_addr()? };
+            tasks.part("tunnels", tunnels, Tunnels::run);
+        }
         let mut config = self.config(plan, client.clone(), port);
         // An isolated node has a developer's disk and memory, as the node of `up` has.
         if !inside::is_inside() {
@@ -183,6 +192,11 @@ impl Node<'_> {
             let Options { metrics, address, .. } = self.options;
             let exposure = Exposure::new(metrics, *address, &self.host, &runtime);
             config.built_in = Some(Arc::new(self.board.clone()));
+            let api = match inside::shared() {
+                Some(shared) => Some(shared.api()),
+                None if is_remote => api_beyond_nat(&joined.kubeconfig, &client).await,
+                None => None,
+            };
             crate::node::services::start_on_joined_node(
                 tasks,
                 client.clone(),
@@ -190,7 +204,7 @@ impl Node<'_> {
                 &runtime,
                 ProxyPorts { board: self.board.clone(), exposure },
                 self.options.proxy.clone(),
-                domain,
+                (domain, api),
             )
             .await;
         } else {
@@ -265,6 +279,7 @@ impl Node<'_> {
         config.certificates.server = owned(&self.options.tls_cert_file).or(requested);
         config.certificates.client = Some(Store::client(&self.paths.certificates).current_path());
         config.labels = self.options.labels();
+        config.external_ips.clone_from(&self.options.network.node_external_ip);
         let volumes = match inside::shared() {
             Some(shared) => shared.volumes.clone(),
             None if inside::is_inside() => local::isolated::VOLUMES.into(),

@@ -88,7 +88,7 @@ async fn in_rounds<E>(
     timeout: Duration,
     mut refuse: impl FnMut(&Manifest, Failure) -> Result<(), E>,
 ) -> Result<(), E> {
-    let client = &connector(Identity::new(USER, &["system:masters", "system:authenticated"]));
+    let client = &client_of(connector);
     let mut progressed = Instant::now();
     let (mut pending, mut noticed) = (Vec::from_iter(all), progressed);
     loop {
@@ -116,25 +116,39 @@ async fn in_rounds<E>(
 
 async fn apply_one(client: &Client, object: &Value, all: &[Manifest]) -> Result<(), Failure> {
     let (version, kind) = (text(object, "apiVersion"), text(object, "kind"));
-    let root = format!("/{}/{version}", if version.contains('/') { "apis" } else { "api" });
-    let Some(resource) = discover(client, &root, kind).await? else {
+    let namespace = text_or(object, "metadata.namespace", "default");
+    let Some(list) = locate(client, version, kind, namespace).await? else {
         let reason = format!("the cluster has no kind {kind} in {version}");
         return Err(match all.iter().any(|other| provides(&other.object, version, kind)) {
             true => Failure::Passing(reason),
             false => Failure::Final(format!("{reason}; fix it, or add its definition")),
         });
     };
-    let scope = match flag(&resource, "namespaced") {
-        true => format!("/namespaces/{}", text_or(object, "metadata.namespace", "default")),
-        false => String::new(),
-    };
-    let request = Request::new(format!("{root}{scope}/{}", text(&resource, "name"))).patch(
+    let request = Request::new(list).patch(
         text(object, "metadata.name"),
         &PatchParams::apply(FIELD_MANAGER).force().validation_strict(),
         &Patch::Apply(object),
     );
     client.request_text(request.map_err(kube::Error::BuildRequest)?).await?;
     Ok(())
+}
+
+pub fn client_of(connector: &Connector) -> Client {
+    connector(Identity::new(USER, &["system:masters", "system:authenticated"]))
+}
+
+/// The path of the list that has such an object. `None` if the kind is not served.
+pub async fn locate(
+    client: &Client,
+    version: &str,
+    kind: &str,
+    namespace: &str,
+) -> kube::Result<Option<String>> {
+    let root = format!("/{}/{version}", if version.contains('/') { "apis" } else { "api" });
+    Ok(discover(client, &root, kind).await?.map(|resource| match flag(&resource, "namespaced") {
+        true => format!("{root}/namespaces/{namespace}/{}", text(&resource, "name")),
+        false => format!("{root}/{}", text(&resource, "name")),
+    }))
 }
 
 /// The entry of a kind in the list of its group's resources.

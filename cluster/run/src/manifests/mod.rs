@@ -3,5 +3,5 @@
 mod apply;
 mod definitions;
 
-pub use self::apply::{apply, apply_each};
+pub use self::apply::{apply, apply_each, client_of, locate};
 pub use self::definitions::until_served;

@@ -13,8 +13,6 @@ use super::overlay::Overlay;
 
 /// The pods of a network add-on write its configuration at any time.
 const INTERVAL: Duration = Duration::from_secs(20);
-/// Parts of the names of files that are meant for other programs than a kubelet, or are this node's own.
-const OTHERS: [&str; 3] = ["podman", "nerdctl", "coracle"];
 
 /// Runs until `stop`.
 pub async fn run(node: Overlay, stop: CancellationToken) {
@@ -34,6 +32,11 @@ pub async fn run(node: Overlay, stop: CancellationToken) {
             about_calico(message);
         }
     });
+    if let Some(directory) = node.flags.cni_watch_dir.as_deref() {
+        stop.run_until_cancelled(super::cni_watch::follow(directory, &node.network, uses_cni))
+            .await;
+        return;
+    }
     if uses_cni {
         return stop.cancelled().await;
     }
@@ -62,11 +65,7 @@ fn calico_note(has_net_conf: bool, uses_cni: bool) -> Option<String> {
 }
 
 fn cni_note(directory: &Path) -> Option<String> {
-    let is_for_others = |path: &Path| {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        OTHERS.iter().any(|other| name.contains(other))
-    };
-    let path = network::cni::configurations(directory).filter(|path| !is_for_others(path)).min()?;
+    let path = settings::node::network::plug_in_configuration(directory)?;
     Some(format!(
         "{} is ignored: pods use the built-in network unless the node is started with --cni-conf-dir",
         path.display()

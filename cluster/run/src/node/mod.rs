@@ -1,6 +1,7 @@
 //! The pieces of a node that `up` shares with a kubelet that runs alone: runtime, pod network and Services.
 
-pub mod cri;
+pub mod cni_watch;
+mod cri;
 pub mod dns_service;
 pub mod exposure;
 pub mod ignored;

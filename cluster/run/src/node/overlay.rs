@@ -39,6 +39,10 @@ impl Overlay {
                 client: self.client.clone(),
                 node_name: self.node_name.clone(),
                 file: None,
+                external_ip: self.flags.node_external_ip.iter().find_map(|address| match address {
+                    IpAddr::V4(address) => Some(*address),
+                    IpAddr::V6(_) => None,
+                }),
             };
             pod_network::kubernetes::run(self.config(host.address), cluster, stop)
         };
@@ -57,8 +61,14 @@ impl Overlay {
                 ipv6: network.ipv6,
                 directory: network.directory.clone(),
             },
-            interfaces: interfaces.map(|address| address.to_string()).into(),
-            public_ip: if let IpAddr::V4(address) = address { Some(address) } else { None },
+            interfaces: match &flags.flannel_iface {
+                Some(name) => vec![name.clone()],
+                None => interfaces.map(|address| address.to_string()).into(),
+            },
+            public_ip: match (address, &flags.flannel_iface) {
+                (IpAddr::V4(address), None) => Some(address),
+                _ => None,
+            },
             subnet_file: flags.subnet_file.to_path_buf(),
             bgp_password_file: settings::kinds::owned(&flags.bgp_password_file),
         }

@@ -60,7 +60,7 @@ impl Ways {
 }
 
 /// Services, policies and the data plane of a node that has joined. Like its pods, they outlive the process.
-/// `domain` is that of the cluster's DNS, if the node's pods use it.
+/// `domain` is that of the cluster's DNS, if the node's pods use it. `api` replaces the endpoints of the API's Service.
 pub async fn start_on_joined_node(
     stage: &Stage,
     client: Client,
@@ -68,9 +68,10 @@ pub async fn start_on_joined_node(
     runtime_dir: &Path,
     ports: ProxyPorts,
     arguments: ProxyArguments,
-    domain: Option<String>,
+    (domain, api): (Option<String>, Option<std::net::SocketAddr>),
 ) {
     let Some(embedding) = embedding(runtime_dir) else { return };
+    let embedding = Embedding { api, ..embedding };
     let notices = Notices::start(client.clone(), node, stage.token());
     let ways = Ways { notices, embedding, arguments, opened: CancellationToken::new() };
     let plan = Plan {

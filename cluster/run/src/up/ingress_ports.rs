@@ -17,6 +17,7 @@ pub struct IngressPorts {
     /// For the status of Ingresses.
     pub address: IpAddr,
     pub sockets: Sockets,
+    pub numbers: Vec<u16>,
     /// As this host reaches them.
     pub urls: Vec<String>,
     /// Remarks about default ports that were replaced.
@@ -55,10 +56,12 @@ impl IngressPorts {
             *legacy = Legacy::default();
         }
         let address = all.host.vip.unwrap_or_else(|| all.node_address());
-        let mut bound = Self { address, sockets: Sockets::new(), urls: vec![], notes: vec![] };
+        let mut bound =
+            Self { address, sockets: Sockets::new(), numbers: vec![], urls: vec![], notes: vec![] };
         for port in ports {
             let (socket, at) = port.bind(all, port.inherited(legacy), &mut bound.notes).await?;
             bound.sockets.insert(port.name.to_owned(), socket);
+            bound.numbers.push(at.port());
             bound.urls.push(match at.ip().is_unspecified() {
                 true => format!("{}://localhost:{}", port.scheme, at.port()),
                 false => format!("{}://{at}", port.scheme),

@@ -28,6 +28,17 @@ pub fn lead(
     store: &ClusterStore,
     work: Work,
 ) {
+    stage.part(name, under_lease(name, client, server, store, work), |work, stop| work(stop));
+}
+
+/// The work of such a part.
+pub fn under_lease(
+    name: &str,
+    client: kube::Client,
+    server: &str,
+    store: &ClusterStore,
+    work: Work,
+) -> Work {
     let config = Config {
         namespace: "kube-system".to_owned(),
         name: name.to_owned(),
@@ -37,7 +48,8 @@ pub fn lead(
         renew_deadline: RENEW_DEADLINE,
         retry_period: RETRY_PERIOD,
     };
-    stage.part(name, (client, config, is_only_server(store), work), campaign);
+    let with = (client, config, is_only_server(store), work);
+    Arc::new(move |stop| Box::pin(campaign(with.clone(), stop)))
 }
 
 /// A joining server is a member before it votes, so the Lease is short again by the time that it could lead.

@@ -18,7 +18,7 @@ use super::maintenance::Maintenance;
 use super::nodes::Nodes;
 use super::part_ports::PartPorts;
 use super::pki::Pki;
-use super::preload::{Faults, Preload, Target};
+use super::preload::{Faults, Preload, Reporter, Target};
 use super::role::Role;
 use super::run_file::RunFile;
 use super::services::Services;
@@ -212,12 +212,16 @@ impl Life<'_> {
             notes.extend(signals.or_stop(further.start(cluster.store.is_read_only())).await?);
         }
         let applied = preload.apply(
-            Target::of(cluster),
+            Target::of(cluster, options),
             &maintenance.stage,
             maintenance.events.clone(),
             faults.clone(),
         );
         notes.extend(signals.or_stop(applied).await?);
+        let node = super::announce::node_reference(&cluster.name);
+        let reporter =
+            Reporter { faults: faults.clone(), events: maintenance.events.clone(), node };
+        super::backups::start(&maintenance.stage, options, data_dir.path(), reporter);
         let kubeconfig = data_dir.kubeconfig();
         if !inside::is_first() {
             let run_file = RunFile::new(urls, registry.address(), kubeconfig.clone());

@@ -2,6 +2,7 @@
 
 pub(crate) mod announce;
 mod api_address;
+mod backups;
 mod cluster_dns;
 mod cluster_info;
 pub mod cluster_store;

@@ -181,6 +181,9 @@ impl Nodes {
                 config.is_alone = has_usual_grace(options).then(|| is_only_server(&cluster.store));
             }
             config.pod_logs = logs.clone();
+            if number == 1 {
+                config.external_ips.clone_from(&options.network.node_external_ip);
+            }
             config.certificates.server = Some(data_dir.pki().join("kubelet-server.crt"));
             if first.is_none() {
                 first = Some(config.clone());

@@ -48,6 +48,7 @@ pub fn start(
         // Isolated nodes have to know their backend when they join.
         is_first: (own.is_none() || options.host.ranges.is_none())
             && !network::isolation::is_inside(),
+        backend: options.host.flannel_backend,
         own,
         overlay,
     };
@@ -62,6 +63,7 @@ struct Hosts {
     admin: kube::Client,
     are_expected: bool,
     is_first: bool,
+    backend: Option<&'static str>,
     /// The node with real containers.
     own: Option<String>,
     overlay: Option<Overlay>,
@@ -72,12 +74,19 @@ impl Hosts {
         stop.run_until_cancelled(self.ready.cancelled()).await?;
         self.ranges.send_replace(Some(self.range));
         let admin = self.are_expected.then_some(self.admin)?;
-        if self.is_first {
+        if self.is_first && self.backend.is_none() {
             stop.run_until_cancelled(bootstrap::needed(&admin, self.own)).await?;
         }
-        let creation = bootstrap::create_config_map(&admin, self.range.ipv4, self.range.ipv6);
+        let creation = async {
+            bootstrap::create_config_map(&admin, self.range.ipv4, self.range.ipv6, self.backend)
+                .await?;
+            match self.backend {
+                Some(name) => bootstrap::choose_backend(&admin, name).await,
+                None => Ok(()),
+            }
+        };
         if let Err(error) = stop.run_until_cancelled(creation).await? {
-            tracing::warn!(%error, "cannot create the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
+            tracing::warn!(%error, "cannot write the ConfigMap kube-flannel-cfg; nodes use vxlan without it");
         }
         self.overlay?.run(stop).await;
         Some(())

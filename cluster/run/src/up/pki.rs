@@ -38,6 +38,7 @@ impl Pki {
             settings: settings(options),
             kubeconfig: data_dir.kubeconfig(),
             kubeconfig_copy: KubeconfigCopy::for_sudo_user(data_dir.path()),
+            kubeconfig_output: options.host.kubeconfig.clone(),
             server,
             protocol: options.containers.hardening.tls.protocol(),
         }
@@ -72,6 +73,7 @@ fn settings(options: &Settings) -> PkiSettings {
             .iter()
             .chain(&options.host.api_names)
             .cloned()
+            .chain(options.network.node_external_ip.iter().map(ToString::to_string))
             .chain(in_domain)
             .collect(),
         shares_authorities: options.host.is_server,

@@ -38,6 +38,7 @@ pub struct PkiConfig {
     pub kubeconfig: PathBuf,
     /// For the user behind sudo, if there is one.
     pub kubeconfig_copy: Option<KubeconfigCopy>,
+    pub kubeconfig_output: settings::of_server::KubeconfigOutput,
     /// URL of the API in the kubeconfig.
     pub server: String,
     /// Versions and cipher suites of the API and the kubelet.
@@ -208,6 +209,7 @@ fn attempt_round(
     if let Some(copy) = &config.kubeconfig_copy {
         copy.refresh(&config.kubeconfig)?;
     }
+    config.kubeconfig_output.refresh(&config.kubeconfig)?;
     Ok((round, stamps(&config.pki)))
 }
 

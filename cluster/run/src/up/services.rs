@@ -25,12 +25,15 @@ use crate::supervisor::Stage;
 
 /// The user of all that kube-proxy's role does not allow.
 const CONTROLLER: &str = User::Ingress.name();
+const INGRESS: &str = "the built-in Ingress (k3s's `disable: traefik` turns it off)";
 
 pub struct Services {
     options: ServiceOptions,
     ranges: RangeOption,
     bind_address: IpAddr,
     ingress: Option<IngressPorts>,
+    /// With `--load-balancer-on-nodes`, the ports that no Service gets.
+    reserved: Option<load_balancer::Reserved>,
     runtime_dir: PathBuf,
     /// The data plane of an earlier process, until [`Self::start`].
     legacy: Legacy,
@@ -53,7 +56,12 @@ impl Services {
             true => Some(IngressPorts::bind(all, runtime_dir, &mut legacy).await?),
         };
         let notes = ingress.iter_mut().flat_map(|ports| ports.notes.drain(..)).collect();
+        let of_ingress =
+            ingress.iter().flat_map(|ports| &ports.numbers).map(|port| (*port, INGRESS));
+        let of_store =
+            [all.client_port, all.peer_port].into_iter().flatten().map(|port| (port, "the store"));
         Ok(Self {
+            reserved: options.load_balancer_on_nodes.then(|| of_ingress.chain(of_store).collect()),
             options,
             ranges: all.service_ranges.clone(),
             bind_address,
@@ -123,12 +131,21 @@ impl Services {
             arguments,
             opened: Default::default(),
         };
-        let add_ons =
-            unserved::AddOns { has_ingress: listeners.is_some(), has_pool: pool.is_some() };
+        let add_ons = unserved::AddOns {
+            has_ingress: listeners.is_some(),
+            has_pool: pool.is_some() || self.reserved.is_some(),
+        };
         let with = (controller.clone(), notices.clone());
         tasks.job("unserved", with, move |(client, notices), stop| {
             unserved::report(client, notices, add_ons, stop)
         });
+        if let Some(mut reserved) = self.reserved.take() {
+            reserved.push((cluster.port, "the API"));
+            let with = (controller.clone(), notices.clone(), reserved);
+            tasks.part("load-balancer", with, |(client, notices, reserved), stop| {
+                load_balancer::allocate_on_nodes(client, notices, reserved, stop)
+            });
+        }
         let mut announces = false;
         if let Some(pool) = pool {
             if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {
@@ -193,6 +210,11 @@ fn check(all: &Settings) -> Result<(), &'static str> {
     let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
     if all.is_simulated() && (ingress || pool.is_some()) {
         return Err("--ingress and --load-balancer-pool need --runtime containers");
+    }
+    if all.services.load_balancer_on_nodes
+        && (all.is_simulated() || rootless::is_entered() || !rootless::is_root())
+    {
+        return Err("--load-balancer-on-nodes needs root and real containers");
     }
     match pool {
         Some(pool) if all.service_ranges.get().iter().any(|range| pool.overlaps(range)) => {

@@ -10,7 +10,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use async_trait::async_trait;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
@@ -27,6 +27,7 @@ use run::up::role::Role;
 use run::up::tls::Tls;
 use settings::cluster::Settings;
 use settings::server::ServerFlags;
+use settings::token::TokenFlags;
 use store::Embedded;
 
 pub use self::identity::name;
@@ -49,6 +50,7 @@ pub struct Server<'a> {
     state: State,
     /// `None` for a new server without `--token`.
     token: Option<Token>,
+    agent_token: Option<Token>,
     vip_interface: Option<u32>,
     member: OnceCell<Arc<Embedded>>,
     /// The peer URL of a member that joins in this start.
@@ -71,6 +73,11 @@ impl<'a> Server<'a> {
     ) -> anyhow::Result<Self> {
         let state = State::read(data_dir.path())?;
         let token = identity::token(&flags, &state, data_dir)?;
+        let chosen = TokenFlags {
+            token: flags.agent_token.clone(),
+            token_file: flags.agent_token_file.clone(),
+        };
+        let agent_token = Token::of_flags(&chosen).context("--agent-token")?;
         let vip_interface =
             flags.vip.map(|address| vip::interface(address, options.node_address())).transpose()?;
         let (member, duties) = Default::default();
@@ -81,6 +88,7 @@ impl<'a> Server<'a> {
             data_dir,
             state,
             token,
+            agent_token,
             vip_interface,
             member,
             joins_at: OnceCell::new(),
@@ -228,6 +236,13 @@ impl Role for Server<'_> {
         let records = Roster(cluster.store.shared()).list().await?;
         let other = records.iter().find(|record| record.name != self.name());
         let Some(known) = other.or(records.first().filter(|_| self.state.has_joined)) else {
+            if options.runtime != RuntimeKind::None
+                && !run::node::pod_network::has_pod_network(&self.data_dir.runtime())
+            {
+                let ranges = options.parts.controllers.pod_ranges();
+                options.host.ranges =
+                    run::kubelet::inherited_ranges(&cluster.admin(), self.name(), ranges).await;
+            }
             return Ok(options);
         };
         let range = known.cluster_cidr;

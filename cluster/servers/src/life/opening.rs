@@ -3,14 +3,16 @@
 use std::net::SocketAddr;
 
 use anyhow::bail;
+use certs::x509::Certificate;
 use run::up::cluster_store::{ClusterStore, member_config};
 use run::up::control_plane::serve_etcd;
 use run::up::listeners::EtcdListeners;
 use run::up::tls::{Tls, peer_client};
+use store::{KeyRange, RangeRequest, Store};
 use tokio::net::TcpListener;
 
 use super::Server;
-use crate::roster::Roster;
+use crate::roster::{Record, Roster};
 use crate::{join, member, witness};
 
 impl Server<'_> {
@@ -57,14 +59,36 @@ impl Server<'_> {
         }
     }
 
+    /// True if the cluster in the store publishes this server's authority, which somebody has copied then.
+    async fn has_authority_of(&self, store: &dyn Store) -> anyhow::Result<bool> {
+        let range = KeyRange::single("/registry/configmaps/kube-system/kube-root-ca.crt");
+        let found = store.range(RangeRequest { range, ..Default::default() }).await?.kvs.pop();
+        let stored = found.map(|kv| kv.value.read()).transpose()?.unwrap_or_default();
+        let map = serde_json::from_slice::<serde_json::Value>(&stored).unwrap_or_default();
+        let published =
+            Certificate::all_from_pem(map["data"]["ca.crt"].as_str().unwrap_or_default());
+        let own =
+            Certificate::all_from_pem(&base::textfile::read(&self.data_dir.pki().join("ca.crt"))?)?;
+        Ok(published.is_ok_and(|published| published.iter().any(|one| own.contains(one))))
+    }
+
     async fn open_external(&self, port: u16) -> anyhow::Result<ClusterStore> {
         let store = self.options.etcd.connect().await?;
         if self.state.name.is_empty() {
-            let is_used = !Roster(store.clone()).list().await?.is_empty();
-            match (is_used, &self.flags.server) {
+            let others = Roster(store.clone()).list().await?;
+            match (!others.is_empty(), &self.flags.server) {
                 (false, None) => {}
+                (true, None) if self.has_authority_of(&*store).await? => {
+                    let contacts = Vec::from_iter(others.iter().map(Record::url));
+                    let (own, admin) = (self.applicant(port, None), self.data_dir.kubeconfig());
+                    join::retry(&contacts, async |server| {
+                        join::require_token_key(server, &admin, &self.data_dir.pki()).await?;
+                        join::apply(server, &admin, &own).await
+                    })
+                    .await?;
+                }
                 (true, None) => bail!(
-                    "the etcd of --etcd-servers has a cluster already: join it with --server, --token and another --data-dir, or choose another --etcd-prefix"
+                    "the etcd of --etcd-servers has a cluster already: join it with --server, --token and another --data-dir, copy its CAs and sa.key before the first start, or choose another --etcd-prefix"
                 ),
                 (false, Some(server)) => {
                     bail!("--etcd-servers and --etcd-prefix are not those of {server}")

@@ -21,6 +21,7 @@ use crate::new_address::follow_address;
 use crate::roster::{Record, Roster};
 use crate::routes::Routes;
 use crate::token::{AGENT_FILE, SERVER_FILE, Token};
+use crate::tunnel::Entrance;
 use crate::vip;
 
 impl Server<'_> {
@@ -42,6 +43,7 @@ impl Server<'_> {
         let record = Record {
             name: self.name().to_owned(),
             address: own.address,
+            external: options.network.node_external_ip.clone(),
             cluster_cidr: range.unwrap_or(network::cidr::DEFAULT_CLUSTER_CIDR.into()),
             vip: self.flags.vip,
             dns: network.map(|own| network::ipam::gateway(own.pod_cidr)),
@@ -51,6 +53,7 @@ impl Server<'_> {
             self.put_record(cluster, &roster, &record),
             self.create_agent_token(cluster)
         )?;
+        self.admit_chosen_agent_token(cluster).await?;
         let (store, serving) = (self.member.get().cloned(), peers.serving());
         self.listen(
             cluster,
@@ -172,6 +175,16 @@ impl Server<'_> {
         .await
     }
 
+    /// It stays valid until `coracle token delete`, as other tokens do.
+    async fn admit_chosen_agent_token(&self, cluster: &ControlPlane) -> anyhow::Result<()> {
+        let Some(token) = &self.agent_token else { return Ok(()) };
+        let with = (cluster.admin(), token.chosen_agent_secret()?);
+        now_or_later(&self.presence, "agent-token", with, |(admin, secret)| async move {
+            run::bootstrap_token::ensure(&admin, &secret).await
+        })
+        .await
+    }
+
     async fn listen(
         &self,
         cluster: &ControlPlane,
@@ -183,7 +196,9 @@ impl Server<'_> {
             .await
             .with_context(|| format!("cannot listen on {address}"))?;
         let (apiserver, data_dir) = (cluster.apiserver.clone(), self.data_dir.path().to_owned());
-        let router = Routes { api: apiserver.router(), data_dir, membership }
+        let entrance = Entrance { tunnels: apiserver.tunnels(), stop: self.presence.token() };
+        let externals = self.duties.externals.subscribe();
+        let router = Routes { api: apiserver.router(), data_dir, membership, entrance, externals }
             .into_router(cluster.controls.clone());
         let listener = Listener {
             address,

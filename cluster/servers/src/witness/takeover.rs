@@ -1,6 +1,5 @@
 //! A server's side: enlisting at the witness, going on alone, and joining again after the other has.
 
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +55,7 @@ impl Takeover {
             }
         }
         if !stop.is_cancelled() {
-            tracing::error!("{:#}", restart());
+            tracing::error!("{:#}", run::host::shell::start_again());
             std::process::exit(1);
         }
     }
@@ -131,18 +130,5 @@ pub fn join_again(data_dir: &Path) -> anyhow::Result<()> {
     // Without a store, a server that has joined never founds a cluster.
     State::update(data_dir, |state| state.has_joined = true)?;
     set_aside(data_dir, FORMER_STORE)?;
-    Err(restart())
-}
-
-fn restart() -> anyhow::Error {
-    let mut arguments = std::env::args_os();
-    let name = arguments.next().unwrap_or_default();
-    // The file may have been replaced by an upgrade.
-    let program = std::env::current_exe().ok().filter(|path| path.exists());
-    let error = std::process::Command::new(program.unwrap_or_else(|| (&name).into()))
-        .arg0(name)
-        .args(arguments)
-        .envs(local::service::notify::variable())
-        .exec();
-    anyhow::Error::from(error).context("cannot start this program again; start the server by hand")
+    Err(run::host::shell::start_again())
 }

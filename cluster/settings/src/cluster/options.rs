@@ -81,6 +81,9 @@ pub struct Settings {
     pub etcd: EtcdOptions,
     #[command(flatten)]
     pub parts: super::parts::PartOptions,
+    /// Make `local-path` the default StorageClass, and serve all classes of k3s's provisioner
+    #[arg(long, conflicts_with = "no_local_volumes")]
+    pub local_path_class: bool,
     #[command(flatten)]
     pub preload: super::preload::PreloadOptions,
     #[command(flatten)]
@@ -156,6 +159,10 @@ pub struct Host {
     /// The node's pod range if there are other servers; the first chooses its own.
     pub ranges: Option<AssignedRanges>,
     pub dns_replicas: Option<dns::addon::Replicas>,
+    pub kubeconfig: crate::of_server::KubeconfigOutput,
+    pub backups: crate::of_server::BackupSchedule,
+    /// The backend for flannel's ConfigMap, if a flag chooses it.
+    pub flannel_backend: Option<&'static str>,
 }
 
 impl Settings {
@@ -262,6 +269,7 @@ impl Settings {
         let is_on = !self.parts.no_local_volumes && !self.parts.no_controller_manager;
         is_on.then(|| LocalVolumes {
             node: self.host.name.clone(),
+            serves_local_path: self.local_path_class,
             directory: match network::isolation::is_inside() {
                 true => local::isolated::VOLUMES.into(),
                 false => data_dir.join("volumes"),

@@ -1,4 +1,4 @@
-//! The flags `--apply` and `--image`.
+//! The settings of what a cluster loads: manifests, Helm charts and images.
 
 use std::path::{Path, PathBuf};
 
@@ -6,12 +6,20 @@ use container_runtime::image::Reference;
 use kubelet_lite::RuntimeKind;
 use local::exit::Usage;
 
-use crate::kinds::is_archive;
+use crate::kinds::{OptionalInput, is_archive};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct PreloadOptions {
     #[command(flatten)]
     pub manifests: crate::manifests::Manifests,
+    /// Apply the manifests in a folder whenever they change, and delete the objects that leave a file
+    ///
+    /// As k3s's folder of manifests: it may be missing, and a fault in it never fails a start.
+    #[arg(long = "manifests", value_name = "DIR")]
+    pub folder: Option<OptionalInput>,
+    /// Install the charts of HelmChart objects, as k3s does [default: once a manifest has such an object]
+    #[arg(long)]
+    pub helm_charts: bool,
     /// Load an image archive, or an image of Docker or Podman, on all nodes at each start; may be repeated
     #[arg(long, value_name = "ARCHIVE|NAME", value_parser = image)]
     pub image: Vec<Image>,

@@ -15,6 +15,9 @@ pub struct ServiceOptions {
     /// separated by commas
     #[arg(long, value_name = "RANGES")]
     pub load_balancer_pool: Option<load_balancer::Pool>,
+    /// Serve LoadBalancer Services at the nodes' own addresses, as k3s does
+    #[arg(long, conflicts_with = "load_balancer_pool")]
+    pub load_balancer_on_nodes: bool,
     /// Serve Ingress objects
     #[arg(long)]
     pub ingress: bool,

@@ -6,23 +6,19 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use kubernetes::Minor;
 use local::choice::{DEFAULT_NAME, LocalCluster};
 use local::exit::Usage;
 use local::nodes::Roster;
 
 use super::node_image;
 use super::sources::Resolved;
-use crate::kinds::Kind;
-use crate::{Record, Role, Values, kubernetes_version};
+use crate::{Record, Role, Values};
 
 /// The start of the nodes' names in a cluster that has no name.
 const PREFIX: &str = "kind";
 
 #[derive(Clone, Debug, Default)]
 pub struct Conventions {
-    /// The node images that are asked for.
-    pub(super) images: Vec<String>,
     /// Sources of mounts that do not exist yet.
     pub(super) folders: Vec<PathBuf>,
     /// Further flags of a cluster with isolated nodes.
@@ -41,14 +37,14 @@ impl Resolved {
     /// For a cluster under the name `kind`, whatever its file. As there, `image` replaces those of the file.
     pub fn follow_kind(&mut self, name: &str, image: Option<&str>) {
         self.name = Some(name.to_owned());
-        let conventions = self.conventions.get_or_insert_default();
+        self.conventions.get_or_insert_default();
         if let Some(image) = image {
-            conventions.images = vec![image.to_owned()];
+            self.images = vec![image.to_owned()];
             self.warnings.extend(node_image::remark(image));
         }
     }
 
-    /// Fits the settings of kind to the cluster that is about to start, and makes the folders that they mount.
+    /// Fits the version and the settings of kind to the cluster that is about to start, and makes the folders that they mount.
     /// `cluster` is `None` for a temporary one.
     pub fn prepare(&mut self, cluster: Option<&LocalCluster>) -> anyhow::Result<()> {
         for folder in self.fit(cluster)? {
@@ -61,23 +57,9 @@ impl Resolved {
 
     /// As [`Self::prepare`], but only returns the folders that are missing.
     pub fn fit(&mut self, cluster: Option<&LocalCluster>) -> anyhow::Result<Vec<PathBuf>> {
-        let Some(conventions) = self.conventions.take() else { return Ok(Vec::new()) };
         let former = cluster.filter(|cluster| has_run(cluster));
-        let version = match former {
-            Some(cluster) => {
-                Record::of_directory(&cluster.data_dir)?.and_then(|kept| kept.version())
-            }
-            None => node_image::choose(&conventions.images, node_image::is_any_accepted())?,
-        };
-        // Without the flag, a cluster follows the releases of Coracle.
-        if let Some(version) =
-            version.filter(|version| *version != Minor::NEWEST && self.record.version().is_none())
-        {
-            self.record.values.set(kubernetes_version::FLAG, Kind::Plain, version);
-        }
-        if let Some(warning) = node_image::mismatch(&conventions.images, self.record.version()) {
-            eprintln!("warning: {warning}");
-        }
+        self.settle_version(former.map(|cluster| cluster.data_dir.as_path()))?;
+        let Some(conventions) = self.conventions.take() else { return Ok(Vec::new()) };
         let prefix = match former {
             Some(cluster) => Roster::read(&cluster.data_dir)?.isolated.map(|nodes| nodes.prefix),
             None => {

@@ -34,6 +34,8 @@ pub struct Flags {
     /// Warnings about settings that have another effect here.
     pub(super) remarks: Vec<String>,
     pub(super) conventions: Conventions,
+    /// kind's node images.
+    pub(super) images: Vec<String>,
 }
 
 pub struct Outcome {
@@ -59,6 +61,7 @@ impl Flags {
             findings: Findings::default(),
             remarks: Vec::new(),
             conventions: Conventions::default(),
+            images: Vec::new(),
         }
     }
 
@@ -77,6 +80,12 @@ impl Flags {
         self.winners.get(name).or(self.values.get(name))
     }
 
+    /// True also for a switch.
+    pub(super) fn has(&self, name: &str) -> bool {
+        let name = self.find(name).and_then(Arg::get_long).unwrap_or(name);
+        self.winners.has(name) || self.values.has(name)
+    }
+
     /// Adds a flag of the command. A switch takes `true` or `false`.
     pub fn add(&mut self, field: &str, name: &str, value: &str) {
         if let Some(part) = Part::of_flag(name) {
@@ -85,7 +94,16 @@ impl Flags {
         }
         match name {
             "kubelet-config" => self.add_kubelet_file(field, value),
-            "config" | "help" => self.findings.refuse(field, "it is not a setting; leave it out"),
+            #[cfg(feature = "node")]
+            _ if super::k3s::is_spelling(name) || (name, value) == ("flannel-backend", "none") => {
+                self.findings.refuse(
+                    field,
+                    "this is a spelling of k3s; give it as a flag, or in k3s's config.yaml",
+                )
+            }
+            "config" | "help" | "kubelet-env-file" => {
+                self.findings.refuse(field, "it is not a setting; leave it out")
+            }
             _ => self.add_own(field, name, value),
         }
     }

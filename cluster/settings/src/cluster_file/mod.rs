@@ -1,10 +1,13 @@
-//! The dialects of the settings: `coracle.yaml`, kind's configuration, a KubeletConfiguration and the flags of
+//! The dialects of the settings: `coracle.yaml`, kind's and k3s's configurations, a KubeletConfiguration and the flags of
 //! upstream's components. [`resolve`] puts them below the flags of a command line.
 
 mod conventions;
 mod flags;
 #[cfg(feature = "node")]
+pub mod k3s;
+#[cfg(feature = "node")]
 mod kind;
+mod kubelet_env;
 mod native;
 mod node_image;
 mod parts;
@@ -15,9 +18,12 @@ mod spellings_test;
 #[cfg(test)]
 mod tests;
 mod translation;
+mod version;
 
 pub use self::conventions::Conventions;
 pub use self::flags::{Flags, Outcome};
+pub use self::kubelet_env::kubelet_arguments;
+pub use self::native::API_VERSION;
 pub use self::parts::Part;
 pub use self::schema::schema;
 pub use self::sources::{KubeletSources, Resolved, Sources, for_service, resolve};

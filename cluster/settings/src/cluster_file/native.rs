@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::flags::Flags;
 use super::parts::Part;
 
-pub(super) const API_VERSION: &str = "coracle.io/v1alpha1";
+pub const API_VERSION: &str = "coracle.io/v1alpha1";
 
 #[derive(Clone, Copy)]
 pub(super) enum Shape {

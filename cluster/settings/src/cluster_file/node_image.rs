@@ -47,8 +47,7 @@ pub(super) fn remark(image: &str) -> Option<String> {
 }
 
 /// The warning for an image of a version that Coracle could be, while the cluster has another.
-pub(super) fn mismatch(images: &[String], version: Option<Minor>) -> Option<String> {
-    let version = version.unwrap_or(Minor::NEWEST);
+pub(super) fn mismatch(images: &[String], version: Minor) -> Option<String> {
     let mut asked = images.iter().filter_map(|image| version_of(image).and_then(Minor::new));
     let other = asked.find(|asked| *asked != version)?;
     Some(format!(

@@ -130,12 +130,7 @@ impl Flags {
         }
         match (part, name) {
             (Part::Store, _) => self.add_to_store(field, name, value),
-            (_, "feature-gates") => {
-                let chosen =
-                    self.value(crate::kubernetes_version::FLAG).and_then(|text| text.parse().ok());
-                self.findings.version = chosen.or(self.findings.version);
-                self.findings.feature_gates(field, value);
-            }
+            (_, "feature-gates") => self.findings.feature_gates(field, value),
             (Part::ApiServer, "runtime-config") => judge_versions(&mut self.findings, field, value),
             // Its former name.
             (Part::ApiServer, "service-account-api-audiences") => {
@@ -166,7 +161,6 @@ impl Flags {
         // Of kind's patches the later one wins.
         while let Some((field, document, file)) = self.kubelet_documents.pop() {
             let mut own = Findings::default();
-            own.version = self.findings.version;
             let words = arguments_of_file(&document, &file, &[], &mut own);
             self.findings.include(&field, own);
             for (name, value) in words.iter().map(|word| name_and_value(word)) {

@@ -59,7 +59,8 @@ fn field(path: &str, shape: Shape, command: &Command) -> Value {
         (Shape::Flags, _) => {
             let mut all =
                 map("Any settings by the name of their flag, without dashes; a switch takes true");
-            for flag in command.get_arguments().filter(|flag| flag.get_id() != "config") {
+            let is_setting = |flag: &&Arg| flag.get_id() != "config" && flag.get_help().is_some();
+            for flag in command.get_arguments().filter(is_setting) {
                 all["properties"][flag.get_long().unwrap_or_default()] =
                     json!({"description": about(flag), "type": any["type"]});
             }

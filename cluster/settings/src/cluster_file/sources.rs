@@ -7,8 +7,7 @@ use local::exit::Usage;
 use super::conventions::Conventions;
 use super::flags::Flags;
 use super::translation::{is_cluster, is_of_kind, source, translate};
-use crate::kinds::Input;
-use crate::kubernetes_version::KubernetesVersion;
+use crate::kinds::{Input, OptionalInput};
 use crate::{Record, Role, Values};
 
 const ARGUMENTS: [&str; 4] =
@@ -17,7 +16,7 @@ const ARGUMENTS: [&str; 4] =
 // The flags that `resolve` replaces. A doc comment would become that of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Sources {
-    /// The cluster's settings as a coracle.yaml or in kind's format, - for standard input; flags override it
+    /// The cluster's settings as a coracle.yaml, or in kind's or k3s's format, - for standard input; flags override it
     #[arg(long, value_name = "FILE")]
     config: Option<Input>,
     #[command(flatten)]
@@ -38,6 +37,9 @@ pub struct KubeletSources {
     /// A KubeletConfiguration; flags override it
     #[arg(long, value_name = "FILE")]
     kubelet_config: Option<Input>,
+    /// File with the kubelet's flags in KUBELET_*_ARGS, as kubeadm-flags.env; may be missing or repeated
+    #[arg(long, value_name = "FILE")]
+    kubelet_env_file: Vec<OptionalInput>,
     /// A flag of the kubelet, such as max-pods=250; may be repeated
     #[arg(long, value_name = "NAME=VALUE", allow_hyphen_values = true)]
     kubelet_arg: Vec<String>,
@@ -52,6 +54,11 @@ pub struct Resolved {
     pub warnings: Vec<String>,
     /// Those of kind, until [`Self::prepare`] has applied them.
     pub conventions: Option<Conventions>,
+    /// kind's node images and the feature gates, until the version is settled.
+    pub(super) images: Vec<String>,
+    pub(super) gates: findings::Gates,
+    /// The settings that k3s's variables have given, which a service does not inherit.
+    pub(super) of_variables: Values,
 }
 
 impl Resolved {
@@ -70,12 +77,9 @@ impl Resolved {
     ) -> Result<(), Usage> {
         let mut flags =
             Flags::new(self.record.role, directory).yielding_to(self.record.values.clone());
-        let chosen = KubernetesVersion { kubernetes_version: self.record.version() };
-        flags.findings.version = match self.record.role {
-            Role::Test => chosen.for_tests()?,
-            _ => chosen.kubernetes_version,
-        };
         fill(&mut flags);
+        flags.read_kubelet_documents();
+        self.gates.append(origin, flags.findings.take_gates());
         let outcome = flags.finish();
         let warnings = outcome.verdict.map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
         self.warnings.extend(warnings.iter().map(|warning| format!("{origin}{warning}")));
@@ -89,10 +93,12 @@ impl Resolved {
         role: Role,
         mut given: Values,
         names: &[&str],
+        env_files: &[String],
         directory: &Path,
     ) -> Result<Self, Usage> {
         let found = Vec::from_iter(names.iter().filter_map(|name| Some((name, given.take(name)?))));
         let mut resolved = Self { record: Record { role, values: given }, ..Self::default() };
+        resolved.add_kubelet_env(env_files)?;
         if !found.is_empty() {
             resolved.add_below("", directory, |flags| {
                 for (name, items) in found {
@@ -106,7 +112,12 @@ impl Resolved {
 
 /// The settings of flags that were typed in `directory`. Plain flags win over the components' own, those over
 /// `--kubelet-config`, and all over `--config`.
-pub fn resolve(role: Role, mut given: Values, directory: &Path) -> Result<Resolved, Usage> {
+pub fn resolve(role: Role, given: Values, directory: &Path) -> Result<Resolved, Usage> {
+    let mut resolved = read_sources(role, given, directory)?;
+    resolved.settle_own_version().map(|()| resolved)
+}
+
+fn read_sources(role: Role, mut given: Values, directory: &Path) -> Result<Resolved, Usage> {
     let file = given.take("config").and_then(|mut files| files.pop());
     let mut names = [&["kubelet-config"], &ARGUMENTS[..]].concat();
     if role == Role::Test {
@@ -118,23 +129,45 @@ pub fn resolve(role: Role, mut given: Values, directory: &Path) -> Result<Resolv
         // The parts' structs bring some along, which get the warning as they do in a file.
         names.extend(crate::test_cluster::moot());
     }
-    let mut resolved = Resolved::expanding(role, given, &names, directory)?;
-    let Some(file) = file else { return Ok(resolved) };
-    let (path, origin) = (Path::new(&file), format!("--config {file}: "));
-    let text = source(path)?;
-    if role == Role::Agent && !is_cluster(&text) {
-        let document = crate::kubelet::config_file::parse(&text);
-        let document = document.map_err(|fault| Usage(format!("{origin}{fault:#}")))?;
-        resolved.add_below(&origin, directory, |flags| {
-            flags.add_kubelet_document("", document, path)
-        })?;
-        return Ok(resolved);
+    let env_files = given.take("kubelet-env-file").unwrap_or_default();
+    #[cfg(feature = "node")]
+    let mut of_k3s = super::k3s::Dialect::take(role, &mut given);
+    #[cfg(feature = "node")]
+    let file = file.or_else(|| of_k3s.file_of_variable());
+    let mut resolved = Resolved::expanding(role, given, &names, &env_files, directory)?;
+    if let Some(file) = file {
+        let text = source(Path::new(&file))?;
+        #[cfg(feature = "node")]
+        if super::k3s::is_its_file(&text, Path::new(&file)) {
+            of_k3s.read_file(Path::new(&file), &text)?;
+            return of_k3s.resolve(&mut resolved).map(|()| resolved);
+        }
+        read_file(&file, &text, directory, &mut resolved)?;
     }
-    translate(&text, path, directory, &mut resolved)?;
+    #[cfg(feature = "node")]
+    of_k3s.resolve(&mut resolved)?;
+    Ok(resolved)
+}
+
+fn read_file(
+    file: &str,
+    text: &str,
+    directory: &Path,
+    resolved: &mut Resolved,
+) -> Result<(), Usage> {
+    let (role, path, origin) =
+        (resolved.record.role, Path::new(file), format!("--config {file}: "));
+    if role == Role::Agent && !is_cluster(text) {
+        let document = crate::kubelet::config_file::parse(text);
+        let document = document.map_err(|fault| Usage(format!("{origin}{fault:#}")))?;
+        return resolved
+            .add_below(&origin, directory, |flags| flags.add_kubelet_document("", document, path));
+    }
+    translate(text, path, directory, resolved)?;
     if role == Role::Server && resolved.name.is_some() {
         resolved.warnings.push("the file's name has no effect on a server".to_owned());
     }
-    Ok(resolved)
+    Ok(())
 }
 
 /// The resolved settings, and those for a unit. The unit keeps the names of files, so that each start reads them,
@@ -160,7 +193,12 @@ pub fn for_service(
         .filter_map(|name| given.get(name))
         .all(is_lasting)
     {
-        true => Resolved::expanding(role, given, &ARGUMENTS, directory)?.record.values,
+        true => {
+            let mut kept =
+                Resolved::expanding(role, given, &ARGUMENTS, &[], directory)?.record.values;
+            kept.overlay(resolved.of_variables.clone());
+            kept
+        }
         false => resolved.record.values.clone(),
     };
     Ok((resolved, kept))

@@ -389,3 +389,33 @@ fn the_examples_pass_the_checks_of_a_start() {
         super::validate(&source, &path).expect(name);
     }
 }
+
+#[test]
+fn gates_are_judged_by_the_version_that_the_cluster_gets() {
+    let old = kubernetes::Minor::OLDEST;
+    let gate = "featureGates: {ImageVolume: false}\n";
+    let image = format!("{KIND}{gate}nodes: [{{image: 'kindest/node:v{old}.0'}}]\n");
+    let patch = "kubeadmConfigPatches: ['{kind: ClusterConfiguration, apiServer: {extraArgs: {emulated-version: \"OLD\"}}}']";
+    let patched = format!("{KIND}{gate}{}\n", patch.replace("OLD", &old.to_string()));
+    let root = directory();
+    for (file, flag, expected) in [
+        (&image, None, Some(old)),
+        (&image, Some(kubernetes::Minor::NEWEST), None),
+        (&patched, kubernetes::Minor::new(old.number() + 1), Some(old)),
+    ] {
+        std::fs::write(root.path().join("f"), file).expect("written");
+        let mut resolved = super::read(&root.path().join("f")).expect(file);
+        resolved.follow_kind("a", flag.map(|flag| format!("kindest/node:v{flag}.0")).as_deref());
+        let version = resolved.fit(None).ok().and_then(|_| resolved.record.version());
+        assert_eq!(version, expected, "{file} {flag:?}");
+    }
+
+    let data_dir = root.path().display();
+    let restart =
+        format!("server --data-dir={data_dir} --kubelet-arg=feature-gates=ImageVolume=false");
+    assert_has(&outcome(&restart, ""), &["refused", "ImageVolume"]);
+    let mut former = Record::default();
+    former.values.set(crate::kubernetes_version::FLAG, crate::kinds::Kind::Plain, old);
+    former.write(root.path()).expect("written");
+    assert_eq!(outcome(&restart, ""), format!("server --data-dir={data_dir}"));
+}

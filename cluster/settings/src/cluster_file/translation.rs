@@ -21,18 +21,9 @@ use crate::documents::decode_all;
 
 const STANDARD_INPUT: &str = "-";
 
-/// Reads a file of either kind; `-` is standard input. The error lists all mistakes. A node `image` replaces
-/// the file's, so gates are judged by its version.
-pub fn read(path: &Path, image: Option<&str>) -> Result<Resolved, Usage> {
+/// Reads a file of either kind; `-` is standard input. The error lists all mistakes.
+pub fn read(path: &Path) -> Result<Resolved, Usage> {
     let mut resolved = Resolved::default();
-    let version = super::node_image::choose(&Vec::from_iter(image.map(str::to_owned)), true)?;
-    if let Some(version) = version.filter(|version| *version != kubernetes::Minor::NEWEST) {
-        resolved.record.values.set(
-            crate::kubernetes_version::FLAG,
-            crate::kinds::Kind::Plain,
-            version,
-        );
-    }
     translate(&source(path)?, path, Path::new("."), &mut resolved).map(|()| resolved)
 }
 
@@ -93,7 +84,7 @@ pub(super) fn translate(
     let (document, is_kinds, mut named) = (only.object, is_of_kind(source), None);
     // kind takes paths from the working directory, and its users' files rely on that.
     let directory = if is_kinds { working_directory } else { base::file::parent(path) };
-    let mut conventions = None;
+    let (mut conventions, mut images) = (None, Vec::new());
     resolved.add_below(&origin, directory, |flags| {
         flags.needs_inputs = true;
         for field in &only.duplicate_fields {
@@ -116,6 +107,7 @@ pub(super) fn translate(
         }
         named = name(&document["name"], flags);
         read(&document, flags);
+        images = std::mem::take(&mut flags.images);
         if is_kinds && flags.role == Role::Up {
             conventions = Some(std::mem::take(&mut flags.conventions));
         }
@@ -128,7 +120,7 @@ pub(super) fn translate(
             flags.add("runtime", "runtime", "containers");
         }
     })?;
-    (resolved.name, resolved.conventions) = (named, conventions);
+    (resolved.name, resolved.conventions, resolved.images) = (named, conventions, images);
     Ok(())
 }
 

@@ -1,5 +1,8 @@
 //! The settings of a node's pod network.
 
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
 use controller_manager::PodRanges;
 use ipnet::{Ipv4Net, Ipv6Net};
 use network::overlay::SubnetEnv;
@@ -21,6 +24,15 @@ pub struct NetworkOptions {
         requires = "cni_conf_dir"
     )]
     cni_bin_dir: Vec<Directory>,
+    /// Use the built-in network until a plug-in's configuration appears in DIR, and then that
+    #[arg(long, value_name = "DIR")]
+    pub cni_watch_dir: Option<Directory>,
+    /// Addresses at which the node is reached from outside of its NAT; WireGuard's peers use the first of IPv4
+    #[arg(long, value_name = "IPS", value_delimiter = ',', value_parser = crate::flags::unicast)]
+    pub node_external_ip: Vec<IpAddr>,
+    /// Interface for the pod network between hosts [default: the one with the node's address]
+    #[arg(long, value_name = "NAME")]
+    pub flannel_iface: Option<String>,
     /// File that records the node's pod CIDR once the cluster spans hosts
     #[arg(long, value_name = "FILE", default_value = SubnetEnv::PATH, conflicts_with = "cni_conf_dir")]
     pub subnet_file: Output,
@@ -32,7 +44,26 @@ pub struct NetworkOptions {
     pub no_firewall_rules: bool,
 }
 
+/// The configuration of a network add-on in a directory. Those of other programs than a kubelet do not count.
+pub fn plug_in_configuration(directory: &Path) -> Option<PathBuf> {
+    const OTHERS: [&str; 3] = ["podman", "nerdctl", "coracle"];
+    let is_for_others = |path: &Path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        OTHERS.iter().any(|other| name.contains(other))
+    };
+    network::cni::configurations(directory).filter(|path| !is_for_others(path)).min()
+}
+
 impl NetworkOptions {
+    /// Decides, for this start, between the built-in network and a plug-in in the watched directory.
+    pub fn follow_watched_directory(&mut self) {
+        let has_plug_in = |directory: &Directory| plug_in_configuration(directory).is_some();
+        match self.cni_conf_dir {
+            Some(_) => self.cni_watch_dir = None,
+            None => self.cni_conf_dir = self.cni_watch_dir.clone().filter(has_plug_in),
+        }
+    }
+
     pub fn cni(&self) -> Option<network::cni::Directories> {
         let programs =
             self.cni_bin_dir.iter().flat_map(|one| std::path::absolute(&one.0)).collect();

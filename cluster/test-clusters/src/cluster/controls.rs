@@ -129,7 +129,9 @@ impl Controls {
         crate::pods::add_to(&mut rules, nodes.as_ref().map(|nodes| nodes.rules.clone()));
         setup.faults.add_to(&mut rules);
         if let Some(document) = &setup.rules {
-            rules.set(document).map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
+            rules
+                .set(document)
+                .map_err(|refusals| Usage(format!("--rules or --fault: {refusals}")))?;
         }
         let mut routes = vec![
             // By this a client tells a test cluster from any other.

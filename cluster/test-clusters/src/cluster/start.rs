@@ -113,7 +113,10 @@ impl TestCluster {
         let connector = client::connector(apiserver.router());
         assembly::api::serve(&stage, apiserver, listener, tls, router);
         preload(plan, &manifests, &connector).await?;
-        running.faults.check_all().map_err(|refusals| Usage(format!("--rules: {refusals}")))?;
+        running
+            .faults
+            .check_all()
+            .map_err(|refusals| Usage(format!("--rules or --fault: {refusals}")))?;
         running.states.keep().await?;
         // The report is about the test, not about its start.
         running.recorder.restart();

@@ -42,7 +42,7 @@ struct State {
     reads: BTreeMap<Key, Instant>,
     /// Requests that a fault has failed, and that have not come again.
     failed: BTreeSet<Key>,
-    /// Writes whose answer was lost.
+    /// Those of them whose answer was lost.
     stored: BTreeSet<Key>,
     /// Time of the last fault, or of the retry after it.
     disturbed: Option<Instant>,
@@ -111,6 +111,7 @@ impl State {
     fn is_poll(&mut self, request: &Request) -> bool {
         let (key, now) = (key(request), Instant::now());
         if self.failed.remove(&key) {
+            self.stored.remove(&key);
             self.disturbed = Some(now);
             return false;
         }
@@ -146,6 +147,17 @@ mod tests {
             };
             assert_eq!(tokio::join!(polls.is_test_waiting(), test).0, expected, "{reads}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_lost_answer_excuses_no_later_refusal() {
+        let (polls, write) = (Polls::default(), request("update", ""));
+        polls.note_fault(&write, true);
+        polls.note_stored(&write);
+        assert!(!polls.awaits_retry());
+        polls.admit(&write, false).await;
+        polls.note_fault(&write, true);
+        assert!(polls.awaits_retry());
     }
 
     #[tokio::test(start_paused = true)]

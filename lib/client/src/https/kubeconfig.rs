@@ -158,6 +158,11 @@ impl Kubeconfig {
             .map_err(|reason| KubeconfigError::Wrong { path: self.path.clone(), reason })
     }
 
+    /// `host:port` of the servers that a component's client has learnt of. Only `coracle server` tells any.
+    pub fn listed_servers(&self) -> Vec<String> {
+        super::servers::Servers::open(&self.server, Some(&self.path)).all()
+    }
+
     /// A connector that uses this file's user for every identity.
     pub fn connector(&self, component: &'static str) -> Result<crate::Connector, KubeconfigError> {
         let client = self.client(component)?;

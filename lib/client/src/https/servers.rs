@@ -32,11 +32,7 @@ pub(super) struct Servers {
 impl Servers {
     /// With a kubeconfig, the list outlasts the process in `<kubeconfig>.servers`.
     pub fn open(configured: &str, kubeconfig: Option<&Path>) -> Self {
-        let file = kubeconfig.map(|path| {
-            let mut name = path.as_os_str().to_owned();
-            name.push(".servers");
-            PathBuf::from(name)
-        });
+        let file = kubeconfig.map(|path| base::file::with_ending(path, "servers"));
         let text = file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
         let kept =
             text.as_deref().and_then(|text| text.strip_prefix(configured)?.strip_prefix('\n'));
@@ -46,6 +42,11 @@ impl Servers {
 
     pub fn is_empty(&self) -> bool {
         self.list().is_empty()
+    }
+
+    /// `host:port` of each.
+    pub fn all(&self) -> Vec<String> {
+        self.list().split_terminator(',').take(MAX_SERVERS).map(str::to_owned).collect()
     }
 
     pub fn learn(&self, told: &str) {

@@ -108,6 +108,7 @@ pub struct VolumeSpec {
     pub volume_attributes_class_name: Option<Box<str>>,
     pub volume_mode: String,
     pub host_path: Option<Value>,
+    pub local: Option<Value>,
     pub csi: Option<CsiSource>,
 }
 
@@ -157,6 +158,11 @@ impl Volume {
         let term = self.spec.node_affinity.as_ref()?.required.as_ref()?.node_selector_terms.first();
         let values = term?.match_expressions.as_ref()?.first()?.values.as_ref();
         values?.first().map(String::as_str)
+    }
+
+    /// The path of a `hostPath` or a `local` volume.
+    pub fn path(&self) -> Option<&str> {
+        self.spec.host_path.as_ref().or(self.spec.local.as_ref())?["path"].as_str()
     }
 
     pub fn is_reachable_from(&self, node: &Node) -> bool {

@@ -22,6 +22,7 @@ use tokio_rustls::TlsConnector;
 use tower::{BoxError, Service, ServiceExt};
 
 use crate::proxy::Proxies;
+use crate::reverse::ReverseTunnel;
 use crate::url::{authority, endpoint, is_https};
 use crate::{Error, Proxy, Stream};
 
@@ -46,6 +47,7 @@ pub struct Connector {
     pub(crate) proxies: Arc<Proxies>,
     socket: Option<PathBuf>,
     dial: Option<Dial>,
+    tunnels: Vec<ReverseTunnel>,
     tls: Option<Arc<ClientConfig>>,
     server_name: Option<String>,
     timeout: Duration,
@@ -56,7 +58,15 @@ impl Connector {
     pub fn new(proxy: Proxy) -> Self {
         let proxies = Arc::new(Proxies::read(proxy, |name| std::env::var(name).ok()));
         let timeout = DEFAULT_TIMEOUT;
-        Self { proxies, socket: None, dial: None, tls: None, server_name: None, timeout }
+        Self {
+            proxies,
+            socket: None,
+            dial: None,
+            tunnels: Vec::new(),
+            tls: None,
+            server_name: None,
+            timeout,
+        }
     }
 
     /// Connects to this socket for every URL. A leading NUL names an abstract one.
@@ -66,6 +76,11 @@ impl Connector {
 
     pub fn dial(self, dial: Dial) -> Self {
         Self { dial: Some(dial), ..self }
+    }
+
+    /// Tries these in order, before it dials.
+    pub fn tunnels(self, tunnels: Vec<ReverseTunnel>) -> Self {
+        Self { tunnels, ..self }
     }
 
     /// Without it, `https` URLs fail.
@@ -116,6 +131,11 @@ impl Connector {
     /// A connection without TLS or proxy.
     pub async fn open(&self, host: &str, port: u16) -> Result<Stream, Error> {
         let opening = async {
+            for tunnel in &self.tunnels {
+                if let Ok(stream) = Box::pin(tunnel.clone().open()).await {
+                    return Ok(stream);
+                }
+            }
             let tcp = match (&self.socket, self.dial) {
                 (Some(socket), _) => return unix(socket).await.map(Stream::new),
                 (None, Some(dial)) => dial(host, port).await?,

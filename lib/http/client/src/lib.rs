@@ -16,6 +16,7 @@ mod connector;
 mod error;
 mod proxy;
 mod redirect;
+pub mod reverse;
 mod stream;
 mod url;
 

@@ -6,6 +6,8 @@ use super::views::{Ingress, IngressClass};
 
 pub const CLASS: &str = "coracle";
 pub const CONTROLLER: &str = "coracle.io/ingress";
+/// The classes of manifests for kind and for k3s.
+const USUAL: [&str; 2] = ["nginx", "traefik"];
 
 fn names_us(class: &IngressClass) -> bool {
     // The field is immutable, so the classes of earlier releases keep the former name.
@@ -17,10 +19,13 @@ fn class(ingress: &Ingress) -> Option<&String> {
     ingress.spec.ingress_class_name.as_ref().or_else(annotated)
 }
 
-/// True without a class, for `coracle`, and for each IngressClass that names this controller.
+/// True without a class, for `coracle`, for each IngressClass that names this controller, and for the usual
+/// classes that no other controller has.
 pub fn is_ours(ingress: &Ingress, classes: &Cache<IngressClass>) -> bool {
-    class(ingress)
-        .is_none_or(|name| name == CLASS || classes.find("", name).is_some_and(|it| names_us(&it)))
+    class(ingress).is_none_or(|name| {
+        name == CLASS
+            || classes.find("", name).map_or(USUAL.contains(&name.as_str()), |it| names_us(&it))
+    })
 }
 
 /// The reason why nobody serves an Ingress, with the way out. `is_on` tells if this process has `--ingress`.

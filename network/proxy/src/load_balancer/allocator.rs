@@ -16,9 +16,11 @@ use crate::notices::Reported;
 use crate::objects::{self, by_age, patch_status, publication};
 use crate::views::{Condition, Service};
 
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Tells nodes that the addresses are theirs to announce, not those of another load balancer.
 const CONDITION: &str = "coracle.io/AddressFromPool";
+/// Tells nodes that the addresses are their own.
+pub(super) const ON_NODES: &str = "coracle.io/AddressesOfNodes";
 
 /// Serves the Services without a `loadBalancerClass` until `stop`.
 pub async fn allocate(client: kube::Client, notices: Notices, pool: Pool, stop: CancellationToken) {
@@ -38,9 +40,7 @@ pub async fn allocate(client: kube::Client, notices: Notices, pool: Pool, stop: 
         let mut is_done = true;
         for service in &services {
             let addresses = assigned.get(&service.metadata.uid).map_or(&[][..], Vec::as_slice);
-            if service.status.published() != addresses || allocated(service) != addresses {
-                is_done &= patch_status(&client, &**service, patch(service, addresses)).await;
-            }
+            is_done &= publish(&client, service, CONDITION, addresses).await;
         }
         tokio::select! {
             () = stop.cancelled() => {}
@@ -60,9 +60,28 @@ pub(crate) fn watch(
 
 /// The addresses that a Service has from the pool.
 pub(super) fn allocated(service: &Service) -> Vec<IpAddr> {
+    marked(service, CONDITION)
+}
+
+pub(crate) fn is_on_nodes(service: &Service) -> bool {
+    service.status.conditions.iter().any(|one| one.type_ == ON_NODES)
+}
+
+/// Writes the addresses with a condition that names them, unless the Service has both. False if that has to be tried again.
+pub(super) async fn publish(
+    client: &kube::Client,
+    service: &Service,
+    condition: &str,
+    addresses: &[IpAddr],
+) -> bool {
+    service.status.published() == addresses && marked(service, condition) == addresses
+        || patch_status(client, service, patch(service, condition, addresses)).await
+}
+
+fn marked(service: &Service, condition: &str) -> Vec<IpAddr> {
     let addresses = service.status.published();
     let names_them =
-        |one: &Condition| one.type_ == CONDITION && one.message == Some(message(&addresses));
+        |one: &Condition| one.type_ == condition && one.message == Some(message(&addresses));
     if service.status.conditions.iter().any(names_them) { addresses } else { Vec::new() }
 }
 
@@ -70,12 +89,16 @@ fn message(addresses: &[IpAddr]) -> String {
     Vec::from_iter(addresses.iter().map(IpAddr::to_string)).join(", ")
 }
 
-fn patch(service: &Service, addresses: &[IpAddr]) -> Value {
-    let others = service.status.conditions.iter().filter(|one| one.type_ != CONDITION);
+fn patch(service: &Service, condition: &str, addresses: &[IpAddr]) -> Value {
+    let others = service
+        .status
+        .conditions
+        .iter()
+        .filter(|one| one.type_ != CONDITION && one.type_ != ON_NODES);
     let mut conditions = Vec::from_iter(others.map(|one| json!(one)));
     if !addresses.is_empty() {
         conditions.push(json!({
-            "type": CONDITION,
+            "type": condition,
             "status": "True",
             "reason": "Allocated",
             "message": message(addresses),

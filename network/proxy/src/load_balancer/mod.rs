@@ -7,11 +7,13 @@
 mod allocator;
 mod announcer;
 mod election;
+mod on_nodes;
 mod pool;
 mod rivals;
 mod wish;
 
 pub use allocator::allocate;
-pub(crate) use allocator::watch;
+pub(crate) use allocator::{is_on_nodes, watch};
 pub use announcer::{Tenure, announce};
+pub use on_nodes::{Reserved, allocate_on_nodes};
 pub use pool::Pool;

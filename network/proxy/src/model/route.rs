@@ -52,6 +52,8 @@ pub struct ServicePort {
     pub affinity: Option<u32>,
     /// Clients of the load balancer's addresses, without overlaps; `None` for all.
     pub source_ranges: Option<Vec<IpNet>>,
+    /// True if the load balancer's addresses are those of nodes.
+    pub is_on_nodes: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -55,7 +55,11 @@ impl Plan {
                     cut_at = cut_at.or(Some(entry.port));
                     break;
                 }
-                let port = Arc::new(service_port(&key, spec, entry, family, endpoints));
+                let port = service_port(&key, spec, entry, family, endpoints);
+                let port = Arc::new(ServicePort {
+                    is_on_nodes: crate::load_balancer::is_on_nodes(service),
+                    ..port
+                });
                 let mut add = |exposure, address, number| {
                     let Some(number) = port_number(number) else { return };
                     let policy = policy(spec, exposure);
@@ -120,6 +124,7 @@ fn service_port(
     let ranges: Vec<IpNet> = addresses(&spec.load_balancer_source_ranges);
     ServicePort {
         name: if name.is_empty() { service.to_string() } else { format!("{service}:{name}") },
+        is_on_nodes: false,
         cluster: Endpoint::choose(&endpoints, Policy::Cluster),
         local: Endpoint::choose(&endpoints, Policy::Local),
         affinity: (&*spec.session_affinity == "ClientIP")

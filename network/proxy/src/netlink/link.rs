@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::net::if_::if_nametoindex;
 
-use crate::model::{Change, Counted, Family};
+use crate::model::{Change, Counted, Exposure, Family, Route};
 
 fn execute(message: Message) -> io::Result<()> {
     Socket::route()?.execute(message)
@@ -108,10 +108,16 @@ impl AddressLink {
         let mut unused = std::mem::take(&mut self.inherited);
         for change in changes.iter().filter(|change| !change.frontend.is_node_port()) {
             let address = change.frontend.address.ip();
-            if change.new.is_some() && self.used.add(address) && !unused.remove(&address) {
+            // With another node's address, this one would take that node's packets for its own.
+            let is_held = |route: &Option<Route>| {
+                route.as_ref().is_some_and(|route| {
+                    route.exposure != Exposure::LoadBalancer || !route.port.is_on_nodes
+                })
+            };
+            if is_held(&change.new) && self.used.add(address) && !unused.remove(&address) {
                 add_address(self.name, address)?;
             }
-            if change.old.is_some() && self.used.remove(&address) {
+            if is_held(&change.old) && self.used.remove(&address) {
                 unused.insert(address);
             }
         }

@@ -103,6 +103,11 @@ impl DatabaseFile {
         super::import(&source, values).map_err(|error| self.error(error))
     }
 
+    /// The index of the last log entry that the file holds, and the number of members.
+    pub(super) fn position(&self) -> Result<(u64, usize), SnapshotError> {
+        super::import::position(&self.source).map_err(|error| self.error(error))
+    }
+
     pub(in crate::snapshot) fn scan(&self) -> Result<Scan, SnapshotError> {
         super::scan(&self.source).map_err(|error| self.error(error))
     }

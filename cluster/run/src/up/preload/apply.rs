@@ -7,9 +7,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::faults::Reporter;
+use super::prune::Pruner;
 use super::stamp::SCAN_INTERVAL;
 use super::tracker::Tracker;
-use crate::manifests::apply_each;
+use crate::endpoint::Fault;
+use crate::manifests::{apply_each, client_of};
 
 pub const PART: &str = "manifests";
 /// Time for which an object may wait for another one, before that is a fault.
@@ -20,13 +22,15 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 pub struct Follower {
     pub connector: Connector,
     pub reporter: Reporter,
+    pub data_dir: std::path::PathBuf,
     /// Cancelled once each file has been tried.
     pub tried: CancellationToken,
 }
 
 impl Follower {
     pub async fn run(self, mut tracker: Tracker) -> anyhow::Result<()> {
-        let mut retried = Instant::now();
+        let (mut retried, mut pruner) = (Instant::now(), Pruner::open(&self.data_dir));
+        let client = client_of(&self.connector);
         loop {
             let is_retry_due = retried.elapsed() >= RETRY_INTERVAL;
             if is_retry_due {
@@ -36,6 +40,7 @@ impl Follower {
             (changed, tracker) =
                 tokio::task::spawn_blocking(move || (tracker.read_changed(), tracker)).await?;
             if !changed.is_empty() {
+                crate::helm::define_for(&self.connector, &changed).await;
                 tracker
                     .keep_refused(apply_each(&self.connector, &changed, DEPENDENCY_TIMEOUT).await);
             }
@@ -47,7 +52,14 @@ impl Follower {
                 }
                 retried = Instant::now();
             }
-            self.reporter.report(PART, tracker.faults());
+            let settled = match tracker.contents() {
+                Some(contents) => pruner.settle(&client, &contents).await,
+                None => Ok(()),
+            };
+            let unpruned = settled.err().map(|error| {
+                Fault::new("pruning of --manifests", "NotPruned", &format!("{error:#}"))
+            });
+            self.reporter.report(PART, tracker.faults().chain(unpruned));
             self.tried.cancel();
             tokio::time::sleep(SCAN_INTERVAL).await;
         }

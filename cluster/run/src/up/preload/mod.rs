@@ -1,14 +1,15 @@
-//! The images of `--image` and the manifests of `--apply`.
+//! The images of `--image` and the manifests of `--apply` and `--manifests`.
 //!
-//! A first start fails on any of them. A cluster that has run starts all the same, because its pods and its API are
+//! A first start fails on a fault in the first two. A cluster that has run starts all the same, because its pods and its API are
 //! needed more than ever: it reports the fault, and tries again until the fault is mended.
 
 mod apply;
 mod faults;
 pub mod images;
+mod prune;
 mod stamp;
 mod start;
 mod tracker;
 
-pub use self::faults::Faults;
+pub use self::faults::{Faults, Reporter};
 pub use self::start::{Preload, Target};

@@ -61,6 +61,11 @@ impl Versions {
         is_due
     }
 
+    /// False while a change waits to be read.
+    pub fn is_read(&self) -> bool {
+        self.read == self.seen
+    }
+
     /// Makes the file due again, if it can be read twice.
     pub fn forget(&mut self) {
         self.read.take_if(|read| *read != Stamp::Stream);

@@ -12,12 +12,13 @@ use super::apply::Follower;
 use super::faults::{Faults, Reporter};
 use super::images::{self, Failed};
 use super::tracker::Tracker;
-use crate::manifests;
 use crate::supervisor::Stage;
 use crate::up::announce::node_reference;
+use crate::up::cluster_store::ClusterStore;
 use crate::up::control_plane::ControlPlane;
 use crate::up::directory::DataDir;
 use crate::up::identity;
+use crate::{helm, manifests};
 
 /// Time for a webhook's image to be pulled and its pod to start. `up -d` waits three minutes for an idle start.
 const FIRST_START_TIMEOUT: Duration = Duration::from_secs(150);
@@ -30,6 +31,8 @@ pub struct Preload {
     /// The objects without which the start fails. `None` if the cluster has run.
     required: Option<Vec<Manifest>>,
     failed_images: Vec<Failed>,
+    wants_helm: bool,
+    runs_pods: bool,
 }
 
 /// The cluster that gets the manifests.
@@ -40,11 +43,14 @@ pub struct Target {
     /// See [`ControlPlane::ready`].
     pub ready: CancellationToken,
     pub is_read_only: bool,
+    /// The store, if other servers may share it.
+    pub shared: Option<ClusterStore>,
 }
 
 impl Target {
-    pub fn of(cluster: &ControlPlane) -> Self {
+    pub fn of(cluster: &ControlPlane, options: &Settings) -> Self {
         Self {
+            shared: options.host.is_server.then(|| cluster.store.clone()),
             connector: cluster.connector.clone(),
             node: cluster.name.clone(),
             ready: cluster.ready.clone(),
@@ -66,12 +72,14 @@ impl Preload {
             tracker.take_changed();
             required = Some(flags.manifests.read()?);
         }
+        flags.folder.iter().for_each(|folder| tracker.add_folder(folder.to_path_buf()));
         let mut failed_images = Vec::new();
         for failed in images::load(options, &data_dir) {
             anyhow::ensure!(!is_first, "{failed}");
             failed_images.push(failed);
         }
-        Ok(Self { data_dir, tracker, required, failed_images })
+        let (wants_helm, runs_pods) = (flags.helm_charts, !options.is_simulated());
+        Ok(Self { data_dir, tracker, required, failed_images, wants_helm, runs_pods })
     }
 
     /// Applies the manifests, and starts the parts that follow them and the images. Returns notes about the faults.
@@ -82,10 +90,26 @@ impl Preload {
         events: EventRecorder,
         faults: Faults,
     ) -> anyhow::Result<Vec<String>> {
-        let Self { data_dir, mut tracker, required, failed_images } = self;
+        let Self { data_dir, mut tracker, required, failed_images, wants_helm, runs_pods } = self;
         let reporter =
             Reporter { faults: faults.clone(), events, node: node_reference(&cluster.node) };
-        images::follow(stage, failed_images, data_dir, reporter.clone());
+        images::follow(stage, failed_images, data_dir.clone(), reporter.clone());
+        if wants_helm || tracker.has_paths() {
+            let kubeconfig = local::data_dir::Entry::Kubeconfig.at(&data_dir);
+            let controller = helm::Controller {
+                connector: cluster.connector.clone(),
+                reporter: reporter.clone(),
+                kubeconfig,
+                runs_pods,
+            };
+            controller
+                .start(
+                    stage,
+                    wants_helm,
+                    cluster.shared.as_ref().map(|store| (cluster.node.as_str(), store)),
+                )
+                .await;
+        }
         if !tracker.has_paths() {
             return Ok(faults.notes());
         }
@@ -97,17 +121,24 @@ impl Preload {
                 let reason = "it waits for room in the store";
                 tracker.keep_refused(all.into_iter().map(|one| (one, reason.to_owned())).collect());
             }
-            Some(all) => manifests::apply(&cluster.connector, &all, FIRST_START_TIMEOUT).await?,
+            Some(all) => {
+                helm::define_for(&cluster.connector, &all).await;
+                manifests::apply(&cluster.connector, &all, FIRST_START_TIMEOUT).await?
+            }
             None => {}
         }
         let tried = CancellationToken::new();
-        let follower =
-            Follower { connector: cluster.connector.clone(), reporter, tried: tried.clone() };
+        let follower = Follower {
+            connector: cluster.connector.clone(),
+            reporter,
+            data_dir,
+            tried: tried.clone(),
+        };
         stage.part(super::apply::PART, (follower, tracker), |(follower, tracker), stop| {
             stop.run_until_cancelled_owned(follower.run(tracker))
         });
         let is_late = tokio::time::timeout(LATER_START_TIMEOUT, tried.cancelled()).await.is_err();
-        let late = is_late.then(|| "the manifests of --apply are still being applied".to_owned());
+        let late = is_late.then(|| "the manifests are still being applied".to_owned());
         Ok(faults.notes().into_iter().chain(late).collect())
     }
 }

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Instant;
 
 use settings::manifests::{self, Manifest};
 
+use super::prune::{Content, Name};
 use super::stamp::{Stamp, Versions};
 use crate::endpoint::Fault;
 
@@ -14,6 +16,8 @@ const REFUSED: &str = "ManifestRefused";
 #[derive(Clone, Default)]
 pub struct Tracker {
     paths: Vec<PathBuf>,
+    /// The one of `paths` that may be missing, and whose files are pruned.
+    folder: Option<PathBuf>,
     has_scanned: bool,
     /// The paths whose files cannot be listed, with the reasons.
     unlisted: Vec<(PathBuf, String)>,
@@ -26,11 +30,35 @@ pub struct Tracker {
 struct File {
     versions: Versions,
     fault: Option<String>,
+    /// Its objects when it was last read, and that time.
+    content: Option<(Vec<Name>, Instant)>,
 }
 
 impl Tracker {
     pub fn new(paths: Vec<PathBuf>) -> Self {
         Self { paths, ..Self::default() }
+    }
+
+    /// Adds a folder, all of whose files are due at once.
+    pub fn add_folder(&mut self, folder: PathBuf) {
+        for name in manifests::files(&folder).unwrap_or_default() {
+            let versions = Versions::settled(Stamp::of(&name));
+            self.files.entry(name).or_insert(File { versions, ..File::default() });
+        }
+        self.paths.push(folder.clone());
+        self.folder = Some(folder);
+    }
+
+    /// The objects of all files. `None` while a file cannot be read, since an object may have moved there.
+    pub fn contents(&self) -> Option<Vec<Content<'_>>> {
+        let all = self.files.iter().filter_map(|(file, state)| {
+            let (names, read) = state.content.as_ref()?;
+            let is_in_folder = self.folder.as_ref().is_some_and(|folder| file.starts_with(folder));
+            let is_applied = self.refused.iter().all(|(one, _)| one.file != *file);
+            Some(Content { file, names, read: *read, is_pruned: is_in_folder && is_applied })
+        });
+        let is_whole = |file: &File| file.fault.is_none() && file.versions.is_read();
+        (self.unlisted.is_empty() && self.files.values().all(is_whole)).then(|| all.collect())
     }
 
     pub fn has_paths(&self) -> bool {
@@ -41,7 +69,9 @@ impl Tracker {
     pub fn take_changed(&mut self) -> Vec<PathBuf> {
         let (mut former, mut changed) = (std::mem::take(&mut self.files), Vec::new());
         self.unlisted.clear();
-        for path in &self.paths {
+        for path in
+            self.paths.iter().filter(|path| self.folder.as_ref() != Some(path) || path.exists())
+        {
             let listed = manifests::files(path)
                 .inspect_err(|error| self.unlisted.push((path.clone(), format!("{error:#}"))));
             for name in listed.unwrap_or_default() {
@@ -70,8 +100,10 @@ impl Tracker {
         let mut all = Vec::new();
         for name in self.take_changed() {
             let read = manifests::read(std::slice::from_ref(&name));
-            self.files.entry(name).or_default().fault =
-                read.as_ref().err().map(ToString::to_string);
+            let file = self.files.entry(name).or_default();
+            file.fault = read.as_ref().err().map(ToString::to_string);
+            let names = read.iter().flatten().map(|one| Name::of(&one.object));
+            file.content = Some((names.collect(), Instant::now()));
             all.extend(read.unwrap_or_default());
         }
         manifests::sort(&mut all);

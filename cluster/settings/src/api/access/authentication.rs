@@ -14,6 +14,7 @@ use super::authorization::WEBHOOK_TIMEOUT;
 use crate::api::contradiction;
 use crate::flags::duration_or_zero;
 use crate::kinds::Input;
+use crate::moved::Moved;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct AuthenticationOptions {
@@ -126,7 +127,7 @@ impl AuthenticationOptions {
         Ok(Authentication {
             token_file: token_file.transpose().context("--token-auth-file")?,
             webhook: self.webhook()?,
-            issuer: self.issuer(),
+            issuer: self.issuer(&Moved::default()),
             providers,
             anonymous,
             ..Authentication::default()
@@ -147,15 +148,22 @@ impl AuthenticationOptions {
         webhook.map(Some).context("--authentication-token-webhook-config-file")
     }
 
-    fn issuer(&self) -> Issuer {
+    /// The flags win over what a moved cluster has brought.
+    pub(super) fn issuer(&self, moved: &Moved) -> Issuer {
+        let (issuers, audiences) = match (&self.service_account_issuer[..], &self.api_audiences[..])
+        {
+            ([], []) => (&moved.issuers, &moved.audiences),
+            ([], _) => (&moved.issuers, &self.api_audiences),
+            _ => (&self.service_account_issuer, &self.api_audiences),
+        };
         let mut issuer =
             Issuer { key_set_url: self.service_account_jwks_uri.clone(), ..Issuer::default() };
-        if let all @ [first, former @ ..] = &self.service_account_issuer[..] {
+        if let all @ [first, former @ ..] = &issuers[..] {
             (issuer.name, issuer.former_names, issuer.audiences) =
                 (first.clone(), former.into(), all.into());
         }
-        if !self.api_audiences.is_empty() {
-            issuer.audiences.clone_from(&self.api_audiences);
+        if !audiences.is_empty() {
+            issuer.audiences.clone_from(audiences);
         }
         issuer
     }

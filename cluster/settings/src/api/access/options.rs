@@ -12,6 +12,7 @@ use super::authentication::AuthenticationOptions;
 use super::authorization::AuthorizationOptions;
 use super::front_proxy;
 use crate::kinds::Input;
+use crate::moved::Moved;
 
 /// The file of `up --encrypt-secrets`, in the directory of the PKI.
 const OWN_ENCRYPTION: &str = "encryption.yaml";
@@ -90,6 +91,7 @@ impl AccessOptions {
     ) -> anyhow::Result<Access> {
         let mut access = self.open(etcd_prefix)?;
         front_proxy::of_cluster(pki, &mut access.authentication)?;
+        access.authentication.issuer = self.issuer(&Moved::read(pki)?);
         let own = pki.join(OWN_ENCRYPTION);
         if wants_key && !own.try_exists()? {
             certs::write_private(&own, generate_configuration().as_bytes())?;
@@ -102,6 +104,10 @@ impl AccessOptions {
             access.encryption = Some(self.encryption(&own, etcd_prefix)?);
         }
         Ok(access)
+    }
+
+    pub fn issuer(&self, moved: &Moved) -> apiserver::access::Issuer {
+        self.authentication.issuer(moved)
     }
 
     fn encryption(&self, file: &Path, etcd_prefix: &str) -> anyhow::Result<Encryption> {

@@ -118,7 +118,6 @@ pub fn translate(document: &Value, flags: &mut Flags) {
     if cluster.nodes.is_empty() {
         cluster.nodes.push(Node::default());
     }
-    choose_version(&cluster.nodes, flags);
     let nodes = numbered(&cluster.nodes, flags);
     let (count, mounts) = (nodes.len(), &nodes[0].1.extra_mounts[..]);
     let control_planes = nodes.iter().filter(|(_, node)| node.role != "worker").count();
@@ -187,25 +186,10 @@ fn numbered<'a>(nodes: &'a [Node], flags: &mut Flags) -> Vec<(usize, &'a Node)> 
     all
 }
 
-/// For `up`, only [`Resolved::fit`](crate::cluster_file::Resolved::fit) knows whether the cluster is new.
-fn choose_version(nodes: &[Node], flags: &mut Flags) {
-    let images = Vec::from_iter(nodes.iter().map(|node| node.image.clone()));
-    let of_images = node_image::choose(&images, true).ok().flatten();
-    if flags.findings.version.is_none() && matches!(flags.role, Role::Up | Role::Test) {
-        flags.findings.version = of_images;
-        if let (Role::Test, Some(version)) = (flags.role, of_images) {
-            flags.add("nodes", crate::kubernetes_version::FLAG, &version.to_string());
-        }
-    }
-    if flags.role != Role::Up {
-        flags.remarks.extend(node_image::mismatch(&images, flags.findings.version));
-    }
-}
-
 impl Node {
     fn translate(&self, place: &str, number: usize, flags: &mut Flags) {
-        if !self.image.is_empty() && !flags.conventions.images.contains(&self.image) {
-            flags.conventions.images.push(self.image.clone());
+        if !self.image.is_empty() && !flags.images.contains(&self.image) {
+            flags.images.push(self.image.clone());
             flags.remarks.extend(node_image::remark(&self.image));
         }
         for (key, value) in &self.labels {

@@ -131,7 +131,11 @@ impl Archive {
                 };
                 rank = known;
             }
-            self.add_blob(staging, descriptor)?;
+            match self.add_blob(staging, descriptor) {
+                // containerd keeps an image's whole index, and of its manifests the one that it runs.
+                Err(Error::MissingBlob { .. }) if told.is_some() && depth < INDEX_DEPTH => continue,
+                added => added?,
+            }
             let bytes = staging.read(&descriptor.digest)?;
             search.documents.charge(&bytes, &descriptor.digest)?;
             match Document::parse(&bytes, &descriptor.digest)? {

@@ -79,11 +79,7 @@ impl File {
     /// `notes` gets the settings that have no effect.
     pub(super) fn read(path: &Path, notes: &mut Vec<String>) -> Result<Self, String> {
         let text = base::textfile::read(path).map_err(|error| chain(&error))?;
-        let document = serde_saphyr::from_str_with_options::<Option<Document>>(
-            &text,
-            serde_saphyr::options! { emit_comments: false },
-        )
-        .map_err(|error| {
+        let document = findings::parse_yaml::<Option<Document>>(&text).map_err(|error| {
             let fault = findings::syntax_error(&text, certs::kubeconfig::syntax_fault(&error));
             format!("{}: {fault}", path.display())
         })?;

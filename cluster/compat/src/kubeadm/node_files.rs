@@ -1,0 +1,133 @@
+//! The kubelet's files and unit where kubeadm has them, because guides edit and restart them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use local::files::{self, cannot};
+use local::systemd::{self, Manager};
+use objects::fields::{items, text};
+use serde_json::{Value, json};
+use settings::cluster_file::Flags;
+
+use super::config::{CLIENT_CA_FILE, Configuration, yaml};
+use super::translate;
+
+const MARK: &str = "# Written by Coracle's `init` or `join`; `reset` removes it.\n";
+const CONFIG: &str = "/var/lib/kubelet/config.yaml";
+const FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
+/// Those of Debian's and Red Hat's packages.
+const EXTRA_FLAGS: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
+const CNI_CONFIGS: &str = "/etc/cni/net.d";
+const UNIT_DIRECTORIES: [&str; 3] =
+    ["/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
+
+fn in_units(name: &str) -> PathBuf {
+    Path::new(UNIT_DIRECTORIES[0]).join(name)
+}
+
+fn unit_files(role: &str) -> [PathBuf; 3] {
+    [
+        "kubelet.service",
+        "kubelet.service.d/99-coracle.conf",
+        &format!("coracle-{role}.service.d/kubelet.conf"),
+    ]
+    .map(in_units)
+}
+
+/// The command of a host that has these files. It names them, and has none of their settings.
+pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec<String>> {
+    let mut node = config.node.clone();
+    node["nodeRegistration"]["kubeletExtraArgs"] = json!([]);
+    let kubelet =
+        json!({"apiVersion": config.kubelet["apiVersion"], "kind": config.kubelet["kind"]});
+    let rest = Configuration {
+        node,
+        kubelet,
+        cluster: config.cluster.clone(),
+        ..Configuration::new(config.role)
+    };
+    let mut words = translate::command(&rest, further)?;
+    let is_given = |name: &str| further.iter().any(|word| word.starts_with(name));
+    words.extend((!is_given("--kubelet-config")).then(|| format!("--kubelet-config={CONFIG}")));
+    words.extend(
+        [FLAGS].iter().chain(&EXTRA_FLAGS).map(|file| format!("--kubelet-env-file={file}")),
+    );
+    words.extend((!is_given("--cni-")).then(|| format!("--cni-watch-dir={CNI_CONFIGS}")));
+    Ok(words)
+}
+
+pub fn write(config: &Configuration, kubelet: &Value) -> anyhow::Result<()> {
+    let role = if config.is_server() { settings::Role::Server } else { settings::Role::Agent };
+    let flags = items(&config.node, "nodeRegistration.kubeletExtraArgs").iter();
+    let flags = Vec::from_iter(
+        flags.map(|flag| format!("--{}={}", text(flag, "name"), text(flag, "value"))),
+    );
+    put(Path::new(CONFIG), &yaml(&usable(kubelet, role)))?;
+    put(Path::new(FLAGS), &format!("KUBELET_KUBEADM_ARGS=\"{}\"\n", flags.join(" ")))?;
+    if systemd::is_running() {
+        write_units(role.name())?;
+    }
+    Ok(())
+}
+
+/// Without the fields that a server does without, which [`translate::command`] has warned of.
+fn usable(kubelet: &Value, role: settings::Role) -> Value {
+    let mut document = kubelet.clone();
+    // The node has the authority in its own directory, and follows its rollover.
+    if text(kubelet, "authentication.x509.clientCAFile") == CLIENT_CA_FILE {
+        document["authentication"]["x509"] = json!({});
+    }
+    let is_taken = |field: &String, value: &mut Value| {
+        let mut flags = Flags::new(role, Path::new("/"));
+        flags.add_kubelet_document("", json!({field: value}), Path::new(CONFIG));
+        role == settings::Role::Agent || flags.finish().verdict.is_ok()
+    };
+    document.as_object_mut().into_iter().for_each(|fields| fields.retain(is_taken));
+    document
+}
+
+/// A unit `kubelet` that runs nothing, and with which the service starts, stops and restarts.
+fn write_units(role: &str) -> anyhow::Result<()> {
+    let ([unit, overriding, joining], service) =
+        (unit_files(role), format!("coracle-{role}.service"));
+    if !UNIT_DIRECTORIES
+        .iter()
+        .any(|directory| Path::new(directory).join("kubelet.service").exists())
+    {
+        put(&unit, "[Install]\nWantedBy=multi-user.target\n")?;
+    }
+    put(
+        &overriding,
+        &format!(
+            "[Unit]\nDescription=The kubelet within {service}\nWants={service}\nAfter={service}\n\n\
+             [Service]\nType=oneshot\nRemainAfterExit=yes\nRestart=no\nExecStart=\nExecStart=systemctl is-active {service}\n"
+        ),
+    )?;
+    put(&joining, "[Unit]\nPartOf=kubelet.service\nWants=kubelet.service\n")?;
+    Manager::System.call(&["daemon-reload"]).map(drop)
+}
+
+fn put(path: &Path, content: &str) -> anyhow::Result<()> {
+    fs::create_dir_all(files::parent(path)).with_context(cannot("create", files::parent(path)))?;
+    files::write(path, base::file::PUBLIC, format!("{MARK}{content}").as_bytes())
+}
+
+/// Removes those that still have the mark.
+pub fn remove() -> anyhow::Result<()> {
+    let is_ours = |path: &Path| fs::read_to_string(path).is_ok_and(|text| text.starts_with(MARK));
+    let has_unit = is_ours(&unit_files("server")[1]) && systemd::is_running();
+    if has_unit {
+        Manager::System.call(&["disable", "--now", "kubelet.service"])?;
+    }
+    let all = ["server", "agent"]
+        .into_iter()
+        .flat_map(unit_files)
+        .chain([CONFIG, FLAGS].map(PathBuf::from));
+    all.filter(|path| is_ours(path)).try_for_each(|path| files::remove(&path))?;
+    files::remove(&Path::new(CNI_CONFIGS).join(run::node::cni_watch::FILE))?;
+    if has_unit {
+        Manager::System.call(&["daemon-reload"])?;
+    }
+    Ok(())
+}

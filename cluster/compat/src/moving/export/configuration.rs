@@ -1,0 +1,203 @@
+//! kubeadm's configuration for a cluster's settings.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::path::Path;
+
+use anyhow::Context;
+use certs::x509::Certificate;
+use controller_manager::{CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION};
+use local::data_dir::{self, Entry};
+use objects::fields::{entry, items, text};
+use serde_json::{Value, json};
+use settings::Record;
+use settings::api::ApiSettings;
+use settings::controllers::ControllerSettings;
+use settings::flags::declares;
+use settings::kinds::Kind;
+use settings::kubelet::upstream::Setting;
+use settings::moved::Moved;
+
+use crate::kubeadm::config::{texts, yaml};
+use crate::moving::objects::Objects;
+
+pub const ENCRYPTION: &str = "encryption.yaml";
+pub const CLIENT_AUTHORITIES: &str = "client-ca.crt";
+const PKI: &str = "/etc/kubernetes/pki";
+const VERSION: &str = "kubeadm.k8s.io/v1beta4";
+/// The settings that the export has in another form, or that only tell how Coracle is started.
+const CARRIED: &str = "advertise-address api-audiences cluster-cidr cluster-domain cni-conf-dir cni-watch-dir data-dir \
+    encrypt-secrets encryption-provider-config kubernetes-version no-local-volumes no-proxy node-label node-name node-taint \
+    runtime secure-port server service-account-issuer service-cluster-ip-range tls-san token-file volumes-dir";
+
+pub struct Configuration {
+    pub text: String,
+    pub node: String,
+    pub address: IpAddr,
+    /// The settings that it lacks.
+    pub left: Vec<String>,
+}
+
+/// The flags of one of upstream's programs, and the directories that they name, each with true if it is written to.
+#[derive(Default)]
+struct Program {
+    arguments: Vec<Value>,
+    directories: BTreeSet<(String, bool)>,
+}
+
+impl Program {
+    fn add(&mut self, name: &str, value: &str) {
+        self.arguments.push(json!({"name": name, "value": value}));
+    }
+
+    fn carry(&mut self, name: &str, kind: Kind, items: &[String]) {
+        match (name, items) {
+            (_, []) => self.add(name, "true"),
+            ("oidc-required-claim", _) => items.iter().for_each(|item| self.add(name, item)),
+            _ => self.add(name, &items.join(",")),
+        }
+        let paths = items.iter().filter(|item| kind.is_path() && item.starts_with('/'));
+        self.directories.extend(paths.map(|path| {
+            (base::file::parent(Path::new(path)).display().to_string(), kind == Kind::Output)
+        }));
+    }
+
+    fn section(&self) -> Value {
+        let needed = self.directories.iter().filter(|(path, is_written)| {
+            *is_written || !self.directories.contains(&(path.clone(), true))
+        });
+        let volumes = needed.enumerate().map(|(index, (path, is_written))| {
+            json!({"name": format!("files-{index}"), "hostPath": path, "mountPath": path, "readOnly": !is_written, "pathType": "DirectoryOrCreate"})
+        });
+        json!({"extraArgs": self.arguments, "extraVolumes": Value::from_iter(volumes)})
+    }
+}
+
+impl Configuration {
+    pub fn of(
+        record: &Record,
+        data_dir: &Path,
+        objects: &Objects,
+        has_further_clients: bool,
+    ) -> anyhow::Result<Self> {
+        let (values, pki) = (&record.values, Entry::Pki.at(data_dir));
+        let name = data_dir::server_name(data_dir)
+            .or(data_dir::node_name(data_dir))
+            .unwrap_or_else(local::node_name::host_name);
+        let node = objects.get(&format!("minions/{name}"))?.unwrap_or_default();
+        let internal = items(&node, "status.addresses")
+            .iter()
+            .find(|one| one["type"] == "InternalIP")
+            .map(|one| text(one, "address"));
+        let address =
+            values.get("advertise-address").or(internal).and_then(|text| text.parse().ok());
+        let address = address.unwrap_or_else(|| {
+            local::address::advertised_address(std::net::Ipv4Addr::UNSPECIFIED.into())
+        });
+        let ([mut api, mut controllers, mut scheduler, mut kubelet], mut left) =
+            (<[Program; 4]>::default(), Vec::new());
+        for (name, kind, items) in
+            values.entries().filter(|(name, ..)| CARRIED.split_whitespace().all(|own| own != *name))
+        {
+            match name {
+                "memory-budget" => left.push(name.to_owned()),
+                "scheduler-config" => scheduler.carry("config", kind, items),
+                "controller-manager-bind-address" => controllers.carry("bind-address", kind, items),
+                "scheduler-bind-address" => scheduler.carry("bind-address", kind, items),
+                _ if name == "bind-address" || declares::<ApiSettings>(name) => {
+                    api.carry(name, kind, items)
+                }
+                _ if declares::<ControllerSettings>(name) => controllers.carry(name, kind, items),
+                _ if is_kubelet_flag(name) => kubelet.carry(name, kind, items),
+                _ => left.push(name.to_owned()),
+            }
+        }
+        add_credentials(&mut api, record, &pki, has_further_clients)?;
+        let mut cluster = json!({
+            "apiVersion": VERSION,
+            "kind": "ClusterConfiguration",
+            "kubernetesVersion": format!("v{}.0", record.version().unwrap_or(kubernetes::Minor::NEWEST)),
+            "networking": networking(record, data_dir, objects, &node)?,
+            "proxy": {"disabled": values.has("no-proxy")},
+            "apiServer": api.section(),
+            "controllerManager": controllers.section(),
+            "scheduler": scheduler.section(),
+        });
+        let certificate =
+            Certificate::from_pem(&base::textfile::read(&pki.join("apiserver.crt"))?)?;
+        cluster["apiServer"]["certSANs"] = Moved::of_certificate(&certificate).names.into();
+        let port = values
+            .get("secure-port")
+            .and_then(|port| port.parse::<u16>().ok())
+            .filter(|port| *port != 0);
+        let init = json!({
+            "apiVersion": VERSION,
+            "kind": "InitConfiguration",
+            "localAPIEndpoint": {"advertiseAddress": address, "bindPort": port.unwrap_or(6443)},
+            // The Node keeps the taints that it has.
+            "nodeRegistration": {"name": name, "taints": [], "kubeletExtraArgs": kubelet.arguments},
+        });
+        Ok(Self {
+            text: format!("{}---\n{}", yaml(&init), yaml(&cluster)),
+            node: name,
+            address,
+            left,
+        })
+    }
+}
+
+/// Some fields of the kubelet's file have a flag only here.
+fn is_kubelet_flag(name: &str) -> bool {
+    let is_own = name.starts_with("shutdown-")
+        || [
+            "container-runtime-endpoint",
+            "enable-system-log-handler",
+            "pod-logs-dir",
+            "swap-behavior",
+        ]
+        .contains(&name);
+    !is_own && Setting::all().any(|setting| setting.flag == name)
+}
+
+fn add_credentials(
+    api: &mut Program,
+    record: &Record,
+    pki: &Path,
+    has_further_clients: bool,
+) -> anyhow::Result<()> {
+    let issuer = record.values.part::<ApiSettings>()?.access.issuer(&Moved::read(pki)?);
+    [&issuer.name]
+        .into_iter()
+        .chain(&issuer.former_names)
+        .for_each(|name| api.add("service-account-issuer", name));
+    api.add("api-audiences", &issuer.audiences.join(","));
+    if record.encryption_config().is_some() || pki.join(ENCRYPTION).exists() {
+        api.add("encryption-provider-config", &format!("{PKI}/{ENCRYPTION}"));
+    }
+    if has_further_clients {
+        api.add("client-ca-file", &format!("{PKI}/{CLIENT_AUTHORITIES}"));
+    }
+    Ok(())
+}
+
+fn networking(
+    record: &Record,
+    data_dir: &Path,
+    objects: &Objects,
+    node: &Value,
+) -> anyhow::Result<Value> {
+    let services = objects
+        .get("servicecidrs/kubernetes")?
+        .context("the cluster has never run; start it once")?;
+    let annotated = [CLUSTER_CIDR_ANNOTATION, IPV6_CIDR_ANNOTATION]
+        .map(|key| entry(node, "metadata.annotations", key));
+    let annotated = annotated[0].map(|_| Vec::from_iter(annotated.into_iter().flatten()).join(","));
+    let kept = run::node::pod_network::PodNetwork::read(&data_dir::runtime_path(data_dir))?
+        .map(|network| network.cluster_cidr.to_string());
+    let pods = record.values.get("cluster-cidr").map(str::to_owned).or(annotated).or(kept);
+    Ok(json!({
+        "serviceSubnet": texts(&services, "spec.cidrs").join(","),
+        "podSubnet": pods.unwrap_or_default(),
+        "dnsDomain": record.values.get("cluster-domain").unwrap_or(dns::addon::DOMAIN),
+    }))
+}

@@ -1,0 +1,265 @@
+//! A host of k3s: its service's command line and variables, its files, and its directory.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use certs::Pair;
+use settings::cluster_file::Flags;
+use settings::cluster_file::k3s::{self, CONFIG, DATA_DIR};
+use settings::flags::{assignments, name_and_value, named_values};
+use settings::moved::Moved;
+use settings::node::network::plug_in_configuration;
+use settings::{Role, Values};
+use store::snapshot::Contents;
+
+use super::distribution::{Credentials, Distribution, Keys, Root, optional};
+use super::stores::Place;
+use super::{Arguments, k3s_keys};
+
+const SERVICES: [&str; 2] = ["k3s", "k3s-agent"];
+const CNI_CONFIGS: &str = "/etc/cni/net.d";
+
+pub struct K3s {
+    root: Root,
+    role: Role,
+    keys: k3s::Keys,
+    directory: PathBuf,
+    token: Option<String>,
+}
+
+impl K3s {
+    pub fn find(root: &Root, arguments: &Arguments) -> anyhow::Result<Self> {
+        let (mut keys, variables) = of_service(root)?;
+        let file = root.at(keys
+            .get("config")
+            .or(variables.get("K3S_CONFIG_FILE").map(String::as_str))
+            .unwrap_or(CONFIG));
+        keys.add_below(k3s::Keys::of_file(&file, &optional(&file)?.unwrap_or_default())?);
+        keys.add_below(k3s::Keys::of_variables(|name| variables.get(name).cloned()));
+        let is_kept =
+            |name: &str| arguments.without.iter().all(|left| left.trim_start_matches('-') != name);
+        keys.retain(is_kept);
+        keys.retain_values(|key, value| !key.ends_with("-arg") || is_kept(name_and_value(value).0));
+        let directory = root.at(keys.get("data-dir").unwrap_or(DATA_DIR));
+        let has_store = arguments.snapshot.is_some() || arguments.etcd.is_external();
+        let role = match ["server/tls", "server/db", "agent/client-kubelet.crt"]
+            .map(|name| directory.join(name).try_exists())
+        {
+            [Ok(true), ..] | [_, Ok(true), _] => Role::Server,
+            _ if has_store => Role::Server,
+            [.., Ok(true)] => Role::Agent,
+            [.., Err(error)] => {
+                return Err(error).with_context(local::files::cannot("read", &directory));
+            }
+            [.., Ok(false)] => bail!(
+                "this is no host of k3s: {} has neither a server nor an agent",
+                directory.display()
+            ),
+        };
+        let written = optional(&directory.join("server/token"))?;
+        let token =
+            written.or(keys.get("token").map(str::to_owned)).or(std::env::var("K3S_TOKEN").ok());
+        let token = token.map(|token| servers::password_of(&token).to_owned());
+        Ok(Self { root: root.clone(), role, keys, directory, token })
+    }
+}
+
+/// The flags and variables of the service that k3s's script installs.
+fn of_service(
+    root: &Root,
+) -> anyhow::Result<(k3s::Keys, std::collections::BTreeMap<String, String>)> {
+    for name in SERVICES {
+        let file = root.at(format!("/etc/systemd/system/{name}.service"));
+        let Some(unit) = optional(&file)? else { continue };
+        let mut variables = std::collections::BTreeMap::new();
+        for file in [
+            root.at(format!("/etc/default/{name}")),
+            root.at(format!("/etc/sysconfig/{name}")),
+            base::file::with_ending(&file, "env"),
+        ] {
+            variables.extend(assignments(&optional(&file)?.unwrap_or_default()));
+        }
+        let unit = unit.replace("\\\n", " ");
+        let words = words(
+            unit.lines()
+                .rev()
+                .find_map(|line| line.trim().strip_prefix("ExecStart="))
+                .unwrap_or_default(),
+        );
+        return Ok((
+            k3s::Keys::of_flags(named_values(words.iter().map(String::as_str))),
+            variables,
+        ));
+    }
+    Ok(Default::default())
+}
+
+/// A command line with systemd's quotes.
+fn words(line: &str) -> Vec<String> {
+    let (mut all, mut word, mut quote, mut letters) =
+        (Vec::new(), None::<String>, None, line.chars());
+    while let Some(letter) = letters.next() {
+        match (letter, quote) {
+            ('\\', _) => word.get_or_insert_default().extend(letters.next()),
+            ('"' | '\'', None) => (quote, word) = (Some(letter), word.or(Some(String::new()))),
+            _ if Some(letter) == quote => quote = None,
+            (_, None) if letter.is_whitespace() => all.extend(word.take()),
+            _ => word.get_or_insert_default().push(letter),
+        }
+    }
+    all.into_iter().chain(word).collect()
+}
+
+impl Distribution for K3s {
+    fn name(&self) -> &'static str {
+        "k3s"
+    }
+
+    fn role(&self) -> Role {
+        self.role
+    }
+
+    fn credentials(&self) -> anyhow::Result<Credentials> {
+        let read = |name: &str| base::textfile::read(&self.directory.join("agent").join(name));
+        Ok(Credentials {
+            server: self.keys.get("server").unwrap_or_default().trim_end_matches('/').to_owned(),
+            authorities: read("server-ca.crt")?,
+            pair: Pair {
+                certificate: read("client-kubelet.crt")?,
+                key: read("client-kubelet.key")?,
+            },
+        })
+    }
+
+    fn store(&self) -> anyhow::Result<Place> {
+        let (member, sqlite) = (
+            self.directory.join("server/db/etcd/member"),
+            self.directory.join("server/db/state.db"),
+        );
+        match self.keys.get("datastore-endpoint") {
+            _ if member.exists() => Ok(Place::Member(member)),
+            Some(urls) if urls.starts_with("http") => {
+                let mut values = Values::default();
+                values.set("etcd-servers", settings::kinds::Kind::Plain, urls);
+                for ending in ["cafile", "certfile", "keyfile"] {
+                    let file = self
+                        .keys
+                        .get(&format!("datastore-{ending}"))
+                        .map(|file| self.root.at(file));
+                    file.iter().for_each(|file| {
+                        values.set(
+                            &format!("etcd-{ending}"),
+                            settings::kinds::Kind::Plain,
+                            file.display(),
+                        )
+                    });
+                }
+                Ok(Place::Servers(values.part()?))
+            }
+            Some(_) => bail!(
+                "its store is an SQL server; run kine on that, and name kine with --etcd-servers"
+            ),
+            None => {
+                ensure!(
+                    sqlite.exists(),
+                    "{} is missing; name a snapshot with --snapshot",
+                    sqlite.display()
+                );
+                Ok(Place::File(sqlite))
+            }
+        }
+    }
+
+    fn keys(&self, store: Option<&Contents>) -> anyhow::Result<Keys> {
+        k3s_keys::read(&self.directory.join("server"), store, self.token.as_deref())
+    }
+
+    fn tokens(&self) -> Moved {
+        let issuer = format!(
+            "https://kubernetes.default.svc.{}",
+            self.keys.get("cluster-domain").unwrap_or(dns::addon::DOMAIN)
+        );
+        Moved {
+            audiences: vec![issuer.clone(), "k3s".to_owned()],
+            issuers: vec![issuer],
+            names: Vec::new(),
+        }
+    }
+
+    /// k3s adds the names that clients use to a certificate of its own.
+    fn certificates(&self) -> Vec<String> {
+        let tls = self.directory.join("server/tls");
+        let dynamic = || {
+            let secret: serde_json::Value =
+                local::files::read_json(&tls.join("dynamic-cert.json")).ok()?;
+            String::from_utf8(STANDARD.decode(secret["data"]["tls.crt"].as_str()?).ok()?).ok()
+        };
+        base::textfile::read(&tls.join("serving-kube-apiserver.crt"))
+            .into_iter()
+            .chain(dynamic())
+            .collect()
+    }
+
+    fn add_settings(&self, flags: &mut Flags) -> anyhow::Result<()> {
+        let mut keys = self.keys.clone();
+        keys.retain(|key| {
+            !["config", "data-dir", "server", "token", "token-file"].contains(&key)
+                && !key.starts_with("datastore-")
+        });
+        let path = |name: &str| self.directory.join(name).display().to_string();
+        if !keys.has("default-local-storage-path") && self.directory.join("storage").is_dir() {
+            flags.add("k3s's default", "volumes-dir", &path("storage"));
+        }
+        if self.role == Role::Server {
+            keys.add_below(k3s::Keys::of_flags([
+                ("data-dir".to_owned(), path("")),
+                (
+                    "cluster-init".to_owned(),
+                    (self.directory.join("server/db/etcd/member").exists()).to_string(),
+                ),
+            ]));
+            match self.token.as_deref().filter(|token| servers::is_usable_token(token)) {
+                Some(token) => flags.add("token", "token", token),
+                None => eprintln!(
+                    "note: k3s's token is unknown or under 16 characters, so new hosts join with the files in the data directory"
+                ),
+            }
+            keys.retain_values(|key, token| {
+                key != "agent-token" || servers::is_usable_token(token)
+            });
+        } else if plug_in_configuration(&self.directory.join("agent/etc/cni/net.d")).is_none()
+            && plug_in_configuration(&self.root.at(CNI_CONFIGS)).is_some()
+        {
+            flags.add(CNI_CONFIGS, "cni-conf-dir", CNI_CONFIGS);
+        }
+        k3s::translate(&keys, flags);
+        Ok(())
+    }
+
+    fn images(&self) -> PathBuf {
+        self.directory.join("agent/containerd")
+    }
+
+    fn stopping(&self) -> (&'static [&'static str], &'static str) {
+        (&SERVICES, "run `systemctl disable --now k3s` (or k3s-agent), and then k3s-killall.sh")
+    }
+
+    fn of_k3s(&self) -> Option<(&Path, bool)> {
+        Some((&self.directory, !self.keys.disables("metrics-server")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_units_quotes_are_removed() {
+        assert_eq!(
+            words(r#"/bin/k3s  server '--a' "b c" '--d=\'e\'' ''"#),
+            ["/bin/k3s", "server", "--a", "b c", "--d='e'", ""]
+        );
+    }
+}

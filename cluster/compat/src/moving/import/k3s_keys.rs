@@ -1,0 +1,94 @@
+//! k3s's keys, from its files or from their encrypted copy in its store.
+
+use std::num::NonZeroU32;
+use std::path::Path;
+
+use anyhow::{Context, anyhow};
+use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use aws_lc_rs::pbkdf2;
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use certs::x509::{decode_pem, encode_pem};
+use serde_json::Value;
+use store::snapshot::Contents;
+
+use super::distribution::{Keys, bundle, optional, public_keys};
+use super::stores::BOOTSTRAP;
+
+const ROUNDS: NonZeroU32 = NonZeroU32::new(4096).expect("it is not zero");
+
+pub fn read(server: &Path, store: Option<&Contents>, token: Option<&str>) -> anyhow::Result<Keys> {
+    let stored = match optional(&server.join("tls/server-ca.key"))? {
+        Some(_) => None,
+        None => {
+            let missing = || {
+                format!(
+                    "{}/tls has no keys, so they are read from the store with k3s's token",
+                    server.display()
+                )
+            };
+            Some(of_store(store, token).with_context(missing)?)
+        }
+    };
+    let find = |file: &str, name: &str| match &stored {
+        None => optional(&server.join(file)),
+        Some(all) => all[name]["Content"]
+            .as_str()
+            .map(|content| Ok(String::from_utf8(STANDARD.decode(content)?)?))
+            .transpose(),
+    };
+    let need = |file: &str, name: &str| {
+        find(file, name)?.with_context(|| format!("{} is missing", server.join(file).display()))
+    };
+    let verifying = need("tls/service.key", "ServiceKey")?;
+    let first =
+        decode_pem(&verifying)?.into_iter().find(|block| block.label.ends_with("PRIVATE KEY"));
+    // One authority signs here. That of k3s's clients stays trusted beside it.
+    let mut keys = Keys::from([
+        (
+            "ca.crt",
+            bundle(
+                &need("tls/client-ca.crt", "ClientCA")?,
+                &need("tls/server-ca.crt", "ServerCA")?,
+            )?,
+        ),
+        ("ca.key", need("tls/server-ca.key", "ServerCAKey")?),
+        (
+            "sa.key",
+            first.map(|block| encode_pem(&block.label, &block.contents)).unwrap_or_default(),
+        ),
+        ("sa.pub", public_keys(&verifying)?),
+    ]);
+    for (own, file, name) in [
+        ("front-proxy-ca.crt", "tls/request-header-ca.crt", "RequestHeaderCA"),
+        ("front-proxy-ca.key", "tls/request-header-ca.key", "RequestHeaderCAKey"),
+        ("etcd/ca.crt", "tls/etcd/server-ca.crt", "ETCDServerCA"),
+        ("etcd/ca.key", "tls/etcd/server-ca.key", "ETCDServerCAKey"),
+        ("encryption.yaml", "cred/encryption-config.json", "EncryptionConfig"),
+        ("sa.key", "tls/service.current.key", "ServiceCurrentKey"),
+    ] {
+        keys.extend(find(file, name)?.filter(|text| !text.is_empty()).map(|text| (own, text)));
+    }
+    Ok(keys)
+}
+
+fn of_store(store: Option<&Contents>, token: Option<&str>) -> anyhow::Result<Value> {
+    let token =
+        token.context("set K3S_TOKEN to the content of the former server's file server/token")?;
+    let key = format!("{BOOTSTRAP}{}", &local::files::sha256(token.as_bytes())[..12]);
+    let sealed = store
+        .and_then(|store| store.get(key.as_bytes()))
+        .context("the store has no keys for this token")?;
+    open(&sealed.value.read()?, token).ok_or_else(|| anyhow!("the keys in the store are damaged"))
+}
+
+/// `salt:base64(nonce, ciphertext)`.
+fn open(sealed: &[u8], token: &str) -> Option<Value> {
+    let (salt, text) = str::from_utf8(sealed).ok()?.split_once(':')?;
+    let (mut text, mut key) = (STANDARD.decode(text).ok()?, [0; 32]);
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA1, ROUNDS, salt.as_bytes(), token.as_bytes(), &mut key);
+    let (nonce, content) = text.split_first_chunk_mut::<12>()?;
+    let cipher = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).ok()?);
+    serde_json::from_slice(cipher.open_in_place(Nonce::from(&*nonce), Aad::empty(), content).ok()?)
+        .ok()
+}

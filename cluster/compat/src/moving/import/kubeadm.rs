@@ -1,0 +1,328 @@
+//! A host of kubeadm: its static pods, its kubelet's files and its keys.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail, ensure};
+use certs::Pair;
+use certs::kubeconfig::{CurrentContext, decode_pem};
+use objects::fields::{items, text};
+use serde_json::Value;
+use settings::cluster_file::{Flags, Part, kubelet_arguments};
+use settings::flags::named_values;
+use settings::moved::Moved;
+use settings::node::network::plug_in_configuration;
+use settings::{Role, Values};
+use store::snapshot::Contents;
+
+use super::Arguments;
+use super::distribution::{Credentials, Distribution, Keys, Root, bundle, optional, public_keys};
+use super::stores::Place;
+use crate::kubeadm::config::{documents, texts};
+
+const MANIFESTS: &str = "/etc/kubernetes/manifests";
+const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
+const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
+const KUBELET_FLAGS: [&str; 3] =
+    ["/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
+const CNI_CONFIGS: &str = "/etc/cni/net.d";
+const PROGRAMS: [(&str, Part); 4] = [
+    ("kube-apiserver", Part::ApiServer),
+    ("kube-controller-manager", Part::Controllers),
+    ("kube-scheduler", Part::Scheduler),
+    ("etcd", Part::Store),
+];
+/// The flags by which the programs find each other, their keys and their runtime. One that ends in a dash stands
+/// for all that begin so.
+const WIRING: &str = "allow-privileged authentication-kubeconfig authorization-kubeconfig bootstrap-kubeconfig client-ca-file \
+    cluster-signing-cert-file cluster-signing-key-file cgroup-driver config container-runtime container-runtime-endpoint \
+    enable-bootstrap-token-auth etcd-cafile etcd-certfile etcd-keyfile etcd-servers flex-volume-plugin-dir kubeconfig \
+    kubelet-certificate-authority kubelet-client- kubelet-preferred-address-types pod-infra-container-image proxy-client- \
+    requestheader- root-ca-file service-account-key-file service-account-private-key-file service-account-signing-key-file \
+    tls-cert-file tls-private-key-file";
+/// The same among the fields of the kubelet. Its static pods are the former control plane.
+const WIRING_FIELDS: [&str; 5] = [
+    "authentication",
+    "cgroupDriver",
+    "containerRuntimeEndpoint",
+    "imageServiceEndpoint",
+    "staticPodPath",
+];
+
+type Named = Vec<(String, String)>;
+
+pub struct Kubeadm {
+    root: Root,
+    without: Vec<String>,
+    /// The flags of each of [`PROGRAMS`], with the host's paths.
+    programs: [Named; 4],
+}
+
+impl Kubeadm {
+    pub fn find(root: &Root, arguments: &Arguments) -> anyhow::Result<Self> {
+        let [api, controllers, scheduler, etcd] =
+            PROGRAMS.map(|(name, _)| flags_of(&root.at(MANIFESTS).join(format!("{name}.yaml"))));
+        let found = Self {
+            root: root.clone(),
+            without: arguments.without.clone(),
+            programs: [api?, controllers?, scheduler?, etcd?],
+        };
+        ensure!(
+            found.role() == Role::Server || root.at(KUBELET_CONF).try_exists()?,
+            "this is no host of kubeadm: it has neither {} nor {}/kube-apiserver.yaml",
+            root.at(KUBELET_CONF).display(),
+            root.at(MANIFESTS).display()
+        );
+        ensure!(
+            found.of_api("etcd-prefix").all(|prefix| prefix.trim_matches('/') == "registry"),
+            "--etcd-prefix is not supported"
+        );
+        Ok(found)
+    }
+
+    fn of_api<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        self.programs[0].iter().filter(move |(own, _)| own == name).map(|(_, value)| value.as_str())
+    }
+
+    fn file_of_api(&self, name: &str) -> anyhow::Result<PathBuf> {
+        Ok(self.root.at(self
+            .of_api(name)
+            .last()
+            .with_context(|| format!("kube-apiserver.yaml lacks --{name}"))?))
+    }
+
+    fn is_carried(&self, part: Part, name: &str, value: &str) -> bool {
+        let is_wiring = WIRING
+            .split_whitespace()
+            .any(|own| own == name || own.ends_with('-') && name.starts_with(own));
+        let is_wanted = match (part, name) {
+            (Part::Store, _) => name == "quota-backend-bytes",
+            (Part::Scheduler, "config") => true,
+            (Part::Controllers, "controllers") => value != "*,bootstrapsigner,tokencleaner",
+            // The API's advertised address is the node's too.
+            (Part::Kubelet, "node-ip") => self.role() == Role::Agent,
+            _ => !is_wiring,
+        };
+        is_wanted && self.without.iter().all(|left| left.trim_start_matches('-') != name)
+    }
+
+    fn add_kubelet(&self, flags: &mut Flags) -> anyhow::Result<()> {
+        let mut all = std::collections::BTreeMap::new();
+        for file in KUBELET_FLAGS {
+            let text = optional(&self.root.at(file))?.unwrap_or_default();
+            all.extend(
+                kubelet_arguments(&text).into_iter().map(|(name, value)| (name, (file, value))),
+            );
+        }
+        for (name, (file, value)) in
+            all.iter().filter(|(name, (_, value))| self.is_carried(Part::Kubelet, name, value))
+        {
+            flags.add_argument(&format!("{file}: --{name}"), Part::Kubelet, name, value);
+        }
+        let file = self.root.at(KUBELET_CONFIG);
+        if let Some(text) = optional(&file)? {
+            let mut document = settings::kubelet::config_file::parse(&text)
+                .with_context(|| file.display().to_string())?;
+            let is_kept = |field: &String| {
+                !WIRING_FIELDS.contains(&field.as_str()) && !self.without.contains(field)
+            };
+            document
+                .as_object_mut()
+                .into_iter()
+                .for_each(|fields| fields.retain(|field, _| is_kept(field)));
+            flags.add_kubelet_document("KubeletConfiguration", document, &file);
+        }
+        Ok(())
+    }
+}
+
+/// The flags of a static pod's first container; none without the file.
+fn flags_of(file: &Path) -> anyhow::Result<Named> {
+    let Some(source) = optional(file)? else { return Ok(Named::new()) };
+    let pod = documents(&source).with_context(|| file.display().to_string())?.swap_remove(0);
+    let container = &pod["spec"]["containers"][0];
+    let mut flags =
+        named_values(["command", "args"].into_iter().flat_map(|field| texts(container, field)));
+    ensure!(!flags.is_empty(), "{} has no container with flags", file.display());
+    for (_, value) in &mut flags {
+        *value = on_host(&pod, value).unwrap_or_else(|| value.clone());
+    }
+    Ok(flags)
+}
+
+/// The host's path for one in the pod's container.
+fn on_host(pod: &Value, path: &str) -> Option<String> {
+    let mounts = items(&pod["spec"]["containers"][0], "volumeMounts").iter();
+    let below = mounts.filter_map(|mount| {
+        Some((mount, Path::new(path).strip_prefix(mount["mountPath"].as_str()?).ok()?))
+    });
+    let (mount, rest) = below.min_by_key(|(_, rest)| rest.components().count())?;
+    let volume =
+        items(pod, "spec.volumes").iter().find(|volume| volume["name"] == mount["name"])?;
+    let whole =
+        Path::new(volume["hostPath"]["path"].as_str()?).join(text(mount, "subPath")).join(rest);
+    Some(whole.components().as_path().display().to_string())
+}
+
+impl Distribution for Kubeadm {
+    fn name(&self) -> &'static str {
+        "kubeadm"
+    }
+
+    fn role(&self) -> Role {
+        if self.programs[0].is_empty() { Role::Agent } else { Role::Server }
+    }
+
+    fn credentials(&self) -> anyhow::Result<Credentials> {
+        let file = self.root.at(KUBELET_CONF);
+        let source = base::textfile::read(&file)?;
+        let parsed =
+            CurrentContext::parse(&source).map_err(|error| findings::syntax_error(&source, error));
+        let CurrentContext { cluster, user } =
+            parsed.map_err(anyhow::Error::msg).with_context(|| file.display().to_string())?;
+        let pem = |data: Option<String>, path: Option<String>| match (data, path) {
+            (Some(data), _) => decode_pem(KUBELET_CONF, &data).map_err(anyhow::Error::msg),
+            (None, Some(path)) => Ok(base::textfile::read(&self.root.at(path))?),
+            (None, None) => {
+                bail!("{} lacks a certificate, its key or its authority", file.display())
+            }
+        };
+        Ok(Credentials {
+            server: cluster.server.unwrap_or_default(),
+            authorities: pem(cluster.certificate_authority_data, cluster.certificate_authority)?,
+            pair: Pair {
+                certificate: pem(user.client_certificate_data, user.client_certificate)?,
+                key: pem(user.client_key_data, user.client_key)?,
+            },
+        })
+    }
+
+    fn store(&self) -> anyhow::Result<Place> {
+        if let Some((_, directory)) = self.programs[3].iter().find(|(name, _)| name == "data-dir") {
+            return Ok(Place::Member(self.root.at(directory).join("member")));
+        }
+        let mut values = Values::default();
+        for name in ["etcd-servers", "etcd-cafile", "etcd-certfile", "etcd-keyfile"] {
+            let value = self.of_api(name).last().map(|value| {
+                if value.starts_with('/') {
+                    self.root.at(value).display().to_string()
+                } else {
+                    value.to_owned()
+                }
+            });
+            value.iter().for_each(|value| values.set(name, settings::kinds::Kind::Plain, value));
+        }
+        ensure!(
+            values.has("etcd-servers"),
+            "no etcd is named in {MANIFESTS}; give --snapshot or --etcd-servers"
+        );
+        Ok(Place::Servers(values.part()?))
+    }
+
+    fn keys(&self, _: Option<&Contents>) -> anyhow::Result<Keys> {
+        let (directory, mut keys) =
+            (base::file::parent(&self.file_of_api("tls-cert-file")?).to_owned(), Keys::new());
+        for [certificate, key] in [
+            ["ca.crt", "ca.key"],
+            ["front-proxy-ca.crt", "front-proxy-ca.key"],
+            ["etcd/ca.crt", "etcd/ca.key"],
+        ] {
+            match optional(&directory.join(key))? {
+                Some(text) => keys.extend([
+                    (certificate, base::textfile::read(&directory.join(certificate))?),
+                    (key, text),
+                ]),
+                None if key == "ca.key" => bail!(
+                    "{} is missing; put the authority's key there for the import",
+                    directory.join(key).display()
+                ),
+                None => {}
+            }
+        }
+        keys.insert(
+            "ca.crt",
+            bundle(&base::textfile::read(&self.file_of_api("client-ca-file")?)?, &keys["ca.crt"])?,
+        );
+        keys.insert(
+            "sa.key",
+            base::textfile::read(&self.file_of_api("service-account-signing-key-file")?)?,
+        );
+        let verifying = self
+            .of_api("service-account-key-file")
+            .map(|file| public_keys(&base::textfile::read(&self.root.at(file))?));
+        keys.insert("sa.pub", verifying.collect::<anyhow::Result<_>>()?);
+        Ok(keys)
+    }
+
+    fn tokens(&self) -> Moved {
+        Moved::default()
+    }
+
+    fn certificates(&self) -> Vec<String> {
+        self.file_of_api("tls-cert-file")
+            .iter()
+            .filter_map(|file| base::textfile::read(file).ok())
+            .collect()
+    }
+
+    fn add_settings(&self, flags: &mut Flags) -> anyhow::Result<()> {
+        for ((program, part), all) in PROGRAMS.iter().zip(&self.programs) {
+            for (name, value) in
+                all.iter().filter(|(name, value)| self.is_carried(*part, name, value))
+            {
+                flags.add_argument(&format!("{program} --{name}"), *part, name, value);
+            }
+        }
+        // A default class would take the claims that wait for volumes of the user's own.
+        flags.add("kubeadm's default", "no-local-volumes", "true");
+        let plug_in = plug_in_configuration(&self.root.at(CNI_CONFIGS));
+        if plug_in.is_some_and(|file| {
+            !file.file_name().unwrap_or_default().to_string_lossy().contains("flannel")
+        }) {
+            flags.add(CNI_CONFIGS, "cni-conf-dir", CNI_CONFIGS);
+        }
+        self.add_kubelet(flags)
+    }
+
+    fn images(&self) -> PathBuf {
+        self.root.at("/var/lib/containerd")
+    }
+
+    fn stopping(&self) -> (&'static [&'static str], &'static str) {
+        (
+            &["kubelet"],
+            "run `systemctl disable --now kubelet` and `crictl stop $(crictl ps -q)`, and reboot",
+        )
+    }
+
+    fn minor(&self) -> Option<u32> {
+        let source =
+            base::textfile::read(&self.root.at(MANIFESTS).join("kube-apiserver.yaml")).ok()?;
+        let pod = documents(&source).ok()?.swap_remove(0);
+        text(&pod["spec"]["containers"][0], "image").split(':').find_map(super::adaptation::minor)
+    }
+
+    fn static_pods(&self) -> Vec<PathBuf> {
+        let mut all = settings::manifests::files(&self.root.at(MANIFESTS)).unwrap_or_default();
+        all.retain(|file| PROGRAMS.iter().all(|(name, _)| !file.ends_with(format!("{name}.yaml"))));
+        all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_path_follows_the_nearest_mount() {
+        let mounts = json!([{"name": "a", "mountPath": "/etc"}, {"name": "b", "mountPath": "/etc/keys/e.yaml"}]);
+        let volumes = json!([{"name": "a", "hostPath": {"path": "/host"}}, {"name": "b", "hostPath": {"path": "/root/e"}}]);
+        let pod = json!({"spec": {"containers": [{"volumeMounts": mounts}], "volumes": volumes}});
+        for (path, expected) in
+            [("/etc/x", Some("/host/x")), ("/etc/keys/e.yaml", Some("/root/e")), ("true", None)]
+        {
+            assert_eq!(on_host(&pod, path).as_deref(), expected);
+        }
+    }
+}

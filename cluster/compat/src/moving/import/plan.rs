@@ -1,0 +1,420 @@
+//! All that an import is going to write, read and checked.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use apiserver::access::Encryption;
+use certs::x509::Certificate;
+use local::data_dir::Entry;
+use local::exit::Usage;
+use local::progress::Progress;
+use local::{files, output};
+use objects::fields::{items, text};
+use settings::cluster_file::{Flags, Outcome};
+use settings::kinds::Kind;
+use settings::moved::{self, Moved};
+use settings::{Record, Role, Values};
+use tempfile::TempDir;
+
+use super::distribution::{self, Credentials, Distribution, Keys, Root};
+use super::images::Images;
+use super::stores::{BOOTSTRAP, Place};
+use super::{Arguments, adaptation};
+use crate::kubeadm::cluster::Cluster;
+use crate::moving::add_ons::{self, BuiltIn};
+use crate::moving::objects::{Objects, REGISTRY};
+
+pub const ENCRYPTION: &str = "encryption.yaml";
+
+pub struct Plan {
+    pub record: Record,
+    pub node: String,
+    /// Only the first server has them.
+    pub objects: Option<Objects>,
+    pub keys: Keys,
+    /// Only a worker has them.
+    pub credentials: Option<Credentials>,
+    pub images: Images,
+    pub static_pods: Vec<PathBuf>,
+    pub scratch: TempDir,
+    lines: Vec<(&'static str, String)>,
+    notes: Vec<String>,
+}
+
+/// The place of the copies of static pods, below the data directory.
+pub fn static_pods() -> PathBuf {
+    Path::new(Entry::Inputs.name()).join("static-pods")
+}
+
+impl Plan {
+    pub fn make(
+        source: &dyn Distribution,
+        arguments: &Arguments,
+        root: &Root,
+        data_dir: &Path,
+    ) -> anyhow::Result<Self> {
+        let given = given(source, arguments, data_dir)?;
+        let record = settings(source, &given, root)?;
+        let certified = || distribution::node_name(&source.credentials().ok()?).ok();
+        let node = given.get("node-name").map(str::to_owned).or_else(certified);
+        let node = node
+            .or(record.node_name().map(str::to_owned))
+            .unwrap_or_else(local::node_name::host_name);
+        let role = if record.role == Role::Server { "server" } else { "worker" };
+        let mut plan = Self {
+            lines: vec![("source", format!("the {role} {node} of {}", source.name()))],
+            record,
+            node,
+            objects: None,
+            keys: Keys::new(),
+            credentials: None,
+            images: Images::default(),
+            static_pods: source.static_pods(),
+            scratch: files::scratch()?,
+            notes: Vec::new(),
+        };
+        plan.record.set_node_name(&plan.node);
+        match (source.role(), &arguments.server) {
+            (Role::Server, None) => plan.found(source, arguments, &given)?,
+            (Role::Server, Some(server)) => plan.join(source, server, arguments.dry_run)?,
+            _ => plan.follow(source, arguments)?,
+        }
+        plan.add_images(source, arguments)?;
+        plan.check()?;
+        if let Some((directory, _)) = source.of_k3s() {
+            let directory = directory.display();
+            plan.notes.push(format!("do not run k3s-uninstall.sh: it deletes {directory}, where volumes and manifests stay in use"));
+        }
+        Ok(plan)
+    }
+
+    /// The first server.
+    fn found(
+        &mut self,
+        source: &dyn Distribution,
+        arguments: &Arguments,
+        given: &Values,
+    ) -> anyhow::Result<()> {
+        let place = match &arguments.snapshot {
+            Some(file) => Place::File(file.clone()),
+            None if arguments.etcd.is_external() => Place::Servers(arguments.etcd.clone()),
+            None => source.store()?,
+        };
+        let unusable = || format!("cannot import {place}");
+        let read = || place.read(self.scratch.path(), !arguments.dry_run);
+        let mut contents = Progress::during("reading the store", read).with_context(unusable)?;
+        self.take_keys(source, Some(&contents))?;
+        arguments
+            .without
+            .iter()
+            .filter(|key| key.starts_with(REGISTRY))
+            .for_each(|key| contents.remove(key.as_bytes()));
+        let mut objects = Objects::new(contents, self.encryption()?).with_context(unusable)?;
+        objects.remove_below(BOOTSTRAP);
+        adaptation::require_same_cluster(&objects, &self.keys).with_context(unusable)?;
+        let unserved = Progress::during("checking the objects", || objects.verify());
+        for (resource, count) in
+            unserved.context("an object is unreadable; --without KEY leaves it behind")?
+        {
+            self.notes.push(format!("{count} objects under {REGISTRY}{resource} are kept, but are of no kind that is served"));
+        }
+        let servers = adaptation::servers(&objects)?;
+        ensure!(
+            servers.len() < 2 || arguments.first,
+            "the cluster has the servers {}; add --first on the one that was stopped last, and --server URL on the others",
+            servers.join(", ")
+        );
+        self.lines.push(("objects", format!("{} from {place}", objects.count(""))));
+        self.adapt(source, &mut objects, given)?;
+        self.objects = Some(objects);
+        Ok(())
+    }
+
+    fn adapt(
+        &mut self,
+        source: &dyn Distribution,
+        objects: &mut Objects,
+        given: &Values,
+    ) -> anyhow::Result<()> {
+        let values = &mut self.record.values;
+        self.notes.extend(adaptation::settle(
+            objects,
+            (&self.node, source.minor()),
+            given,
+            values,
+        )?);
+        let built_in = BuiltIn {
+            proxy: !values.has("no-proxy"),
+            pod_network: !values.has("cni-conf-dir"),
+            local_path: values.has("local-path-class"),
+            metrics: source.of_k3s().is_some_and(|(_, has_metrics)| has_metrics),
+        };
+        let aside = add_ons::set_aside(objects, built_in)?;
+        self.lines.extend((!aside.is_empty()).then(|| ("set aside", aside.join(", "))));
+        adaptation::mark_nodes(
+            objects,
+            values.part::<settings::controllers::ControllerSettings>()?.pod_ranges(),
+        )?;
+        if let Some((directory, _)) = source.of_k3s() {
+            adaptation::leave_k3s(objects, directory)?;
+        }
+        self.lines.push((
+            "volumes",
+            format!("{} stay where they are", objects.count("persistentvolumes/")),
+        ));
+        Ok(())
+    }
+
+    /// A further server. With a token it gets the keys from the first.
+    fn join(
+        &mut self,
+        source: &dyn Distribution,
+        server: &str,
+        is_dry: bool,
+    ) -> anyhow::Result<()> {
+        self.take_keys(source, None)?;
+        self.ask_for_version(server, &self.keys["ca.crt"].clone(), is_dry)?;
+        let values = &mut self.record.values;
+        values.set("server", Kind::Plain, server);
+        // The first server has decided both by the cluster's objects.
+        values.retain(|name| name != "ingress" && name != "cluster-cidr");
+        if values.has("token") || values.has("token-file") {
+            self.keys.clear();
+        } else {
+            ensure!(
+                self.keys.contains_key("etcd/ca.key"),
+                "copy the first server's file server-token, and add `-- --token-file FILE`"
+            );
+        }
+        self.lines.push(("objects", format!("from {server}")));
+        Ok(())
+    }
+
+    /// A worker, which goes on with its kubelet's certificate.
+    fn follow(&mut self, source: &dyn Distribution, arguments: &Arguments) -> anyhow::Result<()> {
+        let has_store =
+            arguments.snapshot.is_some() || arguments.etcd.is_external() || arguments.first;
+        ensure!(
+            !has_store,
+            "this host is a worker, and has no keys of the cluster; import a server's store on a server"
+        );
+        let mut credentials = source.credentials()?;
+        ensure!(
+            distribution::node_name(&credentials)? == self.node,
+            "a worker keeps the name in its certificate; leave out --node-name"
+        );
+        let end = Certificate::from_pem(&credentials.pair.certificate)?.not_after();
+        ensure!(
+            end > time::OffsetDateTime::now_utc(),
+            "the kubelet's certificate has expired; join with `coracle agent` and a token"
+        );
+        credentials.server = arguments.server.clone().unwrap_or(credentials.server);
+        ensure!(!credentials.server.is_empty(), "its server is not known; name one with --server");
+        self.ask_for_version(&credentials.server, &credentials.authorities, arguments.dry_run)?;
+        self.lines.push(("server", credentials.server.clone()));
+        self.credentials = Some(credentials);
+        Ok(())
+    }
+
+    /// Also shows that a server has moved. A dry run may come before that.
+    fn ask_for_version(
+        &mut self,
+        server: &str,
+        authorities: &str,
+        is_dry: bool,
+    ) -> anyhow::Result<()> {
+        let cluster =
+            Cluster::at(server, certs::ServerTrust::Pem(authorities), None, Default::default())?;
+        let told = match cluster.get("/version") {
+            // It admits no anonymous requests.
+            Err(error) if matches!(crate::kubeadm::cluster::code(&error), Some(401 | 403)) => {
+                return Ok(());
+            }
+            Err(_) if is_dry => return Ok(()),
+            told => told.with_context(|| {
+                format!("cannot reach {server}; import a server first, and name it with --server")
+            })?,
+        };
+        let version = text(&told, "gitVersion");
+        ensure!(
+            is_dry || version.contains("coracle"),
+            "{server} has not moved yet; import a server first"
+        );
+        adaptation::minor(version)
+            .map_or(Ok(None), |minor| adaptation::keep_version(minor, &mut self.record.values))
+            .map(drop)
+    }
+
+    /// The settings that all servers must share become files of `pki/`.
+    fn take_keys(
+        &mut self,
+        source: &dyn Distribution,
+        store: Option<&store::snapshot::Contents>,
+    ) -> anyhow::Result<()> {
+        let (values, usual) = (&mut self.record.values, source.tokens());
+        self.keys = source.keys(store)?;
+        distribution::check(&self.keys)?;
+        if let Some(file) =
+            values.take("encryption-provider-config").and_then(|mut files| files.pop())
+        {
+            self.keys.insert(ENCRYPTION, base::textfile::read(Path::new(&file))?);
+        }
+        let issuers = values.take("service-account-issuer").unwrap_or(usual.issuers);
+        let moved = Moved {
+            issuers,
+            audiences: values.take("api-audiences").unwrap_or(usual.audiences),
+            names: Vec::new(),
+        };
+        let secrets =
+            if self.keys.contains_key(ENCRYPTION) { ", the keys of encryption" } else { "" };
+        self.lines.push((
+            "keys",
+            format!("the authorities{secrets}, and the tokens of {}", moved.issuers.join(", ")),
+        ));
+        self.keys.insert(moved::FILE, moved.text());
+        Ok(())
+    }
+
+    fn encryption(&self) -> anyhow::Result<Option<Encryption>> {
+        let Some(text) = self.keys.get(ENCRYPTION) else { return Ok(None) };
+        let file = self.scratch.path().join(ENCRYPTION);
+        files::write(&file, files::PRIVATE, text.as_bytes())?;
+        Encryption::read(&file)
+            .map(Some)
+            .context("cannot use the cluster's EncryptionConfiguration")
+    }
+
+    fn add_images(
+        &mut self,
+        source: &dyn Distribution,
+        arguments: &Arguments,
+    ) -> anyhow::Result<()> {
+        if arguments.no_images
+            || self.record.cri_endpoint().is_some()
+            || matches!(self.record.values.get("runtime"), Some("hollow" | "none"))
+        {
+            return Ok(());
+        }
+        let mut used = BTreeSet::new();
+        if let Some(objects) = &self.objects {
+            for stored in objects.contents.below(format!("{REGISTRY}pods/").as_bytes()) {
+                used.extend(
+                    items(&objects.decode(stored)?, "spec.containers")
+                        .iter()
+                        .map(|one| text(one, "image").to_owned()),
+                );
+            }
+        }
+        self.images = Images::list(&source.images(), &used)?;
+        self.lines
+            .push(("images", format!("{} from {}", self.images.len(), source.images().display())));
+        Ok(())
+    }
+
+    fn check(&self) -> anyhow::Result<()> {
+        if let Some(input) = self
+            .record
+            .inputs()
+            .iter()
+            .find(|input| input.kind == Kind::Input && !input.path.exists())
+        {
+            anyhow::bail!(
+                "{} is missing, which --{} names; put it there, or add --without {1}",
+                input.path.display(),
+                input.setting
+            );
+        }
+        self.record.check()
+    }
+
+    pub fn print(&self) {
+        let mut shown = self.record.values.clone();
+        self.record
+            .values
+            .entries()
+            .filter(|(_, kind, _)| *kind == Kind::Secret)
+            .for_each(|(name, ..)| shown.set(name, Kind::Plain, "(withheld)"));
+        let settings = ("settings", shown.words().join(&format!("\n{:11}", "")));
+        for (name, text) in self.lines.iter().chain([&settings]) {
+            println!(
+                "{name:11}{}",
+                text.lines().map(output::printable).collect::<Vec<_>>().join("\n")
+            );
+        }
+        self.notes.iter().for_each(|note| println!("note: {}", output::printable(note)));
+    }
+}
+
+/// The settings that win over the former ones.
+fn given(
+    source: &dyn Distribution,
+    arguments: &Arguments,
+    data_dir: &Path,
+) -> anyhow::Result<Values> {
+    let typed = Values::read(&source.role().command(), &arguments.flags, Path::new("."))
+        .map_err(Usage::from)?;
+    let mut flags = Flags::new(source.role(), Path::new("/"));
+    for (name, _, items) in typed.entries() {
+        let field = format!("--{name}");
+        items
+            .iter()
+            .map(String::as_str)
+            .chain(items.is_empty().then_some("true"))
+            .for_each(|item| flags.add(&field, name, item));
+    }
+    flags.add("the data directory", "data-dir", &data_dir.to_string_lossy());
+    if !source.static_pods().is_empty() && !typed.has("pod-manifest-path") {
+        flags.add(
+            "static pods",
+            "pod-manifest-path",
+            &data_dir.join(static_pods()).to_string_lossy(),
+        );
+    }
+    let Outcome { values, verdict, .. } = flags.finish();
+    verdict.map(|_| values).map_err(|refusals| Usage(refusals.to_string()).into())
+}
+
+fn settings(source: &dyn Distribution, given: &Values, root: &Root) -> anyhow::Result<Record> {
+    let mut winners = given.clone();
+    // A further name must not cost the former ones.
+    let further = winners.take("tls-san").unwrap_or_default();
+    let mut flags = Flags::new(source.role(), Path::new("/")).yielding_to(winners.clone());
+    source.add_settings(&mut flags)?;
+    let former =
+        source.certificates().into_iter().filter_map(|pem| Certificate::from_pem(&pem).ok());
+    let names =
+        former.flat_map(|certificate| Moved::of_certificate(&certificate).names).chain(further);
+    for name in
+        names.filter(|name| settings::flags::alternative_name(name).is_ok() && !is_usual(name))
+    {
+        flags.add("the API's certificate", "tls-san", &name);
+    }
+    let Outcome { mut values, verdict, .. } = flags.finish();
+    let warnings = verdict.map_err(|refusals| {
+        anyhow::anyhow!("{refusals}\n--without NAME leaves a setting behind")
+    })?;
+    warnings.iter().for_each(|warning| eprintln!("warning: {}", output::error_text(warning)));
+    values.overlay(winners);
+    if values.has("token-file") {
+        values.take("token");
+    }
+    let mut record = Record { role: source.role(), values };
+    for input in record.inputs().iter().filter(|input| root.at(&input.path).exists()) {
+        record.move_input(input, &root.at(&input.path));
+    }
+    Ok(record)
+}
+
+/// True for a name that every API's certificate has.
+fn is_usual(name: &str) -> bool {
+    [
+        "kubernetes",
+        "kubernetes.default",
+        "kubernetes.default.svc",
+        "kubernetes.default.svc.cluster.local",
+        "localhost",
+        "127.0.0.1",
+    ]
+    .contains(&name)
+}

@@ -1,0 +1,29 @@
+//! The moves of a cluster from kubeadm or k3s to Coracle, and on to kubeadm.
+//!
+//! Both rewrite a copy of the store. The add-ons whose work is built in wait in the store itself, under a prefix
+//! that the API does not read, so they last through backups until an export puts them back.
+
+mod add_ons;
+mod export;
+mod import;
+mod objects;
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Move this host's stopped kubeadm or k3s node into Coracle, with objects, keys, settings, volumes and images
+    ///
+    /// Run it on a server first, and then on each other host. It only reads the former installation, which can be
+    /// started again as it was.
+    Import(Box<import::Arguments>),
+    /// Write the files from which kubeadm starts this cluster with upstream's programs
+    ///
+    /// The cluster itself stays as it is. The directory gets its keys, unencrypted.
+    Export(export::Arguments),
+}
+
+pub fn run(command: Command) -> anyhow::Result<()> {
+    match command {
+        Command::Import(arguments) => import::run(&arguments),
+        Command::Export(arguments) => export::run(&arguments),
+    }
+}

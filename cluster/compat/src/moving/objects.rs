@@ -1,0 +1,171 @@
+//! The objects in a copy of a store, whatever their encoding and encryption.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, anyhow, ensure};
+use apiserver::access::Encryption;
+use bytes::Bytes;
+use local::output::printable;
+use serde_json::Value;
+use store::KeyValue;
+use store::snapshot::Contents;
+
+pub const REGISTRY: &str = "/registry/";
+/// Keys of an API server's own bookkeeping, which the next one makes anew.
+const BOOKKEEPING: [&str; 6] =
+    ["allocations/", "coracle/", "health", "masterleases/", "peerserverleases/", "ranges/"];
+
+pub struct Objects {
+    pub contents: Contents,
+    encryption: Option<Encryption>,
+    runtime: tokio::runtime::Runtime,
+}
+
+impl Objects {
+    pub fn new(contents: Contents, encryption: Option<Encryption>) -> anyhow::Result<Self> {
+        let mut objects = Self { contents, encryption, runtime: local::wait::runtime()? };
+        BOOKKEEPING.iter().for_each(|prefix| objects.remove_below(&format!("{REGISTRY}{prefix}")));
+        ensure!(
+            objects.get("namespaces/kube-system")?.is_some(),
+            "it has no Kubernetes cluster under {REGISTRY}"
+        );
+        Ok(objects)
+    }
+
+    fn clear_text(&self, stored: &KeyValue) -> anyhow::Result<Bytes> {
+        let value = stored.value.read()?;
+        let opened = match &self.encryption {
+            Some(keys) => self.runtime.block_on(keys.reveal(&stored.key, value))?,
+            None => Some(value).filter(|value| !value.starts_with(b"k8s:enc:")),
+        };
+        opened.context("it is encrypted, and the cluster's EncryptionConfiguration lacks its key")
+    }
+
+    pub fn decode(&self, stored: &KeyValue) -> anyhow::Result<Value> {
+        let read = || {
+            let value = self.clear_text(stored)?;
+            let object = match value.starts_with(objects::protobuf::MAGIC) {
+                true => objects::protobuf::decode(&value)?,
+                // The parser's error could quote a Secret.
+                false => serde_json::from_slice(&value)
+                    .map_err(|_| anyhow!("it is neither JSON nor protobuf"))?,
+            };
+            ensure!(object["metadata"]["name"].is_string(), "it is no object");
+            Ok(object)
+        };
+        read().with_context(|| format!("cannot read {}", name(stored)))
+    }
+
+    /// Paths begin below `/registry/`.
+    pub fn get(&self, path: &str) -> anyhow::Result<Option<Value>> {
+        self.contents
+            .get(format!("{REGISTRY}{path}").as_bytes())
+            .map(|stored| self.decode(stored))
+            .transpose()
+    }
+
+    /// The objects whose paths begin so, by path.
+    pub fn list(&self, prefix: &str) -> anyhow::Result<BTreeMap<String, Value>> {
+        let prefix = format!("{REGISTRY}{prefix}");
+        let found = self.contents.below(prefix.as_bytes());
+        found
+            .map(|stored| {
+                Ok((
+                    String::from_utf8_lossy(&stored.key[REGISTRY.len()..]).into_owned(),
+                    self.decode(stored)?,
+                ))
+            })
+            .collect()
+    }
+
+    pub fn count(&self, prefix: &str) -> usize {
+        self.contents.below(format!("{REGISTRY}{prefix}").as_bytes()).count()
+    }
+
+    pub fn put(&mut self, path: &str, object: &Value) -> anyhow::Result<()> {
+        let (key, mut value) = (
+            Bytes::from(format!("{REGISTRY}{path}")),
+            Bytes::from(objects::object::encode(object)),
+        );
+        if let Some(keys) = &self.encryption {
+            value = self.runtime.block_on(keys.conceal(&key, value))?;
+        }
+        self.contents.put(key, value);
+        Ok(())
+    }
+
+    /// Writes those below `prefix` that `change` has changed.
+    pub fn edit(&mut self, prefix: &str, mut change: impl FnMut(&mut Value)) -> anyhow::Result<()> {
+        for (path, former) in self.list(prefix)? {
+            let mut object = former.clone();
+            change(&mut object);
+            if object != former {
+                self.put(&path, &object)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes those below `prefix` that `is_gone` chooses.
+    pub fn remove_where(
+        &mut self,
+        prefix: &str,
+        is_gone: impl Fn(&Value) -> bool,
+    ) -> anyhow::Result<()> {
+        self.list(prefix)?
+            .iter()
+            .filter(|(_, object)| is_gone(object))
+            .for_each(|(path, _)| self.remove(path));
+        Ok(())
+    }
+
+    pub fn remove(&mut self, path: &str) {
+        self.contents.remove(format!("{REGISTRY}{path}").as_bytes());
+    }
+
+    /// `prefix` is that of whole keys.
+    pub fn remove_below(&mut self, prefix: &str) {
+        let keys =
+            Vec::from_iter(self.contents.below(prefix.as_bytes()).map(|stored| stored.key.clone()));
+        keys.iter().for_each(|key| self.contents.remove(key));
+    }
+
+    /// Reads every object that the API would serve. Returns the number of the others by resource: they are kept as they are.
+    pub fn verify(&self) -> anyhow::Result<BTreeMap<String, usize>> {
+        let mut served = Vec::from_iter(
+            resources::resource::builtin().iter().map(|row| format!("{}/", row.storage_prefix)),
+        );
+        let definitions = "apiextensions.k8s.io/customresourcedefinitions/";
+        for stored in self.contents.below(format!("{REGISTRY}{definitions}").as_bytes()) {
+            let name = String::from_utf8_lossy(&stored.key[REGISTRY.len() + definitions.len()..]);
+            served.extend(
+                name.split_once('.').map(|(plural, group)| format!("{REGISTRY}{group}/{plural}/")),
+            );
+        }
+        let mut others = BTreeMap::new();
+        for stored in self.contents.below(REGISTRY.as_bytes()) {
+            if served.iter().any(|prefix| stored.key.starts_with(prefix.as_bytes())) {
+                self.decode(stored)?;
+            } else {
+                *others
+                    .entry(name(stored).split('/').nth(2).unwrap_or_default().to_owned())
+                    .or_default() += 1;
+            }
+        }
+        Ok(others)
+    }
+}
+
+fn name(stored: &KeyValue) -> String {
+    printable(&String::from_utf8_lossy(&stored.key))
+}
+
+pub fn remove_finalizers(object: &mut Value, is_gone: impl Fn(&str) -> bool) {
+    if let Some(Value::Array(all)) = object.pointer_mut("/metadata/finalizers") {
+        all.retain(|name| !name.as_str().is_some_and(&is_gone));
+    }
+}
+
+pub fn annotate(object: &mut Value, key: &str, value: impl Into<Value>) {
+    object["metadata"]["annotations"][key] = value.into();
+}

@@ -1,0 +1,183 @@
+//! The loop that gives each HelmChart a task.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::backoff::{Backoff, Bounds};
+use client::{Cache, Connector, ObjectKey, cache};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
+use serde_json::{Value, json};
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
+
+use super::definitions::{CHARTS, CONFIGS, GROUP, MARK, define};
+use super::plan::references;
+use super::release::Release;
+use crate::endpoint::Fault;
+use crate::manifests::client_of;
+use crate::supervisor::Stage;
+use crate::up::cluster_store::ClusterStore;
+use crate::up::leading::{Work, under_lease};
+use crate::up::preload::Reporter;
+
+const PART: &str = "coracle-helm";
+const RETRY: Bounds = Bounds { base: Duration::from_secs(2), max: Duration::from_secs(120) };
+/// Interval at which the Secrets that a chart names are read again.
+const SECRETS_INTERVAL: Duration = Duration::from_secs(20);
+/// Time for a HelmChartConfig from the same manifests to arrive.
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+
+#[derive(Clone)]
+pub struct Controller {
+    pub connector: Connector,
+    pub reporter: Reporter,
+    /// The administrator's, for the server's own helm.
+    pub kubeconfig: PathBuf,
+    pub runs_pods: bool,
+}
+
+/// What a chart's task has to know of: a text that changes with the objects, and true if they name Secrets.
+type Version = (String, bool);
+type Failures = watch::Sender<BTreeMap<ObjectKey, String>>;
+
+impl Controller {
+    /// The controller waits until the definitions are marked as its own, which `defines` sees to. With `shared`, it
+    /// runs while that server holds a Lease.
+    pub async fn start(self, stage: &Stage, defines: bool, shared: Option<(&str, &ClusterStore)>) {
+        let client = client_of(&self.connector);
+        if defines && let Err(error) = define(&client, true).await {
+            let fault = Fault::new(
+                "--helm-charts",
+                "NotDefined",
+                &format!("{error:#}; the next start tries again"),
+            );
+            self.reporter.report(PART, [fault].into_iter());
+        }
+        let mut work: Work = Arc::new(move |stop| Box::pin(self.clone().run(stop)));
+        if let Some((server, store)) = shared {
+            work = under_lease(PART, client.clone(), server, store, work);
+        }
+        stage.part(PART, (client, work), |(client, work), stop| async move {
+            if stop.run_until_cancelled(until_defined(&client, &stop)).await.is_some() {
+                work(stop).await;
+            }
+        });
+    }
+
+    async fn run(self, stop: CancellationToken) {
+        let (client, wake) = (client_of(&self.connector), Arc::<Notify>::default());
+        let caches = stop.child_token().drop_guard();
+        let [charts, configs] = [CHARTS, CONFIGS]
+            .map(|names| watch(&client, (GROUP, names), Default::default(), &wake, caches.token()));
+        let (failures, mut tasks) = (Failures::default(), BTreeMap::new());
+        let mut reported = failures.subscribe();
+        stop.run_until_cancelled(async { tokio::join!(charts.synced(), configs.synced()) }).await;
+        while !stop.is_cancelled() {
+            tasks.retain(|key, _| charts.get(key).is_some());
+            for chart in charts.list() {
+                let (key, now) = (
+                    ObjectKey::of(&*chart),
+                    version(&chart, configs.get(&ObjectKey::of(&*chart)).as_deref()),
+                );
+                let (known, _) = tasks.entry(key).or_insert_with_key(|key| {
+                    let (sender, changes) = watch::channel(now.clone());
+                    let task = self.clone().follow(key.clone(), changes, failures.clone());
+                    (sender, AbortOnDropHandle::new(tokio::spawn(task)))
+                });
+                known.send_if_modified(|known| std::mem::replace(known, now) != *known);
+            }
+            let all = reported.borrow_and_update().clone();
+            let faults = all.iter().filter(|(key, _)| tasks.contains_key(key));
+            self.reporter.report(
+                PART,
+                faults.map(|(key, cause)| {
+                    Fault::new(&format!("HelmChart {key}"), "HelmFailed", cause)
+                }),
+            );
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = wake.notified() => {}
+                _ = reported.changed() => {}
+            }
+        }
+        self.reporter.report(PART, std::iter::empty());
+    }
+
+    async fn follow(
+        self,
+        key: ObjectKey,
+        mut changes: watch::Receiver<Version>,
+        failures: Failures,
+    ) {
+        let mut backoff = Backoff::new(RETRY);
+        loop {
+            tokio::time::sleep(FIRST_PAUSE).await;
+            let names_secrets = changes.borrow_and_update().1;
+            let pause = match Release::settle(&self, &key.namespace, &key.name).await {
+                Ok(()) => {
+                    failures.send_if_modified(|all| all.remove(&key).is_some());
+                    backoff.reset();
+                    names_secrets.then_some(SECRETS_INTERVAL)
+                }
+                Err(error) => {
+                    failures.send_modify(|all| drop(all.insert(key.clone(), format!("{error:#}"))));
+                    Some(backoff.next(rand::random()))
+                }
+            };
+            tokio::select! {
+                changed = changes.changed() => if changed.is_err() { return },
+                () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}
+            }
+        }
+    }
+}
+
+/// Its own writes of status and finalizer change nothing here.
+fn version(chart: &DynamicObject, config: Option<&DynamicObject>) -> Version {
+    let of = |object: &DynamicObject| {
+        json!([object.metadata.uid, object.metadata.generation, object.metadata.deletion_timestamp])
+    };
+    let names_secrets =
+        !references(&chart.data, config.map_or(&Value::Null, |config| &config.data)).is_empty();
+    (json!([of(chart), chart.metadata.annotations, config.map(of)]).to_string(), names_secrets)
+}
+
+async fn until_defined(client: &kube::Client, stop: &CancellationToken) {
+    let (wake, cache) = (Arc::<Notify>::default(), stop.child_token().drop_guard());
+    let names = ("apiextensions.k8s.io", ("CustomResourceDefinition", "customresourcedefinitions"));
+    let named = cache::Config::fields(&format!("metadata.name={}.{GROUP}", CHARTS.1));
+    let definitions = watch(client, names, named, &wake, cache.token());
+    let is_ours = |one: &Arc<DynamicObject>| {
+        one.metadata.annotations.as_ref().is_some_and(|all| all.contains_key(MARK))
+    };
+    while !definitions.list().iter().any(is_ours) {
+        wake.notified().await;
+    }
+}
+
+fn watch(
+    client: &kube::Client,
+    (group, (kind, plural)): (&str, (&str, &str)),
+    selectors: cache::Config,
+    wake: &Arc<Notify>,
+    stop: &CancellationToken,
+) -> Cache<DynamicObject> {
+    let resource =
+        ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, "v1", kind), plural);
+    let prune = |object: &mut DynamicObject| {
+        object.metadata.managed_fields = None;
+        object.data.pointer_mut("/spec/chartContent").map(Value::take);
+    };
+    let cache = Cache::start_pruned(
+        kube::Api::all_with(client.clone(), &resource),
+        selectors,
+        stop.clone(),
+        prune,
+    );
+    let wake = wake.clone();
+    cache.on_change(move |_| wake.notify_one());
+    cache
+}

@@ -1,0 +1,141 @@
+//! Runs of helm in a Job, for servers that have none installed.
+//!
+//! The Job lies in `kube-system` whatever the chart's namespace, because its account is an administrator.
+
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use client::Connector;
+use client::built_in::NAMESPACE;
+use kubelet_lite::rest;
+use objects::fields::{flag, items, text, text_or};
+use serde_json::{Value, json};
+use settings::manifests::Manifest;
+
+use super::plan::Plan;
+use crate::manifests::{apply, client_of};
+
+const IMAGE: &str = "rancher/klipper-helm:v0.9.14-build20260309";
+const ACCOUNT: &str = "coracle-helm";
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
+/// Leaves room for the Job's own suffix within a label's 63 characters.
+const MAX_STEM: usize = 52;
+
+/// As k3s names it for a chart in `kube-system`.
+pub fn name(chart: &Value) -> String {
+    let (namespace, own) = (text(chart, "metadata.namespace"), text(chart, "metadata.name"));
+    let name = format!("helm-install-{own}");
+    if namespace == NAMESPACE && name.len() <= MAX_STEM {
+        return name;
+    }
+    let stem = name[..name.len().min(MAX_STEM)].trim_end_matches(['.', '-']);
+    format!("{stem}-{}", &local::files::sha256(format!("{namespace}/{own}").as_bytes())[..10])
+}
+
+/// The finished Job stays for its log. `deadline` includes the pull of the image.
+pub async fn run(
+    connector: &Connector,
+    chart: &Value,
+    plan: &Plan,
+    deadline: Duration,
+) -> anyhow::Result<()> {
+    let (client, name) = (client_of(connector), name(chart));
+    let path = format!("/apis/batch/v1/namespaces/{NAMESPACE}/jobs/{name}");
+    let former = rest::optional::<Value>(&client, &path).await?;
+    // A server that has restarted finds its run under way.
+    let is_running = former.is_some_and(|job| {
+        job["metadata"]["annotations"][super::INSTALLED] == plan.digest() && outcome(&job).is_none()
+    });
+    if !is_running {
+        remove(&client, &path).await?;
+        let all = objects(&name, chart, plan, deadline)
+            .map(|object| Manifest { file: "HelmChart".into(), object });
+        apply(connector, &all, APPLY_TIMEOUT).await?;
+    }
+    let has_succeeded = loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let job = rest::optional::<Value>(&client, &path).await?.context("its Job was deleted")?;
+        if let Some(has_succeeded) = outcome(&job) {
+            break has_succeeded;
+        }
+    };
+    remove(&client, &format!("/api/v1/namespaces/{NAMESPACE}/secrets/{name}")).await?;
+    if !has_succeeded {
+        bail!("helm has failed; see `kubectl -n {NAMESPACE} logs job/{name} --all-containers`");
+    }
+    if chart["metadata"]["deletionTimestamp"].is_string() {
+        remove(&client, &path).await?;
+    }
+    Ok(())
+}
+
+async fn remove(client: &kube::Client, path: &str) -> kube::Result<()> {
+    match rest::delete(client, path, &json!({"propagationPolicy": "Background"})).await {
+        Err(error) if rest::code(&error) == Some(404) => Ok(()),
+        deleted => deleted,
+    }
+}
+
+fn outcome(job: &Value) -> Option<bool> {
+    let has = |kind: &str| {
+        items(job, "status.conditions")
+            .iter()
+            .any(|one| one["type"] == kind && one["status"] == "True")
+    };
+    (has("Complete") || has("Failed")).then(|| has("Complete"))
+}
+
+fn objects(name: &str, chart: &Value, plan: &Plan, deadline: Duration) -> [Value; 4] {
+    let rbac = "rbac.authorization.k8s.io";
+    let data: Value =
+        plan.files.iter().map(|(name, content)| (name.clone(), STANDARD.encode(content))).collect();
+    [
+        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": NAMESPACE, "name": ACCOUNT}}),
+        json!({
+            "apiVersion": format!("{rbac}/v1"), "kind": "ClusterRoleBinding", "metadata": {"name": ACCOUNT},
+            "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "cluster-admin"},
+            "subjects": [{"kind": "ServiceAccount", "namespace": NAMESPACE, "name": ACCOUNT}],
+        }),
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": NAMESPACE, "name": name}, "data": data}),
+        json!({
+            "apiVersion": "batch/v1", "kind": "Job",
+            "metadata": {"namespace": NAMESPACE, "name": name, "annotations": {super::INSTALLED: plan.digest()}},
+            "spec": {"backoffLimit": 0, "activeDeadlineSeconds": deadline.as_secs(), "template": {"spec": pod(name, &chart["spec"], plan)}},
+        }),
+    ]
+}
+
+fn pod(name: &str, spec: &Value, plan: &Plan) -> Value {
+    let or = |field: &str, usual: Value| {
+        Some(&spec[field]).filter(|own| own.is_object()).cloned().unwrap_or(usual)
+    };
+    let mut containers = Vec::from_iter(plan.commands.iter().enumerate().map(|(index, words)| {
+        json!({
+            "name": format!("helm-{index}"),
+            "image": text_or(spec, "jobImage", IMAGE),
+            "command": ["helm"],
+            // The kubelet would replace $(NAME).
+            "args": Value::from_iter(words.iter().map(|word| word.replace('$', "$$"))),
+            "workingDir": "/chart",
+            "env": [{"name": "HOME", "value": "/tmp"}],
+            "volumeMounts": [{"name": "chart", "mountPath": "/chart"}, {"name": "tmp", "mountPath": "/tmp"}],
+            "securityContext": or("securityContext", json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}})),
+        })
+    }));
+    let last = containers.pop();
+    // The chart of a pod network has to run before there is one.
+    let is_bootstrap = flag(spec, "bootstrap");
+    json!({
+        "serviceAccountName": ACCOUNT,
+        "restartPolicy": "Never",
+        "hostNetwork": is_bootstrap,
+        "tolerations": if is_bootstrap { json!([{"operator": "Exists"}]) } else { json!([]) },
+        "securityContext": or("podSecurityContext", json!({"runAsNonRoot": true, "runAsUser": 1000, "seccompProfile": {"type": "RuntimeDefault"}})),
+        "initContainers": containers,
+        "containers": [last],
+        "volumes": [{"name": "chart", "secret": {"secretName": name}}, {"name": "tmp", "emptyDir": {}}],
+    })
+}

@@ -1,0 +1,21 @@
+//! HelmChart and HelmChartConfig, as k3s has them.
+//!
+//! A chart becomes a [`plan`] of files and commands for the real helm: the one on the server's `PATH`, or else one
+//! in a Job. Both act as the cluster's administrator, so whoever may write a HelmChart is one.
+
+mod controller;
+mod definitions;
+mod host;
+mod job;
+mod plan;
+mod release;
+
+pub use self::controller::Controller;
+pub use self::definitions::{GROUP, define_for};
+
+/// Annotation of a HelmChart: the digest of the plan that has succeeded last.
+pub const INSTALLED: &str = "coracle.io/installed";
+/// Its value for a release that another controller has installed, and that needs no run until the chart changes.
+pub const ADOPTED: &str = "adopted";
+/// Keeps a HelmChart until its release is uninstalled.
+pub const FINALIZER: &str = "coracle.io/helm-uninstall";

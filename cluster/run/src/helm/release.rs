@@ -1,0 +1,184 @@
+//! The work on one HelmChart: from its objects to a run of helm, and back to its status.
+
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use kubelet_lite::rest::{self, PatchKind};
+use objects::fields::{items, text};
+use serde_json::{Value, json};
+use tokio::sync::Semaphore;
+
+use super::plan::{self, Plan, Referenced};
+use super::{ADOPTED, Controller, FINALIZER, GROUP, INSTALLED, host, job};
+use crate::manifests::client_of;
+
+/// Time beyond a chart's timeout, for downloads.
+const GRACE: Duration = Duration::from_secs(600);
+/// Runs of the server's own helm at a time. Each takes about 100 MiB.
+static TURNS: Semaphore = Semaphore::const_new(2);
+
+pub(super) struct Release<'a> {
+    controller: &'a Controller,
+    client: kube::Client,
+    path: String,
+    chart: Value,
+}
+
+impl<'a> Release<'a> {
+    /// Reads the chart itself: a cache that lags would have helm run twice.
+    pub async fn settle(
+        controller: &'a Controller,
+        namespace: &str,
+        name: &str,
+    ) -> anyhow::Result<()> {
+        let client = client_of(&controller.connector);
+        let path = format!("/apis/{GROUP}/v1/namespaces/{namespace}/helmcharts/{name}");
+        let Some(chart) = rest::optional::<Value>(&client, &path).await? else { return Ok(()) };
+        if !chart["metadata"]["annotations"]["helmcharts.helm.cattle.io/unmanaged"].is_null() {
+            return Ok(());
+        }
+        let release = Self { controller, client, path, chart };
+        let outcome = match release.chart["metadata"]["deletionTimestamp"].is_string() {
+            true => release.uninstall().await,
+            false => release.install().await,
+        };
+        release.report(outcome.as_ref().err()).await;
+        outcome
+    }
+
+    fn has_finalizer(&self) -> bool {
+        items(&self.chart, "metadata.finalizers").iter().any(|one| one == FINALIZER)
+    }
+
+    async fn uninstall(&self) -> anyhow::Result<()> {
+        if !self.has_finalizer() {
+            return Ok(());
+        }
+        if !self.revisions("").await?.is_empty() {
+            self.run(&Plan::uninstall(&self.chart)).await?;
+        }
+        self.set_finalizer(false).await
+    }
+
+    async fn install(&self) -> anyhow::Result<()> {
+        let (plan, installed) =
+            (self.plan().await?, &self.chart["metadata"]["annotations"][INSTALLED]);
+        if !self.has_finalizer() {
+            self.set_finalizer(true).await?;
+        }
+        if *installed == plan.digest() {
+            return Ok(());
+        }
+        if installed != ADOPTED || self.revisions(",status=deployed").await?.is_empty() {
+            self.forget_interrupted(&plan).await?;
+            self.run(&plan).await?;
+            tracing::info!(
+                "helm has installed the HelmChart {}",
+                text(&self.chart, "metadata.name")
+            );
+        }
+        let done = json!({"metadata": {"uid": self.chart["metadata"]["uid"], "annotations": {INSTALLED: plan.digest()}}});
+        Ok(rest::patch::<Value>(&self.client, &self.path, PatchKind::Merge, &done)
+            .await
+            .map(drop)?)
+    }
+
+    async fn plan(&self) -> anyhow::Result<Plan> {
+        let config = self.path.replace("/helmcharts/", "/helmchartconfigs/");
+        let config = rest::optional::<Value>(&self.client, &config).await?.unwrap_or_default();
+        let (namespace, mut referenced) =
+            (text(&self.chart, "metadata.namespace"), Referenced::new());
+        for (plural, name) in plan::references(&self.chart, &config) {
+            settings::flags::object_name(&name)
+                .ok()
+                .with_context(|| format!("{name:?} is no object's name"))?;
+            let found = rest::optional(
+                &self.client,
+                &format!("/api/v1/namespaces/{namespace}/{plural}/{name}"),
+            )
+            .await?;
+            referenced.extend(found.map(|found| ((plural, name), found)));
+        }
+        let target = settings::flags::object_name(plan::release(&self.chart).1);
+        target.ok().context("spec.targetNamespace: the name of a namespace is expected")?;
+        Plan::install(&self.chart, &config, &referenced)
+    }
+
+    async fn run(&self, plan: &Plan) -> anyhow::Result<()> {
+        let Controller { connector, kubeconfig, runs_pods, .. } = self.controller;
+        let deadline = plan.timeout.saturating_add(GRACE);
+        match host::find().filter(|_| text(&self.chart, "spec.jobImage").is_empty() || !runs_pods) {
+            Some(helm) => {
+                let _turn = TURNS.acquire().await?;
+                tokio::time::timeout(deadline, host::run(&helm, kubeconfig, plan))
+                    .await
+                    .context("helm does not end")?
+            }
+            None => {
+                ensure!(
+                    *runs_pods,
+                    "pods are simulated, so helm has to be on the cluster's PATH; install it"
+                );
+                job::run(connector, &self.chart, plan, deadline).await
+            }
+        }
+    }
+
+    /// The metadata of helm's Secrets for the release. `more` continues the selector.
+    async fn revisions(&self, more: &str) -> anyhow::Result<Vec<Value>> {
+        let (name, namespace) = plan::release(&self.chart);
+        let selected =
+            kube::api::ListParams::default().labels(&format!("owner=helm,name={name}{more}"));
+        let request = kube::api::Request::new(format!("/api/v1/namespaces/{namespace}/secrets"))
+            .list_metadata(&selected)?;
+        let list: Value = self.client.request(request).await?;
+        Ok(items(&list, "items").iter().map(|one| one["metadata"].clone()).collect())
+    }
+
+    /// A helm that was killed leaves a revision that blocks all later ones. One that is younger than the timeout may
+    /// belong to a helm that still runs.
+    async fn forget_interrupted(&self, plan: &Plan) -> anyhow::Result<()> {
+        for pending in self.revisions(",status in (pending-install,pending-upgrade)").await? {
+            let age = text(&pending, "creationTimestamp")
+                .parse::<jiff::Timestamp>()?
+                .duration_until(jiff::Timestamp::now());
+            if Duration::try_from(age).is_ok_and(|age| age > plan.timeout) {
+                let path = format!(
+                    "/api/v1/namespaces/{}/secrets/{}",
+                    text(&pending, "namespace"),
+                    text(&pending, "name")
+                );
+                let options =
+                    json!({"preconditions": {"resourceVersion": pending["resourceVersion"]}});
+                rest::delete(&self.client, &path, &options).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn set_finalizer(&self, is_wanted: bool) -> anyhow::Result<()> {
+        let present: Value = rest::get(&self.client, &self.path).await?;
+        let others =
+            items(&present, "metadata.finalizers").iter().filter(|one| *one != FINALIZER).cloned();
+        let all = Value::from_iter(others.chain(is_wanted.then(|| FINALIZER.into())));
+        let change = json!({"metadata": {"resourceVersion": present["metadata"]["resourceVersion"], "finalizers": all}});
+        Ok(rest::patch::<Value>(&self.client, &self.path, PatchKind::Merge, &change)
+            .await
+            .map(drop)?)
+    }
+
+    /// The chart may be gone, and an older definition has no status.
+    async fn report(&self, error: Option<&anyhow::Error>) {
+        let conditions = match error {
+            Some(error) => {
+                json!([{"type": "Failed", "status": "True", "reason": "HelmFailed", "message": format!("{error:#}")}])
+            }
+            None => json!([{"type": "Failed", "status": "False"}]),
+        };
+        if self.chart["status"]["conditions"] != conditions {
+            let (path, change) =
+                (format!("{}/status", self.path), json!({"status": {"conditions": conditions}}));
+            let _ = rest::patch::<Value>(&self.client, &path, PatchKind::Merge, &change).await;
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! What a k3s server has without asking.
+
+use std::path::{Path, PathBuf};
+
+use super::keys::Keys;
+use super::{CONFIG, DATA_DIR};
+use crate::cluster_file::Flags;
+use crate::{Record, Role, Values};
+
+const FIELD: &str = "k3s's default";
+const RANGES: [(&str, &str); 2] =
+    [("cluster-cidr", "10.42.0.0/16"), ("service-cluster-ip-range", "10.43.0.0/16")];
+
+pub(super) fn add(keys: &Keys, flags: &mut Flags) {
+    add_ranges(flags);
+    add_kubeconfig(keys, flags);
+    judge_disabled(keys, flags);
+    if keys.disables("local-storage") {
+        flags.add_own(keys.field("disable"), "no-local-volumes", "true");
+    }
+    let is_real = is_real_host(flags);
+    for (name, is_wanted) in [
+        ("ingress", is_real && !keys.disables("traefik")),
+        (
+            "load-balancer-on-nodes",
+            is_real && !keys.disables("servicelb") && !flags.has("load-balancer-pool"),
+        ),
+        ("local-path-class", !flags.has("no-local-volumes")),
+        ("helm-charts", !keys.is_on("disable-helm-controller")),
+    ] {
+        flags.add_own(FIELD, name, &is_wanted.to_string());
+    }
+    if let Some(directory) = keys.get("data-dir").or(is_root().then_some(DATA_DIR)) {
+        flags.add_own(FIELD, "manifests", &format!("{directory}/server/manifests"));
+    }
+}
+
+fn is_root() -> bool {
+    rustix::process::geteuid().is_root()
+}
+
+/// True if pods run, and the server may use the host's ports.
+pub(super) fn is_real_host(flags: &Flags) -> bool {
+    is_root() && !matches!(flags.value("runtime"), Some("hollow" | "none"))
+}
+
+pub(super) fn data_dir(flags: &Flags) -> PathBuf {
+    let mut values = Values::default();
+    flags
+        .value("data-dir")
+        .iter()
+        .for_each(|path| values.set("data-dir", crate::kinds::Kind::Directory, path));
+    Record { role: Role::Server, values }.data_dir().unwrap_or_default()
+}
+
+/// A cluster that has run keeps its ranges, and a server that joins learns that of the pods.
+fn add_ranges(flags: &mut Flags) {
+    let path = data_dir(flags);
+    let former =
+        Record::last_written(&path).filter(|_| local::data_dir::node_name(&path).is_some());
+    for (name, usual) in RANGES {
+        let is_open = !flags.has(name) && (name != "cluster-cidr" || !flags.has("server"));
+        let range = former.as_ref().map_or(Some(usual), |former| former.values.get(name));
+        range.iter().filter(|_| is_open).for_each(|range| flags.add_own(FIELD, name, range));
+    }
+}
+
+/// Only the host's own cluster takes k3s's place.
+fn add_kubeconfig(keys: &Keys, flags: &mut Flags) {
+    if flags.has("write-kubeconfig") {
+        return;
+    }
+    let is_of_host = data_dir(flags) == Path::new(local::data_dir::OF_ROOT);
+    if is_root() && (is_of_host || keys.file.as_deref() == Some(Path::new(CONFIG))) {
+        flags.add_own(
+            FIELD,
+            "write-kubeconfig",
+            &Path::new(CONFIG).with_file_name("k3s.yaml").to_string_lossy(),
+        );
+    } else if flags.has("write-kubeconfig-mode") || flags.has("write-kubeconfig-group") {
+        flags.remarks.push("other users cannot enter the data directory; name a file for them with write-kubeconfig".to_owned());
+    }
+}
+
+fn judge_disabled(keys: &Keys, flags: &mut Flags) {
+    let names = keys.values("disable").iter().flat_map(|list| list.split(',')).map(str::trim);
+    for name in names.filter(|name| !name.is_empty()) {
+        let field = format!("{} {name}", keys.field("disable"));
+        match name {
+            "traefik" | "servicelb" | "local-storage" => {}
+            "coredns" => flags.remarks.push(format!(
+                "{field}: the built-in DNS serves until your own server's Service kube-dns has a selector"
+            )),
+            // The built-in metrics give way to the APIService of another server.
+            "metrics-server" | "runtimes" | "ccm" | "rolebindings" => flags.findings.ignore(field),
+            _ => flags.findings.refuse(field, format!("k3s has no such add-on; the file {name}.yaml.skip hides a manifest")),
+        }
+    }
+}

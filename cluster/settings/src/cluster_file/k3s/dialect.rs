@@ -1,0 +1,109 @@
+//! The part of a command line that is in k3s's dialect.
+
+use std::path::Path;
+
+use local::exit::Usage;
+
+use super::keys::Keys;
+use super::table;
+use super::translation::{add_keys, translate};
+use crate::cluster_file::Resolved;
+use crate::kinds::Kind;
+use crate::{Role, Values};
+
+const FILE_VARIABLE: &str = "K3S_CONFIG_FILE";
+
+pub struct Dialect {
+    role: Role,
+    keys: Keys,
+    /// The file, if the variable has named it.
+    of_variable: Option<String>,
+}
+
+impl Dialect {
+    /// Takes the flags that only k3s has.
+    pub fn take(role: Role, given: &mut Values) -> Self {
+        let is_cni = given.get("flannel-backend") == Some("none");
+        let is_taken =
+            |name: &&str| table::is_spelling(name) || is_cni && *name == "flannel-backend";
+        let names = Vec::from_iter(given.names().filter(is_taken).map(str::to_owned));
+        let flags = names.into_iter().flat_map(|name| {
+            given
+                .take(&name)
+                .unwrap_or_default()
+                .into_iter()
+                .map(move |value| (name.clone(), value))
+        });
+        Self { role, keys: Keys::of_flags(flags), of_variable: None }
+    }
+
+    fn is_of_host(&self) -> bool {
+        matches!(self.role, Role::Server | Role::Agent)
+    }
+
+    pub fn file_of_variable(&mut self) -> Option<String> {
+        let file =
+            std::path::absolute(std::env::var_os(FILE_VARIABLE).filter(|_| self.is_of_host())?);
+        self.of_variable = Some(file.ok()?.display().to_string());
+        self.of_variable.clone()
+    }
+
+    pub fn read_file(&mut self, file: &Path, text: &str) -> Result<(), Usage> {
+        if !self.is_of_host() {
+            let file = file.display();
+            return Err(Usage(format!(
+                "{file} is k3s's config.yaml; give it to `coracle server` or `coracle agent`"
+            )));
+        }
+        self.keys
+            .add_below(Keys::of_file(file, text).map_err(|refusals| Usage(refusals.to_string()))?);
+        Ok(())
+    }
+
+    pub fn resolve(mut self, resolved: &mut Resolved) -> Result<(), Usage> {
+        if !self.is_of_host() {
+            return Ok(());
+        }
+        let is_spoken = !self.keys.is_empty() || self.keys.file.is_some();
+        let variables = self.variables(resolved, is_spoken);
+        let command = self.role.command();
+        for (key, _, values) in variables.iter() {
+            if let Some(flag) = crate::flags::find(&command, key).filter(|_| key != "data-dir") {
+                resolved.of_variables.add(flag, &values[0], Path::new("."));
+            }
+        }
+        let has_directory = variables.has("data-dir");
+        self.keys.add_below(variables);
+        if is_spoken || !self.keys.is_empty() {
+            resolved.add_below("", Path::new("."), |flags| match is_spoken {
+                true => translate(&self.keys, flags),
+                false => add_keys(&self.keys, flags),
+            })?;
+        }
+        let directory = resolved.record.values.get("data-dir").filter(|_| has_directory);
+        for (name, kind, value) in [
+            ("data-dir", Kind::Directory, directory),
+            ("config", Kind::Input, self.of_variable.as_deref()),
+        ] {
+            value.iter().for_each(|value| resolved.of_variables.set(name, kind, value));
+        }
+        Ok(())
+    }
+
+    /// Those that nothing overrides. By themselves they change no cluster that exists: a shell may have them for k3s.
+    fn variables(&self, resolved: &Resolved, is_spoken: bool) -> Keys {
+        let mut variables = Keys::of_variables(|name| std::env::var(name).ok());
+        let (mut values, directory) = (resolved.record.values.clone(), resolved.record.data_dir());
+        values.overlay(values.left_to_environment(&self.role.command()));
+        let has_run = directory.is_ok_and(|path| {
+            local::data_dir::is_server(&path) || local::data_dir::is_agent(&path)
+        });
+        let is_open = |key: &str| !values.has(key) && !self.keys.has(key);
+        variables.retain(|key| match key {
+            _ if !is_spoken && (has_run || key == "data-dir" || table::is_spelling(key)) => false,
+            "token" | "token-file" => is_open("token") && is_open("token-file"),
+            _ => is_open(key),
+        });
+        variables
+    }
+}

@@ -1,0 +1,21 @@
+//! k3s's dialect: `config.yaml` with its folder, its variables, and the flags that only it has.
+//!
+//! Its file, or one of those flags, also brings what a k3s host has without asking. Flags win over the file, and
+//! the file over variables.
+
+mod backups;
+mod defaults;
+mod dialect;
+mod keys;
+mod table;
+#[cfg(test)]
+mod tests;
+mod translation;
+
+pub(super) use self::dialect::Dialect;
+pub use self::keys::{Keys, is_its_file};
+pub use self::table::{augment, is_spelling};
+pub use self::translation::translate;
+
+pub const CONFIG: &str = "/etc/rancher/k3s/config.yaml";
+pub const DATA_DIR: &str = "/var/lib/rancher/k3s";

@@ -1,0 +1,120 @@
+use std::path::Path;
+
+use super::table::{self, Rule};
+use crate::cluster_file::{Resolved, resolve};
+use crate::{Role, Values};
+
+/// The settings of a simulated host with these files and flags.
+fn read(role: Role, files: &[(&str, &str)], flags: &[&str]) -> Result<Resolved, String> {
+    let root = tempfile::tempdir().expect("a directory");
+    std::fs::create_dir(root.path().join("config.yaml.d")).expect("a directory");
+    for (name, text) in files {
+        std::fs::write(root.path().join(name), text).expect("written");
+    }
+    let file = files.first().map(|(name, _)| format!("--config={name}"));
+    let own =
+        flags.iter().chain(&["--runtime=hollow", "--data-dir=data"]).map(|flag| (*flag).to_owned());
+    let given = Values::read(&role.command(), &Vec::from_iter(own.chain(file)), root.path());
+    resolve(role, given.expect("known flags"), root.path()).map_err(|usage| usage.0)
+}
+
+fn words(role: Role, text: &str) -> Vec<String> {
+    let resolved = read(role, &[("config.yaml", text)], &[]).expect(text);
+    resolved.record.check().expect(text);
+    resolved.record.values.words()
+}
+
+#[test]
+fn keys_become_settings() {
+    for (text, present, absent) in [
+        ("cluster-init: true", "--service-cluster-ip-range=10.43.0.0/16", "--cluster-init"),
+        ("service-cidr: 10.9.0.0/16", "--service-cluster-ip-range=10.9.0.0/16", "10.43."),
+        ("secrets-encryption: true", "--encrypt-secrets", "--secrets"),
+        ("secrets-encryption: false", "--local-path-class", "--encrypt"),
+        ("disable: traefik,local-storage", "--no-local-volumes", "--local-path-class"),
+        ("disable-helm-controller: true", "--cluster-cidr=10.42.0.0/16", "--helm-charts"),
+        ("write-kubeconfig-mode: 0640", "--write-kubeconfig-mode=0640", "416"),
+        (
+            "flannel-backend: none\ndisable-network-policy: true",
+            "--cni-conf-dir=/etc/cni/net.d",
+            "--flannel",
+        ),
+        ("node-ip: 192.0.2.1,2001:db8::1", "--advertise-address=192.0.2.1", "2001"),
+        ("kubelet-arg: [max-pods=7]", "--max-pods=7", "--kubelet-arg"),
+        ("datastore-endpoint: https://a:2379", "--etcd-servers=https://a:2379", "--backup"),
+        (
+            "etcd-s3: true\netcd-s3-bucket: b\netcd-s3-folder: f/",
+            "--backup-repository=s3://b/f/coracle",
+            "--etcd-s3",
+        ),
+        ("etcd-snapshot-retention: 3\netcd-disable-snapshots: true", "--helm-charts", "--backup"),
+        ("server: https://a:6443", "--server=https://a:6443", "--cluster-cidr"),
+    ] {
+        let all = words(Role::Server, text);
+        assert!(all.iter().any(|word| word == present), "{text}: {all:?}");
+        assert!(all.iter().all(|word| !word.contains(absent)), "{text}: {all:?}");
+    }
+    let all =
+        words(Role::Agent, "node-ip: 192.0.2.1\nnode-label: [a=b]\ntls-san: x\ndisable: traefik");
+    assert!(
+        all.contains(&"--node-labels=a=b".to_owned()) && !all.concat().contains("helm"),
+        "{all:?}"
+    );
+}
+
+#[test]
+fn the_folder_follows_the_file_and_flags_win() {
+    let files = [
+        ("config.yaml", "tls-san: [a]\nnode-name: one\nhttps-listen-port: 1\ncluster-domain: x"),
+        ("config.yaml.d/2.yaml", "tls-san+: c\nnode-name: three"),
+        ("config.yaml.d/1.yaml", "tls-san+: [b]\nnode-name: two"),
+        ("config.yaml.d/notes.txt", "node-name: none"),
+    ];
+    let resolved = read(Role::Server, &files, &["--https-listen-port=2", "--cluster-domain=y"])
+        .expect("valid");
+    let all = resolved.record.values.words();
+    for word in ["--tls-san=a,b,c", "--node-name=three", "--secure-port=2", "--cluster-domain=y"] {
+        assert!(all.iter().any(|one| one == word), "{word}: {all:?}");
+    }
+}
+
+#[test]
+fn all_refusals_come_at_once_and_quote_no_secret() {
+    let text = "docker: true\ntls-sam: a\ndisable: [foo]\ndatastore-endpoint: postgres://u:hunter2@db\nvpn-auth: hunter2\n\
+                cluster-init: yes please";
+    let error = read(Role::Server, &[("config.yaml", text)], &[]).expect_err("refused");
+    for part in [
+        "6 settings",
+        "cri-dockerd",
+        "write tls-san",
+        "foo.yaml.skip",
+        "coracle import",
+        "true or false",
+    ] {
+        assert!(error.contains(part), "{part}: {error}");
+    }
+    assert!(!error.contains("hunter2"), "{error}");
+    assert!(
+        read(Role::Up, &[("config.yaml", text)], &[])
+            .expect_err("refused")
+            .contains("coracle server")
+    );
+}
+
+#[test]
+fn only_its_own_spellings_bring_its_defaults() {
+    let has_defaults =
+        |flags| read(Role::Server, &[], flags).expect("valid").record.values.has("helm-charts");
+    assert!(has_defaults(&["--cluster-init"]) && has_defaults(&["--disable", "traefik"]));
+    assert!(!has_defaults(&["--tls-san=a", "--node-external-ip=192.0.2.1"]));
+}
+
+#[test]
+fn every_key_leads_to_a_flag_that_exists() {
+    let command = Role::Server.command();
+    for key in table::names() {
+        let name = if let Some(Rule::As(name)) = table::rule(key) { name } else { key };
+        assert!(crate::flags::find(&command, name).is_some(), "{key}");
+    }
+    assert!(!super::is_its_file("kind: Cluster\ntoken: a", Path::new("a")));
+}

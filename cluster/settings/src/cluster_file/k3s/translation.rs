@@ -1,0 +1,132 @@
+//! The settings that k3s's keys stand for.
+
+use super::keys::Keys;
+use super::table::{self, Rule};
+use super::{backups, defaults};
+use crate::Role;
+use crate::cluster_file::{Flags, Part};
+use crate::flags::name_and_value;
+
+const CNI_CONFIGS: &str = "/etc/cni/net.d";
+/// Of the keys that are read together, those that mean something to an agent.
+const OF_AGENTS: [&str; 3] = ["data-dir", "debug", "flannel-backend"];
+
+/// Adds the keys, and what a k3s host has without them.
+pub fn translate(keys: &Keys, flags: &mut Flags) {
+    add_keys(keys, flags);
+    // k3s's own files stay as they are, for the way back.
+    if let Some(directory) = keys.get("data-dir") {
+        flags.add_own(keys.field("data-dir"), "data-dir", &format!("{directory}/coracle"));
+    }
+    if keys.is_on("debug") {
+        flags.add_own(keys.field("debug"), "log-level", "debug");
+    }
+    add_network(keys, flags);
+    if flags.role == Role::Server {
+        add_store(keys, flags);
+        backups::add(keys, flags);
+        defaults::add(keys, flags);
+    }
+}
+
+/// Adds the keys that stand for themselves.
+pub(super) fn add_keys(keys: &Keys, flags: &mut Flags) {
+    flags.remarks.extend_from_slice(&keys.warnings);
+    for (key, field, values) in keys.iter() {
+        if table::is_switch(key) && values.iter().any(|value| value != "true" && value != "false") {
+            flags.findings.refuse(field, "true or false is expected");
+            continue;
+        }
+        let values = values.iter().filter(|value| !value.is_empty());
+        match table::rule(key) {
+            None => unknown(key, field, flags),
+            Some(Rule::Same) => values.for_each(|value| add_same(keys, key, value, flags)),
+            Some(Rule::As(name)) => values.for_each(|value| flags.add_own(field, name, value)),
+            Some(Rule::Combined) if flags.role == Role::Server || OF_AGENTS.contains(&key) => {}
+            Some(Rule::Combined | Rule::Needless) => flags.findings.ignore(field),
+            Some(Rule::Refused(usual, way_out)) => {
+                if values.into_iter().any(|value| usual.split(' ').all(|usual| usual != value)) {
+                    flags.findings.refuse(field, way_out);
+                }
+            }
+        }
+    }
+}
+
+fn unknown(key: &str, field: &str, flags: &mut Flags) {
+    let reason = match table::names().find(|name| findings::is_misspelling(key, name)) {
+        Some(name) => format!("unknown key; write {name}"),
+        None if flags.find(key).is_some() => format!("k3s has no such key; give the flag --{key}"),
+        None => "unknown key; check its spelling".to_owned(),
+    };
+    flags.findings.refuse(field, reason);
+}
+
+fn add_same(keys: &Keys, key: &str, value: &str, flags: &mut Flags) {
+    let field = keys.field(key);
+    match key {
+        // A dual-stack node finds its second address on the interface of the first.
+        "node-ip" | "cluster-dns" => {
+            flags.add(field, key, value.split(',').next().unwrap_or(value))
+        }
+        // k3s advertises the external address; here agents learn it from the server.
+        "advertise-address" if keys.has("node-ip") => flags.add(field, "tls-san", value),
+        "advertise-address" if keys.values("node-external-ip").iter().any(|own| own == value) => {}
+        "token-file" if keys.get("token").is_some() => flags.findings.ignore(field),
+        _ => flags.add(field, key, value),
+    }
+}
+
+fn add_network(keys: &Keys, flags: &mut Flags) {
+    let field = keys.field("flannel-backend");
+    match keys.get("flannel-backend") {
+        Some("none") => flags.add_own(field, "cni-conf-dir", CNI_CONFIGS),
+        Some(backend) => flags.add_own(field, "flannel-backend", backend),
+        None => {}
+    }
+    if flags.role != Role::Server {
+        return;
+    }
+    if keys.get("flannel-backend") == Some("none") {
+        flags.remarks.push(format!(
+            "{field}: agents do not learn it from a server; start them with --cni-conf-dir"
+        ));
+    }
+    if keys.is_on("disable-network-policy") && !flags.has("cni-conf-dir") {
+        let reason = "NetworkPolicies are always enforced; delete those that should not count, and leave the key out";
+        flags.findings.refuse(keys.field("disable-network-policy"), reason);
+    }
+    let is_wireguard =
+        flags.value("flannel-backend").is_some_and(|name| name.starts_with("wireguard"));
+    if keys.is_on("flannel-external-ip") && !is_wireguard {
+        let reason =
+            "only WireGuard uses external addresses; set flannel-backend: wireguard-native";
+        flags.findings.refuse(keys.field("flannel-external-ip"), reason);
+    }
+}
+
+fn add_store(keys: &Keys, flags: &mut Flags) {
+    if keys.is_on("disable-agent") {
+        flags.add_own(keys.field("disable-agent"), "runtime", "none");
+    }
+    for (name, value) in keys.values("etcd-arg").iter().map(|text| name_and_value(text)) {
+        let field = format!("{} {name}", keys.field("etcd-arg"));
+        flags.add_argument(&field, Part::Store, name, value);
+    }
+    let field = keys.field("datastore-endpoint");
+    match keys.get("datastore-endpoint") {
+        None => {}
+        // A refusal by the flag's parser would quote the password.
+        Some(urls) if urls.starts_with("http") && !urls.contains('@') => {
+            flags.add_own(field, "etcd-servers", urls);
+            for ending in ["cafile", "certfile", "keyfile"] {
+                let key = format!("datastore-{ending}");
+                keys.get(&key).iter().for_each(|file| flags.add_own(keys.field(&key), &format!("etcd-{ending}"), file));
+            }
+        }
+        Some(_) => flags.findings.refuse(
+            field,
+            "the store is built in, or an etcd; move the data with `coracle import --from k3s`, and leave the key out",
+        ),
+    }
+}

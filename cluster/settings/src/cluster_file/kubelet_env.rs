@@ -1,0 +1,47 @@
+//! The kubelet's flags in files of variables, as kubeadm's `kubeadm-flags.env` and `/etc/default/kubelet`.
+
+use std::path::Path;
+
+use local::exit::Usage;
+
+use super::flags::Flags;
+use super::parts::Part;
+use super::sources::Resolved;
+use crate::flags::{assignments, named_values};
+
+/// The flags in the variables `KUBELET_*_ARGS`.
+pub fn kubelet_arguments(text: &str) -> Vec<(String, String)> {
+    let mut all = assignments(text);
+    all.retain(|name, _| name.starts_with("KUBELET_") && name.ends_with("_ARGS"));
+    // Extra arguments come last, and win.
+    named_values(all.values().rev().flat_map(|value| value.split_whitespace()))
+}
+
+impl Resolved {
+    /// A later file wins, and a missing one is empty. People edit these files and expect an effect, so a value that
+    /// a flag of the process would override is refused.
+    pub(super) fn add_kubelet_env(&mut self, files: &[String]) -> Result<(), Usage> {
+        let mut all = Vec::<(String, String, String)>::new();
+        for file in files.iter().filter(|file| Path::new(file).exists()) {
+            let text = base::textfile::read(Path::new(file));
+            for (name, value) in
+                kubelet_arguments(&text.map_err(|error| Usage(base::error::chain(&error)))?)
+            {
+                all.retain(|(_, other, _)| *other != name);
+                all.push((format!("{file}: --{name}"), name, value));
+            }
+        }
+        self.add_below("", Path::new("/"), |flags: &mut Flags| {
+            for (field, name, value) in &all {
+                let is_added = name == "node-labels" || name == "register-with-taints";
+                match flags.value(name).filter(|own| own != value && !is_added).map(str::to_owned) {
+                    Some(own) => flags.findings.refuse(
+                        field,
+                        format!("the service was set up with {own}; give that value, or set the host up again"),
+                    ),
+                    None => flags.add_argument(field, Part::Kubelet, name, value),
+                }
+            }
+        })
+    }
+}

@@ -1,0 +1,143 @@
+//! The settings of a server's own files: its further kubeconfig, its scheduled backups, its disk for volumes.
+
+use std::num::NonZeroUsize;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::Path;
+
+use anyhow::{Context, bail, ensure};
+use local::data_dir::Entry;
+use local::files::{self, cannot};
+use objects::schedule::Schedule;
+
+use crate::kinds::{Directory, Output, Secret};
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct KubeconfigOutput {
+    /// Keep a copy of the administrator's kubeconfig in this file
+    #[arg(long, value_name = "FILE")]
+    write_kubeconfig: Option<Output>,
+    /// Permissions of the administrator's kubeconfig and its copy, in octal [default: 600]
+    #[arg(long, value_name = "MODE", value_parser = mode)]
+    write_kubeconfig_mode: Option<u32>,
+    /// Group that owns them, by name or number
+    #[arg(long, value_name = "GROUP")]
+    write_kubeconfig_group: Option<String>,
+}
+
+fn mode(text: &str) -> Result<u32, &'static str> {
+    let mode = u32::from_str_radix(text.trim_start_matches("0o"), 8).ok();
+    mode.filter(|mode| *mode <= 0o777).ok_or("octal permissions such as 644 are expected")
+}
+
+impl KubeconfigOutput {
+    /// Brings the copy, the mode and the group up to date.
+    pub fn refresh(&self, admin: &Path) -> anyhow::Result<()> {
+        let group = self.write_kubeconfig_group.as_deref().map(group_id).transpose()?;
+        let copy = self.write_kubeconfig.as_deref();
+        if let Some(copy) = copy {
+            let (text, parent) = (base::textfile::read(admin)?, files::parent(copy));
+            if std::fs::read_to_string(copy).ok().as_ref() != Some(&text) {
+                std::fs::create_dir_all(parent).with_context(cannot("create", parent))?;
+                files::write(copy, files::PRIVATE, text.as_bytes())?;
+            }
+        }
+        let mode = self.write_kubeconfig_mode.or(copy.map(|_| files::PRIVATE));
+        for path in copy.into_iter().chain([admin]) {
+            if group.is_some() {
+                std::os::unix::fs::chown(path, None, group)
+                    .with_context(cannot("give --write-kubeconfig-group to", path))?;
+            }
+            if let Some(mode) = mode {
+                std::fs::set_permissions(path, PermissionsExt::from_mode(mode))
+                    .with_context(cannot("give --write-kubeconfig-mode to", path))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn group_id(name: &str) -> anyhow::Result<u32> {
+    let named = || Some(nix::unistd::Group::from_name(name).ok()??.gid.as_raw());
+    let id = name.parse().ok().or_else(named);
+    id.with_context(|| format!("--write-kubeconfig-group: this host has no group {name:?}"))
+}
+
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct BackupSchedule {
+    /// Back up this server at the times of a cron expression, in UTC
+    #[arg(long, value_name = "CRON", requires = "backup_repository", value_parser = objects::schedule::parse)]
+    pub backup_schedule: Option<Schedule>,
+    /// Directory or s3://BUCKET/PREFIX below which each server has a repository, named after its node
+    #[arg(long, value_name = "DIR|URL", requires = "backup_schedule")]
+    pub backup_repository: Option<Directory>,
+    /// Number of scheduled backups to keep [default: 5]
+    #[arg(long, value_name = "N", requires = "backup_schedule")]
+    pub backup_keep: Option<NonZeroUsize>,
+    /// URL of the S3 service
+    #[arg(long, value_name = "URL", requires = "backup_schedule")]
+    pub backup_s3_endpoint: Option<String>,
+    /// Region of the bucket [default: us-east-1]
+    #[arg(long, value_name = "REGION", requires = "backup_schedule")]
+    pub backup_s3_region: Option<String>,
+    /// Id of the key for the bucket [default: $AWS_ACCESS_KEY_ID]
+    #[arg(long, value_name = "ID", requires = "backup_schedule")]
+    pub backup_s3_access_key: Option<Secret>,
+    /// Secret of that key; put it into the file of --config [default: $AWS_SECRET_ACCESS_KEY]
+    #[arg(long, value_name = "SECRET", requires = "backup_schedule")]
+    pub backup_s3_secret_key: Option<Secret>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct VolumesPlace {
+    /// Keep local volumes in this directory; <data-dir>/volumes becomes a link to it
+    #[arg(long, value_name = "DIR")]
+    volumes_dir: Option<Directory>,
+}
+
+impl VolumesPlace {
+    /// Refuses if volumes lie elsewhere already.
+    pub fn link(&self, data_dir: &Path) -> anyhow::Result<()> {
+        let Some(target) = self.volumes_dir.as_deref() else { return Ok(()) };
+        let link = Entry::Volumes.at(data_dir);
+        if files::is_same(&link, target) {
+            return Ok(());
+        }
+        let (shown, wanted) = (link.display(), target.display());
+        match std::fs::read_link(&link) {
+            Ok(present) if present == target => {
+                bail!("--volumes-dir {wanted} is gone; mount or create it")
+            }
+            Ok(present) => bail!(
+                "--volumes-dir: {shown} leads to {}; move the volumes to {wanted}, and remove that link",
+                present.display()
+            ),
+            Err(_) => ensure!(
+                !link.exists() || std::fs::remove_dir(&link).is_ok(),
+                "--volumes-dir: {shown} has volumes; move them to {wanted}, or leave the setting out"
+            ),
+        }
+        let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(target);
+        made.with_context(cannot("create", target))?;
+        std::os::unix::fs::symlink(target, &link).with_context(cannot("create", &link))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn volumes_are_linked_once_and_never_hidden() -> anyhow::Result<()> {
+        let (data, disk) = (tempfile::tempdir()?, tempfile::tempdir()?);
+        let place =
+            |name: &str| VolumesPlace { volumes_dir: Some(Directory(disk.path().join(name))) };
+        std::fs::create_dir_all(data.path().join("volumes/pvc-1"))?;
+        assert!(place("a").link(data.path()).is_err());
+        std::fs::remove_dir(data.path().join("volumes/pvc-1"))?;
+        place("a").link(data.path())?;
+        place("a").link(data.path())?;
+        assert_eq!(std::fs::read_link(data.path().join("volumes"))?, disk.path().join("a"));
+        assert!(place("b").link(data.path()).is_err());
+        Ok(())
+    }
+}

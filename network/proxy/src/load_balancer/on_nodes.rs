@@ -1,0 +1,248 @@
+//! Load balancers at the nodes' own addresses, as k3s has them.
+//!
+//! The control plane only writes the statuses. Each node's proxy then serves the addresses in them, and nothing has
+//! to be announced.
+
+use std::collections::{BTreeSet, HashMap};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use client::Cache;
+use client::cache::Config as Selectors;
+use client::light::Node;
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+
+use super::allocator::{ON_NODES, RETRY_PAUSE, publish, watch};
+use crate::Notices;
+use crate::notices::{Fault, Reported};
+use crate::objects::{self, addresses, by_age, label, namespace, port_number};
+use crate::views::{EndpointSlice, Service};
+
+/// Once a node has this label, only those on which it is `true` serve.
+const ENABLED: &str = "svccontroller.k3s.cattle.io/enablelb";
+/// A Service with this label gets only the nodes that have the same.
+const POOL: &str = "svccontroller.k3s.cattle.io/lbpool";
+/// SSH, the store and the kubelet; WireGuard and VXLAN.
+const OF_HOSTS: [(&str, u16); 8] = [
+    ("TCP", 22),
+    ("TCP", 2379),
+    ("TCP", 2380),
+    ("TCP", 10250),
+    ("UDP", 51820),
+    ("UDP", 51821),
+    ("UDP", 8472),
+    ("UDP", 4789),
+];
+
+/// Further TCP ports that the cluster itself uses, each with its user.
+pub type Reserved = Vec<(u16, &'static str)>;
+
+/// Serves the Services without a `loadBalancerClass` until `stop`.
+pub async fn allocate_on_nodes(
+    client: kube::Client,
+    notices: Notices,
+    reserved: Reserved,
+    stop: CancellationToken,
+) {
+    // Its caches end with this call, also after a panic.
+    let stop = stop.child_token();
+    let _caches = stop.clone().drop_guard();
+    let wake = Arc::<Notify>::default();
+    let services = watch(&client, &wake, &stop);
+    let prune =
+        |node: &mut Node| (node.status.images, node.metadata.annotations) = (Vec::new(), None);
+    let nodes = Cache::start_pruned(
+        kube::Api::all(client.clone()),
+        Selectors::default(),
+        stop.clone(),
+        prune,
+    );
+    let nodes = objects::waking(nodes, &wake);
+    let (mut slices, mut reported) = (None::<Cache<EndpointSlice>>, Reported::default());
+    stop.run_until_cancelled(async { tokio::join!(services.synced(), nodes.synced()) }).await;
+    while !stop.is_cancelled() {
+        let mut all = by_age(&services);
+        all.retain(|service| service.spec.load_balancer_class.is_none());
+        if all.iter().any(|service| service.spec.is_external_traffic_local()) {
+            let cache = slices
+                .get_or_insert_with(|| objects::watch(&client, Selectors::default(), &wake, &stop));
+            stop.run_until_cancelled(cache.synced()).await;
+        }
+        let slices_of = |service: &Service| {
+            slices.iter().flat_map(|all| all.list_namespace(namespace(service))).collect()
+        };
+        let (assigned, faults) = assign(&all, &by_age(&nodes), &slices_of, &reserved);
+        reported.update(&notices, faults);
+        let mut is_done = true;
+        for (service, addresses) in all.iter().zip(&assigned).take_while(|_| !stop.is_cancelled()) {
+            is_done &= publish(&client, service, ON_NODES, addresses).await;
+        }
+        tokio::select! {
+            () = stop.cancelled() => {}
+            () = wake.notified() => {}
+            () = tokio::time::sleep(RETRY_PAUSE), if !is_done => {}
+        }
+    }
+}
+
+/// The addresses of each Service. Of two that want a port of a node, the older has it.
+fn assign(
+    services: &[Arc<Service>],
+    nodes: &[Arc<Node>],
+    slices_of: &dyn Fn(&Service) -> Vec<Arc<EndpointSlice>>,
+    reserved: &[(u16, &str)],
+) -> (Vec<Vec<IpAddr>>, Vec<Fault<Service>>) {
+    let is_chosen = nodes.iter().any(|node| label(&**node, ENABLED).is_some());
+    let (mut taken, mut faults) = (HashMap::<_, &Arc<Service>>::new(), Vec::new());
+    let assigned = services.iter().map(|service| {
+        let mut refuse = |message: String| {
+            faults.push(Fault { object: service.clone(), reason: "NoAddress", message });
+            Vec::new()
+        };
+        let ports = service.spec.ports.iter();
+        let ports = Vec::from_iter(ports.filter_map(|one| {
+            Some((one.protocol.as_deref().unwrap_or("TCP"), port_number(one.port)?))
+        }));
+        if let Some((port, user)) =
+            ports.iter().find_map(|port| Some((port.1, user_of(*port, reserved)?)))
+        {
+            return refuse(format!(
+                "the nodes' port {port} belongs to {user}; give the Service another"
+            ));
+        }
+        let mut own = Vec::from_iter(nodes.iter().map(|node| &**node).filter(|node| {
+            let is_in_pool =
+                label(&**service, POOL).is_none_or(|pool| label(*node, POOL) == Some(pool));
+            node.is_ready() && is_in_pool && (!is_chosen || label(*node, ENABLED) == Some("true"))
+        }));
+        let keys = |node: &Node| {
+            Vec::from_iter(ports.iter().map(|port| (node.metadata.name.clone(), *port)))
+        };
+        let holder = own
+            .iter()
+            .flat_map(|node| keys(node))
+            .find_map(|key| Some((key.1.1, *taken.get(&key)?)));
+        own.retain(|node| keys(node).iter().all(|key| !taken.contains_key(key)));
+        match (own.is_empty(), holder) {
+            (false, _) => {
+                taken.extend(own.iter().flat_map(|node| keys(node)).map(|key| (key, service)))
+            }
+            (true, Some((port, holder))) => {
+                let holder = client::ObjectKey::of(&**holder);
+                return refuse(format!(
+                    "the Service {holder} has the nodes' port {port}; give this one another"
+                ));
+            }
+            (true, None) => {
+                return refuse(format!("no ready node fits the labels {ENABLED} and {POOL}"));
+            }
+        }
+        if service.spec.is_external_traffic_local() {
+            let with_pods = nodes_with_endpoints(service, &slices_of(service));
+            own.retain(|node| {
+                node.metadata.name.as_ref().is_some_and(|name| with_pods.contains(name))
+            });
+        }
+        addresses_of(service, &own)
+    });
+    (assigned.collect(), faults)
+}
+
+fn user_of<'a>(port: (&str, u16), reserved: &[(u16, &'a str)]) -> Option<&'a str> {
+    let own = reserved.iter().find(|(number, _)| port == ("TCP", *number)).map(|(_, user)| *user);
+    own.or(OF_HOSTS.contains(&port).then_some("the hosts themselves"))
+}
+
+fn nodes_with_endpoints(service: &Service, slices: &[Arc<EndpointSlice>]) -> BTreeSet<String> {
+    let own = slices.iter().filter(|slice| {
+        label(&***slice, "kubernetes.io/service-name") == service.metadata.name.as_deref()
+    });
+    let ready =
+        own.flat_map(|slice| &slice.endpoints).filter(|one| one.conditions.ready != Some(false));
+    ready.filter_map(|one| one.node_name.as_deref().map(str::to_owned)).collect()
+}
+
+/// External addresses come first. The internal ones stay, since a NAT delivers its packets there.
+fn addresses_of(service: &Service, nodes: &[&Node]) -> Vec<IpAddr> {
+    let mut all = Vec::new();
+    for kind in ["ExternalIP", "InternalIP"] {
+        let own =
+            nodes.iter().flat_map(|node| &node.status.addresses).filter(|one| one.type_ == kind);
+        for address in addresses::<IpAddr>(own.map(|one| &one.address)) {
+            let family = if address.is_ipv4() { "IPv4" } else { "IPv6" };
+            if service.spec.ip_families.iter().any(|own| &**own == family)
+                && !all.contains(&address)
+            {
+                all.push(address);
+            }
+        }
+    }
+    all
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::objects::of;
+
+    fn node(number: u8, labels: Value, ready: &str) -> Arc<Node> {
+        let addresses =
+            [("InternalIP", format!("10.0.0.{number}")), ("InternalIP", format!("fd00::{number}"))];
+        let addresses = addresses.map(|(kind, address)| json!({"type": kind, "address": address}));
+        let status =
+            json!({"addresses": addresses, "conditions": [{"type": "Ready", "status": ready}]});
+        Arc::new(of(
+            json!({"metadata": {"name": format!("n{number}"), "labels": labels}, "status": status}),
+        ))
+    }
+
+    fn service(name: &str, port: u16, policy: &str, labels: Value) -> Arc<Service> {
+        let spec = json!({"ports": [{"port": port}], "ipFamilies": ["IPv4"], "externalTrafficPolicy": policy});
+        Arc::new(of(json!({"metadata": {"name": name, "labels": labels}, "spec": spec})))
+    }
+
+    fn outcome(services: &[Arc<Service>], nodes: &[Arc<Node>]) -> (Vec<String>, usize) {
+        let slice = json!({"metadata": {"labels": {"kubernetes.io/service-name": "local"}}, "endpoints": [{"nodeName": "n2"}]});
+        let (all, faults) =
+            assign(services, nodes, &|_| vec![Arc::new(of(slice.clone()))], &[(6443, "the API")]);
+        (all.iter().map(|own| format!("{own:?}")).collect(), faults.len())
+    }
+
+    #[test]
+    fn ready_nodes_serve_the_ports_that_are_free() {
+        let nodes =
+            [node(1, json!({}), "True"), node(2, json!({}), "True"), node(3, json!({}), "Unknown")];
+        let services = [
+            ("web", 80, ""),
+            ("late", 80, ""),
+            ("ssh", 22, ""),
+            ("api", 6443, ""),
+            ("local", 81, "Local"),
+        ];
+        let (all, faults) = outcome(
+            &services.map(|(name, port, policy)| service(name, port, policy, json!({}))),
+            &nodes,
+        );
+        assert_eq!(all, ["[10.0.0.1, 10.0.0.2]", "[]", "[]", "[]", "[10.0.0.2]"]);
+        assert_eq!(faults, 3);
+    }
+
+    #[test]
+    fn labels_choose_the_nodes_and_pools_share_a_port() {
+        let pool = |name| json!({ENABLED: "true", POOL: name});
+        let nodes =
+            [node(1, pool("a"), "True"), node(2, pool("b"), "True"), node(3, json!({}), "True")];
+        let services = [
+            service("a", 80, "", pool("a")),
+            service("b", 80, "", pool("b")),
+            service("c", 81, "", json!({})),
+        ];
+        assert_eq!(
+            outcome(&services, &nodes).0,
+            ["[10.0.0.1]", "[10.0.0.2]", "[10.0.0.1, 10.0.0.2]"]
+        );
+    }
+}
