@@ -24,12 +24,12 @@ fn secrets_classes_and_aliases_are_followed_and_an_address_is_shared() {
     kubectl(&cluster, "create service externalname to --external-name=a.default.svc.cluster.local");
     let login = "--annotation=nginx.ingress.kubernetes.io/auth-type=basic \
         --annotation=nginx.ingress.kubernetes.io/auth-secret=users";
-    kubectl(&cluster, &format!("create ingress a --class=nginx --rule=a.test/*=to:81 {login}"));
-    event(&cluster, "there is no IngressClass \"nginx\"");
+    kubectl(&cluster, &format!("create ingress a --class=other --rule=a.test/*=to:81 {login}"));
+    event(&cluster, "there is no IngressClass \"other\"");
     let class = json!({
         "apiVersion": "networking.k8s.io/v1",
         "kind": "IngressClass",
-        "metadata": {"name": "nginx"},
+        "metadata": {"name": "other"},
         "spec": {"controller": "coracle.local/ingress"},
     });
     cluster.kubectl_with(&["apply", "-f", "-"], &class.to_string()).ok();

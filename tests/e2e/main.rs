@@ -42,6 +42,7 @@ mod local_registry;
 mod local_volumes;
 mod machine;
 mod manual;
+mod moving;
 mod nested_volumes;
 mod network_guards;
 mod node_features;

@@ -187,6 +187,9 @@ impl Record {
     /// objects and drop fields.
     pub fn keeping_version(&self, data_dir: &Path) -> anyhow::Result<Self> {
         let (mut record, former) = (self.clone(), Self::former_version(data_dir));
+        if Entry::Imported.at(data_dir).exists() && !Entry::Settings.at(data_dir).exists() {
+            return Ok(record); // Its first start.
+        }
         match (self.version(), former.unwrap_or(kubernetes::Minor::NEWEST)) {
             (Some(wanted), former) if wanted < former => anyhow::bail!(Usage(format!(
                 "this cluster has run as Kubernetes {former}, and cannot go back to {wanted}; create another with \

@@ -1,7 +1,6 @@
 """A host with its own /etc and /var/lib, and with upstream's kubelet and containerd."""
 
 import json
-import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -47,18 +46,21 @@ class Machine(Host):
         holder = self.launch("unshare --mount sh -ec", MOUNTS, name=f"{name}-mounts", cwd=self.home)
         holder.says("mounted")
         self._holder, self._started = holder.pid, list[Process]()
-        path = f"PATH={self.home}/bin:{programs.peers}:{os.environ['PATH']}"
-        self._shell = ["nsenter", f"--target={holder.pid}", "--mount", "--uts", "env", path, f"HOME={self.home}", "sh", "-ec"]
+        shell = self.home / "shell"
+        enter = f"nsenter --target={holder.pid} --mount --uts"
+        shell.write_text(f'#!/bin/sh\nHOME={self.home} PATH={self.home}/bin:{programs.peers}:$PATH exec {enter} sh -ec "$1"\n')
+        shell.chmod(0o755)
+        self._shell = shell
         lab.callback(self.power_off)
 
     def sh(self, line: str, stdin: str = "") -> str:
-        return self.run(*self._shell, line, stdin=stdin)
+        return self.run(self._shell, line, stdin=stdin)
 
     def write(self, path: str, text: str) -> None:
         self.sh(f"mkdir -p $(dirname {path}); cat >{path}", text)
 
     def start(self, name: str, line: str) -> Process:
-        self._started.append(self.launch(*self._shell, " ".join(line.split()), name=f"{self.name}-{name}"))
+        self._started.append(self.launch(self._shell, " ".join(line.split()), name=f"{self.name}-{name}"))
         return self._started[-1]
 
     def start_runtime(self, root: str, pods: str) -> None:

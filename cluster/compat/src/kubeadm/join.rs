@@ -149,7 +149,7 @@ impl Join {
         host.claim()?;
         process::stop(host)?;
         match host.is_system_wide {
-            true => super::node_files::write(&self.config, &kubelet)?,
+            true => super::node_files::write(host, &self.config, &kubelet)?,
             false => {
                 certs::write_public(&host.data_dir.join(KUBELET_CONFIG), yaml(&kubelet).as_bytes())?
             }

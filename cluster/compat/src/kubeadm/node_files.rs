@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use local::data_dir::Entry;
 use local::files::{self, cannot};
 use local::systemd::{self, Manager};
 use objects::fields::{items, text};
@@ -11,9 +12,11 @@ use serde_json::{Value, json};
 use settings::cluster_file::Flags;
 
 use super::config::{CLIENT_CA_FILE, Configuration, yaml};
+use super::host::Host;
 use super::translate;
 
 const MARK: &str = "# Written by Coracle's `init` or `join`; `reset` removes it.\n";
+const DIRECTORY: &str = "/var/lib/kubelet";
 const CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 /// Those of Debian's and Red Hat's packages.
@@ -57,7 +60,15 @@ pub fn command(config: &Configuration, further: &[String]) -> anyhow::Result<Vec
     Ok(words)
 }
 
-pub fn write(config: &Configuration, kubelet: &Value) -> anyhow::Result<()> {
+pub fn write(host: &Host, config: &Configuration, kubelet: &Value) -> anyhow::Result<()> {
+    // CSI drivers and device plug-ins look for the kubelet there too.
+    let own =
+        if config.is_server() { Entry::Kubelet.at(&host.data_dir) } else { host.data_dir.clone() };
+    files::private_directory(&own)?;
+    if fs::symlink_metadata(DIRECTORY).is_err() {
+        std::os::unix::fs::symlink(own, DIRECTORY)
+            .with_context(cannot("create", Path::new(DIRECTORY)))?;
+    }
     let role = if config.is_server() { settings::Role::Server } else { settings::Role::Agent };
     let flags = items(&config.node, "nodeRegistration.kubeletExtraArgs").iter();
     let flags = Vec::from_iter(
@@ -114,7 +125,7 @@ fn put(path: &Path, content: &str) -> anyhow::Result<()> {
 }
 
 /// Removes those that still have the mark.
-pub fn remove() -> anyhow::Result<()> {
+pub fn remove(host: &Host) -> anyhow::Result<()> {
     let is_ours = |path: &Path| fs::read_to_string(path).is_ok_and(|text| text.starts_with(MARK));
     let has_unit = is_ours(&unit_files("server")[1]) && systemd::is_running();
     if has_unit {
@@ -125,6 +136,9 @@ pub fn remove() -> anyhow::Result<()> {
         .flat_map(unit_files)
         .chain([CONFIG, FLAGS].map(PathBuf::from));
     all.filter(|path| is_ours(path)).try_for_each(|path| files::remove(&path))?;
+    if fs::read_link(DIRECTORY).is_ok_and(|target| target.starts_with(&host.data_dir)) {
+        files::remove(Path::new(DIRECTORY))?;
+    }
     files::remove(&Path::new(CNI_CONFIGS).join(run::node::cni_watch::FILE))?;
     if has_unit {
         Manager::System.call(&["daemon-reload"])?;

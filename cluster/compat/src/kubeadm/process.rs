@@ -48,7 +48,7 @@ pub fn start_server(host: &Host, config: &Configuration, words: &[String]) -> an
     host.import_authorities(config)?;
     stop(host)?;
     if host.is_system_wide {
-        super::node_files::write(config, &config.kubelet)?;
+        super::node_files::write(host, config, &config.kubelet)?;
     }
     let run_file = host.data_dir.join("run.json");
     // A killed server has left its own.

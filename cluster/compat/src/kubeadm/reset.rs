@@ -112,6 +112,8 @@ fn clean(host: &Host) -> anyhow::Result<()> {
             local::output::error_text(&error)
         );
     }
-    cluster(host)?.reset()?;
-    if host.is_system_wide { super::node_files::remove() } else { Ok(()) }
+    if host.is_system_wide {
+        super::node_files::remove(host)?;
+    }
+    cluster(host)?.reset()
 }

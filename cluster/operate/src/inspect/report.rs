@@ -301,6 +301,9 @@ impl Survey<'_, '_> {
         })?;
         self.pods(api, "", &events, &stops)?;
         self.each(api, "/apis/apps/v1/replicasets", |survey, set| survey.replica_set(&set))?;
+        self.each(api, "/apis/apiregistration.k8s.io/v1/apiservices", |survey, one| {
+            survey.api_service(&one)
+        })?;
         // The machine does not reach the node ports of isolated nodes.
         if !data_dir::is_isolated(self.path) {
             self.each(api, "/api/v1/services", |survey, service| survey.service(&service))?;
@@ -308,6 +311,18 @@ impl Survey<'_, '_> {
         self.each(api, "/apis/networking.k8s.io/v1/ingresses", |survey, ingress| {
             survey.ingress(&ingress, events.get(text(&ingress, "/metadata/uid")));
         })
+    }
+
+    fn api_service(&mut self, service: &Value) {
+        let (name, available) = (text(service, "/metadata/name"), condition(service, "Available"));
+        if available["status"] == "False" {
+            let mut message = format!("its API does not answer: {}", text(available, "/message"));
+            if service["spec"]["group"] == "metrics.k8s.io" {
+                message += "; delete it to have the built-in metrics";
+            }
+            let command = format!("{} describe apiservice {name}", self.commands.kubectl);
+            self.add(&format!("apiservice {name}"), text(available, "/reason"), &message, &command);
+        }
     }
 
     fn node(&mut self, node: &Value) {

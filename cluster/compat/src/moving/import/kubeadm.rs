@@ -17,7 +17,7 @@ use store::snapshot::Contents;
 use super::Arguments;
 use super::distribution::{Credentials, Distribution, Keys, Root, bundle, optional, public_keys};
 use super::stores::Place;
-use crate::kubeadm::config::{documents, texts};
+use crate::kubeadm::config::texts;
 
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
@@ -135,10 +135,16 @@ impl Kubeadm {
     }
 }
 
+fn static_pod(file: &Path) -> anyhow::Result<Option<Value>> {
+    let Some(source) = optional(file)? else { return Ok(None) };
+    let all =
+        settings::documents::decode_all(&source).with_context(|| file.display().to_string())?;
+    Ok(Some(all.into_iter().next().map(|first| first.object).unwrap_or_default()))
+}
+
 /// The flags of a static pod's first container; none without the file.
 fn flags_of(file: &Path) -> anyhow::Result<Named> {
-    let Some(source) = optional(file)? else { return Ok(Named::new()) };
-    let pod = documents(&source).with_context(|| file.display().to_string())?.swap_remove(0);
+    let Some(pod) = static_pod(file)? else { return Ok(Named::new()) };
     let container = &pod["spec"]["containers"][0];
     let mut flags =
         named_values(["command", "args"].into_iter().flat_map(|field| texts(container, field)));
@@ -295,9 +301,7 @@ impl Distribution for Kubeadm {
     }
 
     fn minor(&self) -> Option<u32> {
-        let source =
-            base::textfile::read(&self.root.at(MANIFESTS).join("kube-apiserver.yaml")).ok()?;
-        let pod = documents(&source).ok()?.swap_remove(0);
+        let pod = static_pod(&self.root.at(MANIFESTS).join("kube-apiserver.yaml")).ok()??;
         text(&pod["spec"]["containers"][0], "image").split(':').find_map(super::adaptation::minor)
     }
 

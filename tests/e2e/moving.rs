@@ -1,0 +1,120 @@
+//! Moves between distributions, k3s's folder of manifests, and agents behind NAT.
+//!
+//! Upstream's side is in `tests/trials/moving`. Here an export stands in for kubeadm's files.
+
+use std::fs;
+
+use tests::{Shell, eventually};
+
+const API: &str = "kind: Pod
+apiVersion: v1
+spec:
+  containers:
+  - image: registry.k8s.io/kube-apiserver:v1.35.2
+    command: [kube-apiserver, --client-ca-file=/pki/ca.crt, --tls-cert-file=/pki/apiserver.crt, --goaway-chance=0.01,
+      --service-account-key-file=/pki/sa.pub, --service-account-signing-key-file=/pki/sa.key, --tracing-config-file=/x,
+      --service-account-issuer=https://kubernetes.default.svc, --encryption-provider-config=/pki/encryption.yaml]
+";
+
+fn start(shell: &Shell, flags: &str) {
+    shell.ok(&format!("coracle server {flags} >log 2>&1 & until grep -q '^ready' log; do kill -0 $!; sleep 0.1; done"));
+}
+
+fn has(shell: &Shell, object: &str) -> bool {
+    !shell
+        .ok(&format!(
+            "kubectl --kubeconfig data/admin.kubeconfig get {object} --ignore-not-found -o name"
+        ))
+        .is_empty()
+}
+
+#[test]
+fn an_export_comes_back_with_objects_and_credentials_and_a_damaged_one_changes_nothing() {
+    let shell = Shell::new().with_data_dir("data");
+    start(
+        &shell,
+        "--runtime hollow --node-name one --encrypt-secrets --cluster-cidr 10.128.0.0/10",
+    );
+    let kubectl = |line: &str| shell.ok(&format!("kubectl --kubeconfig former.yaml {line}"));
+    shell.ok("cp data/admin.kubeconfig former.yaml");
+    kubectl("create secret generic password --from-literal word=ahoy");
+    kubectl("create deployment web --image web");
+    kubectl("-n kube-system create deployment coredns --image coredns");
+    kubectl("rollout status deployment/web");
+    let listing = "get secrets,deployments,replicasets,pods -o jsonpath={..metadata.uid}{..data}";
+    let (token, before) = (kubectl("create token default"), kubectl(listing));
+    shell.ok("mkdir -p host/etc/kubernetes/manifests; coracle export out; cp -a out/pki host; coracle rm");
+    fs::write(shell.home().join("host/etc/kubernetes/manifests/kube-apiserver.yaml"), API)
+        .expect("written");
+
+    let import = |flags: &str| {
+        format!(
+            "coracle import --from kubeadm --root host {flags} -- --runtime hollow --node-name one --cluster-cidr 10.128.0.0/10"
+        )
+    };
+    shell.refuses(&import("--snapshot out/etcd.db"), "--without NAME");
+    let import = |flags: &str| import(&format!("--without tracing-config-file {flags}"));
+    shell.ok("head -c 40000 out/etcd.db >short.db; mv host/pki/encryption.yaml .");
+    shell.refuses(&import("--snapshot out/etcd.db"), "encryption.yaml");
+    shell.ok("mv encryption.yaml host/pki");
+    shell.refuses(&import("--snapshot short.db"), "cannot import short.db");
+    let plan = shell.ok(&import("--snapshot out/etcd.db --dry-run"));
+    assert!(
+        plan.contains("deployments/kube-system/coredns")
+            && plan.contains("--kubernetes-version=1.35"),
+        "{plan}"
+    );
+    assert!(!shell.home().join("data").exists());
+
+    shell.ok(&import("--snapshot out/etcd.db --no-start"));
+    shell.ok(&import("--snapshot out/etcd.db"));
+    assert_eq!(kubectl(listing), before);
+    shell.ok(&format!("kubectl --server https://127.0.0.1:6443 --insecure-skip-tls-verify --token {token} auth whoami"));
+    assert!(!has(&shell, "-n kube-system deployment/coredns"));
+    shell.refuses(&import("--snapshot out/etcd.db"), "imported already");
+    assert!(shell.ok("coracle export again").contains("put back deployments/kube-system/coredns"));
+}
+
+#[test]
+fn k3s_file_brings_a_folder_that_is_pruned_and_scheduled_backups() {
+    let shell = Shell::new().with_data_dir("data");
+    let map = |name: &str| {
+        format!("---\n{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}}}\n")
+    };
+    let write = |name: &str, text: &str| fs::write(shell.home().join(name), text).expect("written");
+    shell.ok("mkdir folder; touch folder/hidden.yaml.skip");
+    write("folder/hidden.yaml", &map("hidden"));
+    write("folder/bad.yaml", &map("Bad_Name"));
+    write("folder/two.yaml", &(map("stays") + &map("leaves")));
+    write(
+        "config.yaml",
+        "write-kubeconfig: k3s.yaml\nwrite-kubeconfig-mode: 0640\netcd-snapshot-schedule-cron: '@every 10s'\n",
+    );
+    start(&shell, "--config config.yaml --runtime hollow --node-name one --manifests folder");
+    assert_eq!(shell.ok("stat -c %a k3s.yaml"), "640");
+    assert!(
+        has(&shell, "configmap/leaves")
+            && !has(&shell, "configmap/hidden")
+            && has(&shell, "crd/helmcharts.helm.cattle.io")
+    );
+    write("folder/two.yaml", &map("stays"));
+    eventually("the object is pruned", || !has(&shell, "configmap/leaves"));
+    assert!(has(&shell, "configmap/stays"));
+    eventually("a backup", || {
+        shell.run("coracle backup verify --repository data-backups/one").stdout.contains("intact")
+    });
+}
+
+#[test]
+fn logs_come_through_the_tunnel_of_an_agent_that_cannot_be_dialled() {
+    let shell = Shell::new().with_data_dir("data");
+    start(&shell, "--runtime none --node-name one");
+    let agent = "--server https://127.0.0.1:6443 --token-file data/agent-token --data-dir agent --runtime hollow";
+    shell.ok(&format!("coracle agent {agent} --node-name far --node-ip 203.0.113.9 --node-external-ip 203.0.113.10 >agent.log 2>&1 &"));
+    let kubectl = "kubectl --kubeconfig data/admin.kubeconfig";
+    let stats = format!("{kubectl} --request-timeout 5s get --raw /api/v1/nodes/far/proxy/healthz");
+    eventually("the kubelet answers", || shell.run(&stats).stdout == "ok");
+    assert!(shell.ok(&format!("{kubectl} get node far -o wide")).contains("203.0.113.10"));
+    shell.refuses(&format!("{kubectl} get --raw /coracle/v1/tunnel"), "certificate of a node");
+    shell.ok("coracle rm --data-dir agent");
+}
