@@ -16,6 +16,11 @@ spec:
       --service-account-issuer=https://kubernetes.default.svc, --encryption-provider-config=/pki/encryption.yaml]
 ";
 
+/// Its group begins as a key of kine's own does.
+const CHECKS: &str = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: checks.health.example.com},
+  spec: {group: health.example.com, scope: Namespaced, names: {kind: Check, plural: checks},
+    versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
+
 fn start(shell: &Shell, flags: &str) {
     shell.ok(&format!("coracle server {flags} >log 2>&1 & until grep -q '^ready' log; do kill -0 $!; sleep 0.1; done"));
 }
@@ -40,8 +45,18 @@ fn an_export_comes_back_with_objects_and_credentials_and_a_damaged_one_changes_n
     kubectl("create secret generic password --from-literal word=ahoy");
     kubectl("create deployment web --image web");
     kubectl("-n kube-system create deployment coredns --image coredns");
+    fs::write(shell.home().join("checks.yaml"), CHECKS).expect("written");
+    kubectl("apply -f checks.yaml");
+    kubectl("wait --for condition=Established -f checks.yaml");
+    fs::write(
+        shell.home().join("check.yaml"),
+        "{apiVersion: health.example.com/v1, kind: Check, metadata: {name: a}}",
+    )
+    .expect("written");
+    kubectl("create -f check.yaml");
     kubectl("rollout status deployment/web");
-    let listing = "get secrets,deployments,replicasets,pods -o jsonpath={..metadata.uid}{..data}";
+    let listing =
+        "get checks,secrets,deployments,replicasets,pods -o jsonpath={..metadata.uid}{..data}";
     let (token, before) = (kubectl("create token default"), kubectl(listing));
     shell.ok("mkdir -p host/etc/kubernetes/manifests; coracle export out; cp -a out/pki host; coracle rm");
     fs::write(shell.home().join("host/etc/kubernetes/manifests/kube-apiserver.yaml"), API)

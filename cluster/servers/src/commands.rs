@@ -36,9 +36,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
         "the nodes of {} are isolated, and a server would run their pods on this machine; start it with `coracle up`",
         data_dir.path().display()
     );
-    options.harden_in(data_dir.path())?;
-    options.network.follow_watched_directory();
-    options.tls_san.extend(settings::moved::Moved::recall(data_dir.path())?.names);
+    options.follow_host(data_dir.path())?;
     flags.volumes.link(data_dir.path())?;
     settings::cluster::service_ranges::recall(&mut options, data_dir.path())?;
     options.host.name = crate::life::name(options.node_name.as_deref(), data_dir.path())?;

@@ -15,9 +15,10 @@ const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
 /// The ending of a file that hides the manifest whose name it extends.
 pub const SKIP: &str = "skip";
 /// The add-ons that k3s writes into its own folder. Their work is built in.
-const OF_K3S: [&str; 7] = [
+const OF_K3S: [&str; 8] = [
     "ccm.yaml",
     "coredns.yaml",
+    "gateway-api-crd.yaml",
     "local-storage.yaml",
     "metrics-server",
     "rolebindings.yaml",
@@ -102,6 +103,13 @@ pub fn files(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(files_below(path, &[])?)
 }
 
+/// The same for `--manifests`.
+pub fn files_of_folder(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let mut all = files(folder)?;
+    all.retain(|file| !file.ancestors().any(is_of_k3s));
+    Ok(all)
+}
+
 /// `above` has the real paths of the directories that lead to this one.
 fn files_below(directory: &Path, above: &[PathBuf]) -> io::Result<Vec<PathBuf>> {
     let real = directory.canonicalize()?;
@@ -118,7 +126,7 @@ fn files_below(directory: &Path, above: &[PathBuf]) -> io::Result<Vec<PathBuf>> 
     let entries = std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.path()));
     let mut entries = entries.collect::<io::Result<Vec<_>>>()?;
     entries.retain(|path| !path.file_name().unwrap_or_default().to_string_lossy().starts_with('.'));
-    entries.retain(|path| !base::file::with_ending(path, SKIP).exists() && !is_of_k3s(path));
+    entries.retain(|path| !base::file::with_ending(path, SKIP).exists());
     entries.sort();
     let mut found = Vec::new();
     for path in entries {

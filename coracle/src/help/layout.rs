@@ -69,7 +69,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ("kubectl's context", "kubeconfig write-kubeconfig* merge-kubeconfig no-merge-kubeconfig"),
     (
         "Nodes and pods",
-        "nodes mount apply manifests helm-charts local-path-class volumes-dir kubelet-arg kubelet-config kubelet-env-file node-name node-label* node-taint* register-with-taints max-pods pod-max-pids pod-manifest-path \
+        "nodes mount apply manifests helm-charts no-helm-charts local-path-class volumes-dir kubelet-arg kubelet-config kubelet-env-file node-name node-label* node-taint* register-with-taints max-pods pod-max-pids pod-manifest-path \
          event-* streaming-* shutdown-* protect-kernel-defaults pod-logs-dir container-log* \
          enable-system-log-handler no-local-volumes system-reserved kube-reserved eviction-* fail-swap-on \
          swap-behavior allowed-unsafe-sysctls",

@@ -37,7 +37,25 @@ impl Cluster {
         token: Option<&str>,
         timeout: Duration,
     ) -> anyhow::Result<Self> {
-        let tls = Arc::new(certs::client_config_trusting(trust, None)?);
+        Self::with(server, (trust, None), token, timeout)
+    }
+
+    /// It repeats no request.
+    pub fn by_certificate(
+        server: &str,
+        authorities: &str,
+        pair: Option<&certs::Pair>,
+    ) -> anyhow::Result<Self> {
+        Self::with(server, (ServerTrust::Pem(authorities), pair), None, Duration::ZERO)
+    }
+
+    fn with(
+        server: &str,
+        (trust, pair): (ServerTrust, Option<&certs::Pair>),
+        token: Option<&str>,
+        timeout: Duration,
+    ) -> anyhow::Result<Self> {
+        let tls = Arc::new(certs::client_config_trusting(trust, pair)?);
         Self::new(timeout, || {
             client::https::client(server, tls.into(), token, "kubeadm").map_err(anyhow::Error::msg)
         })

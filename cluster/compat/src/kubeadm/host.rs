@@ -9,6 +9,7 @@ use anyhow::{Context, bail, ensure};
 use certs::cluster::{LeafSpec, Settings};
 use certs::{ClusterPki, HostNames};
 use local::data_dir::Entry;
+use settings::node::network::{CNI_CONFIGS, plug_in_configuration};
 
 use super::cluster::{Cluster, code};
 use super::config::{Configuration, texts};
@@ -91,6 +92,14 @@ impl Host {
                 format!("Port-{}", config.port()),
                 format!("cannot listen on {}: {error}", config.address()),
             ));
+        }
+        if let Some(file) =
+            plug_in_configuration(Path::new(CNI_CONFIGS)).filter(|_| self.is_system_wide)
+        {
+            eprintln!(
+                "warning: pods will use the plug-in of {}; delete that file if an earlier cluster has left it",
+                file.display()
+            );
         }
         let ignored = texts(&config.node, "nodeRegistration.ignorePreflightErrors");
         let mut fatal = Vec::new();

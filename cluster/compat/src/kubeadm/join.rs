@@ -7,10 +7,10 @@ use certs::{Credentials, Kubeconfig, ServerTrust};
 use local::data_dir::BOOTSTRAP_KUBECONFIG;
 use local::progress::Progress;
 use objects::fields::{flag, items, text};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::cluster::{Cluster, code};
-use super::config::{CLIENT_CA_FILE, Configuration, texts, yaml};
+use super::config::{Configuration, forget_client_ca, texts, yaml};
 use super::discovery::{Discovered, discover};
 use super::host::Host;
 use super::phases::{self, Phase};
@@ -133,10 +133,7 @@ impl Join {
         let (host, Discovered { server, authorities, token }) = (&self.host, &self.discovered);
         ensure!(!host.local_admin().exists(), "this host is a server; `reset` it first");
         let mut kubelet = self.cluster.document("kubelet-config", "kubelet")?;
-        // An agent has the authority in its own directory, and follows its rollover.
-        if text(&kubelet, "authentication.x509.clientCAFile") == CLIENT_CA_FILE {
-            kubelet["authentication"]["x509"] = json!({});
-        }
+        forget_client_ca(&mut kubelet);
         let (name, credentials) = ("bootstrap", Credentials::Token(token));
         let bootstrap = Kubeconfig {
             cluster: name,

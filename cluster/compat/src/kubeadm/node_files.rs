@@ -10,8 +10,9 @@ use local::systemd::{self, Manager};
 use objects::fields::{items, text};
 use serde_json::{Value, json};
 use settings::cluster_file::Flags;
+use settings::node::network::CNI_CONFIGS;
 
-use super::config::{CLIENT_CA_FILE, Configuration, yaml};
+use super::config::{Configuration, forget_client_ca, yaml};
 use super::host::Host;
 use super::translate;
 
@@ -21,7 +22,6 @@ const CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 /// Those of Debian's and Red Hat's packages.
 const EXTRA_FLAGS: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
-const CNI_CONFIGS: &str = "/etc/cni/net.d";
 const UNIT_DIRECTORIES: [&str; 3] =
     ["/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 
@@ -85,10 +85,7 @@ pub fn write(host: &Host, config: &Configuration, kubelet: &Value) -> anyhow::Re
 /// Without the fields that a server does without, which [`translate::command`] has warned of.
 fn usable(kubelet: &Value, role: settings::Role) -> Value {
     let mut document = kubelet.clone();
-    // The node has the authority in its own directory, and follows its rollover.
-    if text(kubelet, "authentication.x509.clientCAFile") == CLIENT_CA_FILE {
-        document["authentication"]["x509"] = json!({});
-    }
+    forget_client_ca(&mut document);
     let is_taken = |field: &String, value: &mut Value| {
         let mut flags = Flags::new(role, Path::new("/"));
         flags.add_kubelet_document("", json!({field: value}), Path::new(CONFIG));

@@ -11,9 +11,16 @@ use super::host::Host;
 use super::phases::{self, Phase};
 use super::process;
 
+const HOST_FILES: &str = "remove-host-files";
+
 pub const PHASES: &[Phase<Host>] = &[
     ("remove-etcd-member", "Leave the other servers, if this is one of several", leave),
     ("cleanup-node", "Stop the process and its pods, and delete the data directory", clean),
+    (
+        HOST_FILES,
+        "Remove the kubelet's files and the links to the data directory, but no data",
+        unlink,
+    ),
 ];
 
 #[derive(Debug, clap::Args)]
@@ -49,12 +56,15 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         println!("nothing to reset in {directory}");
         return Ok(());
     }
-    cluster(&host)?.require_no_disk()?;
+    let is_harmless = chosen.iter().all(|(name, ..)| *name == HOST_FILES);
+    if !is_harmless {
+        cluster(&host)?.require_no_disk()?;
+    }
     if arguments.dry_run {
         phases::describe(&chosen);
         return Ok(());
     }
-    if !arguments.force {
+    if !arguments.force && !is_harmless {
         local::output::confirm_deletion(&format!(
             "{directory}, with this host's store, keys and volumes"
         ))?;
@@ -112,8 +122,14 @@ fn clean(host: &Host) -> anyhow::Result<()> {
             local::output::error_text(&error)
         );
     }
+    unlink(host)?;
+    cluster(host)?.reset()
+}
+
+fn unlink(host: &Host) -> anyhow::Result<()> {
+    ensure!(!process::is_running(host), "the cluster runs; stop it first");
     if host.is_system_wide {
         super::node_files::remove(host)?;
     }
-    cluster(host)?.reset()
+    run::clean::eraser::remove_links(&host.data_dir)
 }

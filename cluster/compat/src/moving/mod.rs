@@ -8,6 +8,9 @@ mod export;
 mod import;
 mod objects;
 
+/// The EncryptionConfiguration, among the keys.
+const ENCRYPTION: &str = "encryption.yaml";
+
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// Move this host's stopped kubeadm or k3s node into Coracle, with objects, keys, settings, volumes and images

@@ -12,8 +12,8 @@ use store::snapshot::Contents;
 
 pub const REGISTRY: &str = "/registry/";
 /// Keys of an API server's own bookkeeping, which the next one makes anew.
-const BOOKKEEPING: [&str; 6] =
-    ["allocations/", "coracle/", "health", "masterleases/", "peerserverleases/", "ranges/"];
+const BOOKKEEPING: [&str; 5] =
+    ["allocations/", "coracle/", "masterleases/", "peerserverleases/", "ranges/"];
 
 pub struct Objects {
     pub contents: Contents,
@@ -25,6 +25,8 @@ impl Objects {
     pub fn new(contents: Contents, encryption: Option<Encryption>) -> anyhow::Result<Self> {
         let mut objects = Self { contents, encryption, runtime: local::wait::runtime()? };
         BOOKKEEPING.iter().for_each(|prefix| objects.remove_below(&format!("{REGISTRY}{prefix}")));
+        // kine's own. As a prefix it would also be that of groups.
+        objects.remove("health");
         ensure!(
             objects.get("namespaces/kube-system")?.is_some(),
             "it has no Kubernetes cluster under {REGISTRY}"
@@ -101,6 +103,24 @@ impl Objects {
             change(&mut object);
             if object != former {
                 self.put(&path, &object)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Changes the objects whose stored form has `mark`, without decoding the others.
+    pub fn edit_marked(&mut self, mark: &[u8], change: impl Fn(&mut Value)) -> anyhow::Result<()> {
+        let is_marked = |text: Bytes| text.windows(mark.len()).any(|part| part == mark);
+        let all = self.contents.below(REGISTRY.as_bytes());
+        for stored in
+            Vec::from_iter(all.filter(|one| self.clear_text(one).is_ok_and(is_marked)).cloned())
+        {
+            // One of no served kind may be unreadable.
+            let Ok(former) = self.decode(&stored) else { continue };
+            let mut object = former.clone();
+            change(&mut object);
+            if object != former {
+                self.put(&String::from_utf8_lossy(&stored.key[REGISTRY.len()..]), &object)?;
             }
         }
         Ok(())

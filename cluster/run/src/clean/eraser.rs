@@ -90,7 +90,7 @@ fn require_no_mounts(directory: &Path, is_expected: impl Fn(&Path) -> bool) -> a
 }
 
 /// Removes the links that `init` has made elsewhere, if they lead here.
-fn remove_links(directory: &Path) -> anyhow::Result<()> {
+pub fn remove_links(directory: &Path) -> anyhow::Result<()> {
     let leads_here = |target: PathBuf| files::is_same(files::parent(&target), directory);
     for link in fs::read_to_string(Entry::Links.at(directory)).unwrap_or_default().lines() {
         if fs::read_link(link).is_ok_and(leads_here) {

@@ -24,6 +24,8 @@ use crate::up::leading::{Work, under_lease};
 use crate::up::preload::Reporter;
 
 const PART: &str = "coracle-helm";
+const NO_CHART: &str =
+    "it has no effect, because no HelmChart has this name; delete it, or add the chart";
 const RETRY: Bounds = Bounds { base: Duration::from_secs(2), max: Duration::from_secs(120) };
 /// Interval at which the Secrets that a chart names are read again.
 const SECRETS_INTERVAL: Duration = Duration::from_secs(20);
@@ -91,12 +93,13 @@ impl Controller {
             }
             let all = reported.borrow_and_update().clone();
             let faults = all.iter().filter(|(key, _)| tasks.contains_key(key));
-            self.reporter.report(
-                PART,
-                faults.map(|(key, cause)| {
-                    Fault::new(&format!("HelmChart {key}"), "HelmFailed", cause)
-                }),
-            );
+            let faults = faults
+                .map(|(key, cause)| Fault::new(&format!("HelmChart {key}"), "HelmFailed", cause));
+            let lone = configs.list().into_iter().map(|config| ObjectKey::of(&*config));
+            let lone = lone
+                .filter(|key| !tasks.contains_key(key))
+                .map(|key| Fault::new(&format!("HelmChartConfig {key}"), "NoHelmChart", NO_CHART));
+            self.reporter.report(PART, faults.chain(lone));
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = wake.notified() => {}

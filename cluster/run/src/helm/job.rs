@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use settings::manifests::Manifest;
 
 use super::plan::Plan;
+use crate::kubelet::API_ENDPOINTS;
 use crate::manifests::{apply, client_of};
 
 const IMAGE: &str = "rancher/klipper-helm:v0.9.14-build20260309";
@@ -51,7 +52,8 @@ pub async fn run(
     });
     if !is_running {
         remove(&client, &path).await?;
-        let all = objects(&name, chart, plan, deadline)
+        let variables = variables(&client, chart).await?;
+        let all = objects(&name, chart, (plan, &variables), deadline)
             .map(|object| Manifest { file: "HelmChart".into(), object });
         apply(connector, &all, APPLY_TIMEOUT).await?;
     }
@@ -72,6 +74,28 @@ pub async fn run(
     Ok(())
 }
 
+/// The Job uses the server's proxies, except for the API. One for a pod network cannot rely on Services.
+async fn variables(client: &kube::Client, chart: &Value) -> kube::Result<Value> {
+    let mut all = vec![("HOME", "/tmp".to_owned())];
+    if flag(chart, "spec.bootstrap") {
+        let slice: Value = rest::get(client, API_ENDPOINTS).await?;
+        if let Some(address) = slice["endpoints"][0]["addresses"][0].as_str() {
+            all.push(("KUBERNETES_SERVICE_HOST", address.to_owned()));
+            all.push(("KUBERNETES_SERVICE_PORT", slice["ports"][0]["port"].to_string()));
+        }
+    }
+    let read = |name: &str| {
+        let value = std::env::var(name).or_else(|_| std::env::var(name.to_lowercase()));
+        value.ok().map(|value| value.replace('$', "$$"))
+    };
+    all.extend(
+        ["HTTP_PROXY", "HTTPS_PROXY"].into_iter().filter_map(|name| Some((name, read(name)?))),
+    );
+    let direct = read("NO_PROXY").unwrap_or_default();
+    all.push(("NO_PROXY", format!("$(KUBERNETES_SERVICE_HOST),.svc,{direct}")));
+    Ok(all.iter().map(|(name, value)| json!({"name": name, "value": value})).collect())
+}
+
 async fn remove(client: &kube::Client, path: &str) -> kube::Result<()> {
     match rest::delete(client, path, &json!({"propagationPolicy": "Background"})).await {
         Err(error) if rest::code(&error) == Some(404) => Ok(()),
@@ -88,7 +112,12 @@ fn outcome(job: &Value) -> Option<bool> {
     (has("Complete") || has("Failed")).then(|| has("Complete"))
 }
 
-fn objects(name: &str, chart: &Value, plan: &Plan, deadline: Duration) -> [Value; 4] {
+fn objects(
+    name: &str,
+    chart: &Value,
+    (plan, variables): (&Plan, &Value),
+    deadline: Duration,
+) -> [Value; 4] {
     let rbac = "rbac.authorization.k8s.io";
     let data: Value =
         plan.files.iter().map(|(name, content)| (name.clone(), STANDARD.encode(content))).collect();
@@ -103,12 +132,12 @@ fn objects(name: &str, chart: &Value, plan: &Plan, deadline: Duration) -> [Value
         json!({
             "apiVersion": "batch/v1", "kind": "Job",
             "metadata": {"namespace": NAMESPACE, "name": name, "annotations": {super::INSTALLED: plan.digest()}},
-            "spec": {"backoffLimit": 0, "activeDeadlineSeconds": deadline.as_secs(), "template": {"spec": pod(name, &chart["spec"], plan)}},
+            "spec": {"backoffLimit": 0, "activeDeadlineSeconds": deadline.as_secs(), "template": {"spec": pod(name, &chart["spec"], plan, variables)}},
         }),
     ]
 }
 
-fn pod(name: &str, spec: &Value, plan: &Plan) -> Value {
+fn pod(name: &str, spec: &Value, plan: &Plan, variables: &Value) -> Value {
     let or = |field: &str, usual: Value| {
         Some(&spec[field]).filter(|own| own.is_object()).cloned().unwrap_or(usual)
     };
@@ -120,7 +149,7 @@ fn pod(name: &str, spec: &Value, plan: &Plan) -> Value {
             // The kubelet would replace $(NAME).
             "args": Value::from_iter(words.iter().map(|word| word.replace('$', "$$"))),
             "workingDir": "/chart",
-            "env": [{"name": "HOME", "value": "/tmp"}],
+            "env": variables,
             "volumeMounts": [{"name": "chart", "mountPath": "/chart"}, {"name": "tmp", "mountPath": "/tmp"}],
             "securityContext": or("securityContext", json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}})),
         })

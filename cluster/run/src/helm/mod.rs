@@ -15,7 +15,10 @@ pub use self::definitions::{GROUP, define_for};
 
 /// Annotation of a HelmChart: the digest of the plan that has succeeded last.
 pub const INSTALLED: &str = "coracle.io/installed";
-/// Its value for a release that another controller has installed, and that needs no run until the chart changes.
-pub const ADOPTED: &str = "adopted";
 /// Keeps a HelmChart until its release is uninstalled.
 pub const FINALIZER: &str = "coracle.io/helm-uninstall";
+
+/// The value of [`INSTALLED`] for a release that another controller has installed. It needs no run until the chart changes.
+pub fn adopted(chart: &serde_json::Value) -> String {
+    format!("adopted:{}", chart["metadata"]["generation"])
+}

@@ -34,6 +34,8 @@ pub struct Plan {
     /// The arguments of each run of helm.
     pub commands: Vec<Vec<String>>,
     pub timeout: Duration,
+    /// Files whose change alone causes no run.
+    unwatched: Vec<String>,
 }
 
 /// The objects that a plan needs.
@@ -95,12 +97,10 @@ impl Plan {
         words.extend(either("serverSide").as_str().map(|mode| format!("--server-side={mode}")));
         let source = plan.add_source(spec, referenced, &mut words)?;
         for values in [spec, &config["spec"]].into_iter().map(|one| values(one, referenced)) {
-            for content in values? {
-                words.push(plan.add_file(
-                    "--values=",
-                    &format!("values-{}.yaml", plan.files.len()),
-                    content,
-                ));
+            for (content, is_unwatched) in values? {
+                let name = format!("values-{}.yaml", plan.files.len());
+                words.push(plan.add_file("--values=", &name, content));
+                plan.unwatched.extend(is_unwatched.then_some(name));
             }
         }
         words.extend(
@@ -194,7 +194,8 @@ impl Plan {
     }
 
     pub fn digest(&self) -> String {
-        let files = self.files.iter().map(|(name, content)| (name, local::files::sha256(content)));
+        let watched = self.files.iter().filter(|(name, _)| !self.unwatched.contains(name));
+        let files = watched.map(|(name, content)| (name, local::files::sha256(content)));
         local::files::sha256(
             json!([self.commands, BTreeMap::from_iter(files)]).to_string().as_bytes(),
         )
@@ -249,21 +250,23 @@ fn field(secret: &Value, key: &str) -> anyhow::Result<Vec<u8>> {
     Ok(STANDARD.decode(secret["data"][key].as_str().with_context(missing)?)?)
 }
 
-/// The files of values of a HelmChart or its config. A later one wins.
-fn values(spec: &Value, referenced: &Referenced) -> anyhow::Result<Vec<Vec<u8>>> {
+/// The files of values of a HelmChart or its config, each with its `ignoreUpdates`. A later one wins.
+fn values(spec: &Value, referenced: &Referenced) -> anyhow::Result<Vec<(Vec<u8>, bool)>> {
     let structured = spec["values"].is_object().then(|| spec["values"].to_string());
-    let mut all =
-        vec![text(spec, "valuesContent").into(), structured.unwrap_or_default().into_bytes()];
+    let mut all = vec![
+        (text(spec, "valuesContent").into(), false),
+        (structured.unwrap_or_default().into_bytes(), false),
+    ];
     for reference in items(spec, "valuesSecrets") {
         let secret = match find(referenced, "secrets", reference) {
             Err(_) if flag(reference, "ignoreUpdates") => continue,
             found => found?.context("spec.valuesSecrets: each needs a name")?,
         };
         for key in items(reference, "keys").iter().filter_map(Value::as_str) {
-            all.push(field(secret, key)?);
+            all.push((field(secret, key)?, flag(reference, "ignoreUpdates")));
         }
     }
-    all.retain(|content| !content.is_empty());
+    all.retain(|(content, _)| !content.is_empty());
     Ok(all)
 }
 
@@ -271,7 +274,9 @@ fn values(spec: &Value, referenced: &Referenced) -> anyhow::Result<Vec<Vec<u8>>>
 fn assignment(key: &str, value: &Value) -> String {
     match value.as_str() {
         None => format!("--set={key}={value}"),
-        Some(word @ ("true" | "false" | "null")) => format!("--set={key}={word}"),
+        Some(word) if ["true", "false", "null"].contains(&&*word.to_lowercase()) => {
+            format!("--set={key}={word}")
+        }
         Some(list) if list.starts_with('{') && list.ends_with('}') => {
             format!("--set-string={key}={list}")
         }

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
 use super::plan::{self, Plan, Referenced};
-use super::{ADOPTED, Controller, FINALIZER, GROUP, INSTALLED, host, job};
+use super::{Controller, FINALIZER, GROUP, INSTALLED, adopted, host, job};
 use crate::manifests::client_of;
 
 /// Time beyond a chart's timeout, for downloads.
@@ -66,10 +66,15 @@ impl<'a> Release<'a> {
         if !self.has_finalizer() {
             self.set_finalizer(true).await?;
         }
-        if *installed == plan.digest() {
+        let is_deployed = !self.revisions(",status=deployed").await?.is_empty();
+        if is_deployed && *installed == plan.digest() {
             return Ok(());
         }
-        if installed != ADOPTED || self.revisions(",status=deployed").await?.is_empty() {
+        if !is_deployed || *installed != adopted(&self.chart) {
+            // After a failed run, a return to the former chart needs a run too.
+            if !installed.is_null() {
+                self.mark(None).await?;
+            }
             self.forget_interrupted(&plan).await?;
             self.run(&plan).await?;
             tracing::info!(
@@ -77,7 +82,11 @@ impl<'a> Release<'a> {
                 text(&self.chart, "metadata.name")
             );
         }
-        let done = json!({"metadata": {"uid": self.chart["metadata"]["uid"], "annotations": {INSTALLED: plan.digest()}}});
+        self.mark(Some(plan.digest())).await
+    }
+
+    async fn mark(&self, digest: Option<String>) -> anyhow::Result<()> {
+        let done = json!({"metadata": {"uid": self.chart["metadata"]["uid"], "annotations": {INSTALLED: digest}}});
         Ok(rest::patch::<Value>(&self.client, &self.path, PatchKind::Merge, &done)
             .await
             .map(drop)?)

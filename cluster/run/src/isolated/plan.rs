@@ -24,10 +24,10 @@ pub const API_PORT: u16 = 6443;
 pub const STORE_PORT: u16 = 2379;
 /// Settings that the machine's process carries out, or gives each node in another form.
 #[rustfmt::skip]
-const OF_MACHINE: [&str; 20] = [
+const OF_MACHINE: [&str; 21] = [
     "apply", "bind-address", "client-port", "config", "data-dir", "ephemeral", "image", "ingress-http-port",
     "ingress-https-port", "mount", "node-label", "node-taint", "nodes", "peer-port", "publish", "registry",
-    "registry-port", "secure-port", "manifests", "helm-charts",
+    "registry-port", "secure-port", "manifests", "helm-charts", "no-helm-charts",
 ];
 const OF_FIRST_NODE: [&str; 4] =
     ["flannel-iface", "ingress", "node-external-ip", "pod-manifest-path"];

@@ -60,6 +60,9 @@ pub fn run_joining(options: &Options, joining: Joining) -> anyhow::Result<()> {
     options.check()?;
     let mut options = options.clone();
     options.network.follow_watched_directory();
+    if options.node_ip.is_none() && options.address.is_unspecified() {
+        options.node_ip = options.network.interface_address()?;
+    }
     let options = &options;
     check_runtime(options.containers.kind(options.runtime), &options.root_dir.join("runtime"))?;
     crate::host::runtime::serve(serve(options, joining))
@@ -194,7 +197,7 @@ impl Node<'_> {
             config.built_in = Some(Arc::new(self.board.clone()));
             let api = match inside::shared() {
                 Some(shared) => Some(shared.api()),
-                None if is_remote => api_beyond_nat(&joined.kubeconfig, &client).await,
+                None if is_remote => api_beyond_nat(&joined.kubeconfig, &client, &runtime).await,
                 None => None,
             };
             crate::node::services::start_on_joined_node(

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::ensure;
@@ -98,15 +99,33 @@ async fn offer(server: &str, tls: &LiveClient, kubelet: SocketAddr) -> anyhow::R
 }
 
 /// The address for the Service `kubernetes` on a node that reaches the API, but not at the Service's endpoints.
-pub async fn api_beyond_nat(kubeconfig: &Kubeconfig, client: &kube::Client) -> Option<SocketAddr> {
-    const SLICE: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes";
-    let slice = timeout(PROBE_TIMEOUT, kubelet_lite::rest::get::<serde_json::Value>(client, SLICE))
-        .await
-        .ok()?
-        .ok()?;
+///
+/// While the API is away, the answer of the last start counts, which lies in `directory`.
+pub async fn api_beyond_nat(
+    kubeconfig: &Kubeconfig,
+    client: &kube::Client,
+    directory: &Path,
+) -> Option<SocketAddr> {
+    let file = directory.join("api-beyond-nat");
+    let slice = timeout(PROBE_TIMEOUT, kubelet_lite::rest::get(client, super::API_ENDPOINTS)).await;
+    let Ok(Ok(slice)) = slice else { return base::textfile::read(&file).ok()?.parse().ok() };
+    let address = probe(kubeconfig, &slice).await;
+    let noted = match address {
+        Some(address) => {
+            local::files::write(&file, local::files::PRIVATE, address.to_string().as_bytes())
+        }
+        None => local::files::remove(&file),
+    };
+    if let Err(error) = noted {
+        tracing::warn!("a start without the API may not know its address for pods: {error:#}");
+    }
+    address
+}
+
+async fn probe(kubeconfig: &Kubeconfig, slice: &serde_json::Value) -> Option<SocketAddr> {
     let (port, connector) =
         (&slice["ports"][0]["port"], connector(&kubeconfig.tls().ok()?, PROBE_TIMEOUT));
-    let endpoints = objects::fields::items(&slice, "endpoints").iter();
+    let endpoints = objects::fields::items(slice, "endpoints").iter();
     let urls = endpoints.filter_map(|one| {
         format!("https://{}:{port}", one["addresses"][0].as_str()?).parse::<Uri>().ok()
     });

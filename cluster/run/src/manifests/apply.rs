@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 /// An administrator like any other: the API server's own writes would skip webhooks and policies.
 const USER: &str = "system:coracle:apply";
-const FIELD_MANAGER: &str = "coracle";
+pub const FIELD_MANAGER: &str = "coracle";
 /// Pauses are a tenth of the time so far, within these bounds: a definition is served after milliseconds.
 const MIN_PAUSE: Duration = Duration::from_millis(2);
 const MAX_PAUSE: Duration = Duration::from_millis(100);

@@ -3,5 +3,6 @@
 mod apply;
 mod definitions;
 
+pub use self::apply::FIELD_MANAGER;
 pub use self::apply::{apply, apply_each, client_of, locate};
 pub use self::definitions::until_served;

@@ -11,8 +11,6 @@ use settings::node::runtime::{CONTAINERD, RuntimeOptions};
 use super::plan::NodePlan;
 use super::pod_network::{self, PodNetwork};
 
-pub(super) const CNI_CONFIGS: &str = "/etc/cni/net.d";
-
 /// Upstream's directory, and Debian's.
 const CNI_PLUGINS: [&str; 2] = ["/opt/cni/bin", "/usr/lib/cni"];
 
@@ -28,7 +26,7 @@ pub async fn cri_node(
     let socket = owned(&runtime.container_runtime_endpoint).unwrap_or_else(|| CONTAINERD.into());
     let network = BuiltinNetwork {
         config_dir: settings::kinds::owned(&runtime.cri_cni_conf_dir)
-            .unwrap_or_else(|| CNI_CONFIGS.into()),
+            .unwrap_or_else(|| settings::node::network::CNI_CONFIGS.into()),
         plugin_dirs: match &runtime.cri_cni_bin_dir {
             Some(directory) => vec![directory.to_path_buf()],
             None => CNI_PLUGINS.map(PathBuf::from).into(),

@@ -8,7 +8,6 @@ use kubelet_lite::node::registration::reference;
 use pod_network::config_maps::{self, CALICO, KEY};
 use tokio_util::sync::CancellationToken;
 
-use super::cri::CNI_CONFIGS;
 use super::overlay::Overlay;
 
 /// The pods of a network add-on write its configuration at any time.
@@ -42,7 +41,7 @@ pub async fn run(node: Overlay, stop: CancellationToken) {
     }
     let mut known = None;
     loop {
-        let found = cni_note(Path::new(CNI_CONFIGS));
+        let found = cni_note(Path::new(settings::node::network::CNI_CONFIGS));
         if found != known {
             found.iter().cloned().for_each(&warn);
             known = found;

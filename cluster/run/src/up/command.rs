@@ -46,9 +46,7 @@ pub fn run(record: &settings::Record) -> anyhow::Result<()> {
             options = Settings::of(&chosen)?;
         }
     }
-    options.harden_in(data_dir.path())?;
-    options.network.follow_watched_directory();
-    options.tls_san.extend(settings::moved::Moved::recall(data_dir.path())?.names);
+    options.follow_host(data_dir.path())?;
     service_ranges::recall(&mut options, data_dir.path())?;
     if !options.is_isolated() {
         options.host.name = node_name::choose(data_dir.path(), options.node_name.as_deref())?;

@@ -2,6 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use local::exit::Usage;
 use network::node_netns;
@@ -15,11 +16,13 @@ use tokio::net::TcpListener;
 
 use super::control_plane::ControlPlane;
 use super::ingress_ports::IngressPorts;
+use super::leading::{Work, under_lease};
 use super::tls::Tls;
 use crate::built_in::ports::Exposure;
 use crate::built_in::service_proxy::ProxyPorts;
 use crate::data_plane::{self, Dns, Legacy, Plan, User};
 use crate::host::rootless;
+use crate::manifests::client_of;
 use crate::node::services::{Ways, add_route, embedding};
 use crate::supervisor::Stage;
 
@@ -40,6 +43,7 @@ pub struct Services {
     embedding: Option<Embedding>,
     /// False for an API alone, where tests of controllers expect no events but their own.
     has_nodes: bool,
+    is_server: bool,
     tasks: Stage,
     /// Remarks about default ports that were replaced.
     pub notes: Vec<String>,
@@ -70,6 +74,7 @@ impl Services {
             legacy,
             embedding: None,
             has_nodes: all.runtime != kubelet_lite::RuntimeKind::None,
+            is_server: all.host.is_server,
             tasks,
             notes,
         })
@@ -141,10 +146,29 @@ impl Services {
         });
         if let Some(mut reserved) = self.reserved.take() {
             reserved.push((cluster.port, "the API"));
-            let with = (controller.clone(), notices.clone(), reserved);
-            tasks.part("load-balancer", with, |(client, notices, reserved), stop| {
-                load_balancer::allocate_on_nodes(client, notices, reserved, stop)
+            let (client, notices) = (controller.clone(), notices.clone());
+            let mut work: Work = Arc::new(move |stop| {
+                Box::pin(load_balancer::allocate_on_nodes(
+                    client.clone(),
+                    notices.clone(),
+                    reserved.clone(),
+                    stop,
+                ))
             });
+            // Servers may differ in their own ports, and would undo each other's writes.
+            if self.is_server {
+                let admin = client_of(&cluster.connector);
+                work = under_lease(
+                    "coracle-load-balancer",
+                    admin,
+                    &cluster.name,
+                    &cluster.store,
+                    work,
+                );
+            }
+            tasks.part("load-balancer", work, |work, stop| work(stop));
+        } else if pool.is_none() {
+            tasks.job("load-balancer", controller.clone(), load_balancer::release_nodes);
         }
         let mut announces = false;
         if let Some(pool) = pool {

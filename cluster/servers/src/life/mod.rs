@@ -147,7 +147,12 @@ impl<'a> Server<'a> {
             ("--encryption-provider-config", given(access.encryption_provider_config.is_some())),
             ("--service-cluster-ip-range", Some(self.options.service_ranges.get().to_string())),
             ("--vip", self.flags.vip.map(|vip| vip.to_string())),
+            ("--local-path-class", given(self.options.local_path_class)),
         ];
+        // A server without containers cannot have it.
+        let on_nodes =
+            ("--load-balancer-on-nodes", given(self.options.services.load_balancer_on_nodes));
+        let flags = flags.into_iter().chain((!self.options.is_simulated()).then_some(on_nodes));
         Applicant {
             name: self.name().to_owned(),
             address: SocketAddr::new(self.options.node_address(), port),
@@ -156,7 +161,7 @@ impl<'a> Server<'a> {
             replaces: self.flags.replace.clone().filter(|_| self.state.name.is_empty()),
             flags: flags
                 .map(|(flag, value)| (flag.to_owned(), value.unwrap_or("not given".into())))
-                .into(),
+                .collect(),
         }
     }
 

@@ -81,7 +81,7 @@ pub struct Settings {
     pub etcd: EtcdOptions,
     #[command(flatten)]
     pub parts: super::parts::PartOptions,
-    /// Make `local-path` the default StorageClass, and serve all classes of k3s's provisioner
+    /// Add the StorageClass `local-path`, as the default if there is none, and serve all classes of k3s's provisioner
     #[arg(long, conflicts_with = "no_local_volumes")]
     pub local_path_class: bool,
     #[command(flatten)]
@@ -197,6 +197,20 @@ impl Settings {
     pub fn node_address(&self) -> IpAddr {
         self.advertise_address
             .unwrap_or_else(|| local::address::advertised_address(self.bind_address))
+    }
+
+    /// Adds what the host and the data directory decide at each start.
+    pub fn follow_host(&mut self, data_dir: &std::path::Path) -> anyhow::Result<()> {
+        self.harden_in(data_dir)?;
+        self.network.follow_watched_directory();
+        self.tls_san.extend(crate::moved::Moved::recall(data_dir)?.names);
+        if self.advertise_address.is_none()
+            && self.bind_address.is_unspecified()
+            && !self.is_isolated()
+        {
+            self.advertise_address = self.network.interface_address()?;
+        }
+        Ok(())
     }
 
     /// Refuses combinations of flags that clap cannot detect.

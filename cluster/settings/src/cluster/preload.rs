@@ -20,6 +20,9 @@ pub struct PreloadOptions {
     /// Install the charts of HelmChart objects, as k3s does [default: once a manifest has such an object]
     #[arg(long)]
     pub helm_charts: bool,
+    /// Leave HelmChart objects alone, also those of manifests
+    #[arg(long, conflicts_with = "helm_charts")]
+    pub no_helm_charts: bool,
     /// Load an image archive, or an image of Docker or Podman, on all nodes at each start; may be repeated
     #[arg(long, value_name = "ARCHIVE|NAME", value_parser = image)]
     pub image: Vec<Image>,

@@ -210,6 +210,12 @@ impl Flags {
         None
     }
 
+    /// For a reader that learns the version of Kubernetes later. No setting may follow.
+    pub fn take_gates(&mut self) -> findings::Gates {
+        self.read_kubelet_documents();
+        self.findings.take_gates()
+    }
+
     pub fn finish(mut self) -> Outcome {
         self.read_kubelet_documents();
         let Self { values, added, findings, remarks, .. } = self;

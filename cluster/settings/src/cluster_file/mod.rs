@@ -22,7 +22,7 @@ mod version;
 
 pub use self::conventions::Conventions;
 pub use self::flags::{Flags, Outcome};
-pub use self::kubelet_env::kubelet_arguments;
+pub use self::kubelet_env::add_kubelet_arguments;
 pub use self::native::API_VERSION;
 pub use self::parts::Part;
 pub use self::schema::schema;

@@ -78,8 +78,7 @@ impl Resolved {
         let mut flags =
             Flags::new(self.record.role, directory).yielding_to(self.record.values.clone());
         fill(&mut flags);
-        flags.read_kubelet_documents();
-        self.gates.append(origin, flags.findings.take_gates());
+        self.gates.append(origin, flags.take_gates());
         let outcome = flags.finish();
         let warnings = outcome.verdict.map_err(|refusals| Usage(format!("{origin}{refusals}")))?;
         self.warnings.extend(warnings.iter().map(|warning| format!("{origin}{warning}")));
@@ -136,7 +135,7 @@ fn read_sources(role: Role, mut given: Values, directory: &Path) -> Result<Resol
     let file = file.or_else(|| of_k3s.file_of_variable());
     let mut resolved = Resolved::expanding(role, given, &names, &env_files, directory)?;
     if let Some(file) = file {
-        let text = source(Path::new(&file))?;
+        let text = if has_only_folder(&file) { String::new() } else { source(Path::new(&file))? };
         #[cfg(feature = "node")]
         if super::k3s::is_its_file(&text, Path::new(&file)) {
             of_k3s.read_file(Path::new(&file), &text)?;
@@ -147,6 +146,14 @@ fn read_sources(role: Role, mut given: Values, directory: &Path) -> Result<Resol
     #[cfg(feature = "node")]
     of_k3s.resolve(&mut resolved)?;
     Ok(resolved)
+}
+
+#[cfg_attr(not(feature = "node"), expect(unused_variables))]
+fn has_only_folder(file: &str) -> bool {
+    #[cfg(feature = "node")]
+    return super::k3s::has_only_folder(Path::new(file));
+    #[cfg(not(feature = "node"))]
+    false
 }
 
 fn read_file(
@@ -184,9 +191,10 @@ pub fn for_service(
     fit(&mut resolved)?;
     resolved.conventions.iter().try_for_each(Conventions::check_without_isolation)?;
     let is_lasting = |file: &str| {
-        !crate::kinds::is_stream(Path::new(file))
-            && Path::new(file).is_file()
-            && base::textfile::read(Path::new(file)).is_ok_and(|text| !is_of_kind(&text))
+        has_only_folder(file)
+            || !crate::kinds::is_stream(Path::new(file))
+                && Path::new(file).is_file()
+                && base::textfile::read(Path::new(file)).is_ok_and(|text| !is_of_kind(&text))
     };
     let kept = match ["config", "kubelet-config"]
         .iter()

@@ -9,11 +9,13 @@ use network::overlay::SubnetEnv;
 
 use crate::kinds::{Directory, Input, Output, owned};
 
+pub const CNI_CONFIGS: &str = "/etc/cni/net.d";
+
 /// Flags of `up` and `kubelet`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NetworkOptions {
     /// Attach pods by the first CNI configuration in DIR, not to the built-in network [DIR: /etc/cni/net.d]
-    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = "/etc/cni/net.d")]
+    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = CNI_CONFIGS)]
     pub cni_conf_dir: Option<Directory>,
     /// Directories of CNI plugins, separated by commas
     #[arg(
@@ -30,7 +32,7 @@ pub struct NetworkOptions {
     /// Addresses at which the node is reached from outside of its NAT; WireGuard's peers use the first of IPv4
     #[arg(long, value_name = "IPS", value_delimiter = ',', value_parser = crate::flags::unicast)]
     pub node_external_ip: Vec<IpAddr>,
-    /// Interface for the pod network between hosts [default: the one with the node's address]
+    /// Interface for the pod network between hosts, and of the node's address [default: the one with that address]
     #[arg(long, value_name = "NAME")]
     pub flannel_iface: Option<String>,
     /// File that records the node's pod CIDR once the cluster spans hosts
@@ -46,7 +48,7 @@ pub struct NetworkOptions {
 
 /// The configuration of a network add-on in a directory. Those of other programs than a kubelet do not count.
 pub fn plug_in_configuration(directory: &Path) -> Option<PathBuf> {
-    const OTHERS: [&str; 3] = ["podman", "nerdctl", "coracle"];
+    const OTHERS: [&str; 5] = ["podman", "nerdctl", "crio", "loopback", "coracle"];
     let is_for_others = |path: &Path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         OTHERS.iter().any(|other| name.contains(other))
@@ -62,6 +64,18 @@ impl NetworkOptions {
             Some(_) => self.cni_watch_dir = None,
             None => self.cni_conf_dir = self.cni_watch_dir.clone().filter(has_plug_in),
         }
+    }
+
+    /// The first IPv4 address of `--flannel-iface`.
+    pub fn interface_address(&self) -> anyhow::Result<Option<IpAddr>> {
+        let Some(name) = &self.flannel_iface else { return Ok(None) };
+        let mut own = nix::ifaddrs::getifaddrs()?.filter(|one| one.interface_name == *name);
+        let found = own.find_map(|one| Some(IpAddr::V4(one.address?.as_sockaddr_in()?.ip())));
+        anyhow::ensure!(
+            found.is_some(),
+            "--flannel-iface {name}: no such interface has an IPv4 address; bring it up first"
+        );
+        Ok(found)
     }
 
     pub fn cni(&self) -> Option<network::cni::Directories> {

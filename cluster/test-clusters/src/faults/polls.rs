@@ -62,6 +62,7 @@ impl Polls {
         state.disturbed = Some(Instant::now());
         if has_failed && state.failed.len() < MAX_PATHS {
             state.failed.insert(key(request));
+            state.stored.remove(&key(request));
         }
     }
 

@@ -13,7 +13,7 @@ use client::light::Node;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::allocator::{ON_NODES, RETRY_PAUSE, publish, watch};
+use super::allocator::{ON_NODES, RETRY_PAUSE, is_on_nodes, publish, watch};
 use crate::Notices;
 use crate::notices::{Fault, Reported};
 use crate::objects::{self, addresses, by_age, label, namespace, port_number};
@@ -84,6 +84,20 @@ pub async fn allocate_on_nodes(
             () = tokio::time::sleep(RETRY_PAUSE), if !is_done => {}
         }
     }
+}
+
+/// Takes back the addresses that an earlier start has given, which the proxies would go on serving.
+pub async fn release_nodes(client: kube::Client, stop: CancellationToken) {
+    let caches = stop.child_token().drop_guard();
+    let services = watch(&client, &Arc::default(), caches.token());
+    let release = async {
+        services.synced().await;
+        while let Some(service) = services.list().into_iter().find(|one| is_on_nodes(one)) {
+            publish(&client, &service, ON_NODES, &[]).await;
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    };
+    stop.run_until_cancelled(release).await;
 }
 
 /// The addresses of each Service. Of two that want a port of a node, the older has it.

@@ -11,6 +11,13 @@ pub const CLIENT_CA_FILE: &str = "/etc/kubernetes/pki/ca.crt";
 
 pub const SERVICE_SUBNET: &str = "10.96.0.0/12";
 
+/// A node has the authority in its own directory, and follows its rollover.
+pub fn forget_client_ca(kubelet: &mut Value) {
+    if objects::fields::text(kubelet, "authentication.x509.clientCAFile") == CLIENT_CA_FILE {
+        kubelet["authentication"]["x509"] = json!({});
+    }
+}
+
 pub fn node(role: Role) -> Value {
     json!({"apiVersion": VERSION, "kind": role.kind(), "timeouts": {
         "controlPlaneComponentHealthCheck": "4m0s", "discovery": "5m0s",

@@ -15,6 +15,7 @@ mod values;
 
 pub use self::command::{Command, run};
 pub use self::configuration::{Configuration, Role};
-pub use self::defaults::CLIENT_CA_FILE;
+use self::defaults::CLIENT_CA_FILE;
+pub use self::defaults::forget_client_ca;
 pub use self::file::{documents, set, texts, yaml};
 pub use self::values::server_url;

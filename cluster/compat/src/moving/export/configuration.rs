@@ -18,10 +18,10 @@ use settings::kinds::Kind;
 use settings::kubelet::upstream::Setting;
 use settings::moved::Moved;
 
-use crate::kubeadm::config::{texts, yaml};
+use crate::kubeadm::config::{documents, texts, yaml};
+use crate::moving::ENCRYPTION;
 use crate::moving::objects::Objects;
 
-pub const ENCRYPTION: &str = "encryption.yaml";
 pub const CLIENT_AUTHORITIES: &str = "client-ca.crt";
 const PKI: &str = "/etc/kubernetes/pki";
 const VERSION: &str = "kubeadm.k8s.io/v1beta4";
@@ -126,6 +126,22 @@ impl Configuration {
         let certificate =
             Certificate::from_pem(&base::textfile::read(&pki.join("apiserver.crt"))?)?;
         cluster["apiServer"]["certSANs"] = Moved::of_certificate(&certificate).names.into();
+        let former =
+            published(objects, "kubeadm-config", "ClusterConfiguration")?.unwrap_or_default();
+        for field in ["clusterName", "controlPlaneEndpoint", "imageRepository"] {
+            // The virtual address ends with Coracle.
+            let is_gone = field == "controlPlaneEndpoint" && values.has("vip");
+            if !is_gone && !text(&former, field).is_empty() {
+                cluster[field] = former[field].clone();
+            }
+        }
+        let mut of_kubelets = published(objects, "kubelet-config", "kubelet")?;
+        // It is the default of Coracle's `init`, and upstream would approve none of the requests.
+        if let Some(Value::Object(fields)) =
+            of_kubelets.as_mut().filter(|_| !Entry::Imported.at(data_dir).exists())
+        {
+            fields.remove("serverTLSBootstrap");
+        }
         let port = values
             .get("secure-port")
             .and_then(|port| port.parse::<u16>().ok())
@@ -138,12 +154,20 @@ impl Configuration {
             "nodeRegistration": {"name": name, "taints": [], "kubeletExtraArgs": kubelet.arguments},
         });
         Ok(Self {
-            text: format!("{}---\n{}", yaml(&init), yaml(&cluster)),
+            text: Vec::from_iter([init, cluster].iter().chain(&of_kubelets).map(yaml))
+                .join("---\n"),
             node: name,
             address,
             left,
         })
     }
+}
+
+/// A document that `init` has put into a ConfigMap.
+fn published(objects: &Objects, name: &str, key: &str) -> anyhow::Result<Option<Value>> {
+    let map = objects.get(&format!("configmaps/kube-system/{name}"))?.unwrap_or_default();
+    let all = map["data"][key].as_str().map(documents).transpose();
+    Ok(all.with_context(|| format!("the ConfigMap {name}"))?.and_then(|all| all.into_iter().next()))
 }
 
 /// Some fields of the kubelet's file have a flag only here.

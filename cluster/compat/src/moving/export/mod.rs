@@ -16,9 +16,9 @@ use serde_json::{Value, json};
 use settings::Record;
 use store::snapshot::{Contents, SnapshotFormat};
 
-use self::configuration::{CLIENT_AUTHORITIES, Configuration, ENCRYPTION};
-use super::add_ons;
+use self::configuration::{CLIENT_AUTHORITIES, Configuration};
 use super::objects::{Objects, remove_finalizers};
+use super::{ENCRYPTION, add_ons};
 
 const SNAPSHOT: &str = "etcd.db";
 const CONFIGURATION: &str = "kubeadm.yaml";
@@ -180,6 +180,11 @@ fn steps(
     data_dir: &Path,
     has_network: bool,
 ) -> String {
+    // Stock `kubeadm reset` would follow the links into the data directory.
+    let links = match data_dir == Path::new(data_dir::OF_ROOT) {
+        true => " && coracle reset phase remove-host-files",
+        false => "",
+    };
     let [pki, snapshot, file, data_dir] = [
         target.join("pki"),
         target.join(SNAPSHOT),
@@ -195,8 +200,8 @@ fn steps(
     };
     format!(
         "
-On every host, end Coracle and its pods, and run `kubeadm reset` if the host has had kubeadm before:
-  coracle uninstall && coracle down --data-dir {data_dir} && coracle clean --data-dir {data_dir}
+On every host, end Coracle and its pods, and only then run `kubeadm reset` if the host has had kubeadm before:
+  coracle uninstall && coracle down --data-dir {data_dir} && coracle clean --data-dir {data_dir}{links}
 Then, on this host:
   mkdir -p /etc/kubernetes && cp -a {pki} /etc/kubernetes/
   etcdutl snapshot restore {snapshot} --data-dir /var/lib/etcd --name {node} --initial-cluster {node}={peer} --initial-advertise-peer-urls {peer}

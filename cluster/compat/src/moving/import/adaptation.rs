@@ -18,6 +18,8 @@ use crate::kubeadm::config::texts;
 use crate::moving::objects::{Objects, annotate, remove_finalizers};
 
 const NODES: &str = "minions/";
+/// The field manager of k3s's manifests, before its server's name.
+const DEPLOYER: &str = "deploy@";
 const STATIC_CHARTS: &str = "https://%{KUBERNETES_API}%/";
 
 /// Refuses the store of another cluster than that of the keys.
@@ -159,9 +161,11 @@ pub fn leave_k3s(objects: &mut Objects, directory: &Path) -> anyhow::Result<()> 
     objects.edit("services/specs/", |service| {
         remove_finalizers(service, |name| name == "service.kubernetes.io/load-balancer-cleanup")
     })?;
+    objects.edit_marked(DEPLOYER.as_bytes(), hand_fields_over)?;
     for (path, mut chart) in objects.list(&format!("{}/helmcharts/", helm::GROUP))? {
         remove_finalizers(&mut chart, |name| name.starts_with("wrangler.cattle.io/"));
-        annotate(&mut chart, helm::INSTALLED, helm::ADOPTED);
+        let mark = helm::adopted(&chart);
+        annotate(&mut chart, helm::INSTALLED, mark);
         // k3s's API serves these files, and Coracle's does not.
         let file = text(&chart, "spec.chart")
             .strip_prefix(STATIC_CHARTS)
@@ -176,4 +180,29 @@ pub fn leave_k3s(objects: &mut Objects, directory: &Path) -> anyhow::Result<()> 
         objects.put(&path, &chart)?;
     }
     Ok(())
+}
+
+/// A field that leaves a manifest is removed only if its applier owns it.
+fn hand_fields_over(object: &mut Value) {
+    let Some(Value::Array(all)) = object.pointer_mut("/metadata/managedFields") else { return };
+    let own = all.iter_mut().filter(|one| text(one, "manager").starts_with(DEPLOYER));
+    if let Some(latest) = own.max_by_key(|one| text(one, "time").to_owned()) {
+        (latest["manager"], latest["operation"]) =
+            (run::manifests::FIELD_MANAGER.into(), "Apply".into());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn the_latest_deployer_becomes_the_applier() {
+        let entry = |manager: &str, time: &str| json!({"manager": manager, "operation": "Update", "time": time});
+        let all = [entry("deploy@b", "2"), entry("deploy@a", "1"), entry("kubectl", "3")];
+        let mut object = json!({"metadata": {"managedFields": all}});
+        super::hand_fields_over(&mut object);
+        let applier = json!({"manager": "coracle", "operation": "Apply", "time": "2"});
+        assert_eq!(object["metadata"]["managedFields"], json!([applier, all[1], all[2]]));
+    }
 }

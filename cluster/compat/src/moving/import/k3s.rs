@@ -8,18 +8,18 @@ use base64::engine::general_purpose::STANDARD;
 use certs::Pair;
 use settings::cluster_file::Flags;
 use settings::cluster_file::k3s::{self, CONFIG, DATA_DIR};
-use settings::flags::{assignments, name_and_value, named_values};
+use settings::flags::{name_and_value, named_values};
 use settings::moved::Moved;
-use settings::node::network::plug_in_configuration;
+use settings::node::network::{CNI_CONFIGS, plug_in_configuration};
 use settings::{Role, Values};
 use store::snapshot::Contents;
 
 use super::distribution::{Credentials, Distribution, Keys, Root, optional};
+use super::service::{self, Service};
 use super::stores::Place;
 use super::{Arguments, k3s_keys};
 
 const SERVICES: [&str; 2] = ["k3s", "k3s-agent"];
-const CNI_CONFIGS: &str = "/etc/cni/net.d";
 
 pub struct K3s {
     root: Root,
@@ -31,7 +31,13 @@ pub struct K3s {
 
 impl K3s {
     pub fn find(root: &Root, arguments: &Arguments) -> anyhow::Result<Self> {
-        let (mut keys, variables) = of_service(root)?;
+        let Service { words, variables } = service(root)?;
+        if variables.keys().any(|name| name.to_uppercase().ends_with("_PROXY")) {
+            eprintln!(
+                "note: k3s's service has a proxy in its environment; give Coracle's the same with `systemctl edit`"
+            );
+        }
+        let mut keys = k3s::Keys::of_flags(named_values(words.iter().map(String::as_str)));
         let file = root.at(keys
             .get("config")
             .or(variables.get("K3S_CONFIG_FILE").map(String::as_str))
@@ -66,50 +72,23 @@ impl K3s {
     }
 }
 
-/// The flags and variables of the service that k3s's script installs.
-fn of_service(
-    root: &Root,
-) -> anyhow::Result<(k3s::Keys, std::collections::BTreeMap<String, String>)> {
-    for name in SERVICES {
-        let file = root.at(format!("/etc/systemd/system/{name}.service"));
-        let Some(unit) = optional(&file)? else { continue };
-        let mut variables = std::collections::BTreeMap::new();
-        for file in [
-            root.at(format!("/etc/default/{name}")),
-            root.at(format!("/etc/sysconfig/{name}")),
-            base::file::with_ending(&file, "env"),
-        ] {
-            variables.extend(assignments(&optional(&file)?.unwrap_or_default()));
-        }
-        let unit = unit.replace("\\\n", " ");
-        let words = words(
-            unit.lines()
-                .rev()
-                .find_map(|line| line.trim().strip_prefix("ExecStart="))
-                .unwrap_or_default(),
-        );
-        return Ok((
-            k3s::Keys::of_flags(named_values(words.iter().map(String::as_str))),
-            variables,
-        ));
-    }
-    Ok(Default::default())
-}
-
-/// A command line with systemd's quotes.
-fn words(line: &str) -> Vec<String> {
-    let (mut all, mut word, mut quote, mut letters) =
-        (Vec::new(), None::<String>, None, line.chars());
-    while let Some(letter) = letters.next() {
-        match (letter, quote) {
-            ('\\', _) => word.get_or_insert_default().extend(letters.next()),
-            ('"' | '\'', None) => (quote, word) = (Some(letter), word.or(Some(String::new()))),
-            _ if Some(letter) == quote => quote = None,
-            (_, None) if letter.is_whitespace() => all.extend(word.take()),
-            _ => word.get_or_insert_default().push(letter),
+/// The service that k3s's script installs, under its usual name or that of `INSTALL_K3S_NAME`.
+fn service(root: &Root) -> anyhow::Result<Service> {
+    let others = local::files::names(&root.at(service::UNITS[0]))?;
+    let others = others
+        .iter()
+        .filter_map(|name| name.strip_suffix(".service"))
+        .filter(|name| name.starts_with("k3s-"));
+    for name in SERVICES.into_iter().chain(others) {
+        let found = Service::read(root, name)?;
+        if !found.words.is_empty() {
+            return Ok(found);
         }
     }
-    all.into_iter().chain(word).collect()
+    eprintln!(
+        "note: k3s has no service here, so only its config.yaml is read; give its further flags after --"
+    );
+    Ok(Service::default())
 }
 
 impl Distribution for K3s {
@@ -226,6 +205,13 @@ impl Distribution for K3s {
                     "note: k3s's token is unknown or under 16 characters, so new hosts join with the files in the data directory"
                 ),
             }
+            // k3s admits no anonymous requests unless it is told to.
+            let is_told = |text: &String| {
+                ["anonymous-auth", "authentication-config"].contains(&name_and_value(text).0)
+            };
+            if !keys.values("kube-apiserver-arg").iter().any(is_told) {
+                flags.add("k3s's default", "anonymous-auth", "false");
+            }
             keys.retain_values(|key, token| {
                 key != "agent-token" || servers::is_usable_token(token)
             });
@@ -244,6 +230,10 @@ impl Distribution for K3s {
 
     fn stopping(&self) -> (&'static [&'static str], &'static str) {
         (&SERVICES, "run `systemctl disable --now k3s` (or k3s-agent), and then k3s-killall.sh")
+    }
+
+    fn static_pods(&self) -> Vec<PathBuf> {
+        settings::manifests::files(&self.directory.join("agent/pod-manifests")).unwrap_or_default()
     }
 
     fn of_k3s(&self) -> Option<(&Path, bool)> {

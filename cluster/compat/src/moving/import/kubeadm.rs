@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use certs::Pair;
 use certs::kubeconfig::{CurrentContext, decode_pem};
-use objects::fields::{items, text};
+use objects::fields::{items, text, text_or};
 use serde_json::Value;
-use settings::cluster_file::{Flags, Part, kubelet_arguments};
-use settings::flags::named_values;
+use settings::cluster_file::{Flags, Part, add_kubelet_arguments};
+use settings::flags::{assignments, named_values};
 use settings::moved::Moved;
-use settings::node::network::plug_in_configuration;
+use settings::node::network::{CNI_CONFIGS, plug_in_configuration};
 use settings::{Role, Values};
 use store::snapshot::Contents;
 
 use super::Arguments;
 use super::distribution::{Credentials, Distribution, Keys, Root, bundle, optional, public_keys};
+use super::service::Service;
 use super::stores::Place;
 use crate::kubeadm::config::texts;
 
@@ -24,7 +25,6 @@ const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const KUBELET_FLAGS: [&str; 3] =
     ["/var/lib/kubelet/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet"];
-const CNI_CONFIGS: &str = "/etc/cni/net.d";
 const PROGRAMS: [(&str, Part); 4] = [
     ("kube-apiserver", Part::ApiServer),
     ("kube-controller-manager", Part::Controllers),
@@ -53,24 +53,30 @@ type Named = Vec<(String, String)>;
 pub struct Kubeadm {
     root: Root,
     without: Vec<String>,
+    /// The directory of static pods.
+    manifests: PathBuf,
     /// The flags of each of [`PROGRAMS`], with the host's paths.
     programs: [Named; 4],
 }
 
 impl Kubeadm {
     pub fn find(root: &Root, arguments: &Arguments) -> anyhow::Result<Self> {
+        let kubelet = optional(&root.at(KUBELET_CONFIG))?
+            .and_then(|text| settings::kubelet::config_file::parse(&text).ok());
+        let manifests = root.at(text_or(&kubelet.unwrap_or_default(), "staticPodPath", MANIFESTS));
         let [api, controllers, scheduler, etcd] =
-            PROGRAMS.map(|(name, _)| flags_of(&root.at(MANIFESTS).join(format!("{name}.yaml"))));
+            PROGRAMS.map(|(name, _)| flags_of(&manifests.join(format!("{name}.yaml"))));
         let found = Self {
             root: root.clone(),
             without: arguments.without.clone(),
+            manifests,
             programs: [api?, controllers?, scheduler?, etcd?],
         };
         ensure!(
             found.role() == Role::Server || root.at(KUBELET_CONF).try_exists()?,
             "this is no host of kubeadm: it has neither {} nor {}/kube-apiserver.yaml",
             root.at(KUBELET_CONF).display(),
-            root.at(MANIFESTS).display()
+            found.manifests.display()
         );
         ensure!(
             found.of_api("etcd-prefix").all(|prefix| prefix.trim_matches('/') == "registry"),
@@ -106,17 +112,22 @@ impl Kubeadm {
     }
 
     fn add_kubelet(&self, flags: &mut Flags) -> anyhow::Result<()> {
-        let mut all = std::collections::BTreeMap::new();
+        let mut all = Vec::new();
         for file in KUBELET_FLAGS {
             let text = optional(&self.root.at(file))?.unwrap_or_default();
-            all.extend(
-                kubelet_arguments(&text).into_iter().map(|(name, value)| (name, (file, value))),
-            );
+            add_kubelet_arguments(&mut all, file, assignments(&text));
         }
-        for (name, (file, value)) in
-            all.iter().filter(|(name, (_, value))| self.is_carried(Part::Kubelet, name, value))
-        {
-            flags.add_argument(&format!("{file}: --{name}"), Part::Kubelet, name, value);
+        // A drop-in may set further variables, or name another file.
+        let (mut of_unit, variables) =
+            (Vec::new(), Service::read(&self.root, "kubelet")?.variables);
+        add_kubelet_arguments(&mut of_unit, "kubelet.service", variables);
+        of_unit.retain(|(_, name, value)| {
+            all.iter().all(|own| own.1 != *name || name == "node-labels" && own.2 != *value)
+        });
+        for (field, name, value) in all.iter().chain(&of_unit) {
+            if self.is_carried(Part::Kubelet, name, value) {
+                flags.add_argument(field, Part::Kubelet, name, value);
+            }
         }
         let file = self.root.at(KUBELET_CONFIG);
         if let Some(text) = optional(&file)? {
@@ -296,17 +307,17 @@ impl Distribution for Kubeadm {
     fn stopping(&self) -> (&'static [&'static str], &'static str) {
         (
             &["kubelet"],
-            "run `systemctl disable --now kubelet` and `crictl stop $(crictl ps -q)`, and reboot",
+            "run `systemctl disable --now kubelet` and `crictl stop --timeout 60 $(crictl ps -q)`, and reboot",
         )
     }
 
     fn minor(&self) -> Option<u32> {
-        let pod = static_pod(&self.root.at(MANIFESTS).join("kube-apiserver.yaml")).ok()??;
+        let pod = static_pod(&self.manifests.join("kube-apiserver.yaml")).ok()??;
         text(&pod["spec"]["containers"][0], "image").split(':').find_map(super::adaptation::minor)
     }
 
     fn static_pods(&self) -> Vec<PathBuf> {
-        let mut all = settings::manifests::files(&self.root.at(MANIFESTS)).unwrap_or_default();
+        let mut all = settings::manifests::files(&self.manifests).unwrap_or_default();
         all.retain(|file| PROGRAMS.iter().all(|(name, _)| !file.ends_with(format!("{name}.yaml"))));
         all
     }

@@ -8,6 +8,7 @@ mod k3s_keys;
 mod kubeadm;
 mod obstacles;
 mod plan;
+mod service;
 mod stores;
 mod writing;
 

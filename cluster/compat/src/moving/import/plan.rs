@@ -22,10 +22,9 @@ use super::images::Images;
 use super::stores::{BOOTSTRAP, Place};
 use super::{Arguments, adaptation};
 use crate::kubeadm::cluster::Cluster;
+use crate::moving::ENCRYPTION;
 use crate::moving::add_ons::{self, BuiltIn};
 use crate::moving::objects::{Objects, REGISTRY};
-
-pub const ENCRYPTION: &str = "encryption.yaml";
 
 pub struct Plan {
     pub record: Record,
@@ -55,7 +54,7 @@ impl Plan {
         data_dir: &Path,
     ) -> anyhow::Result<Self> {
         let given = given(source, arguments, data_dir)?;
-        let record = settings(source, &given, root)?;
+        let (record, gates) = settings(source, &given, root)?;
         let certified = || distribution::node_name(&source.credentials().ok()?).ok();
         let node = given.get("node-name").map(str::to_owned).or_else(certified);
         let node = node
@@ -80,6 +79,9 @@ impl Plan {
             (Role::Server, Some(server)) => plan.join(source, server, arguments.dry_run)?,
             _ => plan.follow(source, arguments)?,
         }
+        let mut findings = findings::Findings::default();
+        gates.judge(plan.record.version().unwrap_or(kubernetes::Minor::NEWEST), &mut findings);
+        findings.finish().map(drop).map_err(left_behind)?;
         plan.add_images(source, arguments)?;
         plan.check()?;
         if let Some((directory, _)) = source.of_k3s() {
@@ -174,7 +176,8 @@ impl Plan {
         is_dry: bool,
     ) -> anyhow::Result<()> {
         self.take_keys(source, None)?;
-        self.ask_for_version(server, &self.keys["ca.crt"].clone(), is_dry)?;
+        let pair = source.credentials().ok().map(|own| own.pair);
+        self.ask_for_version(server, &self.keys["ca.crt"].clone(), pair.as_ref(), is_dry)?;
         let values = &mut self.record.values;
         values.set("server", Kind::Plain, server);
         // The first server has decided both by the cluster's objects.
@@ -211,7 +214,12 @@ impl Plan {
         );
         credentials.server = arguments.server.clone().unwrap_or(credentials.server);
         ensure!(!credentials.server.is_empty(), "its server is not known; name one with --server");
-        self.ask_for_version(&credentials.server, &credentials.authorities, arguments.dry_run)?;
+        self.ask_for_version(
+            &credentials.server,
+            &credentials.authorities,
+            Some(&credentials.pair),
+            arguments.dry_run,
+        )?;
         self.lines.push(("server", credentials.server.clone()));
         self.credentials = Some(credentials);
         Ok(())
@@ -222,13 +230,16 @@ impl Plan {
         &mut self,
         server: &str,
         authorities: &str,
+        pair: Option<&certs::Pair>,
         is_dry: bool,
     ) -> anyhow::Result<()> {
-        let cluster =
-            Cluster::at(server, certs::ServerTrust::Pem(authorities), None, Default::default())?;
+        let cluster = Cluster::by_certificate(server, authorities, pair)?;
         let told = match cluster.get("/version") {
             // It admits no anonymous requests.
-            Err(error) if matches!(crate::kubeadm::cluster::code(&error), Some(401 | 403)) => {
+            Err(error)
+                if pair.is_none()
+                    && matches!(crate::kubeadm::cluster::code(&error), Some(401 | 403)) =>
+            {
                 return Ok(());
             }
             Err(_) if is_dry => return Ok(()),
@@ -375,7 +386,11 @@ fn given(
     verdict.map(|_| values).map_err(|refusals| Usage(refusals.to_string()).into())
 }
 
-fn settings(source: &dyn Distribution, given: &Values, root: &Root) -> anyhow::Result<Record> {
+fn settings(
+    source: &dyn Distribution,
+    given: &Values,
+    root: &Root,
+) -> anyhow::Result<(Record, findings::Gates)> {
     let mut winners = given.clone();
     // A further name must not cost the former ones.
     let further = winners.take("tls-san").unwrap_or_default();
@@ -390,10 +405,9 @@ fn settings(source: &dyn Distribution, given: &Values, root: &Root) -> anyhow::R
     {
         flags.add("the API's certificate", "tls-san", &name);
     }
+    let gates = flags.take_gates();
     let Outcome { mut values, verdict, .. } = flags.finish();
-    let warnings = verdict.map_err(|refusals| {
-        anyhow::anyhow!("{refusals}\n--without NAME leaves a setting behind")
-    })?;
+    let warnings = verdict.map_err(left_behind)?;
     warnings.iter().for_each(|warning| eprintln!("warning: {}", output::error_text(warning)));
     values.overlay(winners);
     if values.has("token-file") {
@@ -403,7 +417,11 @@ fn settings(source: &dyn Distribution, given: &Values, root: &Root) -> anyhow::R
     for input in record.inputs().iter().filter(|input| root.at(&input.path).exists()) {
         record.move_input(input, &root.at(&input.path));
     }
-    Ok(record)
+    Ok((record, gates))
+}
+
+fn left_behind(refusals: findings::Refusals) -> anyhow::Error {
+    anyhow::anyhow!("{refusals}\n--without NAME leaves a setting behind")
 }
 
 /// True for a name that every API's certificate has.

@@ -23,6 +23,7 @@ pub struct Follower {
     pub connector: Connector,
     pub reporter: Reporter,
     pub data_dir: std::path::PathBuf,
+    pub defines_charts: bool,
     /// Cancelled once each file has been tried.
     pub tried: CancellationToken,
 }
@@ -40,7 +41,9 @@ impl Follower {
             (changed, tracker) =
                 tokio::task::spawn_blocking(move || (tracker.read_changed(), tracker)).await?;
             if !changed.is_empty() {
-                crate::helm::define_for(&self.connector, &changed).await;
+                if self.defines_charts {
+                    crate::helm::define_for(&self.connector, &changed).await;
+                }
                 tracker
                     .keep_refused(apply_each(&self.connector, &changed, DEPENDENCY_TIMEOUT).await);
             }

@@ -19,8 +19,13 @@ use crate::manifests::locate;
 /// Time for which a file has to stay the same, so that one that is still being written costs nothing.
 const SETTLING: Duration = Duration::from_secs(20);
 /// Kinds whose deletion takes data along.
-const KEPT: [&str; 4] =
-    ["CustomResourceDefinition", "Namespace", "PersistentVolume", "PersistentVolumeClaim"];
+const KEPT: [&str; 5] = [
+    "CustomResourceDefinition",
+    "HelmChart",
+    "Namespace",
+    "PersistentVolume",
+    "PersistentVolumeClaim",
+];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]

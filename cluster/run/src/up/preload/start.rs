@@ -31,7 +31,8 @@ pub struct Preload {
     /// The objects without which the start fails. `None` if the cluster has run.
     required: Option<Vec<Manifest>>,
     failed_images: Vec<Failed>,
-    wants_helm: bool,
+    /// `None` leaves it to the manifests.
+    wants_helm: Option<bool>,
     runs_pods: bool,
 }
 
@@ -78,7 +79,8 @@ impl Preload {
             anyhow::ensure!(!is_first, "{failed}");
             failed_images.push(failed);
         }
-        let (wants_helm, runs_pods) = (flags.helm_charts, !options.is_simulated());
+        let wants_helm = (flags.helm_charts || flags.no_helm_charts).then_some(flags.helm_charts);
+        let runs_pods = !options.is_simulated();
         Ok(Self { data_dir, tracker, required, failed_images, wants_helm, runs_pods })
     }
 
@@ -94,7 +96,7 @@ impl Preload {
         let reporter =
             Reporter { faults: faults.clone(), events, node: node_reference(&cluster.node) };
         images::follow(stage, failed_images, data_dir.clone(), reporter.clone());
-        if wants_helm || tracker.has_paths() {
+        if wants_helm.unwrap_or(tracker.has_paths()) {
             let kubeconfig = local::data_dir::Entry::Kubeconfig.at(&data_dir);
             let controller = helm::Controller {
                 connector: cluster.connector.clone(),
@@ -105,7 +107,7 @@ impl Preload {
             controller
                 .start(
                     stage,
-                    wants_helm,
+                    wants_helm.is_some(),
                     cluster.shared.as_ref().map(|store| (cluster.node.as_str(), store)),
                 )
                 .await;
@@ -122,7 +124,9 @@ impl Preload {
                 tracker.keep_refused(all.into_iter().map(|one| (one, reason.to_owned())).collect());
             }
             Some(all) => {
-                helm::define_for(&cluster.connector, &all).await;
+                if wants_helm != Some(false) {
+                    helm::define_for(&cluster.connector, &all).await;
+                }
                 manifests::apply(&cluster.connector, &all, FIRST_START_TIMEOUT).await?
             }
             None => {}
@@ -132,6 +136,7 @@ impl Preload {
             connector: cluster.connector.clone(),
             reporter,
             data_dir,
+            defines_charts: wants_helm != Some(false),
             tried: tried.clone(),
         };
         stage.part(super::apply::PART, (follower, tracker), |(follower, tracker), stop| {

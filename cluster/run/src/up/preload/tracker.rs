@@ -41,7 +41,7 @@ impl Tracker {
 
     /// Adds a folder, all of whose files are due at once.
     pub fn add_folder(&mut self, folder: PathBuf) {
-        for name in manifests::files(&folder).unwrap_or_default() {
+        for name in manifests::files_of_folder(&folder).unwrap_or_default() {
             let versions = Versions::settled(Stamp::of(&name));
             self.files.entry(name).or_insert(File { versions, ..File::default() });
         }
@@ -72,7 +72,9 @@ impl Tracker {
         for path in
             self.paths.iter().filter(|path| self.folder.as_ref() != Some(path) || path.exists())
         {
-            let listed = manifests::files(path)
+            let is_folder = self.folder.as_ref() == Some(path);
+            let list = if is_folder { manifests::files_of_folder } else { manifests::files };
+            let listed = list(path)
                 .inspect_err(|error| self.unlisted.push((path.clone(), format!("{error:#}"))));
             for name in listed.unwrap_or_default() {
                 if self.files.contains_key(&name) {

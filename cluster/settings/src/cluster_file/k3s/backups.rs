@@ -42,6 +42,10 @@ pub(super) fn add(keys: &Keys, flags: &mut Flags) {
     for ending in ["access-key", "secret-key", "region"] {
         copy(&format!("etcd-s3-{ending}"), &format!("backup-s3-{ending}"));
     }
+    flags.remarks.push(format!(
+        "{}: the backups hold the cluster's keys unencrypted; keep the bucket private",
+        keys.field("etcd-s3")
+    ));
     let parts = [
         Some(bucket),
         keys.get("etcd-s3-folder").map(|folder| folder.trim_matches('/')),

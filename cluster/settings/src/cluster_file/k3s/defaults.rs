@@ -26,17 +26,23 @@ pub(super) fn add(keys: &Keys, flags: &mut Flags) {
             is_real && !keys.disables("servicelb") && !flags.has("load-balancer-pool"),
         ),
         ("local-path-class", !flags.has("no-local-volumes")),
-        ("helm-charts", !keys.is_on("disable-helm-controller")),
+        ("no-helm-charts", keys.is_on("disable-helm-controller") && !flags.has("helm-charts")),
+        ("helm-charts", !keys.is_on("disable-helm-controller") && !flags.has("no-helm-charts")),
     ] {
         flags.add_own(FIELD, name, &is_wanted.to_string());
     }
-    if let Some(directory) = keys.get("data-dir").or(is_root().then_some(DATA_DIR)) {
+    if let Some(directory) = keys.get("data-dir").or(is_of_host(flags).then_some(DATA_DIR)) {
         flags.add_own(FIELD, "manifests", &format!("{directory}/server/manifests"));
     }
 }
 
 fn is_root() -> bool {
     rustix::process::geteuid().is_root()
+}
+
+/// True for the host's own cluster, and not for a second one.
+fn is_of_host(flags: &Flags) -> bool {
+    is_root() && data_dir(flags) == Path::new(local::data_dir::OF_ROOT)
 }
 
 /// True if pods run, and the server may use the host's ports.
@@ -70,8 +76,9 @@ fn add_kubeconfig(keys: &Keys, flags: &mut Flags) {
     if flags.has("write-kubeconfig") {
         return;
     }
-    let is_of_host = data_dir(flags) == Path::new(local::data_dir::OF_ROOT);
-    if is_root() && (is_of_host || keys.file.as_deref() == Some(Path::new(CONFIG))) {
+    let is_moved = keys.file.as_deref() == Some(Path::new(CONFIG))
+        && keys.get("data-dir").is_some_and(|directory| data_dir(flags).starts_with(directory));
+    if is_of_host(flags) || is_root() && is_moved {
         flags.add_own(
             FIELD,
             "write-kubeconfig",
@@ -83,8 +90,7 @@ fn add_kubeconfig(keys: &Keys, flags: &mut Flags) {
 }
 
 fn judge_disabled(keys: &Keys, flags: &mut Flags) {
-    let names = keys.values("disable").iter().flat_map(|list| list.split(',')).map(str::trim);
-    for name in names.filter(|name| !name.is_empty()) {
+    for name in keys.disabled() {
         let field = format!("{} {name}", keys.field("disable"));
         match name {
             "traefik" | "servicelb" | "local-storage" => {}

@@ -74,19 +74,27 @@ impl Dialect {
         }
         let has_directory = variables.has("data-dir");
         self.keys.add_below(variables);
+        // A name on the command line must not cost those of the file.
+        if self.keys.has("tls-san") {
+            let names = resolved.record.values.take("tls-san").unwrap_or_default();
+            self.keys.add_below(Keys::of_flags(
+                names.into_iter().map(|name| ("tls-san".to_owned(), name)),
+            ));
+        }
         if is_spoken || !self.keys.is_empty() {
             resolved.add_below("", Path::new("."), |flags| match is_spoken {
                 true => translate(&self.keys, flags),
                 false => add_keys(&self.keys, flags),
             })?;
         }
-        let directory = resolved.record.values.get("data-dir").filter(|_| has_directory);
-        for (name, kind, value) in [
-            ("data-dir", Kind::Directory, directory),
-            ("config", Kind::Input, self.of_variable.as_deref()),
-        ] {
-            value.iter().for_each(|value| resolved.of_variables.set(name, kind, value));
+        if has_directory {
+            let mut implied = resolved.record.values.clone();
+            implied.retain(|name| ["data-dir", "manifests", "write-kubeconfig"].contains(&name));
+            resolved.of_variables.overlay(implied);
         }
+        self.of_variable
+            .iter()
+            .for_each(|file| resolved.of_variables.set("config", Kind::Input, file));
         Ok(())
     }
 

@@ -26,6 +26,7 @@ const VARIABLES: [(&str, &str); 14] = [
     ("K3S_TOKEN_FILE", "token-file"),
     ("K3S_URL", "server"),
 ];
+const LISTS: [&str; 4] = ["disable", "node-label", "node-taint", "tls-san"];
 const SHORT_NAMES: [(&str, &str); 6] = [
     ("c", "config"),
     ("d", "data-dir"),
@@ -55,6 +56,11 @@ pub fn is_its_file(text: &str, path: &Path) -> bool {
         Some(None) => false,
         None => folder(path).is_dir() || path == Path::new(super::CONFIG),
     }
+}
+
+/// True for a file that is missing, while its folder is there.
+pub fn has_only_folder(file: &Path) -> bool {
+    !file.exists() && folder(file).is_dir()
 }
 
 fn folder(file: &Path) -> PathBuf {
@@ -135,12 +141,14 @@ impl Keys {
         Self { all: found.collect(), ..Self::default() }
     }
 
-    /// Adds the keys that are still open.
+    /// Adds the keys that are still open. As in k3s, lists add up.
     pub fn add_below(&mut self, other: Self) {
         let has_token = self.has("token") || self.has("token-file");
-        for (key, entry) in other.all {
-            if !(has_token && key.starts_with("token")) {
-                self.all.entry(key).or_insert(entry);
+        for (key, (field, values)) in other.all {
+            if LISTS.contains(&key.as_str()) || key.ends_with("-arg") {
+                self.all.entry(key).or_insert((field, Vec::new())).1.splice(..0, values);
+            } else if !(has_token && key.starts_with("token")) {
+                self.all.entry(key).or_insert((field, values));
             }
         }
         self.file = self.file.take().or(other.file);
@@ -170,10 +178,12 @@ impl Keys {
 
     /// True if `disable` names this add-on.
     pub fn disables(&self, add_on: &str) -> bool {
-        self.values("disable")
-            .iter()
-            .flat_map(|list| list.split(','))
-            .any(|name| name.trim() == add_on)
+        self.disabled().any(|name| name == add_on)
+    }
+
+    pub(super) fn disabled(&self) -> impl Iterator<Item = &str> {
+        let names = self.values("disable").iter().flat_map(|list| list.split(',')).map(str::trim);
+        names.filter(|name| !name.is_empty())
     }
 
     pub fn retain(&mut self, mut is_kept: impl FnMut(&str) -> bool) {

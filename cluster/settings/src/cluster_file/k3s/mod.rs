@@ -13,7 +13,7 @@ mod tests;
 mod translation;
 
 pub(super) use self::dialect::Dialect;
-pub use self::keys::{Keys, is_its_file};
+pub use self::keys::{Keys, has_only_folder, is_its_file};
 pub use self::table::{augment, is_spelling};
 pub use self::translation::translate;
 

@@ -46,7 +46,7 @@ const OWN: [(&str, Rule); 21] = [
         disable-agent? disable-helm-controller? disable-network-policy? etcd-arg etcd-disable-snapshots? etcd-s3? \
         etcd-s3-access-key! etcd-s3-bucket etcd-s3-endpoint etcd-s3-folder etcd-s3-insecure? etcd-s3-region \
         etcd-s3-secret-key! etcd-snapshot-dir etcd-snapshot-retention etcd-snapshot-schedule-cron \
-        flannel-external-ip?", Combined),
+        flannel-external-ip? k3s-defaults?", Combined),
     ("alsologtostderr? disable-apiserver-lb? disable-cloud-controller? egress-selector-mode embedded-registry? \
         enable-pprof? etcd-expose-metrics? etcd-s3-bucket-lookup-type etcd-s3-timeout etcd-snapshot-compress? \
         etcd-snapshot-name etcd-snapshot-reconcile-interval kube-cloud-controller-manager-arg lb-server-port log \

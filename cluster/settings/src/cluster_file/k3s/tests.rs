@@ -11,7 +11,7 @@ fn read(role: Role, files: &[(&str, &str)], flags: &[&str]) -> Result<Resolved, 
     for (name, text) in files {
         std::fs::write(root.path().join(name), text).expect("written");
     }
-    let file = files.first().map(|(name, _)| format!("--config={name}"));
+    let file = files.first().map(|_| "--config=config.yaml".to_owned());
     let own =
         flags.iter().chain(&["--runtime=hollow", "--data-dir=data"]).map(|flag| (*flag).to_owned());
     let given = Values::read(&role.command(), &Vec::from_iter(own.chain(file)), root.path());
@@ -32,7 +32,7 @@ fn keys_become_settings() {
         ("secrets-encryption: true", "--encrypt-secrets", "--secrets"),
         ("secrets-encryption: false", "--local-path-class", "--encrypt"),
         ("disable: traefik,local-storage", "--no-local-volumes", "--local-path-class"),
-        ("disable-helm-controller: true", "--cluster-cidr=10.42.0.0/16", "--helm-charts"),
+        ("disable-helm-controller: true", "--no-helm-charts", "--helm-charts"),
         ("write-kubeconfig-mode: 0640", "--write-kubeconfig-mode=0640", "416"),
         (
             "flannel-backend: none\ndisable-network-policy: true",
@@ -79,6 +79,28 @@ fn the_folder_follows_the_file_and_flags_win() {
 }
 
 #[test]
+fn lists_of_flags_and_file_add_up() {
+    let files = [("config.yaml", "tls-san: a\ndisable: local-storage")];
+    let all = read(Role::Server, &files, &["--tls-san=b", "--disable=traefik"])
+        .expect("valid")
+        .record
+        .values;
+    assert!(
+        all.words().contains(&"--tls-san=b,a".to_owned()) && all.has("no-local-volumes"),
+        "{:?}",
+        all.words()
+    );
+    // The host's folder of manifests is not for a second cluster.
+    assert!(!all.has("manifests"));
+}
+
+#[test]
+fn the_folder_needs_no_file() {
+    let all = read(Role::Server, &[("config.yaml.d/a.yaml", "node-name: a")], &[]).expect("valid");
+    assert_eq!(all.record.node_name(), Some("a"));
+}
+
+#[test]
 fn all_refusals_come_at_once_and_quote_no_secret() {
     let text = "docker: true\ntls-sam: a\ndisable: [foo]\ndatastore-endpoint: postgres://u:hunter2@db\nvpn-auth: hunter2\n\
                 cluster-init: yes please";
@@ -105,7 +127,11 @@ fn all_refusals_come_at_once_and_quote_no_secret() {
 fn only_its_own_spellings_bring_its_defaults() {
     let has_defaults =
         |flags| read(Role::Server, &[], flags).expect("valid").record.values.has("helm-charts");
-    assert!(has_defaults(&["--cluster-init"]) && has_defaults(&["--disable", "traefik"]));
+    assert!(
+        has_defaults(&["--k3s-defaults"])
+            && has_defaults(&["--cluster-init"])
+            && has_defaults(&["--disable", "traefik"])
+    );
     assert!(!has_defaults(&["--tls-san=a", "--node-external-ip=192.0.2.1"]));
 }
 

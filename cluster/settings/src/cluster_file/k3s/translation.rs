@@ -6,8 +6,8 @@ use super::{backups, defaults};
 use crate::Role;
 use crate::cluster_file::{Flags, Part};
 use crate::flags::name_and_value;
+use crate::node::network::CNI_CONFIGS;
 
-const CNI_CONFIGS: &str = "/etc/cni/net.d";
 /// Of the keys that are read together, those that mean something to an agent.
 const OF_AGENTS: [&str; 3] = ["data-dir", "debug", "flannel-backend"];
 
@@ -70,7 +70,17 @@ fn add_same(keys: &Keys, key: &str, value: &str, flags: &mut Flags) {
             flags.add(field, key, value.split(',').next().unwrap_or(value))
         }
         // k3s advertises the external address; here agents learn it from the server.
-        "advertise-address" if keys.has("node-ip") => flags.add(field, "tls-san", value),
+        "advertise-address" if keys.has("node-ip") => {
+            flags.add(field, "tls-san", value);
+            if keys
+                .values("node-ip")
+                .iter()
+                .chain(keys.values("node-external-ip"))
+                .all(|own| !own.starts_with(value))
+            {
+                flags.remarks.push(format!("{field}: the API is advertised at node-ip, and has this address only in its certificate"));
+            }
+        }
         "advertise-address" if keys.values("node-external-ip").iter().any(|own| own == value) => {}
         "token-file" if keys.get("token").is_some() => flags.findings.ignore(field),
         _ => flags.add(field, key, value),
@@ -98,6 +108,11 @@ fn add_network(keys: &Keys, flags: &mut Flags) {
     }
     let is_wireguard =
         flags.value("flannel-backend").is_some_and(|name| name.starts_with("wireguard"));
+    if is_wireguard && flags.has("node-external-ip") && !keys.is_on("flannel-external-ip") {
+        flags.remarks.push(format!(
+            "{field}: WireGuard's peers use node-external-ip, as with flannel-external-ip"
+        ));
+    }
     if keys.is_on("flannel-external-ip") && !is_wireguard {
         let reason =
             "only WireGuard uses external addresses; set flannel-backend: wireguard-native";
@@ -106,6 +121,10 @@ fn add_network(keys: &Keys, flags: &mut Flags) {
 }
 
 fn add_store(keys: &Keys, flags: &mut Flags) {
+    if keys.has("default-local-storage-path") {
+        let field = keys.field("default-local-storage-path");
+        flags.remarks.push(format!("{field}: it holds for this host; give agents --volumes-dir"));
+    }
     if keys.is_on("disable-agent") {
         flags.add_own(keys.field("disable-agent"), "runtime", "none");
     }
