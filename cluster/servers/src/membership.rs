@@ -186,7 +186,8 @@ fn check(own: &Applicant, applicant: &Applicant) -> Result<(), String> {
     }
     for (flag, value) in &own.flags {
         if let Some(other) = applicant.flags.get(flag).filter(|other| *other != value) {
-            let is_of_k3s = flag.starts_with("--local-path") || flag.ends_with("-on-nodes");
+            let is_of_k3s = value == "given"
+                && (flag.starts_with("--local-path") || flag.ends_with("-on-nodes"));
             let hint = if is_of_k3s {
                 "; --k3s-defaults brings all that k3s's settings imply"
             } else {

@@ -307,7 +307,9 @@ impl Remover {
         }
         // k3s's volumes are reached through a link, or have been restored.
         let is_of_k3s = !path.ends_with(volume.name())
-            && (path.exists() || volume.path().is_some_and(|named| !Path::new(named).exists()));
+            && (path.exists()
+                || volume.is_terminating()
+                || volume.path().is_some_and(|named| !Path::new(named).exists()));
         if volume.path() != path.to_str() && !is_of_k3s {
             return stays(format!(
                 "its hostPath is not {}; remove it and its data",

@@ -4,8 +4,9 @@ import base64
 import json
 
 from kubeadm import ENCRYPTION
-from lab import until
 from machine import Machine
+
+from lab import until
 
 HOME = "/var/lib/rancher/k3s"
 TLS = f"{HOME}/server/tls"

@@ -2,8 +2,9 @@
 
 import json
 
-from lab import until
 from machine import Machine
+
+from lab import until
 
 PODS = "10.244"
 ADMIN = "/etc/kubernetes/admin.conf"

@@ -4,10 +4,11 @@ import json
 from contextlib import suppress
 from pathlib import Path
 
+from programs import PAUSE, Programs
+
 from lab import NETWORK, Host, Lab, until
 from lab.commands import Process
 from lab.namespace import kill_all
-from programs import PAUSE, Programs
 
 CNI_PLUGINS = next((path for path in ["/opt/cni/bin", "/usr/lib/cni"] if Path(path, "bridge").exists()), None)
 SOCKET = "/run/containerd/containerd.sock"

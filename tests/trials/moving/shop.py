@@ -3,9 +3,10 @@
 import json
 from typing import Any
 
-from lab import until
 from machine import Machine
 from programs import POSTGRES
+
+from lab import until
 
 VOLUME = "pvc-11111111-2222-3333-4444-555555555555"
 START = """[ -d /data/db ] || { initdb -A trust --locale C -D /data/db && echo 'host all all all trust' >>/data/db/pg_hba.conf; }

@@ -121,6 +121,13 @@ fn put(path: &Path, content: &str) -> anyhow::Result<()> {
     files::write(path, base::file::PUBLIC, format!("{MARK}{content}").as_bytes())
 }
 
+pub fn remove_link(host: &Host) -> anyhow::Result<()> {
+    if fs::read_link(DIRECTORY).is_ok_and(|target| target.starts_with(&host.data_dir)) {
+        files::remove(Path::new(DIRECTORY))?;
+    }
+    Ok(())
+}
+
 /// Removes those that still have the mark.
 pub fn remove(host: &Host) -> anyhow::Result<()> {
     let is_ours = |path: &Path| fs::read_to_string(path).is_ok_and(|text| text.starts_with(MARK));
@@ -133,9 +140,7 @@ pub fn remove(host: &Host) -> anyhow::Result<()> {
         .flat_map(unit_files)
         .chain([CONFIG, FLAGS].map(PathBuf::from));
     all.filter(|path| is_ours(path)).try_for_each(|path| files::remove(&path))?;
-    if fs::read_link(DIRECTORY).is_ok_and(|target| target.starts_with(&host.data_dir)) {
-        files::remove(Path::new(DIRECTORY))?;
-    }
+    remove_link(host)?;
     files::remove(&Path::new(CNI_CONFIGS).join(run::node::cni_watch::FILE))?;
     if has_unit {
         Manager::System.call(&["daemon-reload"])?;

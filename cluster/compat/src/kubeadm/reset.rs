@@ -18,7 +18,7 @@ pub const PHASES: &[Phase<Host>] = &[
     ("cleanup-node", "Stop the process and its pods, and delete the data directory", clean),
     (
         HOST_FILES,
-        "Remove the kubelet's files and the links to the data directory, but no data",
+        "Only by name: remove the units and links that lead to the data directory, but no data",
         unlink,
     ),
 ];
@@ -43,7 +43,10 @@ pub struct Arguments {
 
 pub fn run(arguments: Arguments) -> anyhow::Result<()> {
     let skipped: Vec<&str> = arguments.skip_phases.iter().map(String::as_str).collect();
-    let chosen = phases::select(PHASES, phases::split(&arguments.words, 0)?.0, &skipped)?;
+    let only = phases::split(&arguments.words, 0)?.0;
+    let (mut chosen, is_harmless) =
+        (phases::select(PHASES, only, &skipped)?, only == Some(HOST_FILES));
+    chosen.retain(|(name, ..)| is_harmless || *name != HOST_FILES);
     let host = choose(&arguments.choice)?;
     let directory = host.data_dir.display();
     if !data_dir::exists(&host.data_dir) {
@@ -56,7 +59,6 @@ pub fn run(arguments: Arguments) -> anyhow::Result<()> {
         println!("nothing to reset in {directory}");
         return Ok(());
     }
-    let is_harmless = chosen.iter().all(|(name, ..)| *name == HOST_FILES);
     if !is_harmless {
         cluster(&host)?.require_no_disk()?;
     }
@@ -122,13 +124,17 @@ fn clean(host: &Host) -> anyhow::Result<()> {
             local::output::error_text(&error)
         );
     }
-    unlink(host)?;
+    if host.is_system_wide {
+        super::node_files::remove(host)?;
+    }
     cluster(host)?.reset()
 }
 
 fn unlink(host: &Host) -> anyhow::Result<()> {
     ensure!(!process::is_running(host), "the cluster runs; stop it first");
     if host.is_system_wide {
+        // First, so that the files behind the link stay.
+        super::node_files::remove_link(host)?;
         super::node_files::remove(host)?;
     }
     run::clean::eraser::remove_links(&host.data_dir)

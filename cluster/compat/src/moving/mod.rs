@@ -8,6 +8,8 @@ mod export;
 mod import;
 mod objects;
 
+/// The static pods of kubeadm.
+const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The EncryptionConfiguration, among the keys.
 const ENCRYPTION: &str = "encryption.yaml";
 

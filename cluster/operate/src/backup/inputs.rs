@@ -64,6 +64,10 @@ pub fn collect(record: &mut Record, data_dir: &Path, target: &Path) -> Inputs {
                 .extend((input.kind != Kind::OptionalInput).then(|| format!("{flag} is gone")));
         } else if path != Path::new("/dev/null") {
             match collector.hold_for(setting, path) {
+                // People go on putting files into the folder itself, and a cluster starts without it.
+                Ok(copy) if setting == "manifests" => {
+                    collector.found.of_host.push((copy, path.clone()))
+                }
                 Ok(copy) => record.move_input(&input, &data_dir.join(copy)),
                 Err(error) => collector.found.gaps.push(format!("{flag}: {error:#}")),
             }

@@ -159,7 +159,7 @@ fn restore_backup(
     inputs::note_omissions(&record);
     for (copy, place) in &manifest.inputs.of_host {
         let copy = path.join(copy);
-        if std::fs::read(&copy).ok() != std::fs::read(place).ok() {
+        if !place.exists() || std::fs::read(&copy).ok() != std::fs::read(place).ok() {
             eprintln!(
                 "note: the cluster's host had {}; to have it here, copy it from {}",
                 place.display(),

@@ -77,6 +77,10 @@ impl<'a> Release<'a> {
             }
             self.forget_interrupted(&plan).await?;
             self.run(&plan).await?;
+            ensure!(
+                !self.revisions(",status=deployed").await?.is_empty(),
+                "helm has left no Secret of a deployed release"
+            );
             tracing::info!(
                 "helm has installed the HelmChart {}",
                 text(&self.chart, "metadata.name")

@@ -92,9 +92,13 @@ pub async fn release_nodes(client: kube::Client, stop: CancellationToken) {
     let services = watch(&client, &Arc::default(), caches.token());
     let release = async {
         services.synced().await;
-        while let Some(service) = services.list().into_iter().find(|one| is_on_nodes(one)) {
-            publish(&client, &service, ON_NODES, &[]).await;
-            tokio::time::sleep(RETRY_PAUSE).await;
+        // Once each: another server may still give them.
+        for key in services.list().iter().map(|one| client::ObjectKey::of(&**one)) {
+            while let Some(service) = services.get(&key).filter(|one| is_on_nodes(one))
+                && !publish(&client, &service, ON_NODES, &[]).await
+            {
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
         }
     };
     stop.run_until_cancelled(release).await;

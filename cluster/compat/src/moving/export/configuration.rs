@@ -28,12 +28,14 @@ const VERSION: &str = "kubeadm.k8s.io/v1beta4";
 /// The settings that the export has in another form, or that only tell how Coracle is started.
 const CARRIED: &str = "advertise-address api-audiences cluster-cidr cluster-domain cni-conf-dir cni-watch-dir data-dir \
     encrypt-secrets encryption-provider-config kubernetes-version no-local-volumes no-proxy node-label node-name node-taint \
-    runtime secure-port server service-account-issuer service-cluster-ip-range tls-san token-file volumes-dir";
+    pod-manifest-path runtime secure-port server service-account-issuer service-cluster-ip-range tls-san token-file volumes-dir";
 
 pub struct Configuration {
     pub text: String,
     pub node: String,
     pub address: IpAddr,
+    /// They have to join kubeadm's own.
+    pub static_pods: Option<String>,
     /// The settings that it lacks.
     pub left: Vec<String>,
 }
@@ -100,7 +102,8 @@ impl Configuration {
             values.entries().filter(|(name, ..)| CARRIED.split_whitespace().all(|own| own != *name))
         {
             match name {
-                "memory-budget" => left.push(name.to_owned()),
+                // kubeadm's probes and joins are anonymous.
+                "memory-budget" | "anonymous-auth" => left.push(name.to_owned()),
                 "scheduler-config" => scheduler.carry("config", kind, items),
                 "controller-manager-bind-address" => controllers.carry("bind-address", kind, items),
                 "scheduler-bind-address" => scheduler.carry("bind-address", kind, items),
@@ -158,6 +161,7 @@ impl Configuration {
                 .join("---\n"),
             node: name,
             address,
+            static_pods: values.get("pod-manifest-path").map(str::to_owned),
             left,
         })
     }

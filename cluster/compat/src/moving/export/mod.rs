@@ -18,7 +18,7 @@ use store::snapshot::{Contents, SnapshotFormat};
 
 use self::configuration::{CLIENT_AUTHORITIES, Configuration};
 use super::objects::{Objects, remove_finalizers};
-use super::{ENCRYPTION, add_ons};
+use super::{ENCRYPTION, MANIFESTS, add_ons};
 
 const SNAPSHOT: &str = "etcd.db";
 const CONFIGURATION: &str = "kubeadm.yaml";
@@ -175,7 +175,7 @@ fn release(objects: &mut Objects, data_dir: &Path, node: &str) -> anyhow::Result
 }
 
 fn steps(
-    Configuration { node, address, .. }: &Configuration,
+    Configuration { node, address, static_pods, .. }: &Configuration,
     target: &Path,
     data_dir: &Path,
     has_network: bool,
@@ -192,6 +192,14 @@ fn steps(
         data_dir.to_owned(),
     ]
     .map(|path| quote(&path.to_string_lossy()).to_string());
+    let pods = static_pods.as_deref().filter(|path| Path::new(path).exists()).map_or(
+        String::new(),
+        |path| {
+            let content =
+                if Path::new(path).is_dir() { format!("{path}/.") } else { path.to_owned() };
+            format!("\n  mkdir -p {MANIFESTS} && cp -a {} {MANIFESTS}/", quote(&content))
+        },
+    );
     let peer = format!("https://{}", std::net::SocketAddr::new(*address, 2380));
     let network = if has_network {
         ""
@@ -203,7 +211,7 @@ fn steps(
 On every host, end Coracle and its pods, and only then run `kubeadm reset` if the host has had kubeadm before:
   coracle uninstall && coracle down --data-dir {data_dir} && coracle clean --data-dir {data_dir}{links}
 Then, on this host:
-  mkdir -p /etc/kubernetes && cp -a {pki} /etc/kubernetes/
+  mkdir -p /etc/kubernetes && cp -a {pki} /etc/kubernetes/{pods}
   etcdutl snapshot restore {snapshot} --data-dir /var/lib/etcd --name {node} --initial-cluster {node}={peer} --initial-advertise-peer-urls {peer}
   kubeadm init --config {file} --ignore-preflight-errors DirAvailable--var-lib-etcd
 The other hosts follow with the `kubeadm join` that it prints, under their former names.{network}"

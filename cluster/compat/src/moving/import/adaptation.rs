@@ -112,8 +112,8 @@ pub fn settle(
             && (path != "deployments/kube-system/local-path-provisioner"
                 || entry(one, "metadata.labels", "app.kubernetes.io/managed-by") == Some("Helm"))
     });
-    if provisioners.count() > 0 {
-        values.take("local-path-class");
+    if provisioners.count() > 0 && values.take("local-path-class").is_some() {
+        notes.push("your own local-path-provisioner stays; import further servers with `--without local-path-class`".to_owned());
     }
     if objects.count("csidrivers/") > 0 {
         notes.push("CSI drivers look for the kubelet in /var/lib/kubelet; see docs/how-to/move-in.md for the link that they need".to_owned());

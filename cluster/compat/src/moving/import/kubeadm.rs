@@ -19,8 +19,8 @@ use super::distribution::{Credentials, Distribution, Keys, Root, bundle, optiona
 use super::service::Service;
 use super::stores::Place;
 use crate::kubeadm::config::texts;
+use crate::moving::MANIFESTS;
 
-const MANIFESTS: &str = "/etc/kubernetes/manifests";
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 const KUBELET_CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const KUBELET_FLAGS: [&str; 3] =

@@ -9,6 +9,7 @@ mod kubeadm;
 mod obstacles;
 mod plan;
 mod service;
+mod sqlite;
 mod stores;
 mod writing;
 
@@ -65,6 +66,13 @@ pub struct Arguments {
     /// Flags of `coracle server` or `coracle agent`, which win over the former settings
     #[arg(last = true, value_name = "FLAGS", help_heading = None)]
     flags: Vec<String>,
+}
+
+impl Arguments {
+    /// True if `--without` names this setting.
+    fn leaves(&self, name: &str) -> bool {
+        self.without.iter().any(|left| left.trim_start_matches('-') == name)
+    }
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {

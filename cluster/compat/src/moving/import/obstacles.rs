@@ -67,6 +67,10 @@ pub fn find(source: &dyn Distribution, arguments: &Arguments, root: &Root) -> Ve
             .map(|(what, names)| format!("{what}: {}", names.join(", "))),
     );
     all.extend((!all.is_empty()).then(|| format!("to end {}, {advice}", source.name())));
+    let names_runtime = arguments.flags.iter().any(|word| word.starts_with("--runtime"));
+    if !rustix::process::geteuid().is_root() && !names_runtime && !arguments.no_start {
+        all.push("a node with containers needs root; use sudo, or simulate the pods with `-- --runtime hollow`".to_owned());
+    }
     all
 }
 

@@ -54,7 +54,12 @@ impl Plan {
         data_dir: &Path,
     ) -> anyhow::Result<Self> {
         let given = given(source, arguments, data_dir)?;
-        let (record, gates) = settings(source, &given, root)?;
+        let (mut record, gates) = settings(source, &given, root)?;
+        // Defaults have no key of their own in the source.
+        let is_left = |name: &str| {
+            arguments.leaves(name) || name == "anonymous-auth" && given.has("authentication-config")
+        };
+        record.values.retain(|name| given.has(name) || !is_left(name));
         let certified = || distribution::node_name(&source.credentials().ok()?).ok();
         let node = given.get("node-name").map(str::to_owned).or_else(certified);
         let node = node

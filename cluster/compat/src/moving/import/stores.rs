@@ -60,7 +60,7 @@ fn read_file(path: &Path, scratch: &Path) -> anyhow::Result<Contents> {
     let mut start = Vec::new();
     files::open(path)?.take(16).read_to_end(&mut start).with_context(cannot("read", path))?;
     if start == b"SQLite format 3\0" {
-        return read_sqlite(path, scratch);
+        return super::sqlite::read(path, scratch);
     }
     let file = if start.starts_with(b"PK") { unzip(path, scratch)? } else { path.to_owned() };
     if store::snapshot::format_of(&file).is_err() {
@@ -78,34 +78,6 @@ fn unzip(path: &Path, scratch: &Path) -> anyhow::Result<PathBuf> {
         .context("cannot unzip it")?;
     ensure!(copied < MAX_UNZIPPED_BYTES, "it is over the limit of {MAX_UNZIPPED_BYTES} bytes");
     Ok(target)
-}
-
-/// Opens a copy, because SQLite writes beside a database that it reads, and applies its log.
-fn read_sqlite(path: &Path, scratch: &Path) -> anyhow::Result<Contents> {
-    let copy = scratch.join("state.db");
-    for ending in ["", "-wal"] {
-        let [from, to] =
-            [path, &copy].map(|path| PathBuf::from(format!("{}{ending}", path.display())));
-        if from.exists() {
-            std::fs::copy(&from, to).with_context(cannot("copy", &from))?;
-        }
-    }
-    let database = rusqlite::Connection::open(copy)?;
-    let verdict: String = database.query_row("PRAGMA quick_check(1)", [], |row| row.get(0))?;
-    ensure!(verdict == "ok", "it is damaged: {}", verdict.replace('\n', " "));
-    let latest = "SELECT CAST(name AS BLOB), value, created, create_revision, id, lease FROM kine \
-        WHERE id IN (SELECT MAX(id) FROM kine GROUP BY name) AND NOT deleted";
-    let mut statement = database.prepare(latest).context("it is no database of kine")?;
-    let (mut rows, mut contents) = (statement.query([])?, Contents::new(scratch));
-    while let Some(row) = rows.next()? {
-        let (key, changed): (Vec<u8>, i64) = (row.get(0)?, row.get(4)?);
-        if [REGISTRY, BOOTSTRAP].iter().any(|prefix| key.starts_with(prefix.as_bytes())) {
-            let created = if row.get(2)? { changed } else { row.get(3)? };
-            let value = row.get::<_, Option<Vec<u8>>>(1)?.unwrap_or_default();
-            contents.add(key.into(), value.into(), (created, changed), row.get(5)?);
-        }
-    }
-    Ok(contents)
 }
 
 /// All pages are of one revision.

@@ -85,7 +85,7 @@ fn add_kubeconfig(keys: &Keys, flags: &mut Flags) {
             &Path::new(CONFIG).with_file_name("k3s.yaml").to_string_lossy(),
         );
     } else if flags.has("write-kubeconfig-mode") || flags.has("write-kubeconfig-group") {
-        flags.remarks.push("other users cannot enter the data directory; name a file for them with write-kubeconfig".to_owned());
+        flags.remarks.push("write-kubeconfig-mode and -group: other users cannot enter the data directory; name a file for them with write-kubeconfig".to_owned());
     }
 }
 

@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::table;
 use crate::documents::decode_all;
+use crate::flags::name_and_value;
 
 const VARIABLES: [(&str, &str); 14] = [
     ("K3S_AGENT_TOKEN", "agent-token"),
@@ -144,7 +145,13 @@ impl Keys {
     /// Adds the keys that are still open. As in k3s, lists add up.
     pub fn add_below(&mut self, other: Self) {
         let has_token = self.has("token") || self.has("token-file");
-        for (key, (field, values)) in other.all {
+        for (key, (field, mut values)) in other.all {
+            if key.ends_with("-arg") {
+                let above = self.values(&key);
+                values.retain(|one| {
+                    above.iter().all(|own| name_and_value(own).0 != name_and_value(one).0)
+                });
+            }
             if LISTS.contains(&key.as_str()) || key.ends_with("-arg") {
                 self.all.entry(key).or_insert((field, Vec::new())).1.splice(..0, values);
             } else if !(has_token && key.starts_with("token")) {
