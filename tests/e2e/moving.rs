@@ -133,3 +133,18 @@ fn logs_come_through_the_tunnel_of_an_agent_that_cannot_be_dialled() {
     shell.refuses(&format!("{kubectl} get --raw /coracle/v1/tunnel"), "certificate of a node");
     shell.ok("coracle rm --data-dir agent");
 }
+
+#[test]
+fn servers_with_copied_authorities_share_an_etcd_and_a_reset_takes_the_node_along() {
+    let shell = Shell::new().with_data_dir("data");
+    let etcd = "http://127.0.0.1:3379";
+    shell.ok(&format!("coracle store --data-dir etcd --listen-client-urls {etcd} --advertise-client-urls {etcd} >etcd.log 2>&1 &"));
+    let flags = |number: u8| format!("--runtime hollow --etcd-servers {etcd} --node-name m{number} --bind-address 127.0.0.{number}");
+    start(&shell, &flags(1));
+    eventually("the authority is published", || has(&shell, "-n kube-system configmap/kube-root-ca.crt"));
+    shell.ok("mkdir -p second/pki; cp data/pki/ca.* data/pki/sa.* data/pki/front-proxy-ca.* second/pki; rm log");
+    start(&shell, &format!("{} --data-dir second", flags(2)));
+    assert!(has(&shell, "node/m2"));
+    shell.ok("coracle reset -f --data-dir second");
+    assert!(!has(&shell, "node/m2") && has(&shell, "node/m1"));
+}

@@ -245,6 +245,7 @@ mod tests {
         let address = |host| SocketAddr::from(([10, 0, 0, host], 6443));
         let peer = |host: u8| format!("https://10.0.0.{host}:2380");
         let record = |(name, host): (&str, u8)| Record {
+            external: Default::default(),
             name: name.into(),
             address: address(host),
             cluster_cidr: network::cidr::DEFAULT_CLUSTER_CIDR.into(),

@@ -128,7 +128,14 @@ fn signed_info(cluster: &Cluster, token: &str, timeout: Duration) -> anyhow::Res
 
 fn read_info(cluster: &Cluster) -> anyhow::Result<Value> {
     let hint = "cannot read cluster-info, which `init phase bootstrap-token` on a server publishes";
-    Ok(cluster.get(CLUSTER_INFO).context(hint)?["data"].clone())
+    let info = cluster.get(CLUSTER_INFO);
+    let hint = match info.as_ref().err().and_then(super::cluster::code) {
+        Some(401) => {
+            "the API admits no anonymous requests; join with `coracle agent`, or with --discovery-file"
+        }
+        _ => hint,
+    };
+    Ok(info.context(hint)?["data"].clone())
 }
 
 /// The command with which a worker joins, or with a certificate key a server.

@@ -61,17 +61,56 @@ pub async fn run(
         tokio::time::sleep(POLL_INTERVAL).await;
         let job = rest::optional::<Value>(&client, &path).await?.context("its Job was deleted")?;
         if let Some(has_succeeded) = outcome(&job) {
-            break has_succeeded;
+            break Ok(has_succeeded);
+        }
+        if let Some(reason) = stall(&client, &job, chart).await? {
+            remove(&client, &path).await?;
+            break Err(reason);
         }
     };
     remove(&client, &format!("/api/v1/namespaces/{NAMESPACE}/secrets/{name}")).await?;
-    if !has_succeeded {
+    if !has_succeeded.map_err(anyhow::Error::msg)? {
         bail!("helm has failed; see `kubectl -n {NAMESPACE} logs job/{name} --all-containers`");
     }
     if chart["metadata"]["deletionTimestamp"].is_string() {
         remove(&client, &path).await?;
     }
     Ok(())
+}
+
+/// The reason to give up a Job whose helm has not begun, instead of waiting for its deadline.
+async fn stall(client: &kube::Client, job: &Value, chart: &Value) -> kube::Result<Option<String>> {
+    let selector = format!("batch.kubernetes.io/controller-uid%3D{}", text(job, "metadata.uid"));
+    let pods: Value =
+        rest::get(client, &format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector={selector}"))
+            .await?;
+    let pod = &pods["items"][0];
+    let all = || {
+        items(pod, "status.initContainerStatuses")
+            .iter()
+            .chain(items(pod, "status.containerStatuses"))
+    };
+    if all().any(|one| !one["state"]["waiting"].is_object()) {
+        return Ok(None);
+    }
+    let is_of_image = |one: &&Value| {
+        ["ImagePullBackOff", "InvalidImageName"].contains(&text(one, "state.waiting.reason"))
+    };
+    if let Some(one) = all().find(is_of_image) {
+        return Ok(Some(format!(
+            "its Job cannot pull {}; set spec.jobImage, or install helm on the servers",
+            text(one, "image")
+        )));
+    }
+    // A deletion raises the generation too.
+    let present = rest::optional::<Value>(
+        client,
+        &super::release::path(text(chart, "metadata.namespace"), text(chart, "metadata.name")),
+    )
+    .await?;
+    let is_outdated =
+        present.is_none_or(|now| now["metadata"]["generation"] != chart["metadata"]["generation"]);
+    Ok(is_outdated.then(|| "it has changed before its Job began".to_owned()))
 }
 
 /// The Job uses the server's proxies, except for the API. One for a pod network cannot rely on Services.

@@ -17,6 +17,10 @@ const GRACE: Duration = Duration::from_secs(600);
 /// Runs of the server's own helm at a time. Each takes about 100 MiB.
 static TURNS: Semaphore = Semaphore::const_new(2);
 
+pub(super) fn path(namespace: &str, name: &str) -> String {
+    format!("/apis/{GROUP}/v1/namespaces/{namespace}/helmcharts/{name}")
+}
+
 pub(super) struct Release<'a> {
     controller: &'a Controller,
     client: kube::Client,
@@ -32,7 +36,7 @@ impl<'a> Release<'a> {
         name: &str,
     ) -> anyhow::Result<()> {
         let client = client_of(&controller.connector);
-        let path = format!("/apis/{GROUP}/v1/namespaces/{namespace}/helmcharts/{name}");
+        let path = path(namespace, name);
         let Some(chart) = rest::optional::<Value>(&client, &path).await? else { return Ok(()) };
         if !chart["metadata"]["annotations"]["helmcharts.helm.cattle.io/unmanaged"].is_null() {
             return Ok(());

@@ -100,6 +100,11 @@ impl Running {
     }
 }
 
+enum End {
+    Signalled,
+    Removed,
+}
+
 impl Life<'_> {
     async fn run(&self, preload: Preload) -> anyhow::Result<()> {
         // Installed first: Ctrl-C during the start must also stop in order.
@@ -112,9 +117,17 @@ impl Life<'_> {
             outcome = self.serve(&mut running, preload, &mut signals) => outcome,
             failure = self.supervisor.failed() => Err(failure),
         };
+        // `reset` signals a server that it has just removed. Only a second signal is impatience.
+        let is_unsignalled = matches!(outcome, Ok(End::Removed));
+        let repeated = async {
+            if is_unsignalled {
+                signals.next().await;
+            }
+            signals.next().await
+        };
         tokio::select! {
-            () = self.stop(running) => outcome,
-            signal = signals.next() => Err(StoppedAtOnce(signal).into()),
+            () = self.stop(running) => outcome.map(drop),
+            signal = repeated => Err(StoppedAtOnce(signal).into()),
         }
     }
 
@@ -188,7 +201,7 @@ impl Life<'_> {
         running: &mut Running,
         preload: Preload,
         signals: &mut Signals,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<End> {
         let Self { role, options, data_dir, .. } = *self;
         let Running {
             cluster,
@@ -254,11 +267,13 @@ impl Life<'_> {
         }
         let further = OptionFuture::from(nodes.further.as_mut().map(FurtherNodes::serve));
         tokio::select! {
-            Some(failure) = further => return Err(failure),
-            signal = signals.next() => tracing::info!("received {signal}: stopping; repeat it to stop at once"),
-            () = role.removed() => {}
+            Some(failure) = further => Err(failure),
+            signal = signals.next() => {
+                tracing::info!("received {signal}: stopping; repeat it to stop at once");
+                Ok(End::Signalled)
+            }
+            () = role.removed() => Ok(End::Removed),
         }
-        Ok(())
     }
 
     async fn stop(&self, running: Running) {
@@ -285,6 +300,7 @@ impl Life<'_> {
             nodes.stop().await;
             pod_network::forget(&self.data_dir.runtime()).await;
         }
+        self.role.node_stopped(&cluster).await;
         running.registry.stop().await;
         cluster.stop().await;
         // `run.json` exists only while the cluster runs.

@@ -59,6 +59,9 @@ pub trait Role {
         false
     }
 
+    /// The node has stopped, and the API still serves.
+    async fn node_stopped(&self, _cluster: &ControlPlane) {}
+
     /// Last step, also after a failed start.
     async fn close(&self) {}
 }

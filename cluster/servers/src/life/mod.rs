@@ -231,6 +231,21 @@ impl Role for Server<'_> {
         self.enter_roster(options, cluster, nodes, tls).await
     }
 
+    /// An external store goes on taking a removed server's writes, so its kubelet has registered again.
+    async fn node_stopped(&self, cluster: &ControlPlane) {
+        if !self.is_removed() || !self.options.etcd.is_external() {
+            return;
+        }
+        let (admin, path, options) =
+            (cluster.admin(), format!("/api/v1/nodes/{}", self.name()), serde_json::json!({}));
+        let deletion = kubelet_lite::rest::delete(&admin, &path, &options);
+        match tokio::time::timeout(std::time::Duration::from_secs(5), deletion).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) if kubelet_lite::rest::code(&error) == Some(404) => {}
+            _ => tracing::warn!("the Node {} may be left; delete it with kubectl", self.name()),
+        }
+    }
+
     fn keeps_pods(&self) -> bool {
         !self.is_removed()
     }

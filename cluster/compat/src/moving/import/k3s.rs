@@ -239,16 +239,3 @@ impl Distribution for K3s {
         Some((&self.directory, !self.keys.disables("metrics-server")))
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_units_quotes_are_removed() {
-        assert_eq!(
-            words(r#"/bin/k3s  server '--a' "b c" '--d=\'e\'' ''"#),
-            ["/bin/k3s", "server", "--a", "b c", "--d='e'", ""]
-        );
-    }
-}

@@ -92,3 +92,20 @@ fn open(sealed: &[u8], token: &str) -> Option<Value> {
     serde_json::from_slice(cipher.open_in_place(Nonce::from(&*nonce), Aad::empty(), content).ok()?)
         .ok()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::open;
+
+    /// Sealed by Python's `cryptography`, in k3s's scheme.
+    const SEALED: &[u8] = b"0123abcd:dHdlbHZlIGJ5dGVzgqBmcjlKO8Vg4sNo8Py8CoN8YOH2O7Chh1K5YAfmf8BKzmimb1KIgU2jEjbHTYw=";
+
+    #[test]
+    fn only_the_token_opens_the_keys() {
+        assert_eq!(
+            open(SEALED, "a-token"),
+            Some(serde_json::json!({"ServerCA": {"Content": "cGVt"}}))
+        );
+        assert_eq!([open(SEALED, "another"), open(&SEALED[..17], "a-token")], [None, None]);
+    }
+}

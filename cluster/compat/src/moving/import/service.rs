@@ -131,4 +131,12 @@ mod tests {
         assert!(read(&[])?.is_empty());
         Ok(())
     }
+
+    #[test]
+    fn a_units_quotes_are_removed() {
+        assert_eq!(
+            words(r#"/bin/k3s  server '--a' "b c" '--d=\'e\'' ''"#),
+            ["/bin/k3s", "server", "--a", "b c", "--d='e'", ""]
+        );
+    }
 }
