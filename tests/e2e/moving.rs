@@ -17,7 +17,7 @@ spec:
 ";
 
 /// Its group begins as a key of kine's own does.
-const CHECKS: &str = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: checks.health.example.com},
+const CHECKS: &str = "---\n{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: checks.health.example.com},
   spec: {group: health.example.com, scope: Namespaced, names: {kind: Check, plural: checks},
     versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
 
@@ -50,7 +50,7 @@ fn an_export_comes_back_with_objects_and_credentials_and_a_damaged_one_changes_n
     kubectl("wait --for condition=Established -f checks.yaml");
     fs::write(
         shell.home().join("check.yaml"),
-        "{apiVersion: health.example.com/v1, kind: Check, metadata: {name: a}}",
+        "---\n{apiVersion: health.example.com/v1, kind: Check, metadata: {name: a}}",
     )
     .expect("written");
     kubectl("create -f check.yaml");
@@ -131,7 +131,7 @@ fn logs_come_through_the_tunnel_of_an_agent_that_cannot_be_dialled() {
     eventually("the kubelet answers", || shell.run(&stats).stdout == "ok");
     assert!(shell.ok(&format!("{kubectl} get node far -o wide")).contains("203.0.113.10"));
     shell.refuses(&format!("{kubectl} get --raw /coracle/v1/tunnel"), "certificate of a node");
-    shell.ok("coracle rm --data-dir agent");
+    shell.ok("coracle reset -f --data-dir agent");
 }
 
 #[test]
@@ -139,9 +139,15 @@ fn servers_with_copied_authorities_share_an_etcd_and_a_reset_takes_the_node_alon
     let shell = Shell::new().with_data_dir("data");
     let etcd = "http://127.0.0.1:3379";
     shell.ok(&format!("coracle store --data-dir etcd --listen-client-urls {etcd} --advertise-client-urls {etcd} >etcd.log 2>&1 &"));
-    let flags = |number: u8| format!("--runtime hollow --etcd-servers {etcd} --node-name m{number} --bind-address 127.0.0.{number}");
+    let flags = |number: u8| {
+        format!(
+            "--runtime hollow --etcd-servers {etcd} --node-name m{number} --bind-address 127.0.0.{number}"
+        )
+    };
     start(&shell, &flags(1));
-    eventually("the authority is published", || has(&shell, "-n kube-system configmap/kube-root-ca.crt"));
+    eventually("the authority is published", || {
+        has(&shell, "-n kube-system configmap/kube-root-ca.crt")
+    });
     shell.ok("mkdir -p second/pki; cp data/pki/ca.* data/pki/sa.* data/pki/front-proxy-ca.* second/pki; rm log");
     start(&shell, &format!("{} --data-dir second", flags(2)));
     assert!(has(&shell, "node/m2"));

@@ -8,6 +8,10 @@ mod export;
 mod import;
 mod objects;
 
+use std::path::{Path, PathBuf};
+
+use local::files;
+
 /// The static pods of kubeadm.
 const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The EncryptionConfiguration, among the keys.
@@ -31,4 +35,12 @@ pub fn run(command: Command) -> anyhow::Result<()> {
         Command::Import(arguments) => import::run(&arguments),
         Command::Export(arguments) => export::run(&arguments),
     }
+}
+
+fn copy_static_pods(all: &[PathBuf], folder: &Path) -> anyhow::Result<()> {
+    for file in all {
+        files::private_directory(folder)?;
+        files::copy(file, &folder.join(file.file_name().unwrap_or_default()), files::PRIVATE)?;
+    }
+    Ok(())
 }

@@ -159,7 +159,13 @@ fn restore_backup(
     inputs::note_omissions(&record);
     for (copy, place) in &manifest.inputs.of_host {
         let copy = path.join(copy);
-        if !place.exists() || std::fs::read(&copy).ok() != std::fs::read(place).ok() {
+        if copy.is_dir() {
+            eprintln!(
+                "note: the cluster applies what {} has at its start; the backup's manifests are in {}",
+                place.display(),
+                copy.display()
+            );
+        } else if std::fs::read(&copy).ok() != std::fs::read(place).ok() {
             eprintln!(
                 "note: the cluster's host had {}; to have it here, copy it from {}",
                 place.display(),

@@ -34,8 +34,6 @@ pub struct Configuration {
     pub text: String,
     pub node: String,
     pub address: IpAddr,
-    /// They have to join kubeadm's own.
-    pub static_pods: Option<String>,
     /// The settings that it lacks.
     pub left: Vec<String>,
 }
@@ -161,7 +159,6 @@ impl Configuration {
                 .join("---\n"),
             node: name,
             address,
-            static_pods: values.get("pod-manifest-path").map(str::to_owned),
             left,
         })
     }

@@ -18,8 +18,9 @@ use store::snapshot::{Contents, SnapshotFormat};
 
 use self::configuration::{CLIENT_AUTHORITIES, Configuration};
 use super::objects::{Objects, remove_finalizers};
-use super::{ENCRYPTION, MANIFESTS, add_ons};
+use super::{ENCRYPTION, MANIFESTS, add_ons, copy_static_pods};
 
+const STATIC_PODS: &str = "static-pods";
 const SNAPSHOT: &str = "etcd.db";
 const CONFIGURATION: &str = "kubeadm.yaml";
 
@@ -71,6 +72,12 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         files::PRIVATE,
         configuration.text.as_bytes(),
     )?;
+    // They have to join kubeadm's own, whose directory its `reset` empties.
+    if let Some(own) =
+        record.values.get("pod-manifest-path").map(Path::new).filter(|own| own.exists())
+    {
+        copy_static_pods(&settings::manifests::files(own)?, &staged.path().join(STATIC_PODS))?;
+    }
     files::rename(staged.path(), &target)?;
     println!("exported {count} objects to {}", target.display());
     back.iter().for_each(|workload| println!("put back {workload}"));
@@ -175,7 +182,7 @@ fn release(objects: &mut Objects, data_dir: &Path, node: &str) -> anyhow::Result
 }
 
 fn steps(
-    Configuration { node, address, static_pods, .. }: &Configuration,
+    Configuration { node, address, .. }: &Configuration,
     target: &Path,
     data_dir: &Path,
     has_network: bool,
@@ -192,14 +199,13 @@ fn steps(
         data_dir.to_owned(),
     ]
     .map(|path| quote(&path.to_string_lossy()).to_string());
-    let pods = static_pods.as_deref().filter(|path| Path::new(path).exists()).map_or(
-        String::new(),
-        |path| {
-            let content =
-                if Path::new(path).is_dir() { format!("{path}/.") } else { path.to_owned() };
-            format!("\n  mkdir -p {MANIFESTS} && cp -a {} {MANIFESTS}/", quote(&content))
-        },
-    );
+    let pods = match target.join(STATIC_PODS) {
+        own if own.exists() => format!(
+            "\n  mkdir -p {MANIFESTS} && cp -a {}/. {MANIFESTS}/",
+            quote(&own.to_string_lossy())
+        ),
+        _ => String::new(),
+    };
     let peer = format!("https://{}", std::net::SocketAddr::new(*address, 2380));
     let network = if has_network {
         ""

@@ -65,11 +65,7 @@ pub fn perform(plan: Plan, host: &Host, starts: bool) -> anyhow::Result<()> {
         }
     }
     let staging = Staging::begin(path)?;
-    for file in &static_pods {
-        let folder = staging.entry("").join(plan::static_pods());
-        files::private_directory(&folder)?;
-        files::copy(file, &folder.join(file.file_name().unwrap_or_default()), files::PRIVATE)?;
-    }
+    crate::moving::copy_static_pods(&static_pods, &staging.entry("").join(plan::static_pods()))?;
     for (name, text) in keys {
         let write = if name.ends_with(".crt") { certs::write_public } else { certs::write_private };
         write(&staging.entry(Entry::Pki.name()).join(name), text.as_bytes())?;

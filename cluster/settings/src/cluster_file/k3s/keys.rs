@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::table;
 use crate::documents::decode_all;
-use crate::flags::name_and_value;
+use crate::flags::{find, name_and_value};
 
 const VARIABLES: [(&str, &str); 14] = [
     ("K3S_AGENT_TOKEN", "agent-token"),
@@ -147,9 +147,12 @@ impl Keys {
         let has_token = self.has("token") || self.has("token-file");
         for (key, (field, mut values)) in other.all {
             if key.ends_with("-arg") {
-                let above = self.values(&key);
+                let (above, command) = (self.values(&key), crate::Role::Server.command());
                 values.retain(|one| {
-                    above.iter().all(|own| name_and_value(own).0 != name_and_value(one).0)
+                    let name = name_and_value(one).0;
+                    let may_repeat = find(&command, name)
+                        .is_none_or(|flag| matches!(flag.get_action(), clap::ArgAction::Append));
+                    may_repeat || above.iter().all(|own| name_and_value(own).0 != name)
                 });
             }
             if LISTS.contains(&key.as_str()) || key.ends_with("-arg") {

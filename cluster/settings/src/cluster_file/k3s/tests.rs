@@ -95,6 +95,16 @@ fn lists_of_flags_and_file_add_up() {
 }
 
 #[test]
+fn a_components_flag_wins_unless_it_is_a_list() {
+    let of = |values: [&str; 2]| {
+        super::Keys::of_flags(values.map(|value| ("kubelet-arg".to_owned(), value.to_owned())))
+    };
+    let mut keys = of(["max-pods=2", "node-labels=b=2"]);
+    keys.add_below(of(["max-pods=1", "node-labels=a=1"]));
+    assert_eq!(keys.values("kubelet-arg"), ["node-labels=a=1", "max-pods=2", "node-labels=b=2"]);
+}
+
+#[test]
 fn the_folder_needs_no_file() {
     let all = read(Role::Server, &[("config.yaml.d/a.yaml", "node-name: a")], &[]).expect("valid");
     assert_eq!(all.record.node_name(), Some("a"));
