@@ -12,7 +12,7 @@ HOME = "/var/lib/rancher/k3s"
 TLS = f"{HOME}/server/tls"
 ISSUER = "https://kubernetes.default.svc.cluster.local"
 CONFIG = "tls-san: [api.example.com]\nsecrets-encryption: true\nwrite-kubeconfig-mode: 0644\n"
-UNIT = "[Service]\nExecStart=/usr/local/bin/k3s \\\n    {} \\\n\t'--node-label' \\\n\t'moved=true' \\\n\n"
+UNIT = "[Service]\nEnvironmentFile=-/etc/systemd/system/%N.service.env\nExecStart=/usr/local/bin/k3s \\\n    {} \\\n\t'--node-label' \\\n\t'moved=true' \\\n\n"
 
 
 def issue(server: Machine, name: str, subject: str, authority: str = "", names: str = "") -> None:

@@ -40,7 +40,7 @@ impl Service {
         let texts = files.values().map(|file| Ok(base::textfile::read(file)? + "\n"));
         match texts.collect::<anyhow::Result<String>>()? {
             text if text.is_empty() => Self::of_openrc(root, name),
-            text => Self::of_unit(root, &text.replace("\\\n", " ")),
+            text => Self::of_unit(root, &text.replace("\\\n", " ").replace("%N", name)),
         }
     }
 
@@ -113,7 +113,7 @@ mod tests {
     fn drop_ins_and_variables_count() -> anyhow::Result<()> {
         let unit = (
             "/lib/systemd/system/k3s.service",
-            "EnvironmentFile=-/etc/a\nExecStart=k3s server \\\n '--old'",
+            "EnvironmentFile=-/etc/default/%N\nExecStart=k3s server \\\n '--old'",
         );
         let own =
             "Environment=\"MORE=--a --b\" NAME=x\nExecStart=\nExecStart=k3s $MORE --c=${NAME}";
@@ -122,7 +122,7 @@ mod tests {
             read(&[
                 unit,
                 ("/etc/systemd/system/k3s.service.d/own.conf", own),
-                ("/etc/a", "NAME=y")
+                ("/etc/default/k3s", "NAME=y")
             ])?,
             ["k3s", "--a", "--b", "--c=y"]
         );
