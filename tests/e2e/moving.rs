@@ -153,4 +153,5 @@ fn servers_with_copied_authorities_share_an_etcd_and_a_reset_takes_the_node_alon
     assert!(has(&shell, "node/m2"));
     shell.ok("coracle reset -f --data-dir second");
     assert!(!has(&shell, "node/m2") && has(&shell, "node/m1"));
+    shell.ok("coracle reset -f");
 }
