@@ -44,3 +44,27 @@ fn copy_static_pods(all: &[PathBuf], folder: &Path) -> anyhow::Result<()> {
     }
     Ok(())
 }
+
+/// The files that a kubelet reads at `path`, if that exists.
+fn static_pods(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    if path.is_file() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let shown = files::names(path)?.into_iter().filter(|name| !name.starts_with('.'));
+    Ok(shown.map(|name| path.join(name)).filter(|file| file.is_file()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn static_pods_are_the_visible_files_of_the_top_level() -> anyhow::Result<()> {
+        let root = tempfile::tempdir()?;
+        std::fs::create_dir(root.path().join("parked"))?;
+        ["web", ".hidden.yaml", "parked/web.yaml"]
+            .iter()
+            .try_for_each(|name| std::fs::write(root.path().join(name), ""))?;
+        assert_eq!(super::static_pods(root.path())?, [root.path().join("web")]);
+        assert!(super::static_pods(&root.path().join("missing"))?.is_empty());
+        Ok(())
+    }
+}

@@ -169,9 +169,7 @@ impl Flags {
     }
 
     fn contradiction(&self, flag: &Arg, name: &str) -> Option<String> {
-        // The kubelet and the API share one list of cipher suites, which must not grow by the other's.
-        let may_repeat =
-            matches!(flag.get_action(), ArgAction::Append) && name != "tls-cipher-suites";
+        let may_repeat = may_repeat(flag);
         let (other, theirs) =
             self.added.iter().find(|(_, other)| !may_repeat && name_and_value(other).0 == name)?;
         let theirs = if Kind::of(flag) == Kind::Secret { name } else { theirs };
@@ -223,4 +221,9 @@ impl Flags {
         let verdict = warning.map(|warning| remarks.into_iter().chain(warning).collect());
         Outcome { values, fields: added, verdict }
     }
+}
+
+/// The kubelet and the API share one list of cipher suites, which must not grow by the other's.
+pub(super) fn may_repeat(flag: &Arg) -> bool {
+    matches!(flag.get_action(), ArgAction::Append) && flag.get_long() != Some("tls-cipher-suites")
 }

@@ -76,7 +76,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if let Some(own) =
         record.values.get("pod-manifest-path").map(Path::new).filter(|own| own.exists())
     {
-        copy_static_pods(&settings::manifests::files(own)?, &staged.path().join(STATIC_PODS))?;
+        copy_static_pods(&super::static_pods(own)?, &staged.path().join(STATIC_PODS))?;
     }
     files::rename(staged.path(), &target)?;
     println!("exported {count} objects to {}", target.display());

@@ -232,7 +232,7 @@ impl Distribution for K3s {
     }
 
     fn static_pods(&self) -> Vec<PathBuf> {
-        settings::manifests::files(&self.directory.join("agent/pod-manifests")).unwrap_or_default()
+        crate::moving::static_pods(&self.directory.join("agent/pod-manifests")).unwrap_or_default()
     }
 
     fn of_k3s(&self) -> Option<(&Path, bool)> {

@@ -317,8 +317,12 @@ impl Distribution for Kubeadm {
     }
 
     fn static_pods(&self) -> Vec<PathBuf> {
-        let mut all = settings::manifests::files(&self.manifests).unwrap_or_default();
-        all.retain(|file| PROGRAMS.iter().all(|(name, _)| !file.ends_with(format!("{name}.yaml"))));
+        let mut all = crate::moving::static_pods(&self.manifests).unwrap_or_default();
+        // Also their copies, such as kube-apiserver.yaml.bak.
+        let is_of = |file: &Path, name: &str| {
+            file.file_name().unwrap_or_default().to_string_lossy().starts_with(&format!("{name}."))
+        };
+        all.retain(|file| PROGRAMS.iter().all(|(name, _)| !is_of(file, name)));
         all
     }
 }

@@ -150,8 +150,8 @@ impl Keys {
                 let (above, command) = (self.values(&key), crate::Role::Server.command());
                 values.retain(|one| {
                     let name = name_and_value(one).0;
-                    let may_repeat = find(&command, name)
-                        .is_none_or(|flag| matches!(flag.get_action(), clap::ArgAction::Append));
+                    let may_repeat =
+                        find(&command, name).is_none_or(crate::cluster_file::flags::may_repeat);
                     may_repeat || above.iter().all(|own| name_and_value(own).0 != name)
                 });
             }
