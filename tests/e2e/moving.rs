@@ -88,6 +88,7 @@ fn an_export_comes_back_with_objects_and_credentials_and_a_damaged_one_changes_n
     assert!(!has(&shell, "-n kube-system deployment/coredns"));
     shell.refuses(&import("--snapshot out/etcd.db"), "imported already");
     assert!(shell.ok("coracle export again").contains("put back deployments/kube-system/coredns"));
+    shell.ok("coracle down");
 }
 
 #[test]
@@ -118,6 +119,7 @@ fn k3s_file_brings_a_folder_that_is_pruned_and_scheduled_backups() {
     eventually("a backup", || {
         shell.run("coracle backup verify --repository data-backups/one").stdout.contains("intact")
     });
+    shell.ok("coracle down");
 }
 
 #[test]
@@ -131,14 +133,14 @@ fn logs_come_through_the_tunnel_of_an_agent_that_cannot_be_dialled() {
     eventually("the kubelet answers", || shell.run(&stats).stdout == "ok");
     assert!(shell.ok(&format!("{kubectl} get node far -o wide")).contains("203.0.113.10"));
     shell.refuses(&format!("{kubectl} get --raw /coracle/v1/tunnel"), "certificate of a node");
-    shell.ok("coracle reset -f --data-dir agent");
+    shell.ok("coracle reset -f --data-dir agent; coracle down");
 }
 
 #[test]
 fn servers_with_copied_authorities_share_an_etcd_and_a_reset_takes_the_node_along() {
     let shell = Shell::new().with_data_dir("data");
     let etcd = "http://127.0.0.1:3379";
-    shell.ok(&format!("coracle store --data-dir etcd --listen-client-urls {etcd} --advertise-client-urls {etcd} >etcd.log 2>&1 &"));
+    shell.ok(&format!("coracle store --data-dir etcd --listen-client-urls {etcd} --advertise-client-urls {etcd} >etcd.log 2>&1 & echo $! >etcd.pid"));
     let flags = |number: u8| {
         format!(
             "--runtime hollow --etcd-servers {etcd} --node-name m{number} --bind-address 127.0.0.{number}"
@@ -153,5 +155,5 @@ fn servers_with_copied_authorities_share_an_etcd_and_a_reset_takes_the_node_alon
     assert!(has(&shell, "node/m2"));
     shell.ok("coracle reset -f --data-dir second");
     assert!(!has(&shell, "node/m2") && has(&shell, "node/m1"));
-    shell.ok("coracle reset -f");
+    shell.ok("coracle reset -f; kill $(cat etcd.pid)");
 }
