@@ -29,7 +29,7 @@ impl Moved {
         if path.exists() { files::read_json(&path) } else { Ok(Self::default()) }
     }
 
-    /// What the API's former certificate tells. kubeadm and k3s name the issuer after the cluster's domain.
+    /// The names and issuers in the API's former certificate. kubeadm and k3s name the issuer after the cluster's domain.
     pub fn of_certificate(certificate: &Certificate) -> Self {
         let all = certificate.alternative_names();
         let issuers = all.hosts.iter().filter(|host| host.starts_with(SERVICE));

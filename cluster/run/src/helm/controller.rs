@@ -41,7 +41,7 @@ pub struct Controller {
     pub runs_pods: bool,
 }
 
-/// What a chart's task has to know of: a text that changes with the objects, and true if they name Secrets.
+/// A text that changes with a chart and its config, and true if they name Secrets.
 type Version = (String, bool);
 type Failures = watch::Sender<BTreeMap<ObjectKey, String>>;
 

@@ -1,4 +1,4 @@
-//! What an import needs to know of kubeadm and of k3s.
+//! The interface by which an import reads kubeadm and k3s.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -44,7 +44,7 @@ impl K3s {
             .unwrap_or(CONFIG));
         keys.add_below(k3s::Keys::of_file(&file, &optional(&file)?.unwrap_or_default())?);
         keys.add_below(k3s::Keys::of_variables(|name| variables.get(name).cloned()));
-        let is_kept = |name: &str| !arguments.leaves(name);
+        let is_kept = |name: &str| !super::is_left_out(&arguments.without, name);
         keys.retain(is_kept);
         keys.retain_values(|key, value| !key.ends_with("-arg") || is_kept(name_and_value(value).0));
         let directory = root.at(keys.get("data-dir").unwrap_or(DATA_DIR));

@@ -108,7 +108,7 @@ impl Kubeadm {
             (Part::Kubelet, "node-ip") => self.role() == Role::Agent,
             _ => !is_wiring,
         };
-        is_wanted && self.without.iter().all(|left| left.trim_start_matches('-') != name)
+        is_wanted && !super::is_left_out(&self.without, name)
     }
 
     fn add_kubelet(&self, flags: &mut Flags) -> anyhow::Result<()> {

@@ -68,11 +68,9 @@ pub struct Arguments {
     flags: Vec<String>,
 }
 
-impl Arguments {
-    /// True if `--without` names this setting.
-    fn leaves(&self, name: &str) -> bool {
-        self.without.iter().any(|left| left.trim_start_matches('-') == name)
-    }
+/// True if `--without` names this setting.
+fn is_left_out(without: &[String], name: &str) -> bool {
+    without.iter().any(|left| left.trim_start_matches('-') == name)
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! What has to end before an import: a second copy of a database would write to the same volume.
+//! The processes, services and rules that have to end before an import: a second copy of a database would write to the same volume.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -57,7 +57,8 @@ impl Plan {
         let (mut record, gates) = settings(source, &given, root)?;
         // Defaults have no key of their own in the source.
         let is_left = |name: &str| {
-            arguments.leaves(name) || name == "anonymous-auth" && given.has("authentication-config")
+            super::is_left_out(&arguments.without, name)
+                || name == "anonymous-auth" && given.has("authentication-config")
         };
         record.values.retain(|name| given.has(name) || !is_left(name));
         let certified = || distribution::node_name(&source.credentials().ok()?).ok();

@@ -1,4 +1,4 @@
-//! What a k3s server has without asking.
+//! The default settings of a k3s server.
 
 use std::path::{Path, PathBuf};
 
