@@ -1,7 +1,6 @@
 //! Manifests of static pods, read from files.
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +13,6 @@ use sha2::{Digest, Sha256};
 use tokio::io::AsyncReadExt;
 use tokio::sync::watch;
 
-use crate::checkpoint::entries;
 use crate::pod::references::referenced_by;
 use crate::pod::types::Pod;
 use crate::runtime::Pipe;
@@ -33,6 +31,18 @@ pub struct StaticPods {
     /// Sets the defaults of a Pod and validates it by the API's rules, after the schema's defaults.
     /// The error is its first fault.
     pub admit: fn(&mut Value) -> Result<(), String>,
+}
+
+impl StaticPods {
+    /// The manifests at `path`: that file, or the visible files of that directory. None if it is missing.
+    pub fn files(path: &Path) -> std::io::Result<Vec<PathBuf>> {
+        if path.is_file() {
+            return Ok(vec![path.to_owned()]);
+        }
+        let mut names = base::file::list(path)?;
+        names.retain(|name| !name.as_encoded_bytes().starts_with(b"."));
+        Ok(names.iter().map(|name| path.join(name)).filter(|file| file.is_file()).collect())
+    }
 }
 
 #[derive(Clone)]
@@ -68,19 +78,12 @@ pub fn notifications(path: &Path) -> std::io::Result<Pipe> {
 
 /// A file with a fault is logged, and its `known` pod goes on running.
 pub fn read(source: &StaticPods, node: &str, known: &Manifests) -> Manifests {
-    let listed = if source.path.is_file() {
-        Ok(vec![source.path.clone()])
-    } else {
-        let is_hidden = |name: &OsStr| name.as_encoded_bytes().starts_with(b".");
-        entries(&source.path).map(|mut files| {
-            files.retain(|file| !file.file_name().is_some_and(is_hidden));
-            files
-        })
-    };
-    let listed = listed.inspect_err(|error| tracing::warn!(%error, "static pods not listed"));
+    let listed = StaticPods::files(&source.path).inspect_err(|error| {
+        tracing::warn!(path = %source.path.display(), %error, "static pods not listed");
+    });
     let Ok(files) = listed else { return known.clone() };
     let mut manifests = Manifests::new();
-    for file in files.iter().filter(|file| file.is_file()) {
+    for file in &files {
         let content = base::textfile::read(file).map_err(|error| error.to_string());
         let parsed = content.and_then(|content| parse(source, file, &content, node));
         let parsed = parsed.inspect_err(

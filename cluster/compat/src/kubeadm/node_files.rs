@@ -15,6 +15,7 @@ use settings::node::network::CNI_CONFIGS;
 use super::config::{Configuration, forget_client_ca, yaml};
 use super::host::Host;
 use super::translate;
+use crate::UNIT_DIRECTORIES;
 
 const MARK: &str = "# Written by Coracle's `init` or `join`; `reset` removes it.\n";
 const DIRECTORY: &str = "/var/lib/kubelet";
@@ -22,8 +23,6 @@ const CONFIG: &str = "/var/lib/kubelet/config.yaml";
 const FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 /// Those of Debian's and Red Hat's packages.
 const EXTRA_FLAGS: [&str; 2] = ["/etc/default/kubelet", "/etc/sysconfig/kubelet"];
-const UNIT_DIRECTORIES: [&str; 3] =
-    ["/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
 
 fn in_units(name: &str) -> PathBuf {
     Path::new(UNIT_DIRECTORIES[0]).join(name)

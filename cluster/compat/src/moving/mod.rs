@@ -10,6 +10,7 @@ mod objects;
 
 use std::path::{Path, PathBuf};
 
+use anyhow::Context;
 use local::files;
 
 /// The static pods of kubeadm.
@@ -47,11 +48,8 @@ fn copy_static_pods(all: &[PathBuf], folder: &Path) -> anyhow::Result<()> {
 
 /// The files that a kubelet reads at `path`, if that exists.
 fn static_pods(path: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    if path.is_file() {
-        return Ok(vec![path.to_owned()]);
-    }
-    let shown = files::names(path)?.into_iter().filter(|name| !name.starts_with('.'));
-    Ok(shown.map(|name| path.join(name)).filter(|file| file.is_file()).collect())
+    kubelet_lite::StaticPods::files(path)
+        .with_context(|| format!("cannot list the static pods in {}", path.display()))
 }
 
 #[cfg(test)]
@@ -65,6 +63,7 @@ mod tests {
             .try_for_each(|name| std::fs::write(root.path().join(name), ""))?;
         assert_eq!(super::static_pods(root.path())?, [root.path().join("web")]);
         assert!(super::static_pods(&root.path().join("missing"))?.is_empty());
+        assert!(super::static_pods(&root.path().join("web/below")).is_err());
         Ok(())
     }
 }

@@ -79,8 +79,8 @@ pub trait Distribution {
     }
 
     /// Files of static pods that are the user's own.
-    fn static_pods(&self) -> Vec<PathBuf> {
-        Vec::new()
+    fn static_pods(&self) -> anyhow::Result<Vec<PathBuf>> {
+        Ok(Vec::new())
     }
 }
 

@@ -18,6 +18,7 @@ use super::distribution::{Credentials, Distribution, Keys, Root, optional};
 use super::service::{self, Service};
 use super::stores::Place;
 use super::{Arguments, k3s_keys};
+use crate::UNIT_DIRECTORIES;
 
 const SERVICES: [&str; 2] = ["k3s", "k3s-agent"];
 
@@ -73,7 +74,7 @@ impl K3s {
 
 /// The service that k3s's script installs, under its usual name or that of `INSTALL_K3S_NAME`.
 fn service(root: &Root) -> anyhow::Result<Service> {
-    let others = local::files::names(&root.at(service::UNITS[0]))?;
+    let others = local::files::names(&root.at(UNIT_DIRECTORIES[0]))?;
     let others = others
         .iter()
         .filter_map(|name| name.strip_suffix(".service"))
@@ -231,8 +232,8 @@ impl Distribution for K3s {
         (&SERVICES, "run `systemctl disable --now k3s` (or k3s-agent), and then k3s-killall.sh")
     }
 
-    fn static_pods(&self) -> Vec<PathBuf> {
-        crate::moving::static_pods(&self.directory.join("agent/pod-manifests")).unwrap_or_default()
+    fn static_pods(&self) -> anyhow::Result<Vec<PathBuf>> {
+        crate::moving::static_pods(&self.directory.join("agent/pod-manifests"))
     }
 
     fn of_k3s(&self) -> Option<(&Path, bool)> {

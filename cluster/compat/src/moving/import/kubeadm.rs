@@ -316,14 +316,14 @@ impl Distribution for Kubeadm {
         text(&pod["spec"]["containers"][0], "image").split(':').find_map(super::adaptation::minor)
     }
 
-    fn static_pods(&self) -> Vec<PathBuf> {
-        let mut all = crate::moving::static_pods(&self.manifests).unwrap_or_default();
+    fn static_pods(&self) -> anyhow::Result<Vec<PathBuf>> {
+        let mut all = crate::moving::static_pods(&self.manifests)?;
         // Also their copies, such as kube-apiserver.yaml.bak.
         let is_of = |file: &Path, name: &str| {
             file.file_name().unwrap_or_default().to_string_lossy().starts_with(&format!("{name}."))
         };
         all.retain(|file| PROGRAMS.iter().all(|(name, _)| !is_of(file, name)));
-        all
+        Ok(all)
     }
 }
 

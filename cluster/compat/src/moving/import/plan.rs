@@ -75,7 +75,7 @@ impl Plan {
             keys: Keys::new(),
             credentials: None,
             images: Images::default(),
-            static_pods: source.static_pods(),
+            static_pods: source.static_pods()?,
             scratch: files::scratch()?,
             notes: Vec::new(),
         };
@@ -381,7 +381,7 @@ fn given(
             .for_each(|item| flags.add(&field, name, item));
     }
     flags.add("the data directory", "data-dir", &data_dir.to_string_lossy());
-    if !source.static_pods().is_empty() && !typed.has("pod-manifest-path") {
+    if !source.static_pods()?.is_empty() && !typed.has("pod-manifest-path") {
         flags.add(
             "static pods",
             "pod-manifest-path",

@@ -5,14 +5,7 @@ use std::collections::BTreeMap;
 use settings::flags::assignments;
 
 use super::distribution::{Root, optional};
-
-/// The first that has a file counts.
-pub const UNITS: [&str; 4] = [
-    "/etc/systemd/system",
-    "/usr/local/lib/systemd/system",
-    "/usr/lib/systemd/system",
-    "/lib/systemd/system",
-];
+use crate::UNIT_DIRECTORIES;
 
 #[derive(Default)]
 pub struct Service {
@@ -25,7 +18,7 @@ impl Service {
     pub fn read(root: &Root, name: &str) -> anyhow::Result<Self> {
         // The unit has the empty name, and so comes before its drop-ins.
         let mut files = BTreeMap::new();
-        for directory in UNITS {
+        for directory in UNIT_DIRECTORIES {
             let unit = root.at(format!("{directory}/{name}.service"));
             let folder = base::file::with_ending(&unit, "d");
             for name in
