@@ -16,11 +16,14 @@ use crate::state::State;
 pub struct Call {
     pub state: Arc<State>,
     pub method: Method,
+    pub verb: &'static str,
     pub path: ResourcePath,
     pub query: Query,
     pub headers: HeaderMap,
     pub body: Bytes,
     pub identity: Identity,
+    /// The client, if it acts as another user.
+    pub impersonator: Option<Identity>,
     /// Takes the connection over, if the client asks for that.
     pub upgrade: Option<Upgrade>,
 }

@@ -14,6 +14,7 @@ use crate::access::Access;
 use crate::admission::Plugins;
 use crate::clock::{SharedSources, SystemSources};
 use crate::compaction;
+use crate::journal;
 use crate::kinds::service::ServiceRanges;
 use crate::parts::Parts;
 
@@ -59,6 +60,7 @@ pub struct Config {
     pub compaction_interval: Duration,
     /// Quota of the store in bytes. History is compacted early when it takes a part of this.
     pub store_quota: u64,
+    pub history: journal::Settings,
     /// Bounds the recent changes and the converted objects in the caches.
     pub memory_budget: Budget,
     /// Time that watchers get to act before a pod that is deleted at once goes.
@@ -96,6 +98,7 @@ impl Config {
             request_timeout: DEFAULT_REQUEST_TIMEOUT,
             compaction_interval: compaction::INTERVAL,
             store_quota: DEFAULT_STORE_QUOTA,
+            history: journal::Settings::default(),
             memory_budget: Budget::default(),
             head_start: Duration::ZERO,
             webhook_route: None,

@@ -15,9 +15,9 @@
 //! | floor | modules |
 //! |---|---|
 //! | composition | `server`, `config`, `access`, `chain`, `listener` |
-//! | handlers and background work | `rest`, `nonresource`, `connect`, `logs`, `aggregation`, `bootstrap`, `definitions` |
+//! | handlers and background work | `rest`, `history`, `nonresource`, `connect`, `logs`, `aggregation`, `bootstrap`, `definitions` |
 //! | their shared state | `call`, `state`, `watch`, `filter`, `authn`, `authz`, `audit`, `flow_control`, `encryption` |
-//! | objects | `registry`, `admission`, `kinds`, `discovery`, `api_service`, `table`, `cache` |
+//! | objects | `registry`, `journal`, `admission`, `kinds`, `discovery`, `api_service`, `table`, `cache` |
 //! | types | `permission`, `negotiation`, `config_file`, `response`, `request`, `intercept` |
 //!
 //! Calls to other servers are the exception: a write calls webhooks (`admission::dynamic`, `outbound`), which need
@@ -46,7 +46,9 @@ mod encryption;
 mod filter;
 mod flow_control;
 mod health;
+pub mod history;
 pub mod intercept;
+mod journal;
 mod kinds;
 mod kubelet;
 mod listener;
@@ -79,6 +81,7 @@ pub use chain::RecordedPath;
 pub use clock::{SharedSources, Sources, SystemSources};
 pub use config::{CertificateEnds, Config, DEFAULT_NODE_PORTS};
 pub use encryption::{REWRITE_DONE, REWRITE_KEY};
+pub use journal::{FreeSpace, ROOT as JOURNAL_ROOT, Settings as JournalSettings};
 pub use kinds::service::{BadRanges, ServiceRanges};
 pub use listener::serve_within;
 pub use metrics::component_metrics;

@@ -25,6 +25,7 @@ use crate::definitions::Definitions;
 use crate::encryption::{Encrypted, find_undecryptable};
 use crate::flow_control::FlowControl;
 use crate::intercept::Interception;
+use crate::journal::Journal;
 use crate::kinds::service::ServiceNetwork;
 use crate::kubelet::KubeletClient;
 use crate::listener::{serve_insecure, serve_refusing, unauthorized};
@@ -67,6 +68,13 @@ impl ApiServer {
         let source = Source { store: config.store.clone(), encryption };
         let (budget, quota) = (config.memory_budget, config.store_quota);
         let reflector = move |caches| Reflector::new(source, caches, budget, quota);
+        let journal = Arc::new(Journal::new(
+            config.store.clone(),
+            encrypted.as_ref().map(|layer| layer.encryption.clone()),
+            config.history,
+            quota,
+            config.sources.clone(),
+        ));
         if let Some(encrypted) = &encrypted {
             config.store = Arc::new(encrypted.clone());
         }
@@ -82,6 +90,7 @@ impl ApiServer {
             config.advertise.to_string(),
             config.plugins.clone(),
         );
+        registry.storage.journal = journal.settings.is_on.then(|| journal.clone());
         registry.head_start = config.head_start;
         registry.webhook_route = config.webhook_route;
         let registry = Arc::new(registry);
@@ -100,6 +109,7 @@ impl ApiServer {
         let (interval, full) = (config.compaction_interval, registry.storage.full.clone());
         let (store, reflector) = (config.store.clone(), registry.reflector.clone());
         tasks.spawn(compaction::run(store, reflector, interval, full, stopping.clone()));
+        tasks.spawn(stopping.clone().run_until_cancelled_owned(journal.clone().keep()));
         let gate = Gate {
             authentication: Arc::new(config.access.authentication),
             audit: config.access.audit.map(Arc::new),
@@ -110,6 +120,7 @@ impl ApiServer {
         };
         let state = Arc::new(State {
             gate,
+            journal,
             registry,
             authorizer,
             encryption: encrypted.as_ref().map(|layer| layer.encryption.clone()),
@@ -171,7 +182,8 @@ impl ApiServer {
         }
         let stopping = &self.state.stopping;
         if let Some(encrypted) = encrypted {
-            self.tasks.spawn(stopping.clone().run_until_cancelled_owned(encrypted.keep_current()));
+            let keep = encrypted.keep_current(self.state.journal.clone());
+            self.tasks.spawn(stopping.clone().run_until_cancelled_owned(keep));
         }
         if let Some(audit) = &self.state.gate.audit {
             self.tasks.spawn(audit.clone().run(stopping.clone()));

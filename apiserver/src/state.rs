@@ -13,6 +13,7 @@ use crate::authn::{Authentication, Authenticator};
 use crate::encryption::Encryption;
 use crate::flow_control::FlowControl;
 use crate::intercept::Interception;
+use crate::journal::Journal;
 use crate::kubelet::KubeletClient;
 use crate::metrics::Metrics;
 use crate::parts::Parts;
@@ -23,6 +24,7 @@ use crate::request::Attributes;
 pub struct State {
     pub registry: Arc<Registry>,
     pub gate: Gate,
+    pub journal: Arc<Journal>,
     pub authorizer: Arc<dyn Authorizer>,
     pub encryption: Option<Arc<Encryption>>,
     pub metrics: Metrics,

@@ -89,6 +89,15 @@ pub enum Command {
     Scheduler(Box<alone::component::SchedulerOptions>),
     /// Show for each node why it rejects a pod, or how it scores
     Explain(alone::explain::Arguments),
+    /// Show who changed what, and when
+    ///
+    /// Needs only a kubeconfig. Also a plug-in of kubectl, by a link to this binary with the name `kubectl-history`.
+    History(Box<history::HistoryArguments>),
+    /// Take back a change or a deletion, with all that went with it
+    ///
+    /// It shows its plan first. Objects return with their UIDs, and local volumes with their data. Also a plug-in of
+    /// kubectl, by a link to this binary with the name `kubectl-undo`.
+    Undo(Box<history::UndoArguments>),
     /// Create, sign, inspect, revoke and serve certificates, as CFSSL does
     ///
     /// Also under the names `cfssl` and `cfssljson`, by a link to this binary. `coracle certs --help`

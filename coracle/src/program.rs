@@ -14,9 +14,12 @@ use crate::snapshots::StoreSnapshots;
 use crate::{completion, exit, help, node, test_commands, version};
 
 /// Runs the program that `arguments[0]` names: `etcd`, `ctl`, `etcdctl`, `etcdutl`, `kube-apiserver`,
-/// `kubelet`, `cfssl` or `cfssljson` by those names, else `coracle` itself.
-pub fn run(arguments: Vec<OsString>) -> ExitCode {
+/// `kubelet`, `cfssl` or `cfssljson` by those names, kubectl's plug-ins by theirs, else `coracle` itself.
+pub fn run(mut arguments: Vec<OsString>) -> ExitCode {
     let name = arguments.first().map(called_name).unwrap_or_default();
+    if let Some(command @ ("history" | "undo")) = name.strip_prefix("kubectl-") {
+        arguments.splice(..1, ["coracle", command].map(OsString::from));
+    }
     if let Some(name) = ctl::NAMES.into_iter().find(|known| *known == name) {
         return match ctl::parse(name, arguments) {
             Ok(arguments) => run_ctl(arguments),
@@ -108,6 +111,8 @@ fn dispatch(cli: Cli) -> ExitCode {
         Command::ControllerManager(options) => alone::component::run_controllers(*options),
         Command::Scheduler(options) => alone::component::run_scheduler(*options),
         Command::Explain(arguments) => alone::explain::run(&arguments),
+        Command::History(arguments) => history::history(&arguments),
+        Command::Undo(arguments) => history::undo(&arguments),
         Command::Completion(arguments) => completion::run(&arguments),
         Command::Version(arguments) => version::run(&arguments),
     };

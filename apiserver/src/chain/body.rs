@@ -9,11 +9,13 @@ use resources::Status;
 pub const MAX_BODY_BYTES: usize = 3 << 20;
 
 pub async fn read(body: Body) -> Result<Bytes, Status> {
-    match Limited::new(body, MAX_BODY_BYTES).collect().await {
+    read_up_to(body, MAX_BODY_BYTES).await
+}
+
+pub async fn read_up_to(body: Body, limit: usize) -> Result<Bytes, Status> {
+    match Limited::new(body, limit).collect().await {
         Ok(collected) => Ok(collected.to_bytes()),
-        Err(error) if error.is::<LengthLimitError>() => {
-            Err(Status::entity_too_large(MAX_BODY_BYTES))
-        }
+        Err(error) if error.is::<LengthLimitError>() => Err(Status::entity_too_large(limit)),
         Err(error) => Err(Status::bad_request(format!("cannot read the request body: {error}"))),
     }
 }

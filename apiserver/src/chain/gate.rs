@@ -24,11 +24,13 @@ pub struct Passage {
     audit_id: Option<HeaderValue>,
     record: Option<Box<Record>>,
     flow: Option<Flow>,
+    /// The client, if it acts as another user.
+    pub impersonator: Option<Identity>,
 }
 
 impl Passage {
     pub fn new(audit_id: Option<HeaderValue>, span: Span) -> Self {
-        Self { span, audit_id, record: None, flow: None }
+        Self { span, audit_id, record: None, flow: None, impersonator: None }
     }
 
     /// Returns the user that the request is served as.
@@ -50,7 +52,13 @@ impl Passage {
         }
         let is_component =
             known.is_some() && other.is_none() && head.extensions.get::<ClientAddress>().is_none();
-        let identity = other.unwrap_or(client);
+        let identity = match other {
+            Some(other) => {
+                self.impersonator = Some(client);
+                other
+            }
+            None => client,
+        };
         self.span.record("user", &*identity.user);
         intercept::identify(|request| {
             request.user.clone_from(&identity.user);

@@ -25,7 +25,7 @@ use crate::negotiation::{Accept, accepts_gzip, compress, encode_as, indent, want
 use crate::request::{self, Head, Path, Query, verb};
 use crate::response::{Reply, status_response, warnings};
 use crate::state::State;
-use crate::{aggregation, connect, intercept, nonresource, resource_metrics, rest};
+use crate::{aggregation, connect, history, intercept, nonresource, resource_metrics, rest};
 
 pub(super) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
@@ -55,7 +55,7 @@ async fn respond(
     request: Request<Body>,
     path: Path,
     query: Query,
-    verb: &str,
+    verb: &'static str,
     span: Span,
 ) -> Response<Body> {
     let begun = Instant::now();
@@ -110,7 +110,7 @@ async fn answer(
     request: Request<Body>,
     path: &Path,
     query: Query,
-    verb: &str,
+    verb: &'static str,
     passage: &mut Passage,
 ) -> Reply {
     if let Some(end) = request.extensions().get::<ClientCertificateExpiry>() {
@@ -147,22 +147,29 @@ async fn answer(
         if resource_metrics::serves(state, &uri_path) {
             return Box::pin(resource_metrics::serve(state, parts.method, parts.uri)).await;
         }
+        let is_restore = history::is_restore(path);
         let body = match parts.method {
             Method::GET | Method::HEAD => bytes::Bytes::new(),
+            _ if is_restore => body::read_up_to(body, history::MAX_RESTORE_BYTES).await?,
             _ => body::read(body).await?,
         };
-        passage.received(&parts.headers, &body);
+        // A restore's body has Secrets. Each of its writes is audited by itself.
+        if !is_restore {
+            passage.received(&parts.headers, &body);
+        }
         match path {
             Path::Other => nonresource::serve(state, &parts, &uri_path, &query).await,
             Path::Resource(path) => {
                 let call = Call {
                     state: state.clone(),
                     method: parts.method,
+                    verb,
                     path: path.clone(),
                     query,
                     headers: parts.headers,
                     body,
                     identity,
+                    impersonator: passage.impersonator.take(),
                     upgrade: parts.extensions.remove(),
                 };
                 if state.interception.get().is_some() {

@@ -27,6 +27,7 @@ pub async fn admit(
         identity,
         manager: "",
         options: &WriteOptions::default(),
+        origin: Default::default(),
     };
     state
         .registry

@@ -16,6 +16,10 @@ use crate::config_file::followed::Followed;
 /// The start of every encrypted value.
 pub const MARK: &str = "k8s:enc:";
 
+pub fn is_encrypted(value: &[u8]) -> bool {
+    value.starts_with(MARK.as_bytes())
+}
+
 pub enum Provider {
     Identity,
     Kms(Box<Kms>),
@@ -153,6 +157,15 @@ impl Encryption {
     ) -> Result<Option<Bytes>, store_contract::Error> {
         self.open(key, &mut value).await?;
         Ok(Some(value).filter(|value| !value.starts_with(MARK.as_bytes())))
+    }
+
+    /// The same for a value of the journal, which may be older than the encryption.
+    pub(crate) async fn reveal_former(
+        &self,
+        key: &[u8],
+        value: Bytes,
+    ) -> Result<Option<Bytes>, store_contract::Error> {
+        if is_encrypted(&value) { self.reveal(key, value).await } else { Ok(Some(value)) }
     }
 
     /// The value as such a program has to store it.

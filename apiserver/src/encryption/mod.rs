@@ -10,6 +10,6 @@ mod layer;
 mod rewrite;
 
 pub use configuration::generate_configuration;
-pub use keys::Encryption;
+pub use keys::{Encryption, is_encrypted};
 pub use layer::Encrypted;
-pub use rewrite::{REWRITE_DONE, REWRITE_KEY, find_undecryptable};
+pub use rewrite::{REWRITE_DONE, REWRITE_KEY, find_undecryptable, order_erasure};

@@ -7,6 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
+use bytes::Bytes;
 use futures::future::{join_all, try_join_all};
 use store_contract::{
     Compare, CompareResult, CompareTarget, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp,
@@ -14,9 +16,10 @@ use store_contract::{
 };
 
 use super::Encrypted;
-use super::keys::{Keys, MARK, Provider};
+use super::keys::{Keys, MARK, Provider, is_encrypted};
 use super::kms::{self, Kms};
 use crate::cache::{DamagedObject, read_value};
+use crate::journal::{Editor, Journal, Record};
 use crate::registry::Registry;
 
 /// The key in the store, beside the objects, with the progress of the last rewrite.
@@ -53,11 +56,11 @@ pub async fn find_undecryptable(registry: &Registry) -> Option<(String, String)>
 
 impl Encrypted {
     /// Rewrites at the start, and after each change of the keys.
-    pub async fn keep_current(self) {
+    pub async fn keep_current(self, journal: Arc<Journal>) {
         let mut done = None;
         loop {
             let keys = self.encryption.keys();
-            match self.update(&keys, &mut done).await {
+            match self.update(&keys, &journal, &mut done).await {
                 Ok(()) if !self.encryption.reloads && keys.plugins().is_empty() => return,
                 Ok(()) => {}
                 Err(error) => tracing::warn!(%error, "objects with a former key may remain"),
@@ -70,12 +73,13 @@ impl Encrypted {
     async fn update(
         &self,
         keys: &Arc<Keys>,
+        journal: &Journal,
         done: &mut Option<(Arc<Keys>, Vec<String>)>,
     ) -> Result<(), RewriteError> {
         let probes: Vec<_> = keys.plugins().into_iter().map(Kms::probe).collect();
         let ids = join_all(probes).await.into_iter().collect::<Result<Vec<_>, _>>()?;
         if !done.as_ref().is_some_and(|done| Arc::ptr_eq(&done.0, keys) && done.1 == ids) {
-            let rewritten = self.rewrite(keys).await?;
+            let rewritten = self.rewrite(keys, journal).await?;
             tracing::info!(
                 rewritten,
                 "all objects are stored with their first encryption provider"
@@ -85,13 +89,14 @@ impl Encrypted {
         Ok(())
     }
 
-    async fn rewrite(&self, keys: &Keys) -> Result<usize, RewriteError> {
+    async fn rewrite(&self, keys: &Keys, journal: &Journal) -> Result<usize, RewriteError> {
         let mut rewritten = 0;
         for (prefixes, _) in &keys.0 {
             for prefix in prefixes {
                 rewritten += self.rewrite_range(keys, KeyRange::prefix(prefix.clone())).await?;
             }
         }
+        rewritten += journal.rewrite(&mut Resealer { layer: self, keys, has_begun: false }).await?;
         // The key is missing at the first start with encryption, when deleted objects are still in clear.
         let read = RangeRequest { range: KeyRange::single(REWRITE_KEY), ..RangeRequest::default() };
         let progress = self.store.range(read).await?.kvs.first().map(read_value).transpose()?;
@@ -103,10 +108,7 @@ impl Encrypted {
     }
 
     async fn note_progress(&self, progress: &'static str) -> Result<(), RewriteError> {
-        let put =
-            PutRequest { key: REWRITE_KEY.into(), value: progress.into(), ..PutRequest::default() };
-        self.store.put(put).await?;
-        Ok(())
+        Ok(note(&*self.store, progress).await?)
     }
 
     async fn rewrite_range(&self, keys: &Keys, mut range: KeyRange) -> Result<usize, RewriteError> {
@@ -149,8 +151,51 @@ impl Encrypted {
             success: vec![RequestOp::Put(put)],
             failure: Vec::new(),
         };
-        let kms = keys.providers(&kv.key).next().and_then(Provider::kms);
-        Ok((position > 0 || kms.is_some_and(|kms| kms.is_stale(&stored))).then_some(txn))
+        Ok(is_outdated(keys, &kv.key, position, &stored).then_some(txn))
+    }
+}
+
+/// True if a value that the provider at `position` reads is not as the first would write it.
+fn is_outdated(keys: &Keys, key: &[u8], position: usize, stored: &Bytes) -> bool {
+    let kms = keys.providers(key).next().and_then(Provider::kms);
+    position > 0 || kms.is_some_and(|kms| kms.is_stale(stored))
+}
+
+async fn note(store: &dyn Store, progress: &'static str) -> Result<(), store_contract::Error> {
+    let put =
+        PutRequest { key: REWRITE_KEY.into(), value: progress.into(), ..PutRequest::default() };
+    store.put(put).await.map(drop)
+}
+
+/// Lets the store's members erase from their files what has been overwritten.
+pub async fn order_erasure(store: &dyn Store) -> Result<(), store_contract::Error> {
+    note(store, REWRITE_DONE).await
+}
+
+/// Gives the journal's former values the first key. One that no key opens stays, for that key may come back.
+struct Resealer<'a> {
+    layer: &'a Encrypted,
+    keys: &'a Keys,
+    has_begun: bool,
+}
+
+#[async_trait]
+impl Editor for Resealer<'_> {
+    async fn edit(&mut self, record: &Record) -> Result<Option<Bytes>, store_contract::Error> {
+        let (Record { key, former, .. }, encryption) = (record, &self.layer.encryption);
+        if self.keys.providers(key).next().is_none() {
+            return Ok(None);
+        }
+        let plain = match self.keys.open(key, &encryption.place(key), former).await? {
+            Some((position, plain)) if is_outdated(self.keys, key, position, former) => plain,
+            // From before the encryption, and the configuration has no `identity`.
+            None if !is_encrypted(former) => former.clone(),
+            Some(_) | None => return Ok(None),
+        };
+        if !std::mem::replace(&mut self.has_begun, true) {
+            note(&*self.layer.store, REWRITE_BEGUN).await?;
+        }
+        encryption.conceal(key, plain).await.map(Some)
     }
 }
 

@@ -1,5 +1,6 @@
 //! Execution of deletes: the optimistic loop around the plan in `deletion`.
 
+use bytes::Bytes;
 use futures::StreamExt;
 use objects::fields::{at, flag, items, text};
 use resources::Status;
@@ -10,10 +11,12 @@ use super::core::Registry;
 use super::deletion::{DeleteOptions, DeletePlan, plan};
 use super::metadata::{is_deleting, mark_deleting, metadata_mut};
 use super::plugins::{Operation, Write};
+use super::recording::Transition;
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed};
 use super::write::MAX_ATTEMPTS;
 use crate::cache::{Entry, read_value};
+use crate::journal;
 
 /// Concurrent deletes of a collection: enough to fill a group commit, few enough to leave capacity
 /// to other clients.
@@ -93,7 +96,7 @@ impl Registry {
                         false => (Action::Put { value: value.clone(), lease: kv.lease }, value),
                     }
                 }
-                DeletePlan::Remove => (Action::Delete, stored),
+                DeletePlan::Remove => (Action::Delete, stored.clone()),
             };
             let removes = action == Action::Delete;
             let answer = |revision: i64| {
@@ -108,6 +111,14 @@ impl Registry {
             } else {
                 Vec::new()
             };
+            let step = match (is_deleting(&old), removes) {
+                (false, false) => journal::Action::Marked,
+                (false, true) => journal::Action::Deleted,
+                (true, false) => journal::Action::Updated,
+                (true, true) => journal::Action::Removed,
+            };
+            let transition =
+                Transition { action: step, key: &key, old: Some((&stored, &old)), new: &old };
             let commit = Commit {
                 key: key.clone(),
                 expected: kv.mod_revision,
@@ -115,6 +126,7 @@ impl Registry {
                 claims: Vec::new(),
                 releases,
                 is_cleanup: false,
+                record: self.record(scope, transition),
             };
             let committed = match self.commit(scope, commit).await {
                 Err(mut refusal) if refusal.code == 507 && row.strategy.has_grace_period() => {
@@ -129,7 +141,10 @@ impl Registry {
             };
             match committed {
                 Committed::At(marked) if gone && !removes => {
-                    return self.remove_marked(scope, &old, marked).await.map(answer);
+                    return self
+                        .remove_marked(scope, &old, (value.clone(), marked))
+                        .await
+                        .map(answer);
                 }
                 Committed::At(revision) => return Ok(answer(revision)),
                 Committed::Moved(newer) => current = newer,
@@ -168,27 +183,39 @@ impl Registry {
             && (is_deleting(&new) && is_step || is_of_job || ties(&new) < ties(&old))
     }
 
-    /// Removes an object that was marked at the revision `marked`, unless another write does so first. Returns the
+    /// Removes an object that was marked, as `stored` at the revision `marked`, unless another write does so first. Returns the
     /// last revision that is known of it.
     async fn remove_marked(
         &self,
         scope: &Scope<'_>,
         object: &Value,
-        marked: i64,
+        (mut stored, marked): (Bytes, i64),
     ) -> Result<i64, Status> {
         if !self.head_start.is_zero() {
             tokio::time::sleep(self.head_start).await;
         }
-        let mut expected = marked;
+        let (mut expected, mut last) = (marked, object.clone());
+        mark_deleting(&mut last, self.sources.now(), 0);
         for _ in 0..MAX_ATTEMPTS {
             let releases = self.allocate(scope, &[], Some(object), None)?.releases;
             let (key, action) = (scope.key(), Action::Delete);
-            let commit =
-                Commit { key, expected, action, claims: Vec::new(), releases, is_cleanup: false };
+            let old = Some((&stored, &last));
+            let removal =
+                Transition { action: journal::Action::Removed, key: &key, old, new: &last };
+            let record = self.record(scope, removal);
+            let commit = Commit {
+                key,
+                expected,
+                action,
+                claims: Vec::new(),
+                releases,
+                is_cleanup: false,
+                record,
+            };
             match self.commit(scope, commit).await? {
                 Committed::At(revision) => return Ok(revision),
                 Committed::Moved(Some(newer)) if newer.create_revision <= marked => {
-                    expected = newer.mod_revision;
+                    (expected, stored) = (newer.mod_revision, read_value(&newer)?);
                 }
                 Committed::Moved(_) | Committed::Taken(_) => return Ok(expected),
             }

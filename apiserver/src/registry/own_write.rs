@@ -4,7 +4,7 @@ use objects::Identity;
 use resources::Status;
 use serde_json::Value;
 
-use super::{DeleteOptions, Endpoint, Kind, Registry, Scope, WriteOptions};
+use super::{DeleteOptions, Endpoint, Kind, Origin, Registry, Scope, WriteOptions};
 
 /// Field manager of the objects that the server makes.
 const MANAGER: &str = "kube-apiserver";
@@ -20,7 +20,18 @@ pub fn scope<'a>(
     identity: &'a Identity,
     options: &'a WriteOptions,
 ) -> Scope<'a> {
-    Scope { asked: kind, kind, namespace, name, subresource, identity, manager: MANAGER, options }
+    let origin = Origin { client: MANAGER, ..Origin::default() };
+    Scope {
+        asked: kind,
+        kind,
+        namespace,
+        name,
+        subresource,
+        identity,
+        manager: MANAGER,
+        options,
+        origin,
+    }
 }
 
 /// Changes an object or its status. One that is gone is no error.

@@ -151,8 +151,18 @@ impl Registry {
         let context = self.context(scope);
         // First, because Jobs select their pods by uid.
         stamp_new(&mut object, row.has_generation, context.now, self.sources.uid());
+        if let Some(former) = scope.origin.former {
+            for field in ["uid", "creationTimestamp", "generation"] {
+                if let Some(value) = former["metadata"].get(field) {
+                    object["metadata"][field] = value.clone();
+                }
+            }
+        }
         row.strategy.prepare_for_create(&mut object);
         hooks.prepare_for_create(&mut object, &context);
+        if let Some(status) = scope.origin.former.and_then(|former| former.get("status")) {
+            object["status"] = status.clone();
+        }
         set_defaults(scope, &mut object, None)?;
         if Minor::current() != Minor::NEWEST {
             // Some of the fields that an earlier version has gated have defaults.

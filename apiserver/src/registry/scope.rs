@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use objects::Identity;
 use resources::status::{Status, Target};
+use serde_json::Value;
 
 use super::Kind;
 use super::options::WriteOptions;
@@ -24,6 +25,23 @@ pub struct Scope<'a> {
     /// Name under which the client owns the fields that it writes.
     pub manager: &'a str,
     pub options: &'a WriteOptions,
+    pub origin: Origin<'a>,
+}
+
+/// The request behind a write, as the journal records it.
+#[derive(Clone, Copy, Default)]
+pub struct Origin<'a> {
+    pub verb: &'a str,
+    /// The client program with its version.
+    pub client: &'a str,
+    /// Empty unless that user acts as the identity.
+    pub impersonator: &'a str,
+    /// Shared by the writes of one request for many objects; else 0.
+    pub batch: u64,
+    /// The change that the write takes back; else 0.
+    pub undoes: i64,
+    /// The former self of an object that is created again.
+    pub former: Option<&'a Value>,
 }
 
 impl<'a> Scope<'a> {

@@ -11,6 +11,7 @@ use store_contract::{
 use tokio::sync::Notify;
 
 use crate::intercept::{self, Write};
+use crate::journal::{Form, Journal, Record};
 
 /// A key outside of the registry; ranging over it returns only the revision.
 const REVISION_PROBE: &[u8] = b"compact_rev_key";
@@ -36,9 +37,12 @@ pub struct Commit {
     pub releases: Vec<Bytes>,
     /// True for a step of a deletion, which a full store may accept.
     pub is_cleanup: bool,
+    /// Its record for the journal.
+    pub record: Option<Arc<Record>>,
 }
 
 /// Another object that changes in the same transaction: a quota, a disruption budget.
+#[derive(Clone)]
 pub struct Companion {
     pub key: Bytes,
     /// The mod_revision that the change is based on.
@@ -61,11 +65,13 @@ pub struct Storage {
     store: Arc<dyn Store>,
     /// Notified when the store has refused a write for lack of space.
     pub full: Arc<Notify>,
+    /// Set if this server records changes.
+    pub journal: Option<Arc<Journal>>,
 }
 
 impl Storage {
     pub fn new(store: Arc<dyn Store>) -> Self {
-        Self { store, full: Arc::default() }
+        Self { store, full: Arc::default(), journal: None }
     }
 
     /// Reads one key (linearizable).
@@ -109,8 +115,46 @@ impl Storage {
     /// If a companion has changed, the outcome is `Moved` with the unchanged object.
     pub async fn commit_with(
         &self,
+        mut commit: Commit,
+        companions: Vec<Companion>,
+    ) -> Result<Committed, store_contract::Error> {
+        use store_contract::Error::{NoSpace, RequestTooLarge};
+        let Some((journal, record)) = self.journal.as_ref().zip(commit.record.take()) else {
+            return self.send(commit, companions, None).await;
+        };
+        let size = if let Action::Put { value, .. } = &commit.action { value.len() } else { 0 };
+        for &form in Form::choices(&record, size) {
+            let outcome = match journal.stage(&record, form).await {
+                Ok(staged) => {
+                    let put = Some(staged.put.clone());
+                    let outcome = self.send(commit.clone(), companions.clone(), put).await;
+                    match &outcome {
+                        Ok(Committed::At(_)) => journal.committed(&staged),
+                        Ok(_) | Err(RequestTooLarge | NoSpace) => journal.abandoned(staged).await,
+                        Err(_) => {}
+                    }
+                    outcome
+                }
+                Err(error) => Err(error),
+            };
+            match outcome {
+                Err(RequestTooLarge) => {}
+                Err(NoSpace) => {
+                    journal.store_is_full();
+                    break;
+                }
+                outcome => return outcome,
+            }
+        }
+        // The journal never keeps a write from the store: a full one still takes deletions.
+        self.send(commit, companions, None).await
+    }
+
+    async fn send(
+        &self,
         commit: Commit,
         companions: Vec<Companion>,
+        record: Option<PutRequest>,
     ) -> Result<Committed, store_contract::Error> {
         let claims: Vec<Bytes> = commit.claims.iter().map(|(key, _)| key.clone()).collect();
         let observed = intercept::note(|_| {
@@ -122,6 +166,7 @@ impl Storage {
         });
         let is_cleanup = commit.is_cleanup;
         let mut txn = transaction(commit, companions);
+        txn.success.extend(record.map(RequestOp::Put));
         match txn.success.first_mut().filter(|_| observed.is_some()) {
             Some(RequestOp::Put(put)) => put.prev_kv = true,
             Some(RequestOp::DeleteRange(delete)) => delete.prev_kv = true,

@@ -20,9 +20,11 @@ use super::metadata::metadata_mut;
 use super::prepare::{
     Edited, Endpoint, Prepared, Stored, check_uid, check_version, match_url, name_prefix,
 };
+use super::recording::Transition;
 use super::scope::{Scope, Written};
 use super::storage::{Action, Commit, Committed, refused};
 use crate::cache::read_value;
+use crate::journal;
 use crate::kinds::{Allocation, Pool};
 
 /// Conflicts after which a write gives up. Each conflict means that another writer succeeded, so
@@ -145,7 +147,10 @@ impl Registry {
                 existing => Outcome::Moved(existing),
             });
         }
-        let commit = self.commit_of(scope, &key, 0, Some(&value), allocation).await?;
+        let mut commit = self.commit_of(scope, &key, 0, Some(&value), allocation).await?;
+        let action = journal::Action::Created;
+        commit.record =
+            self.record(scope, Transition { action, key: &key, old: None, new: &object });
         Ok(match self.commit_object(scope, commit, object, managed, None).await? {
             Committed::At(revision) => Outcome::Done(Written { value, revision, created: true }),
             Committed::Moved(existing) => Outcome::Moved(existing),
@@ -260,7 +265,10 @@ impl Registry {
             return Ok(Outcome::Done(written));
         }
         let stored = (!remove).then_some(&value);
-        let commit = self.commit_of(scope, key, old_revision, stored, allocation).await?;
+        let mut commit = self.commit_of(scope, key, old_revision, stored, allocation).await?;
+        let action = if remove { journal::Action::Removed } else { journal::Action::Updated };
+        let transition = Transition { action, key, old: Some((old_value, &old)), new: &object };
+        commit.record = self.record(scope, transition);
         Ok(match self.commit_object(scope, commit, object, &managed, Some(old)).await? {
             Committed::At(revision) => {
                 // As upstream, a removed object is answered as it was found.
@@ -349,7 +357,7 @@ impl Registry {
                 }
             }
             Err(store_contract::Error::NoSpace) if self.furthers_deletion(scope, &commit) => {
-                commit.is_cleanup = true;
+                (commit.is_cleanup, commit.record) = (true, None);
             }
             first => return first.map_err(refused),
         }
@@ -374,7 +382,15 @@ impl Registry {
             }
         };
         let Allocation { claims, releases } = allocation;
-        Ok(Commit { key: key.clone(), expected, action, claims, releases, is_cleanup: false })
+        Ok(Commit {
+            key: key.clone(),
+            expected,
+            action,
+            claims,
+            releases,
+            is_cleanup: false,
+            record: None,
+        })
     }
 
     /// Keys that a write of this kind claims and releases. `taken` are claims that failed before.

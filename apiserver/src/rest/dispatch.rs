@@ -9,6 +9,7 @@ use resources::resource::Verb;
 
 use super::{handlers, list, network_view, watch, write};
 use crate::call::Call;
+use crate::history;
 use crate::negotiation::{MediaType, encode_as};
 use crate::registry::{Endpoint, Kind};
 use crate::request::ResourcePath;
@@ -19,6 +20,9 @@ use crate::response::{Reply, page_not_found};
 pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
     if call.path.group == network_view::GROUP {
         return Box::pin(network_view::serve(call)).await;
+    }
+    if call.path.group == history::api::GROUP {
+        return Box::pin(history::serve(call, warnings)).await;
     }
     let media_type = if call.watches() || call.path.subresource == "log" {
         MediaType::Json

@@ -13,7 +13,7 @@ use crate::call::Call;
 use crate::filter::Filter;
 use crate::negotiation::{PatchType, body_format};
 use crate::registry::{
-    Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Scope,
+    Configuration, DeleteOptions, Deleted, Endpoint, Kind, MAX_FIELD_MANAGER_BYTES, Origin, Scope,
     WriteOptions, delete_options, details, read, read_object,
 };
 use crate::response::{Reply, value_response};
@@ -32,6 +32,18 @@ impl Call {
                 manager => manager,
             },
             options,
+            origin: self.origin(),
+        }
+    }
+
+    pub fn origin(&self) -> Origin<'_> {
+        let client = self.header(USER_AGENT).and_then(|agent| agent.split([' ', '\t']).next());
+        let client = client.unwrap_or_default();
+        Origin {
+            verb: self.verb,
+            client: client.get(..MAX_FIELD_MANAGER_BYTES).unwrap_or(client),
+            impersonator: self.impersonator.as_ref().map_or("", |identity| &identity.user),
+            ..Origin::default()
         }
     }
 
@@ -137,7 +149,9 @@ pub async fn delete_collection(call: &Call, kind: &Arc<Kind>) -> Reply {
     let list = ListOptions::parse(&call.query, filter.single().is_some())?;
     let output = call.accept().output(true)?;
     let page = read_page(registry, kind, &filter, &list).await?;
-    registry.delete_all(&call.scope(kind, &options), &delete, page.entries.clone()).await?;
+    let origin = Origin { batch: rand::random(), ..call.origin() };
+    let scope = Scope { origin, ..call.scope(kind, &options) };
+    registry.delete_all(&scope, &delete, page.entries.clone()).await?;
     // As upstream, the answer is the list from before the deletion.
     page_response(call, kind, page, output).await
 }

@@ -8,6 +8,7 @@ mod backup;
 pub mod cluster;
 mod command;
 pub mod doctor;
+pub mod history;
 pub mod image;
 pub mod inspect;
 mod install;

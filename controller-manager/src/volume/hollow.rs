@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 
-pub(super) const NAME: &str = "coracle.io/hollow";
+pub(super) const NAME: &str = objects::local_volume::HOLLOW;
 /// A volume needs a source. No host has this directory, so a real pod fails to mount it, and says why.
 const PARENT: &str = "/volume-of-simulated-pods";
 

@@ -1,9 +1,11 @@
 //! The built-in provisioner: one directory for each claim, on the node of its first pod.
 //!
-//! It makes those of its own host itself, and has those of other nodes made by their kubelets.
+//! It makes those of its own host itself, and has those of other nodes made by their kubelets. A kubelet that
+//! has a bin also takes the released volumes of this host.
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use client::light::{Claim, Node, StorageClass, Volume};
 use client::local_volume::{self, HOLDS_VOLUMES, OF_K3S, PREFIX, Step};
@@ -19,7 +21,7 @@ use crate::error::{Error, Result};
 use crate::kit::{Collection, Controller, Reconciler, Requeue, Session};
 use crate::objects::Light;
 
-pub(super) const NAME: &str = "coracle.io/local-path";
+pub(super) const NAME: &str = objects::local_volume::PROVISIONER;
 const CLASS_OF_K3S: &str = "local-path";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
@@ -153,7 +155,8 @@ pub async fn run(context: Context, config: LocalVolumes) {
             }
         });
     let unowned = super::unowned::run(&context, config.directory);
-    tokio::join!(creator.run(), remover.run(), orders::run(&context), unowned);
+    let returned = super::returned::run(&context);
+    tokio::join!(creator.run(), remover.run(), orders::run(&context), unowned, returned);
 }
 
 struct Creator(LocalVolumes);
@@ -217,14 +220,15 @@ impl Creator {
         node: &str,
         name: &str,
     ) -> Result<Option<PathBuf>> {
-        if node == self.0.node {
+        let found = api.cache::<Node>().find("", node);
+        let bin = found.as_ref().and_then(|found| local_volume::bin(&found.metadata));
+        if node == self.0.node && !bin.is_some_and(|bin| bin.contains_key(name)) {
             let path = self.0.directory.join(name);
             return match create_directory(path.clone()).await {
                 Ok(()) => Ok(Some(path)),
                 Err(source) => Err(Error::Directory { verb: "create", path, source }),
             };
         }
-        let found = api.cache::<Node>().find("", node);
         let holder = found
             .as_deref()
             .and_then(|found| Some((found, local_volume::directory(&found.metadata)?)));
@@ -282,6 +286,13 @@ enum Data {
 }
 
 impl Remover {
+    /// A kubelet may only read the volumes that name its node.
+    fn own_node_with_bin(&self, api: &Session, volume: &Volume) -> Option<Arc<Node>> {
+        let node = api.cache::<Node>().find("", &self.0.node)?;
+        let is_here = volume.only_host() == Some(node.name());
+        (is_here && local_volume::bin(&node.metadata).is_some()).then_some(node)
+    }
+
     async fn remove(&self, api: &Session, volume: &Volume) -> Result<Data> {
         let stays = |message: String| {
             api.warning(volume, "VolumeFailedDelete", &message);
@@ -315,6 +326,14 @@ impl Remover {
                 "its hostPath is not {}; remove it and its data",
                 path.display()
             ));
+        }
+        if let Some(node) = self.own_node_with_bin(api, volume) {
+            match orders::is_done(api, &node, volume.name(), Step::Delete).await {
+                Ok(is_gone) => return Ok(if is_gone { Data::Gone } else { Data::Awaited }),
+                // A full disk takes no order, and needs the space.
+                Err(error) if error.status().is_some_and(|status| status.code == 507) => {}
+                Err(error) => return Err(error),
+            }
         }
         match self.0.remove_directory(&path).await {
             Err(source) if source.kind() != io::ErrorKind::NotFound => {

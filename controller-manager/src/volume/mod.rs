@@ -11,6 +11,7 @@ mod local;
 mod orders;
 mod plan;
 mod release;
+mod returned;
 mod unowned;
 
 pub use binder::run as run_binder;
@@ -26,6 +27,6 @@ const CLASS: &str = "standard";
 /// Annotation of a claim: the provisioner that is asked for a volume.
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
 /// Annotation of a volume: the provisioner that made it and deletes it.
-const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+const PROVISIONED_BY: &str = objects::local_volume::PROVISIONED_BY;
 /// Annotation of either: the reference to the other was not set by a user.
 const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";

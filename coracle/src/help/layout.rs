@@ -2,7 +2,7 @@
 
 /// The commands. The first screen has the first [`COMMON_GROUPS`], and `--help-all` all.
 pub const GROUPS: [(&str, &str); 8] = [
-    ("Everyday", "up down ls rm status logs doctor image node"),
+    ("Everyday", "up down ls rm status logs history undo doctor image node"),
     ("Testing", "run test envtest"),
     ("Servers", "server agent token install backup restore upgrade"),
     ("More for clusters", "start config registry explain bundle clean test-cluster"),
@@ -71,7 +71,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
         "Nodes and pods",
         "nodes mount apply manifests helm-charts no-helm-charts local-path-class volumes-dir kubelet-arg kubelet-config kubelet-env-file node-name node-label* node-taint* register-with-taints max-pods pod-max-pids pod-manifest-path \
          event-* streaming-* shutdown-* protect-kernel-defaults pod-logs-dir container-log* \
-         enable-system-log-handler no-local-volumes system-reserved kube-reserved eviction-* fail-swap-on \
+         enable-system-log-handler no-local-volumes volume-bin-* system-reserved kube-reserved eviction-* fail-swap-on \
          swap-behavior allowed-unsafe-sysctls",
     ),
     (
@@ -97,7 +97,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     ),
     (
         "Store",
-        "etcd-* backup-* no-etcd-listener quota-* ephemeral memory memory-budget replace initial-* snapshot-* auto-compaction-* \
+        "etcd-* backup-* history* no-etcd-listener quota-* ephemeral memory memory-budget replace initial-* snapshot-* auto-compaction-* \
          heartbeat-* election-*",
     ),
     (

@@ -123,8 +123,8 @@ async fn has_containers(shared: &Shared, pod: &Pod) -> bool {
     !shared.config.runtime.pod(pod.uid()).await.is_ok_and(|(_, containers)| containers.is_empty())
 }
 
-/// Unused images and the containers of ended pods go before any running pod does. True if workers have yet to
-/// remove such containers.
+/// Released volumes, unused images and the containers of ended pods go before any running pod does. True if the
+/// shortage has to be measured again first.
 async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
     let message = format!("Attempting to reclaim {}", shortage.signal.resource());
     shared.events.event_about(
@@ -135,6 +135,9 @@ async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
     );
     if !matches!(shortage.signal, Signal::Disk | Signal::Inodes) {
         return false;
+    }
+    if crate::volume::local::free_bin(shared, shortage.signal).await {
+        return true;
     }
     if let Err(error) = image_gc::free(shared, u64::MAX).await {
         tracing::warn!(%error, "unused images not removed");

@@ -52,7 +52,7 @@ impl Policy {
     }
 
     /// The highest threshold of free space on a disk of this size; 0 if there is none.
-    pub(super) fn disk_threshold(&self, disk_bytes: u64) -> u64 {
+    pub(crate) fn disk_threshold(&self, disk_bytes: u64) -> u64 {
         let of_disk = self.thresholds.iter().filter(|rule| rule.signal == Signal::Disk);
         of_disk.map(|rule| rule.minimum.of(disk_bytes)).max().unwrap_or(0)
     }

@@ -83,6 +83,7 @@ async fn provide(shared: &Shared, pod: &Pod, volume: &Volume) -> Result<(PathBuf
         return Err(refused("lies in a read-only mount of the node: set readOnly on the claim"));
     }
     let mut source = shared.config.mounts.resolve(&on_node);
+    super::local::take_back(shared, name).await.map_err(failed(Path::new(&source.path)))?;
     if let Some(own) = super::local::moved(shared, name, Path::new(&source.path)) {
         source.path = own.to_string_lossy().into_owned();
     }

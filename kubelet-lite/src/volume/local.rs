@@ -1,5 +1,6 @@
 //! The directories of the built-in provisioner on this node. [`client::local_volume`] describes the exchange.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
@@ -8,31 +9,58 @@ use client::EventType::Warning;
 use client::light::Volume;
 use client::local_volume::{self, HOLDS_VOLUMES, Step};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use objects::local_volume::{BIN, Bin as Listed, Binned, PURGE};
 use serde_json::{Value, json};
 
+use super::bin::{Bin, Kept};
 use crate::checkpoint::blocking;
+use crate::eviction::Signal;
 use crate::node::registration::reference;
 use crate::pod::shared::Shared;
 use crate::rest::{self, PatchKind};
+use crate::runtime::host::disk::usage;
 use crate::runtime::host::tree;
 
-const RETRY_PAUSE: Duration = Duration::from_secs(10);
+/// Interval of retries, and of looks at a bin that is not empty.
+const PAUSE: Duration = Duration::from_secs(10);
 
-/// Keeps the node's announcement true, and carries out orders.
+/// The bytes of the directories in the bin, each of which is walked once.
+type Sizes = BTreeMap<Kept, u64>;
+
+/// Keeps the node's announcement true, carries out orders, and empties the bin in time.
 pub async fn run(shared: &Shared) {
     let mut own = shared.own_node.subscribe();
     own.mark_changed();
-    let mut unfinished = None;
+    let (mut unfinished, mut sizes) = (None, Sizes::new());
     loop {
         let node = tokio::select! {
             Ok(()) = own.changed() => own.borrow_and_update().clone(),
-            () = tokio::time::sleep(RETRY_PAUSE), if unfinished.is_some() => unfinished.take(),
+            () = tokio::time::sleep(PAUSE), if unfinished.is_some() => unfinished.take(),
             else => return,
         };
         if let Some(node) = node {
-            unfinished = (!settle(shared, &node).await).then_some(node);
+            let is_done = settle(shared, &node, &mut sizes).await && sizes.is_empty();
+            unfinished = (!is_done).then_some(node);
         }
     }
+}
+
+/// Takes a volume out of the bin, if it is there. A pod may be quicker than the provisioner's order.
+pub async fn take_back(shared: &Shared, volume: &str) -> io::Result<bool> {
+    let Some(bin) = shared.config.local_volumes.as_deref().map(Bin::of) else { return Ok(false) };
+    let volume = volume.to_owned();
+    blocking(move || bin.take(&volume)).await
+}
+
+/// Gives up released volumes for a shortage of the disk. True if any has gone.
+pub async fn free_bin(shared: &Shared, signal: Signal) -> bool {
+    let Some(bin) = shared.config.local_volumes.as_deref().map(Bin::of) else { return false };
+    let policy = shared.config.eviction.clone();
+    let is_short = move |bin: &Bin| signal == Signal::Inodes || bin.is_short_of_space(&policy);
+    let swept = blocking(move || bin.sweep(|_| false, || is_short(&bin))).await;
+    swept
+        .inspect_err(|error| tracing::warn!(%error, "the bin of volumes is not emptied"))
+        .unwrap_or(false)
 }
 
 /// The place of a volume after the node's directory was moved, which its PersistentVolume does not follow.
@@ -42,39 +70,83 @@ pub fn moved(shared: &Shared, volume: &str, path: &Path) -> Option<PathBuf> {
 }
 
 /// False if something is left to do.
-async fn settle(shared: &Shared, node: &ObjectMeta) -> bool {
+async fn settle(shared: &Shared, node: &ObjectMeta, sizes: &mut Sizes) -> bool {
     let parent = shared.config.local_volumes.as_deref();
     let is_labelled = node.labels.as_ref().is_some_and(|all| all.contains_key(HOLDS_VOLUMES));
     if local_volume::directory(node) != parent || is_labelled != parent.is_some() {
         let (label, path) = (parent.map(|_| "true"), parent.map(Path::to_string_lossy));
-        let metadata =
-            json!({"labels": {HOLDS_VOLUMES: label}, "annotations": {HOLDS_VOLUMES: path}});
+        let annotations = json!({HOLDS_VOLUMES: path, BIN: null});
+        let metadata = json!({"labels": {HOLDS_VOLUMES: label}, "annotations": annotations});
         return write(shared, &json!({"metadata": metadata})).await;
     }
     let Some(parent) = parent else { return true };
+    let fail = |verb: &str, path: &Path, error: io::Error| {
+        let message = format!("cannot {verb} {}: {error}", path.display());
+        let node = reference(&shared.config.node_name);
+        shared.events.event_about(node, Warning, "LocalVolumeFailed", message);
+    };
     let (mut answers, mut is_done) = (Vec::new(), true);
     for (name, step) in local_volume::steps(node).collect::<Vec<_>>() {
         let path = parent.join(name);
         let (verb, answer) = match step {
-            Step::Create => ("create", create(path.clone()).await),
+            Step::Create => ("create", create(shared, name, path.clone()).await),
             Step::Delete => ("remove", delete(shared, name, path.clone()).await),
             Step::Created | Step::Deleted => continue,
         };
         match answer {
             Ok(answer) => answers.push((name, Some(answer))),
             Err(error) => {
-                let (node, path) = (reference(&shared.config.node_name), path.display());
-                let message = format!("cannot {verb} {path}: {error}");
-                shared.events.event_about(node, Warning, "LocalVolumeFailed", message);
+                fail(verb, &path, error);
                 is_done = false;
             }
         }
     }
-    if !answers.is_empty() {
-        let patch = local_volume::patch(node, answers);
+    // After the orders, which take back what would expire.
+    let purged = node.annotations.as_ref().and_then(|all| all.get(PURGE));
+    let swept = sweep(shared, Bin::of(parent), purged.cloned().unwrap_or_default()).await;
+    let is_swept = swept.map_err(|error| fail("empty the bin in", parent, error)).is_ok();
+    let listed = list_bin(shared, Bin::of(parent), sizes).await;
+    let has_purged = purged.is_some() && is_swept;
+    // One write, so that no PersistentVolume goes before its data shows in the bin.
+    if !answers.is_empty() || has_purged || listed != local_volume::bin(node) {
+        let mut patch = local_volume::patch(node, answers);
+        let annotations = &mut patch["metadata"]["annotations"];
+        annotations[BIN] = json!(listed.map(|bin| json!(bin).to_string()));
+        if has_purged {
+            annotations[PURGE] = Value::Null;
+        }
         is_done &= write(shared, &patch).await;
     }
-    is_done
+    is_done && is_swept
+}
+
+/// Removes the volumes that have expired, those that are named in `purged`, and those that the disk has no room for.
+async fn sweep(shared: &Shared, bin: Bin, purged: String) -> io::Result<bool> {
+    let (max_age, now) = (shared.config.volume_bin_max_age, seconds(shared));
+    let policy = shared.config.eviction.clone();
+    let is_due = move |kept: &Kept| {
+        kept.until(max_age) <= now || purged.split(',').any(|name| name == kept.volume())
+    };
+    blocking(move || bin.sweep(is_due, || bin.is_short_of_space(&policy))).await
+}
+
+/// The contents of the bin; `None` if it is turned off.
+async fn list_bin(shared: &Shared, bin: Bin, sizes: &mut Sizes) -> Option<Listed> {
+    let (known, max_age) = (std::mem::take(sizes), shared.config.volume_bin_max_age);
+    *sizes = blocking(move || {
+        let size = |kept: &Kept| known.get(kept).copied().unwrap_or_else(|| usage(&bin.path(kept)));
+        // The sweep has reported a bin that cannot be read.
+        bin.contents().unwrap_or_default().iter().map(|kept| (kept.clone(), size(kept))).collect()
+    })
+    .await;
+    let listed = sizes.iter().map(|(kept, &bytes)| {
+        (kept.volume().to_owned(), Binned { until: kept.until(max_age), bytes })
+    });
+    (!max_age.is_zero()).then(|| listed.collect())
+}
+
+fn seconds(shared: &Shared) -> i64 {
+    shared.config.clock.now().as_second()
 }
 
 async fn write(shared: &Shared, patch: &Value) -> bool {
@@ -89,8 +161,11 @@ async fn write(shared: &Shared, patch: &Value) -> bool {
     }
 }
 
-async fn create(path: PathBuf) -> io::Result<Step> {
-    blocking(move || local_volume::create_directory(&path)).await.map(|()| Step::Created)
+async fn create(shared: &Shared, name: &str, path: PathBuf) -> io::Result<Step> {
+    if !take_back(shared, name).await? {
+        blocking(move || local_volume::create_directory(&path)).await?;
+    }
+    Ok(Step::Created)
 }
 
 /// Many may annotate a Node, so data goes only if its PersistentVolume says so too.
@@ -114,7 +189,14 @@ async fn delete(shared: &Shared, name: &str, path: PathBuf) -> io::Result<Step> 
         Err(error) if matches!(rest::code(&error), Some(403 | 404)) => (path, false),
         Err(error) => return Err(io::Error::other(error)),
     };
-    blocking(move || remove(&path, with_data)).await.map(|()| Step::Deleted)
+    let now = (with_data && !shared.config.volume_bin_max_age.is_zero()).then(|| seconds(shared));
+    let release = move || match now.map(|now| Bin::of(base::file::parent(&path)).put(&path, now)) {
+        // On a full disk the bin gives way at once.
+        Some(Err(error)) if error.kind() == io::ErrorKind::StorageFull => remove(&path, true),
+        Some(outcome) => outcome,
+        None => remove(&path, with_data),
+    };
+    blocking(release).await.map(|()| Step::Deleted)
 }
 
 fn remove(path: &Path, with_data: bool) -> io::Result<()> {

@@ -4,6 +4,7 @@
 //! certificates (`issued`), and the tmpfs for secrets (`memory`).
 
 pub mod atomic;
+mod bin;
 pub mod bind;
 pub mod claim;
 pub(crate) mod csi;

@@ -3,6 +3,9 @@
 //! It lies in annotations of the Node, so a kubelet needs no right to claims and volumes of others. A kubelet
 //! announces its directory. The provisioner writes an order for a volume, the kubelet replaces it by its answer, and
 //! the provisioner removes that once the PersistentVolume agrees with it.
+//!
+//! A kubelet with a bin announces its contents too. It carries out a deletion by moving the directory there, and a
+//! creation by taking it back.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -10,14 +13,12 @@ use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use objects::local_volume::{BIN, Bin};
+pub use objects::local_volume::{OF_K3S, PREFIX};
 use serde_json::{Value, json};
 
 /// Label of a Node that holds volumes, with the value `true`, and annotation with their parent directory.
 pub const HOLDS_VOLUMES: &str = "coracle.io/local-volumes";
-/// A volume and its directory are named by this and the UID of their claim.
-pub const PREFIX: &str = "pvc-";
-/// k3s's provisioner. Its directories have a namespace and a claim's name after that of their volume.
-pub const OF_K3S: &str = "rancher.io/local-path";
 /// The annotation of a volume's step is this and the volume's name.
 const STEP: &str = "local-volumes.coracle.io/";
 
@@ -45,6 +46,11 @@ impl Step {
 /// The parent directory of a node's volumes, if it holds any.
 pub fn directory(node: &ObjectMeta) -> Option<&Path> {
     node.annotations.as_ref()?.get(HOLDS_VOLUMES).map(Path::new)
+}
+
+/// The released volumes that a node keeps; `None` if it has no bin.
+pub fn bin(node: &ObjectMeta) -> Option<Bin> {
+    node.annotations.as_ref()?.get(BIN).map(|text| objects::local_volume::bin(Some(text)))
 }
 
 /// The place below `parent` of the volume whose object names the path `named`.

@@ -11,6 +11,7 @@ pub mod decode;
 pub mod fields;
 pub mod golang;
 pub mod identity;
+pub mod local_volume;
 pub mod object;
 pub mod patch;
 pub mod protobuf;

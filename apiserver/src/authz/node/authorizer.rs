@@ -35,12 +35,7 @@ fn node_of(identity: &Identity) -> Option<&str> {
 
 /// True for a volume of the built-in provisioner on this node, whose kubelet reads it before it deletes the data.
 fn holds(node: &str, volume: &Value) -> bool {
-    const PROVISIONER: &str = "/metadata/annotations/pv.kubernetes.io~1provisioned-by";
-    const HOST: &str =
-        "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
-    let at = |pointer| volume.pointer(pointer).and_then(Value::as_str);
-    matches!(at(PROVISIONER), Some("coracle.io/local-path" | "rancher.io/local-path"))
-        && at(HOST) == Some(node)
+    objects::local_volume::host(volume) == Some(node)
 }
 
 /// The object, if a name occurs in it. That test saves parsing most.

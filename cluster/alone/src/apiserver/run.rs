@@ -47,6 +47,7 @@ async fn serve(options: &Options, started: Instant) -> anyhow::Result<()> {
     let kubelets = kubelet_client(options).context("cannot use the certificates for kubelets")?;
     let supervisor = Supervisor::default();
     let mut config = signals.or_stop(configure(options, advertised, kubelets)).await?;
+    config.history.etcd_prefix.clone_from(&options.etcd.etcd_prefix);
     let certificate = options.serving_pair().certificate;
     let prepared = level.map(|level| envtest::prepare(level, &certificate, &mut config));
     let (controls, _directory) = prepared.transpose()?.unzip();

@@ -15,7 +15,7 @@ pub(super) struct Context {
 }
 
 /// The files that kubectl reads.
-pub(super) fn kubeconfigs() -> Vec<PathBuf> {
+pub fn kubeconfigs() -> Vec<PathBuf> {
     match variable("KUBECONFIG") {
         Some(list) => std::env::split_paths(&list).collect(),
         None => {

@@ -8,6 +8,7 @@ mod flags;
 mod local;
 mod rule;
 
+pub use self::context::kubeconfigs;
 pub use self::flags::{CLUSTER_VARIABLE, ClusterChoice, DATA_DIR_VARIABLE, variable};
 pub use self::local::{DEFAULT_NAME, LocalCluster, Places, parse_name};
 pub use self::rule::{ANNOUNCEMENT, Chosen, Intent, Reason};

@@ -83,7 +83,7 @@ entries! {
     // Nodes.
     NodeName                "node-name"                 Otherwise   File;
     Runtime                 "runtime"                   Otherwise   Tree;
-    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*", "restoring", "replaced-#-#-#"]);
+    Volumes                 "volumes"                   Otherwise   Only(&["pvc-*-*-*-*-*", ".bin", "restoring", "replaced-#-#-#"]);
     Kubelet                 "kubelet"                   Never       Tree;
     Roster                  "nodes.json"                Always      File;
     Nodes                   "nodes"                     Never       Beside(Self::Roster);

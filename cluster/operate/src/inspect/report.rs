@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::time::Duration;
 
+use ::objects::local_volume::BIN;
 use certs::cluster::{Layout, Validity, expirations, validity_of_pem};
 use jiff::Timestamp;
 use local::choice::{LocalCluster, Places};
@@ -59,6 +60,7 @@ pub struct Report {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct NodeRow {
     pub name: String,
     pub ready: bool,
@@ -66,6 +68,9 @@ pub struct NodeRow {
     pub simulated: bool,
     pub address: String,
     pub pods: usize,
+    /// The released volumes in its bin.
+    pub released_volumes: usize,
+    pub released_bytes: u64,
 }
 
 #[derive(Default, Serialize)]
@@ -348,6 +353,7 @@ impl Survey<'_, '_> {
         }
         let mut addresses = elements(&node["status"]["addresses"]).iter();
         let address = addresses.find(|one| one["type"] == "InternalIP");
+        let bin = ::objects::local_volume::bin(node["metadata"]["annotations"][BIN].as_str());
         self.report.nodes.push(NodeRow {
             name: excerpt(name),
             ready: ready["status"] == "True",
@@ -356,6 +362,8 @@ impl Survey<'_, '_> {
                 .starts_with("hollow:"),
             address: excerpt(address.map_or("", |one| text(one, "/address"))),
             pods: 0,
+            released_volumes: bin.len(),
+            released_bytes: bin.values().map(|kept| kept.bytes).fold(0, u64::saturating_add),
         });
     }
 

@@ -44,6 +44,7 @@ pub(super) fn text(report: &Report) -> String {
         lines.extend(labelled("Memory", vec![format!("a budget of {budget} for caches")], 1));
     }
     lines.extend(labelled("Disk", report.disk.rows(), MAX_ROWS));
+    lines.extend(labelled("Bin", bins(&report.nodes), MAX_ROWS));
     lines.extend(labelled("Nodes", nodes(&report.nodes), MAX_ROWS));
     if let Some(PodCounts { ready, starting, finished, broken }) = report.pods {
         let counts = format!(
@@ -61,6 +62,17 @@ pub(super) fn text(report: &Report) -> String {
     lines.extend(report.problems.iter().take(MAX_PROBLEMS).flat_map(problem));
     lines.extend(rest(report.problems.len(), MAX_PROBLEMS));
     lines.iter().map(|line| printable(line) + "\n").collect()
+}
+
+fn bins(nodes: &[NodeRow]) -> Vec<String> {
+    let rows = nodes.iter().filter(|node| node.released_volumes > 0).map(|node| {
+        let (size, count) = (output::size(node.released_bytes), node.released_volumes);
+        format!(
+            "{size} in released volumes ({count}) on {}; see `coracle history volumes`",
+            node.name
+        )
+    });
+    rows.collect()
 }
 
 fn state(report: &Report) -> String {
@@ -105,13 +117,14 @@ fn nodes(nodes: &[NodeRow]) -> Vec<String> {
     let mut nodes: Vec<&NodeRow> = nodes.iter().collect();
     nodes.sort_by_key(|node| node.ready);
     let width = nodes.iter().map(|node| node.name.len()).max().unwrap_or_default();
-    let rows =
-        nodes.iter().map(|NodeRow { name, ready, schedulable, simulated, address, pods }| {
+    let rows = nodes.iter().map(
+        |NodeRow { name, ready, schedulable, simulated, address, pods, .. }| {
             let state = if *ready { "Ready" } else { "NotReady" };
             let cordoned = if *schedulable { "" } else { ", cordoned" };
             let simulated = if *simulated { ", simulated" } else { "" };
             format!("{name:width$}  {state:8}  {address:15}  pods: {pods}{cordoned}{simulated}")
-        });
+        },
+    );
     rows.collect()
 }
 
@@ -139,6 +152,8 @@ mod tests {
     #[test]
     fn a_large_broken_cluster_fits_on_two_screens() {
         let node = |number: usize| NodeRow {
+            released_volumes: 0,
+            released_bytes: 0,
             name: format!("node-{number}"),
             ready: number != 4999,
             schedulable: true,

@@ -27,6 +27,7 @@ pub async fn start(
         min_request_timeout: Duration::from_secs(settings.min_request_timeout.into()),
         request_timeout: settings.request_timeout,
         compaction_interval: settings.etcd_compaction_interval,
+        history: settings.history.over(own.history.clone()),
         memory_budget: settings.budget.get(),
         parts: supervisor.health(),
         ..own

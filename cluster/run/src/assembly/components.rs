@@ -56,6 +56,7 @@ pub fn kubelet(settings: &CommonOptions, config: &mut KubeletConfig) {
     }
     config.static_pods = owned(&settings.pod_manifest_path).map(|path| StaticPods { path, admit });
     config.policy.unsafe_sysctls.clone_from(&settings.allowed_unsafe_sysctls);
+    config.volume_bin_max_age = settings.volume_bin_max_age;
     settings.resources.apply(config);
 }
 

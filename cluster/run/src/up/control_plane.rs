@@ -95,6 +95,7 @@ impl ControlPlane {
             proxy_client_tls: Some(tls.proxy_client.clone()),
             resource_metrics: !matches!(options.runtime, RuntimeKind::Hollow | RuntimeKind::None),
             store_quota: cluster_store::maintenance(options).quota().unwrap_or(u64::MAX),
+            history: journal(options, data_dir),
             shares_store: options.host.is_server,
             token_keys: Some(LiveTokenKeys::open(&data_dir.pki())?),
             certificate_ends: Some(certificate_ends(pki.endings)),
@@ -263,4 +264,19 @@ fn certificate_ends(endings: watch::Receiver<Vec<Expiry>>) -> apiserver::Certifi
         });
         ends.collect()
     })
+}
+
+/// An external etcd may allow only the objects' prefix, and a store in memory has no room for former values.
+fn journal(options: &Settings, data_dir: &DataDir) -> apiserver::JournalSettings {
+    let directory = Some(data_dir.store()).filter(|store| store::Embedded::exists_in(store));
+    let directory = directory.filter(|_| !options.etcd.is_external());
+    apiserver::JournalSettings {
+        is_on: directory.is_some(),
+        etcd_prefix: options.etcd.etcd_prefix.clone(),
+        free_space: Arc::new(move || {
+            let disk = rustix::fs::statvfs(directory.as_ref()?).ok()?;
+            Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+        }),
+        ..Default::default()
+    }
 }

@@ -7,6 +7,7 @@ use local::exit::Usage;
 
 use super::access::AccessOptions;
 use super::admission_plugins::AdmissionPlugins;
+use super::history::History;
 use super::memory_budget::MemoryBudget;
 use crate::flags::{duration, duration_or_zero, port_range};
 use crate::kubernetes_version::KubernetesVersion;
@@ -31,6 +32,8 @@ pub struct ApiSettings {
     pub admission: AdmissionPlugins,
     #[command(flatten)]
     pub budget: MemoryBudget,
+    #[command(flatten)]
+    pub history: History,
     #[command(flatten)]
     pub access: AccessOptions,
 }

@@ -7,6 +7,7 @@ mod common;
 mod contradiction;
 pub mod etcd;
 pub mod features;
+pub mod history;
 pub mod insecure_port;
 pub mod memory_budget;
 pub mod upstream;

@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::json;
+use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::model::Report;
@@ -13,6 +13,12 @@ const STYLE: &str = include_str!("page/page.css");
 const SCRIPT: &str = include_str!("page/page.js");
 
 pub(super) fn page(report: &Report) -> anyhow::Result<String> {
+    let (role, dropped) = (role::yaml(report)?, report.dropped.sentences());
+    Ok(page_of(&json!({"report": report, "role": role, "dropped": dropped})))
+}
+
+/// `data` is as `page/report.d.ts` describes it.
+pub fn page_of(data: &Value) -> String {
     let hash = |source: &str| format!("'sha256-{}'", STANDARD.encode(Sha256::digest(source)));
     let policy = format!(
         "default-src 'none'; script-src {}; style-src {}; base-uri 'none'; form-action 'none'; \
@@ -20,10 +26,9 @@ pub(super) fn page(report: &Report) -> anyhow::Result<String> {
         hash(SCRIPT),
         hash(STYLE)
     );
-    let data = json!({"report": report, "role": role::yaml(report)?, "dropped": report.dropped.sentences()});
     // Only `<` can end the element that holds the data. The data comes last, so no marker in it is replaced.
     let data = data.to_string().replace('<', "\\u003c");
     let page =
         PAGE.replace("@POLICY@", &policy).replace("@STYLE@", STYLE).replace("@SCRIPT@", SCRIPT);
-    Ok(page.replace("@DATA@", &data))
+    page.replace("@DATA@", &data)
 }

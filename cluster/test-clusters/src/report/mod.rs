@@ -7,7 +7,6 @@
 
 mod activity;
 mod command;
-mod fields;
 mod html;
 mod loops;
 mod model;
@@ -21,6 +20,7 @@ mod text;
 
 pub use self::activity::{Activity, Busy, NotQuiet, Work};
 pub use self::command::{QuietCommand, ReportCommand, ReportFile, output_file, write_file};
+pub use self::html::page_of;
 pub use self::model::{Action, Downtime, Refused, Report, Run};
 pub use self::recorder::Recorder;
 pub use self::text::print_summary;

@@ -2,12 +2,12 @@
 
 use std::time::SystemTime;
 
+use apiserver::history::fields::{self, shortened};
 use apiserver::intercept::{CLIENT_LEFT, Exchange, Request, Write};
 use bytes::Bytes;
 use objects::fields::{items, text};
 use serde_json::Value;
 
-use super::fields::{self, shortened};
 use super::model::{Action, Change, ChangeKind, Entry, Outcome, Target, UserKind, rounded};
 use super::role::GROUP as RBAC;
 
@@ -179,7 +179,9 @@ fn change(request: &Request, write: &Write) -> Option<Change> {
         (None, Some(_)) => ChangeKind::Created,
         (Some(_), Some(_)) => ChangeKind::Updated,
     };
-    let (fields, more_fields) =
-        new.as_ref().map(|new| fields::changed(&object, old.as_ref(), new)).unwrap_or_default();
+    let (fields, more_fields) = new
+        .as_ref()
+        .map(|new| fields::changed((&object.group, &object.resource), old.as_ref(), new))
+        .unwrap_or_default();
     Some(Change { kind, object, resource_version: write.revision.to_string(), fields, more_fields })
 }

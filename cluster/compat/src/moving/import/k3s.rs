@@ -15,7 +15,7 @@ use settings::{Role, Values};
 use store::snapshot::Contents;
 
 use super::distribution::{Credentials, Distribution, Keys, Root, optional};
-use super::service::{self, Service};
+use super::service::Service;
 use super::stores::Place;
 use super::{Arguments, k3s_keys};
 use crate::UNIT_DIRECTORIES;

@@ -77,8 +77,17 @@ function targetText({ group, resource, namespace, name }) {
 const objectText = (target) => targetText({ ...target, resource: target.resource.split("/")[0] ?? "" });
 
 /** @type {Data} */
-const { report, role, dropped } = JSON.parse(byId("data").textContent ?? "");
+const { report, role, dropped, isHistory } = JSON.parse(byId("data").textContent ?? "");
 const builtIn = new Set(report.users.filter((user) => user.kind === "builtIn").map((user) => user.name));
+const beginning = Date.parse(report.since);
+
+/** @param {number} seconds Since the report's beginning. */
+function timeText(seconds) {
+  if (!isHistory) return seconds.toFixed(3);
+  const form = /** @type {const} */ ({ dateStyle: "short", timeStyle: "medium" });
+  return new Date(beginning + seconds * 1000).toLocaleString(undefined, form);
+}
+
 const looping = new Set(report.loops.map((loop) => `${loop.user} ${objectText(loop)}`));
 
 /**
@@ -103,6 +112,7 @@ function toItem(entry, index) {
   const tags = TAG_NAMES.filter((tag) => is[tag]);
   const fields = changes.flatMap((change) => change.fields).flatMap((field) => [field.path, field.from, field.to]);
   const words = [entry.user, entry.verb, targetText(entry), entry.code, entry.message, entry.faults, objects, fields];
+  words.push((entry.facts ?? []).map(([, text]) => text));
   const text = words.flat().map((word) => (typeof word === "object" ? JSON.stringify(word) : word));
   return { entry, id: `entry-${index}`, tags, tone: tags[0] ?? "read", objects, words: text.join(" ").toLowerCase() };
 }
@@ -159,7 +169,7 @@ function applyFilters() {
   }
   byId("scopes").replaceChildren(
     ...(state.scope ? [scopeButton(state.scope.label, "scope")] : []),
-    ...(state.range ? [scopeButton(`${from.toFixed(3)} – ${to.toFixed(3)} s`, "range")] : []),
+    ...(state.range ? [scopeButton(`${timeText(from)} – ${timeText(to)}${isHistory ? "" : " s"}`, "range")] : []),
   );
   byId("shown").textContent = `${number(state.shown.length)} of ${number(items.length)}`;
   byId("rows").style.height = `${state.shown.length * ROW_HEIGHT}px`;
@@ -254,7 +264,7 @@ function row(item, index) {
   const made = element(
     "div",
     `row ${item.tone}`,
-    element("span", "number muted", entry.at.toFixed(3)),
+    element("span", "number muted", timeText(entry.at)),
     element("span", builtIn.has(entry.user) ? "muted" : "", shortUser(entry.user)),
     element("span", "", entry.verb),
     element("span", "", targetText(entry)),
@@ -287,11 +297,12 @@ function details(item) {
   const { entry } = item;
   const facts = {
     User: entry.user,
-    Time: `${entry.at.toFixed(3)} s, at ${new Date(Date.parse(report.since) + entry.at * 1000).toLocaleTimeString()}`,
+    Time: `${entry.at.toFixed(3)} s, at ${new Date(beginning + entry.at * 1000).toLocaleTimeString()}`,
     ...(entry.outcome === "fault" ? {} : { Answer: `${entry.code ?? "none"} after ${duration(entry.seconds)}` }),
     ...(entry.faults ? { Fault: entry.faults.join("; ") } : {}),
   };
-  const pairs = Object.entries(facts).flatMap(([name, text]) => [element("dt", "", name), element("dd", "", text)]);
+  const listed = entry.facts ? [["User", entry.user], ["Time", timeText(entry.at)], ...entry.facts] : Object.entries(facts);
+  const pairs = listed.flatMap(([name = "", text = ""]) => [element("dt", "", name), element("dd", "", text)]);
   return [
     element("h2", "", `${entry.verb} ${targetText(entry)}`),
     ...tagLabels(item),
@@ -314,7 +325,7 @@ function changeDetails(change) {
     ),
   );
   const version = element("span", "muted", ` version\u00a0${change.resourceVersion}`);
-  const isEmpty = change.type === "updated" && fields.length === 0;
+  const isEmpty = change.type === "updated" && fields.length === 0 && !isHistory;
   return [
     element("h3", "", `${change.type} ${targetText(change)}`, version),
     ...fields,
@@ -412,7 +423,8 @@ function drawGrid(pen, height) {
     pen.fillStyle = muted;
     pen.fillText(lane.length > 24 ? `…${lane.slice(-23)}` : lane, 0, (index + 0.5) * LANE_HEIGHT, left - 10);
   }
-  const least = (span * 90) / width;
+  const labelWidth = isHistory ? 140 : 40;
+  const least = Math.max((span * (labelWidth + 50)) / width, isHistory ? 1 : 0);
   const power = 10 ** Math.floor(Math.log10(least));
   const step = power * ([1, 2, 5].find((factor) => factor * power >= least) ?? 10);
   for (let tick = Math.ceil(from / step); tick * step <= from + span; tick++) {
@@ -420,7 +432,8 @@ function drawGrid(pen, height) {
     pen.fillStyle = line;
     pen.fillRect(at, 0, 1, height + AXIS_HEIGHT - 4);
     pen.fillStyle = muted;
-    if (at < left + width - 40) pen.fillText(`${Number((tick * step).toFixed(6))} s`, at + 4, height + AXIS_HEIGHT / 2);
+    const label = isHistory ? timeText(tick * step) : `${Number((tick * step).toFixed(6))} s`;
+    if (at < left + width - labelWidth) pen.fillText(label, at + 4, height + AXIS_HEIGHT / 2);
   }
 }
 
@@ -621,6 +634,14 @@ function listen() {
   });
 }
 
+function showAsHistory() {
+  document.title = "Coracle history";
+  document.body.classList.add("history");
+  byId("title").textContent = "History";
+  byId("summary").textContent = `${number(items.length)} changes from ${timeText(0)}`;
+  for (const tab of tabs.slice(1)) tab.hidden = true;
+}
+
 function start() {
   const requests = report.users.reduce((sum, user) => sum + user.requests, 0);
   const since = new Date(report.since).toLocaleString();
@@ -636,6 +657,7 @@ function start() {
   for (const { name } of report.users) if (users.has(name)) userChoice.append(new Option(name, `user:${name}`));
   drawTables();
   if (report.run) drawRun(report.run);
+  if (isHistory) showAsHistory();
   listen();
   state.selected = items.find((item) => isProblem(item) && !builtIn.has(item.entry.user));
   showOnly(undefined);

@@ -27,6 +27,8 @@ export interface Entry extends Action {
   message?: string;
   faults?: string[];
   changes?: Change[];
+  /** Names and texts that a change of the history has in place of an answer. */
+  facts?: [string, string][];
 }
 
 export interface Report {
@@ -53,4 +55,6 @@ export interface Data {
   role: string;
   /** Sentences about what the limits of the record have dropped. */
   dropped: string[];
+  /** True for `coracle history`, which has only the timeline, in the time of day. */
+  isHistory?: boolean;
 }

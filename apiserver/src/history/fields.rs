@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-
-use super::model::{Field, Target};
 
 /// Fields that one change lists.
 const MAX_FIELDS: usize = 50;
@@ -12,6 +11,7 @@ const MAX_FIELDS: usize = 50;
 const MAX_CHARS: usize = 300;
 /// Shown in place of a Secret's value.
 const HIDDEN: &str = "(hidden)";
+const SECRETS: (&str, &str) = ("", "secrets");
 
 /// Fields that the server sets with every creation or change, or that the change names anyway.
 const OBVIOUS: [&str; 7] = [
@@ -36,16 +36,59 @@ const PUBLIC_IN_SECRETS: [&str; 7] = [
     "metadata.deletionTimestamp",
 ];
 
-/// Returns the changed fields, and the number of those beyond the limit.
-pub(super) fn changed(object: &Target, old: Option<&Value>, new: &Value) -> (Vec<Field>, usize) {
-    let mut walk = Walk { is_secret: object.is("", "secrets"), fields: Vec::new(), more: 0 };
+/// A changed field. A side on which it was absent is left out.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Field {
+    pub path: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<Value>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<Value>,
+}
+
+/// Returns the changed fields of an object of a group and resource, and the number of those beyond the limit.
+pub fn changed(resource: (&str, &str), old: Option<&Value>, new: &Value) -> (Vec<Field>, usize) {
+    let mut walk = Walk { is_secret: resource == SECRETS, fields: Vec::new(), more: 0 };
     walk.compare("", old, Some(new));
     (walk.fields, walk.more)
 }
 
+/// The object, and of a Secret only the fields that are shown and the names of the others.
+pub(super) fn hide_secrets(resource: (&str, &str), mut object: Value) -> Value {
+    if resource == SECRETS {
+        for path in ["data", "stringData", "metadata.annotations"] {
+            let values = objects::fields::at_mut(&mut object, path).and_then(Value::as_object_mut);
+            values.into_iter().flat_map(Map::values_mut).for_each(|value| *value = HIDDEN.into());
+        }
+    }
+    object
+}
+
 /// Cuts a long text.
-pub(super) fn shortened(text: &str) -> String {
-    local::output::cut(text, MAX_CHARS)
+pub fn shortened(text: &str) -> String {
+    match text.char_indices().nth(MAX_CHARS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Two long texts without the beginning and the end that they share, cut between lines where there are any.
+fn excerpts(old: &str, new: &str) -> [String; 2] {
+    /// Bytes before the first difference within a line.
+    const CONTEXT: usize = 40;
+    let shared = old.bytes().zip(new.bytes()).take_while(|(old, new)| old == new).count();
+    let line =
+        old.as_bytes()[..shared].iter().rposition(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+    let start = if shared - line < MAX_CHARS / 2 {
+        line
+    } else {
+        (line..=shared - CONTEXT).rfind(|at| old.is_char_boundary(*at)).unwrap_or(line)
+    };
+    let [old, new] = [old, new].map(|text| &text[start..]);
+    let ends = old.split_inclusive('\n').rev().zip(new.split_inclusive('\n').rev());
+    let end: usize = ends.take_while(|(old, new)| old == new).map(|(line, _)| line.len()).sum();
+    let dots = |count| if count > 0 { "…" } else { "" };
+    [old, new].map(|text| [dots(start), &text[..text.len() - end], dots(end)].concat())
 }
 
 struct Walk {
@@ -110,6 +153,10 @@ impl Walk {
         }
         let is_hidden =
             self.is_secret && !PUBLIC_IN_SECRETS.iter().any(|public| path.starts_with(public));
+        let texts = old.and_then(Value::as_str).zip(new.and_then(Value::as_str));
+        let long = texts.filter(|(old, new)| old.len().max(new.len()) > MAX_CHARS);
+        let cut = long.map(|(old, new)| excerpts(old, new).map(Value::from));
+        let (old, new) = cut.as_ref().map_or((old, new), |[old, new]| (Some(old), Some(new)));
         let shown = |value: &Value| match value {
             _ if is_hidden => Value::from(HIDDEN),
             Value::String(text) => shortened(text).into(),
@@ -166,10 +213,9 @@ mod tests {
     use super::*;
 
     fn lines(resource: &str, old: Option<Value>, new: Value) -> Vec<String> {
-        let object = Target { resource: resource.into(), ..Target::default() };
         let side = |value: Option<Value>| value.map_or("-".to_owned(), |value| value.to_string());
         let line = |field: Field| format!("{} {} {}", field.path, side(field.from), side(field.to));
-        changed(&object, old.as_ref(), &new).0.into_iter().map(line).collect()
+        changed(("", resource), old.as_ref(), &new).0.into_iter().map(line).collect()
     }
 
     #[test]
@@ -206,9 +252,21 @@ mod tests {
     }
 
     #[test]
+    fn of_a_long_text_the_changed_lines_are_shown() {
+        let text = |line: &str| json!({"s": format!("{0}{line}\n{0}", "same é\n".repeat(100))});
+        assert_eq!(
+            lines("things", Some(text("a: 1")), text("a: 2")),
+            [r#"s "…a: 1\n…" "…a: 2\n…""#]
+        );
+        let line = |end: &str| json!({"s": "é".repeat(400) + end});
+        let shown = format!(r#"s "…{0}1" "…{0}2""#, "é".repeat(20));
+        assert_eq!(lines("things", Some(line("1")), line("2")), [shown]);
+    }
+
+    #[test]
     fn the_number_of_fields_and_their_length_are_bounded() {
         let object = json!({"list": vec!["é".repeat(2 * MAX_CHARS); MAX_FIELDS + 7]});
-        let (fields, more) = changed(&Target::default(), None, &object);
+        let (fields, more) = changed(("", ""), None, &object);
         assert_eq!((fields.len(), more), (MAX_FIELDS, 7));
         assert_eq!(fields[0].to, Some(json!("é".repeat(MAX_CHARS) + "…")));
     }

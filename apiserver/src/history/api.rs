@@ -1,0 +1,227 @@
+//! The bodies of the group `history.coracle.io`.
+//!
+//! | request below [`PREFIX`], or below its `/namespaces/NAME` | body | response |
+//! |---|---|---|
+//! | `GET /changes` | | [`Changes`] |
+//! | `DELETE /changes` | | [`Purged`] |
+//! | `POST /undos` | [`Undo`] | [`Plan`] |
+//! | `POST /restores` | [`Restore`] | [`Plan`] |
+//! | `GET /volumes`, `DELETE /volumes/NAME` | | [`Volumes`] |
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::fields::Field;
+
+pub const GROUP: &str = "history.coracle.io";
+pub const PREFIX: &str = "/apis/history.coracle.io/v1";
+/// Changes in one response.
+pub const MAX_LIMIT: usize = 1000;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Object {
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub group: String,
+    pub resource: String,
+    pub kind: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub namespace: String,
+    pub name: String,
+}
+
+impl Object {
+    pub fn is(&self, group: &str, resource: &str) -> bool {
+        self.group == group && self.resource == resource
+    }
+}
+
+impl fmt::Display for Object {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &*self.namespace {
+            "" => write!(out, "{} {}", self.kind, self.name),
+            namespace => write!(out, "{} {namespace}/{}", self.kind, self.name),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    Created,
+    #[default]
+    Updated,
+    Deleted,
+    /// Gone, after a deletion that had to wait.
+    Removed,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Change {
+    /// The resourceVersion that it has made.
+    pub id: i64,
+    pub time: String,
+    pub user: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub impersonator: String,
+    pub client: String,
+    pub verb: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub subresource: String,
+    pub action: Action,
+    #[serde(flatten)]
+    pub object: Object,
+    pub uid: String,
+    /// True if one of Kubernetes' own components has made it.
+    pub by_controller: bool,
+    /// The deletion that it follows from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cause: Option<Box<Change>>,
+    /// The change that it has taken back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub undoes: Option<i64>,
+    /// Further objects that went with it, or that the same request has written.
+    pub others: usize,
+    pub fields: Vec<Field>,
+    pub more_fields: usize,
+    /// True if the former value is no longer kept.
+    pub erased: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<Value>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Changes {
+    /// The newest first.
+    pub items: Vec<Change>,
+    /// If there are older ones, the parameter `before` that lists them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub before: Option<i64>,
+    /// False if this server records no changes.
+    pub recording: bool,
+}
+
+/// With `object` or `release`, their latest change is meant, and `change` is only checked.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Undo {
+    pub change: Option<i64>,
+    /// `KIND/NAME`.
+    pub object: Option<String>,
+    pub release: Option<String>,
+    pub options: Options,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Restore {
+    pub objects: Vec<Value>,
+    /// The local PersistentVolumes whose data is on their nodes.
+    pub volumes_with_data: Vec<String>,
+    pub options: Options,
+}
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+pub struct Options {
+    /// False asks only for the plan.
+    pub perform: bool,
+    /// Overrides conflicts, and leaves out the steps that have errors.
+    pub force: bool,
+    /// Any number that the attempts of one command share, so that they are undone as one.
+    pub batch: u32,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Plan {
+    /// The change that is taken back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub change: Option<Change>,
+    /// A deletion that has to end first. There are no steps then.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<String>,
+    pub steps: Vec<Step>,
+    /// The first change that performing has made, by which it is undone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<i64>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Step {
+    pub task: Task,
+    #[serde(flatten)]
+    pub object: Object,
+    pub notes: Vec<String>,
+    /// Something that does not come back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub loss: Option<String>,
+    /// A later change that the step would override.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conflict: Option<String>,
+    /// The reason why the step cannot be done, or has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    pub fields: Vec<Field>,
+    pub more_fields: usize,
+    pub done: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Task {
+    Restore,
+    Revert,
+    Delete,
+    /// It is as it should be.
+    Keep,
+    /// The notes or the loss say why.
+    #[default]
+    Skip,
+}
+
+impl Step {
+    pub fn writes(&self) -> bool {
+        !matches!(self.task, Task::Keep | Task::Skip)
+    }
+
+    /// True if the plan is only performed by force.
+    pub fn blocks(&self) -> bool {
+        self.conflict.is_some() || self.error.is_some()
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Purged {
+    /// Former values that were erased, or would be in a dry run.
+    pub values: usize,
+    /// Those that stay, since the user may not delete their objects.
+    pub forbidden: usize,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Volumes {
+    pub items: Vec<Volume>,
+}
+
+/// A released volume in a node's bin.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Volume {
+    pub name: String,
+    pub node: String,
+    pub bytes: u64,
+    pub until: String,
+    /// The deletion of its claim, if the journal has it and the user may read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub change: Option<Change>,
+}

@@ -1,0 +1,19 @@
+//! The API of the journal: history, undo, restores and purges ([`api`] has the paths and bodies).
+//!
+//! It is a group of its own, so that roles grant each of them apart from the objects. Beyond that right, a user needs
+//! the ordinary one for every object that is shown or written. The group is in no discovery document.
+
+pub mod api;
+mod causes;
+pub mod fields;
+mod list;
+mod purge;
+mod rights;
+mod selection;
+mod serve;
+mod states;
+mod undo;
+mod volumes;
+
+pub use serve::MAX_RESTORE_BYTES;
+pub(crate) use serve::{is_restore, serve};

@@ -1,0 +1,54 @@
+//! Dispatch of the group's requests.
+
+use resources::Status;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::{api, list, purge, undo, volumes};
+use crate::call::Call;
+use crate::request::{Path, ResourcePath};
+use crate::response::{Reply, json_response};
+
+/// Limit of the objects of one restore, and of the former values of one undo.
+pub const MAX_RESTORE_BYTES: usize = 128 << 20;
+
+pub fn is_restore(path: &Path) -> bool {
+    matches!(path, Path::Resource(path) if path.group == api::GROUP && path.plural == "restores")
+}
+
+pub async fn serve(call: &Call, warnings: &mut Vec<String>) -> Reply {
+    let ResourcePath { version, plural, namespace, name, subresource, .. } = &call.path;
+    if version != "v1" || !subresource.is_empty() {
+        return Err(Status::no_such_resource());
+    }
+    match (plural.as_str(), call.verb) {
+        ("changes", "list") => respond(&list::list(call).await?),
+        ("changes", "deletecollection") => respond(&purge::purge(call).await?),
+        ("undos", "create") if name.is_empty() => {
+            respond(&undo::undo(call, body(call)?, warnings).await?)
+        }
+        // Its objects may have any UID, so no role of one namespace grants it.
+        ("restores", "create") if name.is_empty() && namespace.is_empty() => {
+            respond(&undo::restore(call, body(call)?, warnings).await?)
+        }
+        ("volumes", "list") if namespace.is_empty() => respond(&volumes::list(call).await?),
+        ("volumes", "delete") if namespace.is_empty() => respond(&volumes::purge(call).await?),
+        ("changes" | "undos" | "restores" | "volumes", _) => Err(Status::method_not_allowed()),
+        _ => Err(Status::no_such_resource()),
+    }
+}
+
+fn body<T: DeserializeOwned>(call: &Call) -> Result<T, Status> {
+    if call.query.has("dryRun") {
+        return Err(Status::bad_request(
+            "for a dry run, leave out options.perform instead of dryRun",
+        ));
+    }
+    serde_json::from_slice(&call.body)
+        .map_err(|error| Status::bad_request(format!("cannot read the request's JSON: {error}")))
+}
+
+fn respond(body: &impl Serialize) -> Reply {
+    let json = serde_json::to_vec(body).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(json_response(200, json))
+}

@@ -1,0 +1,327 @@
+//! The writes of a plan, in the user's name. Each passes admission and has an audit event of its own.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt;
+use http::Uri;
+use objects::decode::Format;
+use objects::fields::{items, text};
+use resources::Status;
+use resources::status::Reason;
+use serde_json::Value;
+
+use super::form::{self, Stage};
+use super::plan::{Planned, Work};
+use super::revert::revert;
+use crate::admission::with_annotations;
+use crate::audit;
+use crate::call::Call;
+use crate::history::api::{self, Object};
+use crate::history::rights::{Rights, path_of};
+use crate::history::states::recorded_part;
+use crate::registry::{
+    DeleteOptions, Deleted, FieldValidation, Kind, Origin, Preconditions, Propagation, Scope,
+    WriteOptions, own_write::unless_gone, read_object,
+};
+use crate::request::{Head, Path, ResourcePath};
+use crate::response::{json_response, status_response};
+
+/// Concurrent writes: enough to fill a group commit, few enough to leave capacity to other clients.
+const WORKERS: usize = 16;
+/// A controller that replaces a missing object at once may be quicker several times.
+const REPLACEMENTS: usize = 16;
+/// Time for a restored definition's kind to be served, and the pause between looks.
+const SERVING: (Duration, Duration) = (Duration::from_secs(10), Duration::from_millis(20));
+
+pub(super) struct Performer<'a> {
+    pub call: &'a Call,
+    pub origin: Origin<'a>,
+    pub options: WriteOptions,
+}
+
+/// The revision of a write; 0 if nothing had to be written.
+type Outcome = Result<(i64, Vec<String>), Status>;
+
+impl Performer<'_> {
+    /// Performs the steps, which are sorted, stage by stage, and returns the first revision. Unless `force` is set, a
+    /// failure ends it with its stage: a workload without its claim would make an empty one.
+    pub async fn all(
+        &self,
+        all: &mut [Planned],
+        force: bool,
+        warnings: &mut Vec<String>,
+    ) -> Option<i64> {
+        let mut revisions = Vec::new();
+        let order = |planned: &Planned| (planned.step.task == api::Task::Delete, planned.stage);
+        for stage in all.chunk_by_mut(|one, other| order(one) == order(other)) {
+            revisions.extend(self.each(stage, false, warnings).await);
+            if !force && stage.iter().any(|planned| planned.step.error.is_some()) {
+                return revisions.into_iter().min();
+            }
+        }
+        // With force, an owner may have stayed away.
+        let failed = all.iter().filter(|planned| planned.step.error.is_some());
+        let failed = Vec::from_iter(failed.filter_map(|planned| planned.uid.clone()));
+        for planned in all.iter_mut() {
+            planned.owners.retain(|owner| failed.iter().all(|uid| owner["uid"] != *uid));
+            planned.step.done |=
+                planned.step.writes() && planned.step.error.is_none() && planned.owners.is_empty();
+        }
+        revisions.extend(self.each(all, true, warnings).await);
+        revisions.into_iter().min()
+    }
+
+    /// Lets admission and validation judge the steps whose kind and namespace are there already.
+    pub async fn rehearse(&self, planned: &Planned) -> Option<String> {
+        let object = &planned.step.object;
+        let is_ready = match &planned.work {
+            // Bindings and pods need roles and accounts that may come back with them.
+            Work::Create { replaces: None, .. } => {
+                let registry = &self.call.state.registry;
+                let namespace = registry.cached("", "namespaces", "", &object.namespace);
+                registry.resource(&object.group, &object.resource).is_some()
+                    && (object.namespace.is_empty() || namespace.is_ok_and(|it| it.is_some()))
+                    && planned.stage != Stage::Bindings
+                    && !object.is("", "pods")
+            }
+            Work::Revert { .. } | Work::Delete { .. } => true,
+            Work::Create { .. } | Work::Nothing | Work::Wait => false,
+        };
+        if is_ready { self.one(planned, false).await.err().map(|it| it.message) } else { None }
+    }
+
+    /// Does the steps' work, or adds their owners.
+    async fn each(
+        &self,
+        all: &mut [Planned],
+        adds_owners: bool,
+        warnings: &mut Vec<String>,
+    ) -> Vec<i64> {
+        let is_due = |planned: &Planned| {
+            planned.step.writes()
+                && planned.step.error.is_none()
+                && !(adds_owners && planned.owners.is_empty())
+        };
+        let due = Vec::from_iter((0..all.len()).filter(|at| is_due(&all[*at])));
+        let shared = &*all;
+        let writes =
+            futures::stream::iter(due.clone()).map(|at| self.one(&shared[at], adds_owners));
+        let outcomes: Vec<Outcome> = writes.buffered(WORKERS).collect().await;
+        let mut revisions = Vec::new();
+        for (at, outcome) in due.into_iter().zip(outcomes) {
+            let Planned { step, owners, .. } = &mut all[at];
+            match outcome {
+                Ok((revision, mut notes)) => {
+                    step.done = adds_owners || owners.is_empty();
+                    revisions.extend(Some(revision).filter(|revision| *revision != 0));
+                    warnings.append(&mut notes);
+                }
+                Err(status) => step.error = Some(status.message),
+            }
+        }
+        revisions
+    }
+
+    async fn one(&self, planned: &Planned, adds_owners: bool) -> Outcome {
+        let (name, mut warnings) = (&planned.step.object, Vec::new());
+        let revision = match &planned.work {
+            _ if adds_owners => self.add_owners(planned, &mut warnings).await?,
+            Work::Create { object, replaces } => {
+                self.create(name, object, replaces.clone(), &mut warnings).await?
+            }
+            Work::Revert { before, after, seen } => {
+                self.revert(name, [before, after, seen], &mut warnings).await?
+            }
+            Work::Delete { uid } => self.delete(name, uid, &mut warnings).await?,
+            Work::Nothing | Work::Wait => 0,
+        };
+        Ok((revision, warnings))
+    }
+
+    async fn create(
+        &self,
+        name: &Object,
+        former: &Value,
+        mut replaces: Option<String>,
+        warnings: &mut Vec<String>,
+    ) -> Result<i64, Status> {
+        let (registry, kind) = (&self.call.state.registry, self.kind(name, former).await?);
+        let json = former.to_string();
+        let object =
+            read_object(&kind, Format::Json, json.as_bytes(), FieldValidation::Ignore, warnings)?;
+        let (object, scope) = (kind.to_stored(object), self.scope(&kind, name));
+        for _ in 0..REPLACEMENTS {
+            if let Some(uid) = replaces.take() {
+                // The plan has not seen one that a controller has made since.
+                Rights::of(self.call).require("delete", path_of(name, "delete")).await?;
+                self.delete(name, &uid, warnings).await?;
+            }
+            let created = self
+                .audited("create", &kind, name, registry.bring_back(&scope, &object, warnings))
+                .await;
+            match created {
+                Err(status) if status.reason == Reason::AlreadyExists => {}
+                created => return created.map(|written| written.revision),
+            }
+            registry.catch_up().await?;
+            match kind.cached(&name.namespace, &name.name)? {
+                Some(present) if present["metadata"]["uid"] == object["metadata"]["uid"] => {
+                    return Ok(0);
+                }
+                Some(present) if !form::is_stand_in(name, &present) => break,
+                present => replaces = present.map(|it| text(&it, "metadata.uid").to_owned()),
+            }
+        }
+        let message = "another object has its name, or has yet to go; run the command again";
+        Err(Status::new(409, Reason::Conflict, message))
+    }
+
+    async fn revert(
+        &self,
+        name: &Object,
+        states: [&Value; 3],
+        warnings: &mut Vec<String>,
+    ) -> Result<i64, Status> {
+        let [before, after, seen] = states;
+        let (kind, former) = (self.kind(name, seen).await?, recorded_part(before));
+        let change = |present: &Value| {
+            let mut clashes = present["metadata"]["uid"] != seen["metadata"]["uid"];
+            let wanted = revert([Some(&former), Some(after), Some(seen)], &mut false);
+            // Only what the plan has shown changes.
+            let reverted = revert([wanted.as_ref(), Some(seen), Some(present)], &mut clashes);
+            let mut reverted = reverted
+                .filter(|_| !clashes)
+                .ok_or_else(|| Status::modified(kind.target(&name.name)))?;
+            if let Some(managed) = before["metadata"].get("managedFields").filter(|_| after == seen)
+            {
+                reverted["metadata"]["managedFields"] = managed.clone();
+            }
+            Ok(reverted)
+        };
+        self.update(&kind, name, warnings, &change).await
+    }
+
+    async fn add_owners(
+        &self,
+        planned: &Planned,
+        warnings: &mut Vec<String>,
+    ) -> Result<i64, Status> {
+        let name = &planned.step.object;
+        let kind = self.kind(name, &Value::Null).await?;
+        let change = |present: &Value| {
+            if planned.uid.as_deref() != Some(text(present, "metadata.uid")) {
+                return Err(Status::modified(kind.target(&name.name)));
+            }
+            let (mut object, known) = (present.clone(), items(present, "metadata.ownerReferences"));
+            // Its controller may have adopted it meanwhile.
+            let missing = planned
+                .owners
+                .iter()
+                .filter(|it| known.iter().all(|known| known["uid"] != it["uid"]));
+            object["metadata"]["ownerReferences"] = known.iter().chain(missing).cloned().collect();
+            Ok(object)
+        };
+        self.update(&kind, name, warnings, &change).await
+    }
+
+    async fn update(
+        &self,
+        kind: &Kind,
+        name: &Object,
+        warnings: &mut Vec<String>,
+        change: &(dyn Fn(&Value) -> Result<Value, Status> + Sync),
+    ) -> Result<i64, Status> {
+        let (registry, scope) = (&self.call.state.registry, self.scope(kind, name));
+        let known = registry.storage.known_revision();
+        let written = self
+            .audited("update", kind, name, registry.take_back(&scope, warnings, change))
+            .await?;
+        Ok(if written.revision > known { written.revision } else { 0 })
+    }
+
+    async fn delete(
+        &self,
+        name: &Object,
+        uid: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<i64, Status> {
+        let kind = self.kind(name, &Value::Null).await?;
+        let options = DeleteOptions {
+            preconditions: Preconditions { uid: Some(uid.to_owned()), resource_version: None },
+            propagation: Some(Propagation::Background),
+            dry_run: self.options.dry_run,
+            ..DeleteOptions::default()
+        };
+        let (registry, scope) = (&self.call.state.registry, self.scope(&kind, name));
+        match self.audited("delete", &kind, name, registry.delete(&scope, &options, warnings)).await
+        {
+            Ok(Deleted::Gone { last: written, .. } | Deleted::Waiting(written)) => {
+                Ok(written.revision)
+            }
+            Err(status) => unless_gone(Err(status)).map(|()| 0),
+        }
+    }
+
+    /// The kind in the version of `object`, if that is served, and else in the stored one.
+    async fn kind(&self, name: &Object, object: &Value) -> Result<Arc<Kind>, Status> {
+        let (registry, version) =
+            (&self.call.state.registry, text(object, "apiVersion").rsplit('/').next());
+        let served = async {
+            loop {
+                let named = registry.kind(&name.group, version.unwrap_or_default(), &name.resource);
+                if let Some(kind) = named.or_else(|| registry.resource(&name.group, &name.resource))
+                {
+                    return kind;
+                }
+                tokio::time::sleep(SERVING.1).await;
+            }
+        };
+        let unserved =
+            |_| Status::unavailable(format!("{}.{} is not served", name.resource, name.group));
+        tokio::time::timeout(SERVING.0, served).await.map_err(unserved)
+    }
+
+    fn scope<'a>(&'a self, kind: &'a Kind, name: &'a Object) -> Scope<'a> {
+        let scope = self.call.scope(kind, &self.options);
+        Scope { namespace: &name.namespace, name: &name.name, origin: self.origin, ..scope }
+    }
+
+    /// Gives a write the event that it would have as a request, without bodies.
+    async fn audited<T>(
+        &self,
+        verb: &str,
+        kind: &Kind,
+        name: &Object,
+        write: impl Future<Output = Result<T, Status>>,
+    ) -> Result<T, Status> {
+        let Call { state, headers, identity, impersonator, .. } = self.call;
+        let Some(audit) = state.gate.audit.as_ref().filter(|_| !self.options.dry_run) else {
+            return write.await;
+        };
+        let path = ResourcePath::new(
+            &name.group,
+            &kind.row.version,
+            &name.resource,
+            &name.namespace,
+            &name.name,
+        );
+        let uri =
+            Uri::try_from(format!("{}/{}", api::PREFIX, self.call.path.plural)).unwrap_or_default();
+        let (path, extensions) = (&Path::Resource(path), &http::Extensions::new());
+        let head = Head { verb, path, uri: &uri, headers, extensions, is_long_running: false };
+        let (sources, client) =
+            (&state.registry.sources, impersonator.as_ref().unwrap_or(identity));
+        let record = audit::Record::begin(audit, sources, &sources.uid(), &head, Some(client));
+        let (outcome, annotations) = with_annotations(true, write).await;
+        if let Some(mut record) = record {
+            record.omit_bodies();
+            impersonator.iter().for_each(|_| record.impersonates(identity));
+            annotations.iter().for_each(|(key, value)| record.annotate(key, value));
+            record.annotate("history.coracle.io/undoes", &self.origin.undoes.to_string());
+            let done = json_response(if verb == "create" { 201 } else { 200 }, "");
+            drop(record.responds(outcome.as_ref().err().map_or(done, status_response)));
+        }
+        outcome
+    }
+}

@@ -1,0 +1,188 @@
+//! The course of a request for an undo or a restore.
+
+use std::collections::{BTreeMap, HashSet};
+
+use futures::StreamExt;
+use resources::Status;
+
+use super::form::{self, DEFINITIONS};
+use super::perform::Performer;
+use super::plan::{Planned, Work, plan};
+use super::relations::Relations;
+use super::select::{Selected, select};
+use super::wish::{self, Wish};
+use crate::call::Call;
+use crate::history::api::{Options, Plan, Restore, Task, Undo};
+use crate::history::rights::{Rights, path_of};
+use crate::history::states::States;
+use crate::journal::{Action, Record, Search, Term, View};
+use crate::registry::{Origin, WriteOptions, refused};
+use crate::request::ResourcePath;
+
+/// Microseconds without a further deletion after which the garbage collector counts as done.
+const QUIET: i64 = 500_000;
+/// Concurrent dry runs.
+const WORKERS: usize = 16;
+
+pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Result<Plan, Status> {
+    let (registry, view) =
+        (&call.state.registry, &call.state.journal.view().await.map_err(refused)?);
+    let Selected { first, records } = select(call, view, &request).await?;
+    let wishes = wish::of_records(States { registry, view }, &records).await?;
+    let mut all = prepare(call, view, wishes, &[], request.options).await?;
+    require_rights(call, &all, false).await?;
+    let change = Some((&first).into());
+    let now = registry.sources.now().as_microsecond();
+    let is_recent = |it: &Record| {
+        (it.begins_deletion() || it.is_sequel()) && now.abs_diff(it.time) < QUIET.unsigned_abs()
+    };
+    if records.values().any(is_recent) {
+        return Ok(Plan {
+            change,
+            waits_for: Some("the garbage collector".to_owned()),
+            ..Plan::default()
+        });
+    }
+    for planned in all
+        .iter_mut()
+        .filter(|it| it.step.task == Task::Delete && form::is_container(&it.step.object))
+    {
+        if let Some(conflict) = newer_contents(call, view, planned, &records).await? {
+            planned.step.conflict = Some(conflict);
+        }
+    }
+    let origin = Origin { verb: "undo", undoes: first.revision, ..call.origin() };
+    Ok(Plan { change, ..finish(call, all, origin, request.options, warnings).await })
+}
+
+pub async fn restore(
+    call: &Call,
+    request: Restore,
+    warnings: &mut Vec<String>,
+) -> Result<Plan, Status> {
+    let Restore { objects, volumes_with_data, options } = request;
+    let (registry, view) =
+        (&call.state.registry, &call.state.journal.view().await.map_err(refused)?);
+    registry.wait_for(view.revision).await?;
+    let wishes = wish::of_objects(States { registry, view }, objects).await?;
+    let all = prepare(call, view, wishes, &volumes_with_data, options).await?;
+    require_rights(call, &all, true).await?;
+    Ok(finish(call, all, Origin { verb: "restore", ..call.origin() }, options, warnings).await)
+}
+
+/// The steps in their order.
+async fn prepare(
+    call: &Call,
+    view: &View<'_>,
+    wishes: Vec<Wish>,
+    with_data: &[String],
+    options: Options,
+) -> Result<Vec<Planned>, Status> {
+    let registry = &call.state.registry;
+    registry.wait_for(view.revision).await?;
+    let planned = wishes.into_iter().map(|wish| {
+        let kind = registry.resource(&wish.object.group, &wish.object.resource);
+        plan(wish, kind.is_none_or(|kind| kind.row.custom.is_some()))
+    });
+    let mut all = Vec::from_iter(planned);
+    Relations { registry, with_data, force: options.force }.settle(&mut all)?;
+    // Deletions come first, in the reverse order: they free names and addresses.
+    let place = |it: &Planned| match it.step.task {
+        Task::Delete => -1 - it.stage as i32,
+        Task::Restore | Task::Revert | Task::Keep | Task::Skip => it.stage as i32,
+    };
+    all.sort_by(|one, other| {
+        (place(one), &one.step.object).cmp(&(place(other), &other.step.object))
+    });
+    Ok(all)
+}
+
+/// An undo does nothing that the user could not do by hand, but for keeping UIDs and status.
+async fn require_rights(call: &Call, all: &[Planned], is_restore: bool) -> Result<(), Status> {
+    let mut rights = Rights::of(call);
+    for Planned { step, work, owners, .. } in all {
+        let object = &step.object;
+        rights.require_own(&path_of(object, "get").namespace).await?;
+        let verbs: &[_] = match work {
+            Work::Create { replaces: None, .. } => &["create"],
+            Work::Create { .. } => &["create", "delete"],
+            Work::Revert { .. } => &["update"],
+            Work::Delete { .. } => &["delete"],
+            Work::Nothing | Work::Wait => &[],
+        };
+        let adopts = (!owners.is_empty()).then_some("update");
+        for verb in ["get"].into_iter().chain(verbs.iter().copied()).chain(adopts) {
+            rights.require(verb, path_of(object, verb)).await?;
+        }
+        // A status from the journal is one that the object has had. One from a client may be any.
+        if is_restore
+            && matches!(work, Work::Create { object, .. } if object.get("status").is_some())
+        {
+            let status =
+                ResourcePath { subresource: "status".to_owned(), ..path_of(object, "update") };
+            rights.require("update", status).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The conflict of a namespace or a definition that would take objects with it which others have put there.
+async fn newer_contents(
+    call: &Call,
+    view: &View<'_>,
+    container: &Planned,
+    undone: &BTreeMap<i64, Record>,
+) -> Result<Option<String>, Status> {
+    let object = &container.step.object;
+    if object.is(DEFINITIONS.0, DEFINITIONS.1) {
+        let (plural, group) = object.name.split_once('.').unwrap_or_default();
+        let Some(kind) = call.state.registry.resource(group, plural) else { return Ok(None) };
+        let created =
+            undone.values().filter(|it| it.is(group, plural) && it.action() == Action::Created);
+        let created = HashSet::<_>::from_iter(created.map(|it| (&*it.namespace, &*it.name)));
+        let objects = kind.cache.snapshot(0).objects;
+        let has_others = objects.values().any(|it| !created.contains(&(it.namespace(), it.name())));
+        return Ok(has_others.then(|| "objects of its kind would be deleted with it".to_owned()));
+    }
+    let first = undone.keys().next().copied().unwrap_or_default();
+    let mut cursor = view.search(Search::of([Term::namespace(&object.name)]).after(first));
+    let is_newer = |it: &Record| {
+        it.namespace == object.name && it.is_by_client() && !undone.contains_key(&it.revision)
+    };
+    let newer = cursor.find(is_newer).await.map_err(refused)?;
+    Ok(newer.map(|it| {
+        format!("all in it would be deleted, and it has changed since (change {})", it.revision)
+    }))
+}
+
+async fn finish(
+    call: &Call,
+    mut all: Vec<Planned>,
+    origin: Origin<'_>,
+    options: Options,
+    warnings: &mut Vec<String>,
+) -> Plan {
+    if let Some(planned) = all.iter().find(|planned| matches!(planned.work, Work::Wait)) {
+        return Plan {
+            waits_for: Some(format!("the deletion of {}", planned.step.object)),
+            ..Plan::default()
+        };
+    }
+    let batch = if options.batch == 0 { rand::random() } else { options.batch.into() };
+    let performer = |dry_run| Performer {
+        call,
+        origin: Origin { batch, ..origin },
+        options: WriteOptions { dry_run, ..WriteOptions::default() },
+    };
+    let (rehearsal, shared) = (performer(true), &all);
+    let rehearsed = futures::stream::iter(0..all.len()).map(|at| rehearsal.rehearse(&shared[at]));
+    let errors: Vec<_> = rehearsed.buffered(WORKERS).collect().await;
+    for (planned, error) in all.iter_mut().zip(errors) {
+        planned.step.error = planned.step.error.take().or(error);
+    }
+    let mut id = None;
+    if options.perform && (options.force || !all.iter().any(|planned| planned.step.blocks())) {
+        id = performer(false).all(&mut all, options.force, warnings).await;
+    }
+    Plan { steps: all.into_iter().map(|planned| planned.step).collect(), id, ..Plan::default() }
+}

@@ -1,0 +1,132 @@
+//! The state that an object should have, beside the one that it has.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use objects::fields::text;
+use resources::Status;
+use serde_json::Value;
+
+use crate::history::api::Object;
+use crate::history::states::States;
+use crate::journal::{Action, Record};
+
+pub(super) struct Wish {
+    pub object: Object,
+    pub wanted: Wanted,
+    /// The state that the change has left; `None` if it has deleted the object.
+    pub after: Option<Value>,
+    pub present: Option<Value>,
+    /// A client's later change of it, in words.
+    pub later: Option<String>,
+}
+
+pub(super) enum Wanted {
+    /// The change has created the object with this UID.
+    Absent(String),
+    /// As before the change.
+    Former(Value),
+    /// As in a backup.
+    Saved(Value),
+    /// Made anew by its controller, for this reason.
+    Derived(&'static str),
+    /// A state that the journal no longer has.
+    Erased,
+}
+
+/// One wish for each object: to be as before the first of its records.
+pub(super) async fn of_records(
+    states: States<'_>,
+    records: &BTreeMap<i64, Record>,
+) -> Result<Vec<Wish>, Status> {
+    let mut spans = BTreeMap::<&Bytes, (&Record, &Record)>::new();
+    for record in records.values() {
+        spans.entry(&record.key).or_insert((record, record)).1 = record;
+    }
+    let mut later = states.later(&Vec::from_iter(spans.values().map(|span| span.1))).await?;
+    let (mut wishes, mut bytes) = (Vec::new(), 0);
+    for (key, (first, last)) in spans {
+        let is_deleted = last.begins_deletion() || last.is_sequel();
+        let (object, later) =
+            (Object::from(first), later.remove(&last.revision).unwrap_or_default());
+        let after = if is_deleted { None } else { states.after(last, &later).await? };
+        let wanted = match states.before(first).await? {
+            _ if first.action() == Action::Created => Wanted::Absent(last.uid.clone()),
+            Some(former) if is_deleted => {
+                derived(&object, &former).unwrap_or(Wanted::Former(former))
+            }
+            Some(former) if after.is_some() => Wanted::Former(former),
+            Some(_) | None => Wanted::Erased,
+        };
+        if let Wanted::Former(former) = &wanted {
+            // Large values lie apart from their records, which did not count them.
+            bytes += if first.large.is_empty() { 0 } else { former.to_string().len() };
+            crate::history::causes::check_size(0, bytes)?;
+        }
+        let later = later
+            .by_client
+            .map(|it| format!("{} has changed it since (change {})", it.user, it.revision));
+        let present = states.present(&object, key.clone()).await?;
+        wishes.push(Wish { object, wanted, after, present, later });
+    }
+    Ok(wishes)
+}
+
+/// The wishes for the objects of a backup. Their kinds are served, or defined among them.
+pub(super) async fn of_objects(
+    states: States<'_>,
+    objects: Vec<Value>,
+) -> Result<Vec<Wish>, Status> {
+    let served = states.registry.served();
+    let defined: BTreeMap<(String, String), String> = objects
+        .iter()
+        .filter(|object| object["kind"] == "CustomResourceDefinition")
+        .map(|it| {
+            ["spec.group", "spec.names.kind", "spec.names.plural"]
+                .map(|path| text(it, path).to_owned())
+        })
+        .map(|[group, kind, plural]| ((group, kind), plural))
+        .collect();
+    let mut wishes = BTreeMap::new();
+    for (at, saved) in objects.into_iter().enumerate() {
+        let [version, kind, namespace, name, uid] =
+            ["apiVersion", "kind", "metadata.namespace", "metadata.name", "metadata.uid"]
+                .map(|path| text(&saved, path).to_owned());
+        let wrong =
+            |fault: &str| Status::bad_request(format!("objects[{at}], {kind} {name}, {fault}"));
+        let group = version.rsplit_once('/').map_or("", |(group, _)| group).to_owned();
+        let known = served.kinds().find(|it| it.row.group == group && it.row.kind == kind);
+        let resource = known.map(|it| it.row.plural.to_string());
+        let resource = resource.or_else(|| defined.get(&(group.clone(), kind.clone())).cloned());
+        let resource = resource
+            .ok_or_else(|| wrong(&format!("is of a kind that {version} does not have here")))?;
+        if name.is_empty()
+            || uid.is_empty()
+            || known.is_some_and(|it| it.row.namespaced == namespace.is_empty())
+        {
+            return Err(wrong("needs a name, a UID, and a namespace if its kind has one"));
+        }
+        let key = known.map(|known| known.key(&namespace, &name));
+        let object = Object { group, resource, kind, namespace, name };
+        let present = match key {
+            Some(key) => states.present(&object, key).await?,
+            None => None,
+        };
+        let is_noise = known.is_some_and(|kind| crate::registry::is_derived(&kind.row, &saved));
+        let wanted = match derived(&object, &saved) {
+            _ if is_noise => continue,
+            Some(derived) => derived,
+            None => Wanted::Saved(saved),
+        };
+        wishes.insert(object.clone(), Wish { object, wanted, after: None, present, later: None });
+    }
+    Ok(wishes.into_values().collect())
+}
+
+fn derived(object: &Object, former: &Value) -> Option<Wanted> {
+    if object.is("", "pods") && super::form::has_controller(former) {
+        return Some(Wanted::Derived("its controller makes pods anew"));
+    }
+    let is_authority = object.is("", "configmaps") && object.name == "kube-root-ca.crt";
+    is_authority.then_some(Wanted::Derived("the cluster publishes it anew"))
+}

@@ -1,0 +1,95 @@
+//! The nodes' bins of released volumes, as their kubelets announce them.
+
+use jiff::Timestamp;
+use objects::fields::{ensure, entry};
+use objects::local_volume::{self, BIN, Bin, PREFIX, PURGE};
+use resources::Status;
+use resources::status::Reason;
+use serde_json::Value;
+
+use super::api::{Volume, Volumes};
+use super::rights::{Rights, path_of};
+use crate::call::Call;
+use crate::journal::{Record, Search, Term};
+use crate::registry::{Endpoint, Scope, WriteOptions, refused};
+use crate::request::ResourcePath;
+
+pub(super) fn bin_of(node: &Value) -> Bin {
+    local_volume::bin(entry(node, "metadata.annotations", BIN))
+}
+
+fn nodes(name: &str) -> ResourcePath {
+    ResourcePath::new("", "v1", "nodes", "", name)
+}
+
+async fn all(call: &Call, rights: &mut Rights<'_>) -> Result<Vec<Volume>, Status> {
+    rights.require("list", nodes("")).await?;
+    let registry = &call.state.registry;
+    registry.catch_up().await?;
+    let kind = registry.resource("", "nodes").ok_or_else(Status::no_such_resource)?;
+    let mut all = Vec::new();
+    for node in kind.cache.snapshot(0).objects.values() {
+        for (name, kept) in node.object()?.as_ref().map(bin_of).unwrap_or_default() {
+            let until = Timestamp::from_second(kept.until).unwrap_or(Timestamp::MAX).to_string();
+            all.push(Volume {
+                name,
+                node: node.name().to_owned(),
+                bytes: kept.bytes,
+                until,
+                change: None,
+            });
+        }
+    }
+    Ok(all)
+}
+
+pub(super) async fn list(call: &Call) -> Result<Volumes, Status> {
+    let mut rights = Rights::of(call);
+    let mut items = all(call, &mut rights).await?;
+    let view = call.state.journal.view().await.map_err(refused)?;
+    for volume in &mut items {
+        let uid = volume.name.strip_prefix(PREFIX).unwrap_or_default();
+        let is_deletion = |record: &Record| record.uid == uid && record.begins_deletion();
+        let found = view.search(Search::of([Term::life(uid)])).find(is_deletion).await;
+        let Some(claim) = found.map_err(refused)? else { continue };
+        let changes = ResourcePath::new(super::api::GROUP, "v1", "changes", &claim.namespace, "");
+        if rights.may("list", &changes).await
+            && rights.may("list", &path_of(&(&claim).into(), "list")).await
+        {
+            volume.change = Some((&claim).into());
+        }
+    }
+    Ok(Volumes { items })
+}
+
+/// Asks a volume's kubelet to remove it from the bin.
+pub(super) async fn purge(call: &Call) -> Result<Volumes, Status> {
+    let (mut rights, name, registry) = (Rights::of(call), &call.path.name, &call.state.registry);
+    let mut items = all(call, &mut rights).await?;
+    items.retain(|volume| volume.name == *name);
+    if items.is_empty() {
+        return Err(Status::new(
+            404,
+            Reason::NotFound,
+            format!("no node has a volume {name} in its bin"),
+        ));
+    }
+    let kind = registry.resource("", "nodes").ok_or_else(Status::no_such_resource)?;
+    let options =
+        WriteOptions { dry_run: call.delete_options()?.dry_run, ..WriteOptions::default() };
+    for Volume { node, .. } in &items {
+        rights.require("patch", nodes(node)).await?;
+        let mut change = |node: &Value, _: &mut Vec<String>| {
+            let ordered = entry(node, "metadata.annotations", PURGE).unwrap_or_default().split(',');
+            let others = ordered.filter(|other| !other.is_empty() && other != name);
+            let list = Vec::from_iter(others.chain([&**name])).join(",");
+            let mut node = node.clone();
+            ensure(&mut node, "metadata.annotations")
+                .map(|all| all.insert(PURGE.into(), list.into()));
+            Ok(node)
+        };
+        let scope = Scope { name: node, ..call.scope(&kind, &options) };
+        registry.modify(&scope, Endpoint::Main, &mut Vec::new(), &mut change).await?;
+    }
+    Ok(Volumes { items })
+}

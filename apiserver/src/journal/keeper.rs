@@ -1,0 +1,227 @@
+//! The task that packs fresh records and drops the oldest. While nothing changes or expires, it only reads.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use bytes::Bytes;
+use store_contract::{
+    Compare, CompareResult, CompareTarget, DeleteRangeRequest, Error, KeyRange, KeyValue,
+    RangeRequest, RangeResponse, RequestOp, Txn,
+};
+
+use super::keys::{Folder, PackName, numbers};
+use super::pack;
+use super::write::{Journal, put};
+
+/// Limits of a pack before its compression. The bytes are a third of what a request to the store may have.
+pub(super) const PACK_RECORDS: usize = 512;
+pub(super) const PACK_BYTES: usize = 512 << 10;
+/// A pack goes with its newest record, so it spans no more than this part of the greatest age.
+const SPAN_SHARE: i64 = 24;
+const INTERVAL: Duration = Duration::from_secs(60);
+/// Least time between looks at a store that refuses writes.
+const FULL_PAUSE: Duration = Duration::from_secs(1);
+
+/// A pack or a large value.
+#[derive(Clone, Copy, Debug)]
+struct Item {
+    /// The first number of its key.
+    place: i64,
+    time: i64,
+    bytes: u64,
+}
+
+impl Journal {
+    /// Runs until it is dropped.
+    pub async fn keep(self: Arc<Self>) {
+        let Some(max_age) = self.settings.max_age else { return };
+        let mut packs = true;
+        loop {
+            self.written.store(0, Relaxed);
+            let is_full = self.must_yield.swap(false, Relaxed);
+            let packed = if packs && !is_full { self.pack_all(max_age).await } else { Ok(()) };
+            let is_full = is_full || packed == Err(Error::NoSpace);
+            if let Err(error) = self.trim(is_full).await.and(packed) {
+                tracing::debug!(%error, "the journal of changes is not tidied yet");
+            }
+            if is_full {
+                tokio::time::sleep(FULL_PAUSE).await;
+            }
+            packs = tokio::time::timeout(INTERVAL.min(max_age), self.due.notified()).await.is_ok();
+        }
+    }
+
+    /// The time before which records have expired.
+    pub(super) fn horizon(&self) -> i64 {
+        let now = self.sources.now().as_microsecond();
+        self.settings.max_age.map_or(0, |max_age| now.saturating_sub(micros(max_age)))
+    }
+
+    pub(super) async fn pack_all(&self, max_age: Duration) -> Result<(), Error> {
+        let mut limit = PACK_RECORDS;
+        loop {
+            match self.pack(limit, micros(max_age) / SPAN_SHARE).await {
+                Ok(true) => {}
+                Err(Error::RequestTooLarge) if limit > 1 => limit /= 2,
+                outcome => return outcome.map(drop),
+            }
+        }
+    }
+
+    /// Packs the oldest fresh records, if they fill a pack. True if it has.
+    async fn pack(&self, limit: usize, span: i64) -> Result<bool, Error> {
+        let request = RangeRequest {
+            range: self.keys.all(Folder::Fresh),
+            limit: i64::try_from(limit).unwrap_or(i64::MAX),
+            serializable: true,
+            ..RangeRequest::default()
+        };
+        let RangeResponse { header, mut kvs, .. } = self.store.range(request).await?;
+        let count = fitting(&kvs, span);
+        if count == kvs.len() && count < limit {
+            return Ok(false);
+        }
+        kvs.truncate(count);
+        let (first, last) = (&kvs[0], &kvs[count - 1]);
+        let range =
+            KeyRange { key: first.key.clone(), end: [&last.key, &b"\0"[..]].concat().into() };
+        // Another keeper has taken the first, or a record has come or changed among them.
+        let compare = vec![
+            unchanged(first),
+            Compare {
+                range: range.clone(),
+                result: CompareResult::Less,
+                target: CompareTarget::ModRevision(header.revision + 1),
+            },
+        ];
+        let built = tokio::task::spawn_blocking(move || build(&kvs)).await;
+        let mut success = vec![delete(range)];
+        if let Some((name, pack, terms)) = built.map_err(|_| Error::Stopped)?? {
+            success.push(RequestOp::Put(put(self.keys.pack(name), pack)));
+            success.push(RequestOp::Put(put(self.keys.key(Folder::Terms, &[name.last]), terms)));
+        }
+        Ok(self.store.txn(Txn { compare, success, failure: Vec::new() }).await?.succeeded)
+    }
+
+    /// Drops what has expired or has no room. It only deletes, which a full store accepts.
+    pub(super) async fn trim(&self, is_full: bool) -> Result<(), Error> {
+        let item = |place, time, bytes: i64| Item { place, time, bytes: bytes.unsigned_abs() };
+        let packs = self.names(self.keys.all(Folder::Packs), 0).await?;
+        let packs = packs.iter().filter_map(|kv| PackName::parse(&kv.key));
+        let packs = Vec::from_iter(packs.map(|name| item(name.last, name.time, name.bytes)));
+        let large = self.names(self.keys.all(Folder::Large), 0).await?;
+        let large = large.iter().filter_map(|kv| numbers(&kv.key));
+        let large = Vec::from_iter(large.map(|[time, _, bytes]| item(time, time, bytes)));
+        let own = packs.iter().chain(&large).map(|item| item.bytes).sum();
+        let room = if is_full || own == 0 { 0 } else { self.room(own).await };
+        let horizon = self.horizon();
+        let [last_pack, last_large] = dropped([&packs, &large], horizon, room);
+        let mut ranges = Vec::new();
+        if let Some(last) = last_pack {
+            ranges.extend([Folder::Packs, Folder::Terms].map(|it| self.keys.through(it, last)));
+        }
+        ranges.extend(last_large.map(|last| self.keys.through(Folder::Large, last)));
+        let expired = self.keys.through(Folder::Fresh, horizon);
+        if !self.names(expired.clone(), 1).await?.is_empty() {
+            ranges.push(expired);
+        }
+        if !ranges.is_empty() {
+            let success = ranges.into_iter().map(delete).collect();
+            self.store.txn(Txn { success, ..Txn::default() }).await?;
+        }
+        if is_full && own > 0 {
+            tracing::warn!("the store is full, so the journal of changes was dropped");
+        }
+        Ok(())
+    }
+
+    async fn room(&self, own: u64) -> u64 {
+        // An external etcd may keep its status to itself.
+        let used = self.store.status().await.map_or(0, |status| status.db_size_in_use);
+        self.settings.room(own, self.quota.saturating_sub(used.unsigned_abs()))
+    }
+
+    async fn names(&self, range: KeyRange, limit: i64) -> Result<Vec<KeyValue>, Error> {
+        let request = RangeRequest { range, limit, ..RangeRequest::default() };
+        let request = RangeRequest { keys_only: true, serializable: true, ..request };
+        Ok(self.store.range(request).await?.kvs)
+    }
+}
+
+fn micros(duration: Duration) -> i64 {
+    i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)
+}
+
+/// The number of records, from the first on, that one pack takes.
+fn fitting(fresh: &[KeyValue], span: i64) -> usize {
+    let time = |kv: &KeyValue| numbers(&kv.key).map_or(0, |[time, _]| time);
+    let Some(first) = fresh.first() else { return 0 };
+    let (end, mut bytes) = (time(first).saturating_add(span), first.value.len());
+    let further = fresh[1..].iter().take_while(|kv| {
+        bytes += kv.value.len();
+        bytes <= PACK_BYTES && time(kv) <= end
+    });
+    1 + further.count()
+}
+
+/// A pack's name, its value and its terms. `None` if no record can be read.
+fn build(fresh: &[KeyValue]) -> Result<Option<(PackName, Bytes, Bytes)>, Error> {
+    let records = fresh.iter().filter_map(|kv| pack::single(kv).transpose());
+    let mut records = records.collect::<Result<Vec<_>, _>>()?;
+    records.sort_by_key(|record| record.revision);
+    let Some((first, last)) = records.first().zip(records.last()) else { return Ok(None) };
+    let (first, last) = (first.revision, last.revision);
+    let time = records.iter().map(|record| record.time).max().unwrap_or_default();
+    let terms = pack::terms(&records);
+    let pack = pack::compress(records);
+    let bytes = i64::try_from(pack.len() + terms.len()).unwrap_or(i64::MAX);
+    Ok(Some((PackName { last, first, time, bytes }, pack, terms)))
+}
+
+/// For each queue, the place of the last item that goes: the oldest go until the rest is young and fits.
+fn dropped(mut queues: [&[Item]; 2], horizon: i64, room: u64) -> [Option<i64>; 2] {
+    let mut bytes: u64 = queues.iter().copied().flatten().map(|item| item.bytes).sum();
+    let mut last = [None; 2];
+    loop {
+        let heads = (0..2).filter_map(|at| Some((at, *queues[at].first()?)));
+        let oldest = heads.min_by_key(|(_, item)| item.time);
+        let Some((at, item)) = oldest.filter(|(_, item)| item.time <= horizon || bytes > room)
+        else {
+            return last;
+        };
+        (last[at], queues[at], bytes) = (Some(item.place), &queues[at][1..], bytes - item.bytes);
+    }
+}
+
+pub(super) fn unchanged(kv: &KeyValue) -> Compare {
+    Compare {
+        range: KeyRange::single(kv.key.clone()),
+        result: CompareResult::Equal,
+        target: CompareTarget::ModRevision(kv.mod_revision),
+    }
+}
+
+fn delete(range: KeyRange) -> RequestOp {
+    RequestOp::DeleteRange(DeleteRangeRequest { range, prev_kv: false })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_of_both_queues_go_until_the_rest_is_young_and_fits() {
+        let item = |time| Item { place: time * 10, time, bytes: 5 };
+        let (packs, large) = ([1, 3, 5].map(item), [2, 6].map(item));
+        for (horizon, room, expected) in [
+            (0, 25, [None, None]),
+            (1, 25, [Some(10), None]),
+            (0, 14, [Some(30), Some(20)]),
+            (5, 25, [Some(50), Some(20)]),
+            (0, 0, [Some(50), Some(60)]),
+        ] {
+            assert_eq!(dropped([&packs, &large], horizon, room), expected, "{horizon} {room}");
+        }
+    }
+}

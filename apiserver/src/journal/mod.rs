@@ -1,0 +1,33 @@
+//! The journal of changes: author, time and former value of each, as ordinary keys of the store
+//! ([adr/0110](../../../docs/adr/0110-the-journal-is-keys-of-the-store.md)).
+//!
+//! ```text
+//! a write ── one transaction ──► the object, and fresh/TIME-N     one record
+//!         └─ just before ──────► large/TIME-N-SIZE                a former value that would not fit beside it
+//! the keeper ──────────────────► packs/LAST-FIRST-TIME-SIZE       up to 512 records, compressed
+//!                                terms/LAST                       hashes of what they are about
+//! ```
+//!
+//! The store has its keys in memory and its values on disk, so packs keep the journal's memory small. Every server
+//! runs a keeper, and transactions decide between them.
+
+mod keeper;
+mod keys;
+mod pack;
+mod read;
+mod record;
+mod rewrite;
+mod settings;
+mod term;
+mod write;
+
+pub use keys::ROOT;
+pub use read::{Search, View};
+pub use record::{Action, Record, is_controller};
+pub use rewrite::Editor;
+pub use settings::{FreeSpace, Settings};
+pub use term::Term;
+pub use write::{Form, Journal};
+
+#[cfg(test)]
+mod journal_test;

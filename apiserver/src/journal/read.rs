@@ -1,0 +1,198 @@
+//! Searches in the journal as it was at one revision, from the newest record backwards.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+use store_contract::{Error, KeyRange, KeyValue, RangeRequest, RangeResponse};
+
+use super::keys::{Folder, PackName, numbers};
+use super::pack;
+use super::record::Record;
+use super::term::{Term, has_any};
+use super::write::Journal;
+
+/// Packs that a view keeps expanded. The searches of one request mostly read the same few.
+const EXPANDED: usize = 8;
+
+pub struct View<'j> {
+    journal: &'j Journal,
+    pub revision: i64,
+    horizon: i64,
+    fresh: Vec<Record>,
+    /// With their terms, the oldest first.
+    packs: Vec<(PackName, Bytes)>,
+    expanded: Mutex<VecDeque<(i64, Arc<Vec<Record>>)>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Search {
+    /// A record has one of them, or seems to. `None` finds all.
+    terms: Option<Vec<Term>>,
+    /// Revisions, both excluded.
+    after: i64,
+    before: i64,
+    /// Microseconds of Unix time.
+    since: i64,
+}
+
+impl Search {
+    pub fn all() -> Self {
+        Self { terms: None, after: 0, before: i64::MAX, since: 0 }
+    }
+
+    pub fn of(terms: impl IntoIterator<Item = Term>) -> Self {
+        let mut terms = Vec::from_iter(terms);
+        terms.sort_unstable();
+        terms.dedup();
+        Self { terms: Some(terms), ..Self::all() }
+    }
+
+    pub fn after(self, after: i64) -> Self {
+        Self { after, ..self }
+    }
+
+    pub fn before(self, before: i64) -> Self {
+        Self { before, ..self }
+    }
+
+    pub fn since(self, since: i64) -> Self {
+        Self { since, ..self }
+    }
+
+    fn finds(&self, record: &Record) -> bool {
+        let has = |wanted: &Vec<Term>| record.terms().any(|it| wanted.binary_search(&it).is_ok());
+        (self.after < record.revision && record.revision < self.before)
+            && record.time >= self.since
+            && self.terms.as_ref().is_none_or(has)
+    }
+
+    fn may_find(&self, name: PackName, terms: &[u8]) -> bool {
+        (self.after < name.last && name.first < self.before && name.time >= self.since)
+            && self.terms.as_ref().is_none_or(|wanted| has_any(terms, wanted))
+    }
+}
+
+pub struct Cursor<'v> {
+    view: &'v View<'v>,
+    search: Search,
+    /// The packs that are yet to be read.
+    packs: &'v [(PackName, Bytes)],
+    /// The oldest first. Packs overlap a little, since they are cut by the servers' clocks.
+    found: Vec<Record>,
+}
+
+impl Journal {
+    /// The journal with every change that has been acknowledged.
+    pub async fn view(&self) -> Result<View<'_>, Error> {
+        let RangeResponse { header, kvs, .. } = self.read(self.keys.all(Folder::Fresh), 0).await?;
+        let revision = header.revision;
+        let fresh = kvs.iter().filter_map(|kv| pack::single(kv).transpose());
+        let fresh = fresh.collect::<Result<_, _>>()?;
+        let range = self.keys.all(Folder::Packs);
+        let names = RangeRequest { range, revision, keys_only: true, ..RangeRequest::default() };
+        let names = self.store.range(names).await?.kvs;
+        let terms = self.read(self.keys.all(Folder::Terms), revision).await?.kvs;
+        let mut packs = Vec::with_capacity(names.len());
+        for name in names.iter().filter_map(|kv| PackName::parse(&kv.key)) {
+            if let Ok(at) = terms.binary_search_by_key(&Some([name.last]), |kv| numbers(&kv.key)) {
+                packs.push((name, terms[at].value.read()?));
+            }
+        }
+        let (horizon, expanded) = (self.horizon(), Mutex::default());
+        Ok(View { journal: self, revision, horizon, fresh, packs, expanded })
+    }
+
+    pub(super) async fn read(
+        &self,
+        range: KeyRange,
+        revision: i64,
+    ) -> Result<RangeResponse, Error> {
+        self.store.range(RangeRequest { range, revision, ..RangeRequest::default() }).await
+    }
+}
+
+impl View<'_> {
+    pub fn search(&self, search: Search) -> Cursor<'_> {
+        let search = Search { since: search.since.max(self.horizon), ..search };
+        let mut cursor = Cursor { view: self, search, packs: &self.packs, found: Vec::new() };
+        cursor.take_from(&self.fresh);
+        cursor
+    }
+
+    pub async fn record(&self, revision: i64) -> Result<Option<Record>, Error> {
+        let (after, before) = (revision.saturating_sub(1), revision.saturating_add(1));
+        self.search(Search::all().after(after).before(before)).next().await
+    }
+
+    /// A record's former value in clear. `None` if there was none, it is erased, or no key opens it.
+    pub async fn former(&self, record: &Record) -> Result<Option<Bytes>, Error> {
+        let mut former = record.former.clone();
+        if !record.large.is_empty()
+            && let Some(kv) = self.get(record.large.clone()).await?
+        {
+            former = pack::single(&kv)?.map(|copy| copy.former).unwrap_or_default();
+        }
+        if former.is_empty() {
+            return Ok(None);
+        }
+        match &self.journal.encryption {
+            Some(encryption) => encryption.reveal_former(&record.key, former).await,
+            None => Ok(Some(former).filter(|it| !crate::encryption::is_encrypted(it))),
+        }
+    }
+
+    async fn get(&self, key: Bytes) -> Result<Option<KeyValue>, Error> {
+        Ok(self.journal.read(KeyRange::single(key), self.revision).await?.kvs.pop())
+    }
+
+    async fn expand(&self, name: PackName) -> Result<Arc<Vec<Record>>, Error> {
+        let kept = || self.expanded.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some((_, records)) = kept().iter().find(|(last, _)| *last == name.last) {
+            return Ok(records.clone());
+        }
+        // A search through all packs must not keep a thread from other requests.
+        tokio::task::yield_now().await;
+        let kv = self.get(self.journal.keys.pack(name)).await?;
+        let records = Arc::new(kv.as_ref().map(pack::expand).transpose()?.unwrap_or_default());
+        let mut kept = kept();
+        kept.truncate(EXPANDED - 1);
+        kept.push_front((name.last, records.clone()));
+        Ok(records)
+    }
+}
+
+impl Cursor<'_> {
+    pub async fn next(&mut self) -> Result<Option<Record>, Error> {
+        while let Some(((name, terms), rest)) = self.packs.split_last()
+            && self.found.last().is_none_or(|newest| newest.revision < name.last)
+        {
+            self.packs = rest;
+            if self.search.may_find(*name, terms) {
+                let records = self.view.expand(*name).await?;
+                self.take_from(&records);
+            }
+        }
+        // Copies, so that a record that is kept does not keep its whole pack in memory.
+        Ok(self.found.pop().map(|record| {
+            let [key, former, large] =
+                [&record.key, &record.former, &record.large].map(|it| Bytes::copy_from_slice(it));
+            Record { key, former, large, ..record }
+        }))
+    }
+
+    /// The next record of which `holds` is true.
+    pub async fn find(&mut self, holds: impl Fn(&Record) -> bool) -> Result<Option<Record>, Error> {
+        loop {
+            match self.next().await? {
+                Some(record) if !holds(&record) => {}
+                found => return Ok(found),
+            }
+        }
+    }
+
+    fn take_from(&mut self, records: &[Record]) {
+        self.found.extend(records.iter().filter(|record| self.search.finds(record)).cloned());
+        self.found.sort_by_key(|record| record.revision);
+    }
+}

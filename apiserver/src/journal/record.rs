@@ -1,0 +1,129 @@
+//! One change of one object, as it is stored. The numbers of the fields are part of the format.
+
+use bytes::Bytes;
+use jiff::Timestamp;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
+pub enum Action {
+    Created = 0,
+    Updated = 1,
+    /// Deleted, but it stays for its finalizers or its grace period.
+    Marked = 2,
+    /// Deleted and gone at once.
+    Deleted = 3,
+    /// Gone after it was marked.
+    Removed = 4,
+}
+
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct Record {
+    /// The revision of the change, which is its number. A fresh record has it from its key.
+    #[prost(int64, tag = "1")]
+    pub revision: i64,
+    /// Microseconds of Unix time.
+    #[prost(int64, tag = "2")]
+    pub time: i64,
+    #[prost(string, tag = "3")]
+    pub user: String,
+    #[prost(string, tag = "4")]
+    pub impersonator: String,
+    #[prost(string, tag = "5")]
+    pub client: String,
+    #[prost(string, tag = "6")]
+    pub verb: String,
+    #[prost(string, tag = "7")]
+    pub subresource: String,
+    #[prost(enumeration = "Action", tag = "8")]
+    pub action: i32,
+    #[prost(string, tag = "9")]
+    pub group: String,
+    #[prost(string, tag = "10")]
+    pub resource: String,
+    #[prost(string, tag = "11")]
+    pub kind: String,
+    #[prost(string, tag = "12")]
+    pub namespace: String,
+    #[prost(string, tag = "13")]
+    pub name: String,
+    #[prost(string, tag = "14")]
+    pub uid: String,
+    /// The object's key in the store, which chooses the key of its encryption.
+    #[prost(bytes = "bytes", tag = "15")]
+    pub key: Bytes,
+    /// UIDs of the objects whose deletion may have led to this. The object's own marks a step of its deletion.
+    #[prost(string, repeated, tag = "16")]
+    pub causes: Vec<String>,
+    /// Shared by the records of one request for many objects; else 0.
+    #[prost(uint64, tag = "17")]
+    pub batch: u64,
+    /// The change that this takes back; else 0.
+    #[prost(int64, tag = "18")]
+    pub undoes: i64,
+    /// `namespace/name` of the object's Helm release.
+    #[prost(string, tag = "19")]
+    pub release: String,
+    /// True for Helm's first write of an installation, an upgrade, a rollback or an uninstallation.
+    #[prost(bool, tag = "20")]
+    pub begins_release: bool,
+    /// The former value as the store had it, so encrypted if that was. Empty if there was none, or it is erased.
+    #[prost(bytes = "bytes", tag = "21")]
+    pub former: Bytes,
+    /// The key of a copy of this record that has the former value.
+    #[prost(bytes = "bytes", tag = "22")]
+    pub large: Bytes,
+}
+
+impl Record {
+    pub fn at(&self) -> Timestamp {
+        Timestamp::from_microsecond(self.time).unwrap_or_default()
+    }
+
+    pub fn is(&self, group: &str, resource: &str) -> bool {
+        self.group == group && self.resource == resource
+    }
+
+    pub fn begins_deletion(&self) -> bool {
+        matches!(self.action(), Action::Marked | Action::Deleted)
+    }
+
+    /// True if the object is gone after it.
+    pub fn ends_object(&self) -> bool {
+        matches!(self.action(), Action::Deleted | Action::Removed)
+    }
+
+    /// True for a step of a deletion that an earlier record has begun.
+    pub fn is_sequel(&self) -> bool {
+        self.causes.contains(&self.uid)
+    }
+
+    /// True if a person or a program of theirs has asked for it.
+    pub fn is_by_client(&self) -> bool {
+        !is_controller(&self.user) && !self.is_sequel()
+    }
+
+    /// The namespace that the object is in, or that it is.
+    pub fn scope(&self) -> &str {
+        if self.is("", "namespaces") { &self.name } else { &self.namespace }
+    }
+}
+
+/// True for the users of Kubernetes' own components. Administrators' accounts in `kube-system` are none.
+pub fn is_controller(user: &str) -> bool {
+    const ENDINGS: [&str; 9] = [
+        "-controller",
+        "-garbage-collector",
+        "-signer",
+        "cleaner",
+        "-autoscaler",
+        "-binder",
+        "-publisher",
+        "kube-scheduler",
+        "kube-proxy",
+    ];
+    match user.strip_prefix("system:serviceaccount:kube-system:") {
+        Some(account) => ENDINGS.iter().any(|ending| account.ends_with(ending)),
+        None => ["system:kube-", "system:node:", "system:apiserver", "system:coracle"]
+            .iter()
+            .any(|beginning| user.starts_with(beginning)),
+    }
+}

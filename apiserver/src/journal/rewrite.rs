@@ -1,0 +1,78 @@
+//! Changes of the former values in stored records: another key of encryption, or a purge.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use prost::Message;
+use store_contract::{Damaged, Error, KeyRange, KeyValue, RangeRequest, RequestOp, Txn};
+
+use super::keeper::unchanged;
+use super::keys::Folder;
+use super::pack;
+use super::record::Record;
+use super::write::{Journal, put};
+
+#[async_trait]
+pub trait Editor: Send {
+    /// The new former value of a record that has one, if it is to change. May be asked twice about a record.
+    async fn edit(&mut self, record: &Record) -> Result<Option<Bytes>, Error>;
+}
+
+impl Journal {
+    /// Passes all records through `editor`, and returns the number of those that it has changed.
+    pub async fn rewrite(&self, editor: &mut dyn Editor) -> Result<usize, Error> {
+        let mut changed = 0;
+        // Packs come last: a fresh record that escapes into one is met there.
+        for folder in [Folder::Large, Folder::Fresh, Folder::Packs] {
+            let range = self.keys.all(folder);
+            let names = RangeRequest { range, keys_only: true, ..RangeRequest::default() };
+            for name in self.store.range(names).await?.kvs {
+                changed += self.rewrite_key(folder, name.key, editor).await?;
+            }
+        }
+        Ok(changed)
+    }
+
+    /// Lets the store's members erase the values that a rewrite has replaced from their files.
+    pub async fn erase(&self) -> Result<(), Error> {
+        crate::encryption::order_erasure(&*self.store).await
+    }
+
+    async fn rewrite_key(
+        &self,
+        folder: Folder,
+        key: Bytes,
+        editor: &mut dyn Editor,
+    ) -> Result<usize, Error> {
+        // Each round after the first means that another rewrite of this key has succeeded.
+        while let Some(kv) = self.read(KeyRange::single(key.clone()), 0).await?.kvs.pop() {
+            tokio::task::yield_now().await;
+            let (mut records, mut changed) = (records_of(folder, &kv)?, 0);
+            for record in records.iter_mut().filter(|record| !record.former.is_empty()) {
+                if let Some(former) = editor.edit(record).await? {
+                    (record.former, changed) = (former, changed + 1);
+                }
+            }
+            let value = match &records[..] {
+                _ if changed == 0 => break,
+                [record] if folder != Folder::Packs => record.encode_to_vec().into(),
+                _ => pack::compress(records),
+            };
+            let success = vec![RequestOp::Put(put(key.clone(), value))];
+            let txn = Txn { compare: vec![unchanged(&kv)], success, failure: Vec::new() };
+            if self.store.txn(txn).await?.succeeded {
+                return Ok(changed);
+            }
+        }
+        Ok(0)
+    }
+}
+
+fn records_of(folder: Folder, kv: &KeyValue) -> Result<Vec<Record>, Error> {
+    match folder {
+        Folder::Packs => match pack::expand(kv) {
+            Err(Error::Damaged(Damaged::Lost)) => Ok(Vec::new()),
+            records => records,
+        },
+        Folder::Fresh | Folder::Large | Folder::Terms => Ok(Vec::from_iter(pack::single(kv)?)),
+    }
+}

@@ -1,0 +1,133 @@
+//! The [`Journal`], and the part that it adds to the transaction of a write.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize};
+
+use bytes::Bytes;
+use prost::Message;
+use store_contract::{DeleteRangeRequest, Error, KeyRange, PutRequest, Store};
+use tokio::sync::Notify;
+
+use super::keeper::{PACK_BYTES, PACK_RECORDS};
+use super::keys::{Folder, Keys};
+use super::record::Record;
+use super::settings::Settings;
+use crate::clock::SharedSources;
+use crate::encryption::Encryption;
+
+pub struct Journal {
+    /// Below the encryption, which goes by the key of a record's object.
+    pub(super) store: Arc<dyn Store>,
+    pub(super) encryption: Option<Arc<Encryption>>,
+    pub settings: Settings,
+    pub(super) quota: u64,
+    pub(super) sources: SharedSources,
+    pub(super) keys: Keys,
+    /// Keeps apart the keys of one microsecond. It begins at random, for those of other servers.
+    counter: AtomicU32,
+    /// The weight of this server's records since the keeper last looked.
+    pub(super) written: AtomicUsize,
+    /// True once the store has refused a write for lack of space.
+    pub(super) must_yield: AtomicBool,
+    pub(super) due: Notify,
+}
+
+/// The place of a former value. A write that the store finds too large is tried with the next one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Form {
+    Inside,
+    Apart,
+    Omitted,
+}
+
+impl Form {
+    /// The forms to try for a record beside a new value of this size.
+    pub fn choices(record: &Record, beside: usize) -> &'static [Self] {
+        match record.former.len() {
+            0 => &[Self::Omitted],
+            former if former + beside <= PACK_BYTES => &[Self::Inside, Self::Apart, Self::Omitted],
+            _ => &[Self::Apart, Self::Omitted],
+        }
+    }
+}
+
+/// A record that waits for its transaction.
+pub struct Staged {
+    pub put: PutRequest,
+    /// The key of its large value, which is written already.
+    large: Bytes,
+}
+
+impl Journal {
+    pub fn new(
+        store: Arc<dyn Store>,
+        encryption: Option<Arc<Encryption>>,
+        settings: Settings,
+        quota: u64,
+        sources: SharedSources,
+    ) -> Self {
+        Self {
+            store,
+            encryption,
+            keys: Keys::new(&settings.etcd_prefix),
+            settings,
+            quota,
+            sources,
+            counter: AtomicU32::new(rand::random()),
+            written: AtomicUsize::new(0),
+            must_yield: AtomicBool::new(false),
+            due: Notify::new(),
+        }
+    }
+
+    /// `record` has its former value in clear.
+    pub async fn stage(&self, record: &Record, form: Form) -> Result<Staged, Error> {
+        let (mut record, number) = (record.clone(), i64::from(self.counter.fetch_add(1, Relaxed)));
+        if form == Form::Omitted {
+            record.former.clear();
+        } else if let Some(encryption) = &self.encryption {
+            record.former = encryption.conceal(&record.key, record.former).await?;
+        }
+        if form == Form::Apart {
+            let bytes = i64::try_from(record.former.len()).unwrap_or(i64::MAX);
+            let key = self.keys.key(Folder::Large, &[record.time, number, bytes]);
+            self.store.put(put(key.clone(), record.encode_to_vec().into())).await?;
+            self.note_written(PACK_BYTES);
+            (record.former, record.large) = (Bytes::new(), key);
+        }
+        let key = self.keys.key(Folder::Fresh, &[record.time, number]);
+        Ok(Staged { put: put(key, record.encode_to_vec().into()), large: record.large })
+    }
+
+    pub fn committed(&self, staged: &Staged) {
+        self.note_written(staged.put.value.len().max(PACK_BYTES / PACK_RECORDS));
+    }
+
+    /// For a transaction that has certainly failed. A large value that stays goes with its age.
+    pub async fn abandoned(&self, staged: Staged) {
+        if !staged.large.is_empty() {
+            let range = KeyRange::single(staged.large);
+            let removed = self.store.delete_range(DeleteRangeRequest { range, prev_kv: false });
+            if let Err(error) = removed.await {
+                tracing::debug!(%error, "an unused former value stays in the journal");
+            }
+        }
+    }
+
+    /// Lets the keeper give up the journal's space.
+    pub fn store_is_full(&self) {
+        self.must_yield.store(true, Relaxed);
+        self.due.notify_one();
+    }
+
+    fn note_written(&self, weight: usize) {
+        if self.written.fetch_add(weight, Relaxed) + weight >= PACK_BYTES {
+            self.due.notify_one();
+        }
+    }
+}
+
+pub(super) fn put(key: Bytes, value: Bytes) -> PutRequest {
+    PutRequest { key, value, ..PutRequest::default() }
+}

@@ -1,0 +1,127 @@
+//! The flags that choose a cluster, a user and a namespace, as kubectl's do.
+
+use std::path::PathBuf;
+
+use anyhow::ensure;
+use local::choice::{CLUSTER_VARIABLE, ClusterChoice, Intent, kubeconfigs, variable};
+use local::exit::Usage;
+use serde_json::Value;
+use settings::flags::object_name;
+
+use crate::connection::Connection;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct Access {
+    /// Namespace [default: that of the context for an object, and else all]
+    #[arg(short, long, global = true, value_parser = object_name)]
+    pub namespace: Option<String>,
+    /// Kubeconfig to use [default: kubectl's, or else the administrator's of this host's cluster]
+    #[arg(long, global = true, value_name = "FILE", conflicts_with_all = ["cluster", "data_dir"])]
+    kubeconfig: Option<PathBuf>,
+    /// Context of the kubeconfig; needs kubectl
+    #[arg(long, global = true, value_name = "NAME", conflicts_with_all = ["cluster", "data_dir"])]
+    context: Option<String>,
+    /// User to act as; needs kubectl
+    #[arg(long = "as", global = true, value_name = "USER")]
+    impersonated: Option<String>,
+    #[command(flatten)]
+    choice: ClusterChoice,
+}
+
+pub struct Opened {
+    pub connection: Connection,
+    /// That of `--namespace`, or else the context's.
+    pub namespace: String,
+}
+
+impl Access {
+    /// The history names the user, so kubectl's own goes before the administrator of a cluster on this host.
+    pub fn open(&self) -> anyhow::Result<Opened> {
+        let is_named = self.choice.is_given()
+            || variable(CLUSTER_VARIABLE).is_some()
+            || variable("KUBECONFIG").is_none() && self.choice.explicit()?.is_some();
+        let mut files = match &self.kubeconfig {
+            Some(file) => {
+                ensure!(file.exists(), "--kubeconfig: {} does not exist", file.display());
+                vec![file.clone()]
+            }
+            None if is_named => Vec::new(),
+            None => kubeconfigs(),
+        };
+        files.retain(|file| file.exists());
+        let configs = files.iter().map(|file| local::kubeconfig::read(file));
+        let configs = configs.collect::<anyhow::Result<Vec<_>>>()?;
+        let current = configs
+            .iter()
+            .find_map(|it| it["current-context"].as_str().filter(|it| !it.is_empty()));
+        let context = self.context.as_deref().or(current);
+        if context.is_none() && self.kubeconfig.is_none() {
+            let cluster = self.choice.existing(Intent::Use)?;
+            ensure!(
+                cluster.is_running(),
+                "{cluster} is not running; `coracle start {}` starts it",
+                cluster.flag()
+            );
+            files = vec![cluster.kubeconfig()];
+        }
+        let flags = [("--context", &self.context), ("--as", &self.impersonated)];
+        let flags = flags
+            .into_iter()
+            .filter_map(|(flag, value)| Some(format!("{flag}={}", value.as_ref()?)));
+        let of_context = context.and_then(|context| namespace_of(&configs, context));
+        Ok(Opened {
+            connection: Connection::with(&files, flags.collect())?,
+            namespace: self
+                .namespace
+                .clone()
+                .unwrap_or_else(|| of_context.unwrap_or("default").to_owned()),
+        })
+    }
+}
+
+/// The first file with the context counts.
+fn namespace_of<'a>(configs: &'a [Value], context: &str) -> Option<&'a str> {
+    let mut contexts = configs.iter().filter_map(|config| config["contexts"].as_array()).flatten();
+    let namespace =
+        contexts.find(|entry| entry["name"] == context)?["context"]["namespace"].as_str();
+    namespace.filter(|namespace| !namespace.is_empty())
+}
+
+/// `KIND/NAME` from that, or from the two words.
+pub fn object(words: &[String]) -> Result<Option<String>, Usage> {
+    let object = words.join("/");
+    match object.split('/').collect::<Vec<_>>()[..] {
+        [""] => Ok(None),
+        [kind, name] if !kind.is_empty() && !name.is_empty() => Ok(Some(object)),
+        _ => Err(Usage(format!(
+            "{:?} names no object: write KIND/NAME, as in deployment/web",
+            words.join(" ")
+        ))),
+    }
+}
+
+/// The name, if the object is a namespace.
+pub fn as_namespace(object: &str) -> Option<&str> {
+    let (kind, name) = object.split_once('/')?;
+    matches!(&*kind.to_lowercase(), "ns" | "namespace" | "namespaces").then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_object_is_one_word_or_two() {
+        for (words, expected) in [
+            ("", Some(None)),
+            ("deploy/web", Some(Some("deploy/web"))),
+            ("deploy web", Some(Some("deploy/web"))),
+            ("web", None),
+            ("deploy/", None),
+            ("deploy/web cm/a", None),
+        ] {
+            let words = Vec::from_iter(words.split_whitespace().map(str::to_owned));
+            assert_eq!(object(&words).ok().as_ref().map(Option::as_deref), expected, "{words:?}");
+        }
+    }
+}

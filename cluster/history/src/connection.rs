@@ -1,0 +1,204 @@
+//! Requests to the group of the history. They go through kubectl where a kubeconfig needs more than our own client
+//! has: a credential plug-in, a proxy, or several files.
+
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, anyhow};
+use apiserver::history::api::PREFIX;
+use client::https::Kubeconfig;
+use http::Method;
+use local::output::printable;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+/// Above the server's own limit.
+const TIMEOUT: Duration = Duration::from_secs(90);
+const NOT_SERVED: &str = "this server keeps no history: it is no Coracle, or an earlier release of it; --cluster or --context chooses another";
+
+pub struct Connection(Way);
+
+enum Way {
+    Own {
+        client: kube::Client,
+        runtime: tokio::runtime::Runtime,
+    },
+    /// `reason` tells why it is needed.
+    Kubectl {
+        files: Vec<PathBuf>,
+        flags: Vec<String>,
+        reason: String,
+    },
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{message}")]
+    Refused { code: u16, message: String },
+    /// The request may have been carried out.
+    #[error("{0:#}")]
+    Failed(anyhow::Error),
+}
+
+impl Error {
+    pub fn code(&self) -> Option<u16> {
+        if let Self::Refused { code, .. } = self { Some(*code) } else { None }
+    }
+
+    fn refused(code: u16, message: &str) -> Self {
+        let is_unknown = code == 404
+            && (message.is_empty() || message.contains("could not find the requested resource"));
+        Self::Refused { code, message: if is_unknown { NOT_SERVED } else { message }.to_owned() }
+    }
+}
+
+/// The path of one of the group's resources, in a namespace unless that is empty.
+pub fn path(namespace: &str, resource: &str, query: &[(&str, String)]) -> String {
+    let scope = if namespace.is_empty() {
+        String::new()
+    } else {
+        format!("/namespaces/{}", encode(namespace))
+    };
+    let query =
+        Vec::from_iter(query.iter().map(|(name, value)| format!("{name}={}", encode(value))));
+    format!(
+        "{PREFIX}{scope}/{resource}{}{}",
+        if query.is_empty() { "" } else { "?" },
+        query.join("&")
+    )
+}
+
+pub fn encode(text: &str) -> String {
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
+}
+
+impl Connection {
+    pub fn open(kubeconfig: &Path) -> anyhow::Result<Self> {
+        Self::with(&[kubeconfig.to_owned()], Vec::new())
+    }
+
+    /// `flags` are kubectl's.
+    pub(crate) fn with(files: &[PathBuf], flags: Vec<String>) -> anyhow::Result<Self> {
+        let is_merged = files.len() > 1 && local::choice::variable("KUBECONFIG").is_some();
+        let reason = match (files.first().map(|file| Kubeconfig::read(file)), flags.first()) {
+            (_, Some(flag)) => format!("{flag} is given"),
+            (Some(Ok(kubeconfig)), None) if !is_merged => {
+                let runtime = local::wait::runtime()?;
+                let client = runtime.block_on(async { kubeconfig.client("coracle") })?;
+                return Ok(Self(Way::Own { client, runtime }));
+            }
+            (Some(Err(error)), None) => base::error::chain(&error),
+            (Some(Ok(_)) | None, None) => "KUBECONFIG has several files".to_owned(),
+        };
+        Ok(Self(Way::Kubectl { files: files.to_vec(), flags, reason }))
+    }
+
+    pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
+        self.send(&Method::GET, path, Vec::new())
+    }
+
+    pub fn delete<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
+        self.send(&Method::DELETE, path, Vec::new())
+    }
+
+    pub fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, Error> {
+        let body = serde_json::to_vec(body).map_err(|error| Error::Failed(error.into()))?;
+        self.send(&Method::POST, path, body)
+    }
+
+    fn send<T: DeserializeOwned>(
+        &self,
+        method: &Method,
+        path: &str,
+        body: Vec<u8>,
+    ) -> Result<T, Error> {
+        let answer = match &self.0 {
+            Way::Own { client, runtime } => runtime.block_on(async {
+                let answer =
+                    tokio::time::timeout(TIMEOUT, directly(client, method, path, body)).await;
+                answer.context("the server does not answer")?.context("cannot reach the server")
+            }),
+            Way::Kubectl { files, flags, reason } => {
+                through_kubectl(files, flags, method, path, &body)
+                    .with_context(|| format!("this needs kubectl, since {reason}"))
+            }
+        };
+        let read = serde_json::from_slice(&answer.map_err(Error::Failed)??);
+        read.context("cannot read the server's answer").map_err(Error::Failed)
+    }
+}
+
+async fn directly(
+    client: &kube::Client,
+    method: &Method,
+    path: &str,
+    body: Vec<u8>,
+) -> anyhow::Result<Result<Vec<u8>, Error>> {
+    let request = http::Request::builder()
+        .method(method)
+        .uri(path)
+        .header("content-type", "application/json");
+    let (head, body) = client.send(request.body(body.into())?).await?.into_parts();
+    for warning in head.headers.get_all(http::header::WARNING) {
+        let text = String::from_utf8_lossy(warning.as_bytes());
+        eprintln!("warning: {}", printable(text.trim_start_matches("299 - ").trim_matches('"')));
+    }
+    let body = body.collect_bytes().await?;
+    if head.status.is_success() {
+        return Ok(Ok(body.into()));
+    }
+    let status: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let unnamed =
+        if head.status == 404 { "" } else { head.status.canonical_reason().unwrap_or_default() };
+    Ok(Err(Error::refused(head.status.as_u16(), status["message"].as_str().unwrap_or(unnamed))))
+}
+
+fn through_kubectl(
+    files: &[PathBuf],
+    flags: &[String],
+    method: &Method,
+    path: &str,
+    body: &[u8],
+) -> anyhow::Result<Result<Vec<u8>, Error>> {
+    let mut input = tempfile::tempfile()?;
+    input.write_all(body)?;
+    std::io::Seek::rewind(&mut input)?;
+    let (words, input): (&[&str], Stdio) = match *method {
+        Method::POST => (&["create", "-f", "-"], input.into()),
+        Method::DELETE => (&["delete"], Stdio::inherit()),
+        // A credential plug-in may ask for a password.
+        _ => (&["get"], Stdio::inherit()),
+    };
+    let mut kubectl = Command::new("kubectl");
+    kubectl
+        .env("KUBECONFIG", std::env::join_paths(files)?)
+        .args(words)
+        .args(["--raw", path])
+        .args(flags);
+    let output = kubectl.stdin(input).output().context("cannot run it")?;
+    let said = String::from_utf8_lossy(&output.stderr);
+    if output.status.success() {
+        said.lines().for_each(|line| eprintln!("{}", printable(line)));
+        return Ok(Ok(output.stdout));
+    }
+    Ok(Err(
+        refusal(said.trim()).unwrap_or_else(|| Error::Failed(anyhow!("kubectl: {}", said.trim())))
+    ))
+}
+
+/// Reads `Error from server (Reason): message`.
+fn refusal(said: &str) -> Option<Error> {
+    let (reason, message) = said.split_once("Error from server (")?.1.split_once("): ")?;
+    let code = match reason {
+        "Forbidden" => 403,
+        "NotFound" => 404,
+        "TooManyRequests" => 429,
+        "Timeout" | "ServiceUnavailable" => 503,
+        _ => 400,
+    };
+    Some(Error::refused(code, message))
+}

@@ -1,0 +1,15 @@
+//! `coracle history` and `coracle undo`: clients of [`apiserver::history`] that need nothing but a kubeconfig.
+
+mod access;
+mod connection;
+mod list;
+mod page;
+mod plan;
+mod purge;
+mod text;
+mod undo;
+
+pub use connection::Connection;
+pub use list::{Arguments as HistoryArguments, run as history};
+pub use plan::{Consent, restore};
+pub use undo::{Arguments as UndoArguments, run as undo};

@@ -1,0 +1,212 @@
+//! The course of an undo or a restore: the plan, the question, the writes and their outcome.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use apiserver::history::api::{Options, Plan, Restore, Step, Task};
+use local::output::{self, printable};
+use serde_json::Value;
+
+use crate::connection::{Connection, Error, path};
+use crate::text::{self, Colours, DIM, GREEN, RED, YELLOW, count};
+
+const PAUSE: Duration = Duration::from_millis(200);
+const RESTORE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The flags `--dry-run`, `--force` and `--yes`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Consent {
+    pub dry_run: bool,
+    pub force: bool,
+    pub yes: bool,
+}
+
+pub(crate) struct Course {
+    pub consent: Consent,
+    pub timeout: Duration,
+    pub is_json: bool,
+    pub colours: Colours,
+}
+
+/// Sends the request with these options, for the change that the plan has shown, if any.
+type Ask<'a> = &'a dyn Fn(Options, Option<i64>) -> Result<Plan, Error>;
+
+/// Brings objects of a backup into a running cluster. `place_data` runs once the user has agreed, before the first
+/// write, and must put the data of `volumes_with_data`, which are names of local PersistentVolumes, on their nodes.
+pub fn restore(
+    connection: &Connection,
+    (objects, volumes_with_data): (Vec<Value>, Vec<String>),
+    consent: Consent,
+    place_data: &mut dyn FnMut() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
+    let restore = Restore { objects, volumes_with_data, options: Options::default() };
+    let course =
+        Course { consent, timeout: RESTORE_TIMEOUT, is_json: false, colours: Colours::default() };
+    let path = path("", "restores", &[]);
+    course.follow(
+        &|options, _| connection.post(&path, &Restore { options, ..restore.clone() }),
+        place_data,
+    )
+}
+
+pub(crate) fn confirm(is_given: bool, question: &str) -> anyhow::Result<()> {
+    ensure!(is_given || output::ask(question)?, "nothing was changed; --yes does not ask");
+    Ok(())
+}
+
+impl Course {
+    pub fn follow(
+        &self,
+        ask: Ask<'_>,
+        prepare: &mut dyn FnMut() -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let Consent { dry_run, force, yes } = self.consent;
+        let options = Options { perform: false, force, batch: rand::random::<u32>().max(1) };
+        let plan = self.settled(ask, options, None)?;
+        let is_blocked = !force && plan.steps.iter().any(Step::blocks);
+        let has_work = plan.steps.iter().any(|step| step.writes() && step.error.is_none());
+        let goes_on = has_work && !is_blocked && !dry_run;
+        match (self.is_json, goes_on) {
+            (false, _) => self.lines(&plan).iter().for_each(|line| println!("{line}")),
+            (true, true) => self.lines(&plan).iter().for_each(|line| eprintln!("{line}")),
+            (true, false) => output::json(&plan)?,
+        }
+        ensure!(
+            !is_blocked,
+            "nothing was changed; --force overrides conflicts and leaves out what cannot be done"
+        );
+        if !has_work {
+            let is_lost = plan.steps.iter().any(|step| step.loss.is_some() || step.error.is_some());
+            ensure!(!is_lost, "nothing was changed, since what is missing cannot be brought back");
+            eprintln!("nothing to do: all is as it should be");
+        }
+        if !goes_on {
+            return Ok(());
+        }
+        confirm(yes, "Proceed?")?;
+        prepare()?;
+        let shown = plan.change.map(|change| change.id);
+        self.report(&self.settled(ask, Options { perform: true, ..options }, shown)?)
+    }
+
+    /// Asks until no deletion is under way. Writes can be repeated, so they outlast a server's failure.
+    fn settled(&self, ask: Ask<'_>, options: Options, shown: Option<i64>) -> anyhow::Result<Plan> {
+        let (begun, mut told) = (Instant::now(), None);
+        loop {
+            let awaited = match ask(options, shown) {
+                Ok(Plan { waits_for: Some(subject), .. }) => printable(&subject),
+                Ok(plan) => return Ok(plan),
+                Err(error)
+                    if error
+                        .code()
+                        .map_or(options.perform, |code| matches!(code, 429 | 503 | 504)) =>
+                {
+                    format!("the server ({})", output::error_text(&error))
+                }
+                Err(error) => return Err(error.into()),
+            };
+            if begun.elapsed() >= self.timeout {
+                let state =
+                    if options.perform { "a part may be done" } else { "nothing was changed" };
+                bail!("gave up waiting for {awaited}; {state}, and the command can be repeated");
+            }
+            if begun.elapsed() > Duration::from_secs(1) && told.as_ref() != Some(&awaited) {
+                eprintln!("waiting for {}", told.insert(awaited));
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+
+    fn lines(&self, plan: &Plan) -> Vec<String> {
+        let paint = |style, text: &str| self.colours.paint(style, text);
+        let title = plan.change.iter().map(|change| {
+            printable(&format!(
+                "Change {} of {}: {}",
+                change.id,
+                text::time(&change.time),
+                text::sentence(change)
+            ))
+        });
+        let (mut lines, mut left) = (Vec::from_iter(title), BTreeMap::<_, Vec<&Step>>::new());
+        for step in &plan.steps {
+            let (word, style) = match step.task {
+                Task::Restore => ("restore", GREEN),
+                Task::Revert => ("revert ", YELLOW),
+                Task::Delete => ("delete ", RED),
+                Task::Keep | Task::Skip if step.blocks() || step.loss.is_some() => ("skip   ", RED),
+                Task::Keep | Task::Skip => {
+                    let reason = step.notes.first().map_or("it is as it should be", String::as_str);
+                    left.entry(reason).or_default().push(step);
+                    continue;
+                }
+            };
+            lines.push(format!("  {} {}", paint(style, word), printable(&step.object.to_string())));
+            let faults =
+                [("lost", &step.loss), ("conflict", &step.conflict), ("cannot", &step.error)];
+            let faults = faults
+                .into_iter()
+                .filter_map(|(label, text)| Some(format!("{label}: {}", text.as_ref()?)));
+            let details = (self.colours.differences(&step.fields, step.more_fields).into_iter())
+                .chain(step.notes.iter().map(|note| paint(DIM, note)))
+                .chain(faults.map(|fault| paint(RED, &fault)));
+            lines.extend(details.map(|line| format!("            {line}")));
+        }
+        for (reason, steps) in left {
+            let more = if steps.len() > 1 {
+                format!(" and {} more", steps.len() - 1)
+            } else {
+                String::new()
+            };
+            lines.push(paint(DIM, &format!("  leave   {}{more}: {reason}", steps[0].object)));
+        }
+        lines
+    }
+
+    fn report(&self, outcome: &Plan) -> anyhow::Result<()> {
+        let steps = || outcome.steps.iter();
+        if self.is_json {
+            output::json(outcome)?;
+        } else {
+            let tasks = [
+                (Task::Restore, "restored"),
+                (Task::Revert, "reverted"),
+                (Task::Delete, "deleted"),
+            ];
+            let done = tasks.map(|(task, word)| {
+                (steps().filter(|it| it.done && it.task == task).count(), word)
+            });
+            let done = done.iter().filter(|(number, _)| *number > 0);
+            let done = Vec::from_iter(
+                done.map(|(number, word)| format!("{word} {}", count(*number, "object"))),
+            );
+            let back = outcome
+                .id
+                .map(|id| format!("; `coracle undo {id}` takes this back"))
+                .unwrap_or_default();
+            println!(
+                "{}{back}",
+                if done.is_empty() {
+                    "no further object written".to_owned()
+                } else {
+                    done.join(", ")
+                }
+            );
+        }
+        for (step, loss) in steps().filter_map(|step| Some((step, step.loss.as_ref()?))) {
+            eprintln!("warning: {}", printable(&format!("{}: {loss}", step.object)));
+        }
+        let faults = steps().filter(|step| !step.done).filter_map(|step| {
+            let fault =
+                step.error.as_ref().or(step.conflict.as_ref().filter(|_| !self.consent.force))?;
+            Some(printable(&format!("{}: {fault}", step.object)))
+        });
+        let faults = Vec::from_iter(faults);
+        ensure!(
+            faults.is_empty(),
+            "not all was done; the command can be repeated\n{}",
+            faults.join("\n")
+        );
+        Ok(())
+    }
+}

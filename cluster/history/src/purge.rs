@@ -1,0 +1,151 @@
+//! The command `coracle history purge`.
+
+use std::time::{Duration, Instant};
+
+use anyhow::ensure;
+use apiserver::history::api::{Purged, Volume, Volumes};
+use local::exit::Usage;
+use local::output::{self, printable};
+
+use crate::access::{self, Access, Opened};
+use crate::connection::{Connection, encode, path};
+use crate::plan::confirm;
+use crate::text::count;
+
+/// Time for the kubelets to remove their volumes, and the pause between looks.
+const WAIT: (Duration, Duration) = (Duration::from_secs(60), Duration::from_millis(200));
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    /// An object, as in secret/password or pv/NAME, or namespace/NAME for all in it
+    #[arg(value_name = "KIND/NAME", num_args = 0..=2)]
+    object: Vec<String>,
+    /// The whole cluster
+    #[arg(short = 'A', long, visible_alias = "all", conflicts_with_all = ["namespace", "object"])]
+    all_namespaces: bool,
+    /// Only empty the bins of volumes, and keep former values
+    #[arg(long)]
+    volumes: bool,
+    /// Only say what would be erased
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// A namespace, empty for all, and perhaps one object.
+struct Extent<'a> {
+    namespace: &'a str,
+    object: Option<&'a str>,
+}
+
+pub fn run(arguments: &Arguments, access: &Access) -> anyhow::Result<()> {
+    let object = access::object(&arguments.object)?;
+    if (object.is_some() || access.namespace.is_some()) == arguments.all_namespaces {
+        return Err(Usage(
+            "name an object, a namespace with -n, or the whole cluster with -A".to_owned(),
+        )
+        .into());
+    }
+    let Opened { connection, namespace } = access.open()?;
+    let extent = match object.as_deref().and_then(access::as_namespace) {
+        Some(namespace) => Extent { namespace, object: None },
+        None if arguments.all_namespaces => Extent { namespace: "", object: None },
+        None => Extent { namespace: &namespace, object: object.as_deref() },
+    };
+    let erase = |is_dry_run: bool| match arguments.volumes {
+        true => Ok(Purged::default()),
+        false => {
+            let object = extent.object.map(|object| ("object", object.to_owned()));
+            let query = Vec::from_iter(
+                object.into_iter().chain(is_dry_run.then(|| ("dryRun", "All".to_owned()))),
+            );
+            connection.delete::<Purged>(&path(extent.namespace, "changes", &query))
+        }
+    };
+    let planned = erase(true)?;
+    let volumes = match extent.volumes(&connection) {
+        Err(error) if error.code() == Some(403) && !arguments.volumes => {
+            eprintln!("warning: released volumes stay, since you may not list them");
+            Vec::new()
+        }
+        volumes => volumes?,
+    };
+    let summary = |values| {
+        let size = output::size(volumes.iter().map(|volume| volume.bytes).sum());
+        format!(
+            "{} and {} ({size})",
+            count(values, "former value"),
+            count(volumes.len(), "released volume")
+        )
+    };
+    let is_empty = planned.values == 0 && volumes.is_empty();
+    if arguments.dry_run {
+        println!("would erase {}", summary(planned.values));
+    } else {
+        confirm(
+            arguments.yes || is_empty,
+            &format!("This erases {} for good. Proceed?", summary(planned.values)),
+        )?;
+        let erased = erase(false)?;
+        remove(&connection, &volumes)?;
+        println!("erased {}", summary(erased.values));
+    }
+    let kept = planned.forbidden;
+    ensure!(kept == 0, "{} of objects that you may not delete stay", count(kept, "former value"));
+    Ok(())
+}
+
+impl Extent<'_> {
+    fn volumes(&self, connection: &Connection) -> Result<Vec<Volume>, crate::connection::Error> {
+        let (kind, name) =
+            self.object.and_then(|object| object.split_once('/')).unwrap_or_default();
+        let kind = kind.to_lowercase();
+        let is_claim = matches!(&*kind, "pvc" | "persistentvolumeclaim" | "persistentvolumeclaims");
+        let is_volume = matches!(&*kind, "pv" | "persistentvolume" | "persistentvolumes");
+        if self.object.is_some() && !is_claim && !is_volume {
+            return Ok(Vec::new());
+        }
+        let Volumes { mut items } = connection.get(&path("", "volumes", &[]))?;
+        items.retain(|volume| {
+            let claim = volume.change.as_ref().map(|change| &change.object);
+            let claim = claim.filter(|claim| claim.namespace == self.namespace);
+            match () {
+                () if is_volume => volume.name == name,
+                () if is_claim => claim.is_some_and(|claim| claim.name == name),
+                () => self.namespace.is_empty() || claim.is_some(),
+            }
+        });
+        Ok(items)
+    }
+}
+
+/// Orders the removals, and waits for the kubelets.
+fn remove(connection: &Connection, volumes: &[Volume]) -> anyhow::Result<()> {
+    for volume in volumes {
+        match connection.delete::<Volumes>(&path(
+            "",
+            &format!("volumes/{}", encode(&volume.name)),
+            &[],
+        )) {
+            Err(error) if error.code() != Some(404) => return Err(error.into()),
+            Err(_) | Ok(_) => {}
+        }
+    }
+    let begun = Instant::now();
+    while !volumes.is_empty() {
+        let Volumes { items } = connection.get(&path("", "volumes", &[]))?;
+        let Some(left) = items.iter().find(|left| volumes.iter().any(|it| it.name == left.name))
+        else {
+            break;
+        };
+        let (node, name) = (printable(&left.node), printable(&left.name));
+        ensure!(
+            begun.elapsed() < WAIT.0,
+            "node {node} has yet to remove {name}; it does so once its kubelet runs"
+        );
+        std::thread::sleep(WAIT.1);
+    }
+    Ok(())
+}

@@ -1,0 +1,45 @@
+//! The names by which components know the volumes of the built-in provisioner, and the nodes' bins of released ones.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::fields::entry;
+
+pub const PROVISIONER: &str = "coracle.io/local-path";
+/// k3s's provisioner. Its directories have a namespace and a claim's name after that of their volume.
+pub const OF_K3S: &str = "rancher.io/local-path";
+/// The provisioner of simulated nodes, whose volumes have no data.
+pub const HOLLOW: &str = "coracle.io/hollow";
+/// Annotation of a PersistentVolume with the name of its provisioner.
+pub const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+/// A volume and its directory are named by this and the UID of their claim.
+pub const PREFIX: &str = "pvc-";
+/// Annotation of a Node that keeps released volumes: its [`Bin`] in JSON.
+pub const BIN: &str = "coracle.io/volume-bin";
+/// Annotation of a Node: the volumes, separated by commas, that its kubelet is to remove from the bin.
+pub const PURGE: &str = "coracle.io/purge-volumes";
+
+/// By the name of the PersistentVolume.
+pub type Bin = BTreeMap<String, Binned>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Binned {
+    /// Unix time at which the data goes.
+    pub until: i64,
+    pub bytes: u64,
+}
+
+/// Reads the annotation [`BIN`].
+pub fn bin(annotation: Option<&str>) -> Bin {
+    annotation.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
+}
+
+/// The node of a PersistentVolume, if the built-in provisioner serves it.
+pub fn host(volume: &Value) -> Option<&str> {
+    const HOST: &str =
+        "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
+    let provisioner = entry(volume, "metadata.annotations", PROVISIONED_BY);
+    volume.pointer(HOST)?.as_str().filter(|_| matches!(provisioner, Some(PROVISIONER | OF_K3S)))
+}
