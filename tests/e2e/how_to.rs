@@ -157,5 +157,5 @@ pages! {
     load_balancers local_registry manage_clusters monitoring network_policies other_systems
     own_images parts_alone pod_certificates pod_network registries replace_a_server runtimes
     saved_states several_nodes small_machines stand_in_for_kind storage store test_clock
-    test_clusters without_root
+    test_clusters undo without_root
 }

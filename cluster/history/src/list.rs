@@ -124,7 +124,7 @@ fn changes(arguments: &Arguments) -> anyhow::Result<()> {
             object.map(|object| printable(&format!(" of {object} (namespace {namespace})")));
         eprintln!("no changes{} found", place.unwrap_or_default());
     }
-    if before.is_some() {
+    if before.is_some() && arguments.limit.is_none() {
         eprintln!("note: these are the latest {}; --limit shows more", items.len());
     }
     if !recording {

@@ -1,0 +1,74 @@
+coracle up -d --encrypt-secrets
+kubectl create namespace shop
+kubectl config set-context --current --namespace shop
+kubectl create deployment web --image coracle/hello:1 --replicas 2
+kubectl create secret generic password --from-literal word=ahoy
+kubectl create -f - <<'END'
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+END
+kubectl patch deployment web --patch '{"spec": {"template": {"spec": {"terminationGracePeriodSeconds": 1,
+    "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}],
+    "containers": [{"name": "hello", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}]}}}}'
+available web
+kubectl exec deployment/web -- touch /data/kept
+kubectl scale deployment web --replicas 0
+
+run 'history --since 10m'
+printed 'kubernetes-admin scaled Deployment shop/web'
+printed '+ spec.replicas: 0'
+run '-o html'
+grep -q '"isHistory":true' history.html
+
+if coracle undo deployment/web </dev/null; then fail 'an undo without an answer'; fi
+replace 'coracle undo' 'coracle undo --yes'
+run '--dry-run'
+printed 'reverted 1 object'
+prints 2 'kubectl get deployment web -o jsonpath={.spec.replicas}'
+
+uids() { kubectl get pv,pvc,deployment,replicaset,secret,sa -o jsonpath='{..uid}'; }
+former=$(uids)
+# Neither the history nor the bin is lost with the process.
+before 'coracle undo' 'prints shop/data "coracle history volumes"; prints Bin "coracle status"; pkill -9 -f "coracle up"; coracle start'
+replace 'coracle undo' 'coracle undo --yes'
+run 'kubectl delete namespace'
+printed 'its data returns from the bin'
+available web
+kubectl exec deployment/web -- cat /data/kept
+[ "$(uids)" = "$former" ] || fail 'other UIDs or owners'
+run 'history volumes'
+
+# Helm's writes, without Helm: its record of the release before and after the objects.
+record() { kubectl label secret sh.helm.release.v1.db.v1 --overwrite owner=helm name=db "status=$1"; }
+kubectl create secret generic sh.helm.release.v1.db.v1
+kubectl create configmap db
+kubectl annotate configmap db meta.helm.sh/release-name=db meta.helm.sh/release-namespace=shop
+record deployed
+record uninstalling
+kubectl delete configmap/db secret/sh.helm.release.v1.db.v1
+replace 'coracle undo' 'coracle undo --yes'
+run '--release db'
+printed 'restored 2 objects'
+prints sh.helm 'kubectl get secret -l status=deployed'
+
+kubectl create rolebinding editor --clusterrole edit --user alice
+rejected 'cannot list resource "changes"' 'coracle history --as alice' true
+sample 'kind: Role' | kubectl create -f -
+kubectl create rolebinding history --role history --user alice
+kubectl --as alice delete secret password
+prints 'kubernetes-admin as alice deleted Secret shop/password' 'coracle history --as alice'
+coracle undo secret/password --as alice --yes
+
+kubectl delete deployment/web pvc/data secret/password
+prints shop/data 'coracle history volumes'
+replace 'history purge' 'history purge --yes'
+run 'history purge'
+printed 'and 1 released volume'
+[ -z "$(ls -A data/volumes/.bin)" ] || fail 'the bin is not empty'
+rejected 'no longer has its former state' 'coracle undo secret/password --yes' true
+
+replace /usr/local/bin "$HOME/tools"
+run 'kubectl-history'
+printed 'deleted Secret shop/password'
