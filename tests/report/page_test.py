@@ -16,21 +16,9 @@ SELECTED = ".row[aria-selected=true]"
 WATCHED = ("Runtime.exceptionThrown", "Log.entryAdded", "Network.requestWillBeSent")
 
 
-class Page(unittest.TestCase):
+class Opened(unittest.TestCase):
     page: Path
     tab: Browser
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        played = cls.enterClassContext(scenario(Path(os.environ["CORACLE"]).resolve()))
-        played.test.send("POST", f"{CORE}/configmaps", {"metadata": {"name": "markup"}, "data": {"text": MARKUP}})
-        played.test.send("GET", f"{CORE}/configmaps/%3Cb%20id=marker%3E")
-        for _ in range(READS):
-            played.controller.send("GET", f"{CORE}/configmaps/markup")
-        run(*played.command, "quiet")
-        played.test.send("DELETE", f"{CORE}/configmaps/markup")
-        cls.page = played.write_page()
-        cls.tab = cls.enterClassContext(browser())
 
     def setUp(self) -> None:
         self.tab.open(self.page)
@@ -44,6 +32,20 @@ class Page(unittest.TestCase):
 
     def shown(self) -> int:
         return int(self.tab.text("#shown").split()[0].replace(",", ""))
+
+
+class Page(Opened):
+    @classmethod
+    def setUpClass(cls) -> None:
+        played = cls.enterClassContext(scenario(Path(os.environ["CORACLE"]).resolve()))
+        played.test.send("POST", f"{CORE}/configmaps", {"metadata": {"name": "markup"}, "data": {"text": MARKUP}})
+        played.test.send("GET", f"{CORE}/configmaps/%3Cb%20id=marker%3E")
+        for _ in range(READS):
+            played.controller.send("GET", f"{CORE}/configmaps/markup")
+        run(*played.command, "quiet")
+        played.test.send("DELETE", f"{CORE}/configmaps/markup")
+        cls.page = played.write_page()
+        cls.tab = cls.enterClassContext(browser())
 
     def test_keys_lead_from_the_first_problem_to_the_next_and_to_an_objects_history(self) -> None:
         self.assertIn('cannot get resource "secrets"', self.tab.text("#details"))
@@ -104,3 +106,24 @@ class Page(unittest.TestCase):
         self.assertNotEqual(self.tab.value(background), light)
         self.tab.click("#theme")
         self.assertEqual(self.tab.value(background), light)
+
+
+class History(Opened):
+    @classmethod
+    def setUpClass(cls) -> None:
+        binary = Path(os.environ["CORACLE"]).resolve()
+        played = cls.enterClassContext(scenario(binary, flags=["--history"]))
+        played.test.send("POST", f"{CORE}/configmaps", {"metadata": {"name": "markup"}, "data": {"text": "plain"}})
+        played.test.send("PATCH", f"{CORE}/configmaps/markup", {"data": {"text": MARKUP}})
+        cls.page = played.page
+        cls.page.write_text(run(binary, "history", "--all", "-o=html", *played.command[2:]))
+        cls.tab = cls.enterClassContext(browser())
+
+    def test_a_change_shows_its_author_and_its_text_as_text(self) -> None:
+        self.assertEqual(self.tab.value("document.title"), "Coracle history")
+        self.tab.press("/", *"id=marker", "Enter")
+        self.assertRegex(self.tab.text("#details"), r'(?s)changed configmaps default/markup.*coracle undo \d+.*"plain"')
+        self.assertIn(MARKUP.replace('"', '\\"'), self.tab.text("#details"))
+        self.assertIsNone(self.tab.value("document.getElementById('marker')"))
+        self.tab.press("o")
+        self.assertEqual(self.shown(), 2)

@@ -5,7 +5,7 @@ import json
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from http.client import HTTPSConnection
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -65,11 +65,11 @@ class Scenario:
 
 
 @contextlib.contextmanager
-def scenario(binary: Path, pause: float = 0) -> Iterator[Scenario]:
+def scenario(binary: Path, pause: float = 0, flags: Sequence[str] = ()) -> Iterator[Scenario]:
     """Plays it in a network namespace, into which this thread moves. A pause spreads the loop, for a picture."""
     network = Namespace()
     network.ip("link set lo up")
-    flags = ["--log-level=warn", "--apply", str(HERE / "cluster.yaml"), "--controller-account=default/operator"]
+    flags = [*flags, "--log-level=warn", "--apply", str(HERE / "cluster.yaml"), "--controller-account=default/operator"]
     with (
         tempfile.TemporaryDirectory() as directory,
         network.file,

@@ -104,6 +104,11 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             probe=missing_cni_plugins,
         ),
         Trial(
+            "undo",
+            [HERE / "undo/run", tested, f"--peers={peers}", f"--logs={logs}/undo", "audit", "database"],
+            [*cluster, "busybox", "helm", "openssl", "pg_config", *upstream("kube-apiserver")],
+        ),
+        Trial(
             "swap",
             [HERE / "peers/swap", tested, f"--peers={peers}"],
             [*LAB, "busybox", "containerd", "runc", *upstream(*SWAPPED)],

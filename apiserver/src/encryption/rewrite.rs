@@ -19,7 +19,7 @@ use super::Encrypted;
 use super::keys::{Keys, MARK, Provider, is_encrypted};
 use super::kms::{self, Kms};
 use crate::cache::{DamagedObject, read_value};
-use crate::journal::{Editor, Journal, Record};
+use crate::journal::{Editor, Journal, Record, Search};
 use crate::registry::Registry;
 
 /// The key in the store, beside the objects, with the progress of the last rewrite.
@@ -96,7 +96,9 @@ impl Encrypted {
                 rewritten += self.rewrite_range(keys, KeyRange::prefix(prefix.clone())).await?;
             }
         }
-        rewritten += journal.rewrite(&mut Resealer { layer: self, keys, has_begun: false }).await?;
+        rewritten += journal
+            .rewrite(&Search::all(), &mut Resealer { layer: self, keys, has_begun: false })
+            .await?;
         // The key is missing at the first start with encryption, when deleted objects are still in clear.
         let read = RangeRequest { range: KeyRange::single(REWRITE_KEY), ..RangeRequest::default() };
         let progress = self.store.range(read).await?.kvs.first().map(read_value).transpose()?;
@@ -167,9 +169,24 @@ async fn note(store: &dyn Store, progress: &'static str) -> Result<(), store_con
     store.put(put).await.map(drop)
 }
 
-/// Lets the store's members erase from their files what has been overwritten.
+/// Lets the store's members erase from their files what has been overwritten. A rewrite that is under way does so at
+/// its end.
 pub async fn order_erasure(store: &dyn Store) -> Result<(), store_contract::Error> {
-    note(store, REWRITE_DONE).await
+    let is_begun = Compare {
+        range: KeyRange::single(REWRITE_KEY),
+        result: CompareResult::Equal,
+        target: CompareTarget::Value(REWRITE_BEGUN.into()),
+    };
+    let done =
+        PutRequest { key: REWRITE_KEY.into(), value: REWRITE_DONE.into(), ..PutRequest::default() };
+    store
+        .txn(Txn {
+            compare: vec![is_begun],
+            success: Vec::new(),
+            failure: vec![RequestOp::Put(done)],
+        })
+        .await
+        .map(drop)
 }
 
 /// Gives the journal's former values the first key. One that no key opens stays, for that key may come back.

@@ -8,10 +8,11 @@ use super::api::Purged;
 use super::rights::Rights;
 use super::selection::Selection;
 use crate::call::Call;
-use crate::journal::{Editor, Record};
+use crate::journal::{Editor, Journal, Record, Search};
 use crate::registry::refused;
 
 struct Eraser<'c> {
+    journal: &'c Journal,
     selection: Selection,
     rights: Rights<'c>,
     is_dry_run: bool,
@@ -28,6 +29,9 @@ impl Editor for Eraser<'_> {
             self.purged.forbidden += usize::from(self.rights.reach("list", record).await);
             return Ok(None);
         }
+        if self.purged.values == 0 && !self.is_dry_run {
+            self.journal.begin_purge().await?;
+        }
         self.purged.values += 1;
         Ok((!self.is_dry_run).then(Bytes::new))
     }
@@ -36,12 +40,12 @@ impl Editor for Eraser<'_> {
 pub(super) async fn purge(call: &Call) -> Result<Purged, Status> {
     let (journal, is_dry_run) = (&call.state.journal, call.delete_options()?.dry_run);
     let (selection, rights) = (Selection::of(call)?, Rights::of(call));
-    let mut eraser = Eraser { selection, rights, is_dry_run, purged: Purged::default() };
-    let erased = journal.rewrite(&mut eraser).await.map_err(refused)?;
+    let search = selection.search().unwrap_or_else(Search::all);
+    let mut eraser = Eraser { journal, selection, rights, is_dry_run, purged: Purged::default() };
+    let erased = journal.rewrite(&search, &mut eraser).await.map_err(refused)?;
     if !is_dry_run {
         eraser.purged.values = erased;
-        // Also without any: an earlier attempt may have ended before this step.
-        journal.erase().await.map_err(refused)?;
+        journal.end_purge().await.map_err(refused)?;
     }
     Ok(eraser.purged)
 }

@@ -11,7 +11,7 @@ use store_contract::KeyRange;
 
 use super::api::{self, Change, Object};
 use crate::cache::read_value;
-use crate::journal::{Action, Record, Search, Term, View, is_controller};
+use crate::journal::{Action, Record, Search, Term, View};
 use crate::registry::{Registry, refused};
 
 impl From<&Record> for Object {
@@ -41,7 +41,7 @@ impl From<&Record> for Change {
             },
             object: record.into(),
             uid: record.uid.clone(),
-            by_controller: is_controller(&record.user),
+            by_controller: record.is_by_controller(),
             undoes: Some(record.undoes).filter(|change| *change != 0),
             ..Self::default()
         }

@@ -36,11 +36,10 @@ impl Journal {
     /// Runs until it is dropped.
     pub async fn keep(self: Arc<Self>) {
         let Some(max_age) = self.settings.max_age else { return };
-        let mut packs = true;
         loop {
             self.written.store(0, Relaxed);
             let is_full = self.must_yield.swap(false, Relaxed);
-            let packed = if packs && !is_full { self.pack_all(max_age).await } else { Ok(()) };
+            let packed = if is_full { Ok(()) } else { self.pack_all(max_age).await };
             let is_full = is_full || packed == Err(Error::NoSpace);
             if let Err(error) = self.trim(is_full).await.and(packed) {
                 tracing::debug!(%error, "the journal of changes is not tidied yet");
@@ -48,7 +47,8 @@ impl Journal {
             if is_full {
                 tokio::time::sleep(FULL_PAUSE).await;
             }
-            packs = tokio::time::timeout(INTERVAL.min(max_age), self.due.notified()).await.is_ok();
+            // Either ends the pause.
+            let _ = tokio::time::timeout(INTERVAL.min(max_age), self.due.notified()).await;
         }
     }
 

@@ -61,6 +61,11 @@ impl Keys {
         KeyRange { key: self.key(folder, &[]), end: self.key(folder, &[last.saturating_add(1)]) }
     }
 
+    /// The key that exists while the values that a purge has replaced are yet to be erased.
+    pub fn purging(&self) -> Bytes {
+        format!("{}:purging", self.prefix).into()
+    }
+
     pub fn pack(&self, name: PackName) -> Bytes {
         self.key(Folder::Packs, &[name.last, name.first, name.time, name.bytes])
     }

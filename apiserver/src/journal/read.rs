@@ -120,6 +120,11 @@ impl View<'_> {
         cursor
     }
 
+    pub(super) fn packs_for(&self, search: &Search) -> Vec<PackName> {
+        let found = self.packs.iter().filter(|(name, terms)| search.may_find(*name, terms));
+        found.map(|(name, _)| *name).collect()
+    }
+
     pub async fn record(&self, revision: i64) -> Result<Option<Record>, Error> {
         let (after, before) = (revision.saturating_sub(1), revision.saturating_add(1));
         self.search(Search::all().after(after).before(before)).next().await

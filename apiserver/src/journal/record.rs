@@ -98,7 +98,11 @@ impl Record {
 
     /// True if a person or a program of theirs has asked for it.
     pub fn is_by_client(&self) -> bool {
-        !is_controller(&self.user) && !self.is_sequel()
+        !self.is_by_controller() && !self.is_sequel()
+    }
+
+    pub fn is_by_controller(&self) -> bool {
+        is_controller(&self.user) && self.impersonator.is_empty()
     }
 
     /// The namespace that the object is in, or that it is.

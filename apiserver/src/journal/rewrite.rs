@@ -3,11 +3,14 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use prost::Message;
-use store_contract::{Damaged, Error, KeyRange, KeyValue, RangeRequest, RequestOp, Txn};
+use store_contract::{
+    Damaged, DeleteRangeRequest, Error, KeyRange, KeyValue, RangeRequest, RequestOp, Txn,
+};
 
 use super::keeper::unchanged;
 use super::keys::Folder;
 use super::pack;
+use super::read::Search;
 use super::record::Record;
 use super::write::{Journal, put};
 
@@ -18,23 +21,40 @@ pub trait Editor: Send {
 }
 
 impl Journal {
-    /// Passes all records through `editor`, and returns the number of those that it has changed.
-    pub async fn rewrite(&self, editor: &mut dyn Editor) -> Result<usize, Error> {
+    /// Passes the records that `search` finds, and perhaps others, through `editor`. Returns the number of those that it
+    /// has changed.
+    pub async fn rewrite(&self, search: &Search, editor: &mut dyn Editor) -> Result<usize, Error> {
         let mut changed = 0;
-        // Packs come last: a fresh record that escapes into one is met there.
-        for folder in [Folder::Large, Folder::Fresh, Folder::Packs] {
+        for folder in [Folder::Large, Folder::Fresh] {
             let range = self.keys.all(folder);
             let names = RangeRequest { range, keys_only: true, ..RangeRequest::default() };
             for name in self.store.range(names).await?.kvs {
                 changed += self.rewrite_key(folder, name.key, editor).await?;
             }
         }
+        // Packs come last: a fresh record that escapes into one is met there.
+        let packs = self.view().await?.packs_for(search);
+        for name in packs {
+            changed += self.rewrite_key(Folder::Packs, self.keys.pack(name), editor).await?;
+        }
         Ok(changed)
     }
 
-    /// Lets the store's members erase the values that a rewrite has replaced from their files.
-    pub async fn erase(&self) -> Result<(), Error> {
-        crate::encryption::order_erasure(&*self.store).await
+    /// Notes that a purge is about to change a record, so that a later one completes it after a crash.
+    pub async fn begin_purge(&self) -> Result<(), Error> {
+        self.store.put(put(self.keys.purging(), Bytes::new())).await.map(drop)
+    }
+
+    /// Lets the store's members erase from their files what purges have replaced, if there is any.
+    pub async fn end_purge(&self) -> Result<(), Error> {
+        let range = KeyRange::single(self.keys.purging());
+        let Some(note) = self.read(range.clone(), 0).await?.kvs.pop() else { return Ok(()) };
+        crate::encryption::order_erasure(&*self.store).await?;
+        let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { range, prev_kv: false })];
+        self.store
+            .txn(Txn { compare: vec![unchanged(&note)], success, failure: Vec::new() })
+            .await
+            .map(drop)
     }
 
     async fn rewrite_key(

@@ -110,9 +110,17 @@ fn is_noise(scope: &Scope<'_>, Transition { action, old, new, .. }: Transition<'
         let annotation = |object, key| entry(object, "metadata.annotations", key);
         let is_renewed =
             |key| annotation(old, key).is_some() && annotation(old, key) != annotation(new, key);
+        let is_lock = row.group.is_empty() && matches!(&*row.plural, "configmaps" | "endpoints");
+        // A status update may change labels and finalizers too.
         scope.subresource == "status"
-            || HEARTBEATS.into_iter().any(is_renewed) && is_same_but(old, new, &["metadata"])
-            || old.get("status") != new.get("status") && is_same_but_status(old, new)
+            && is_controller(&scope.identity.user)
+            && scope.origin.impersonator.is_empty()
+            || is_lock
+                && HEARTBEATS.into_iter().any(is_renewed)
+                && is_same_apart(old, new, "metadata", "annotations")
+            || (scope.subresource == "status" || old.get("status") != new.get("status"))
+                // Without a status subresource, a write of the status counts a generation.
+                && is_same_apart(old, new, "status", "generation")
     };
     is_derived(row, new) || is_routing() || action == Action::Updated && old.is_some_and(is_report)
 }
@@ -134,10 +142,10 @@ fn is_of_endpoints(row: &Resource) -> bool {
     )
 }
 
-/// Without a status subresource, a write of the status counts a generation.
-fn is_same_but_status(old: &Value, new: &Value) -> bool {
-    is_same_but(old, new, &["status", "metadata"])
-        && is_same_but(&old["metadata"], &new["metadata"], &["generation"])
+/// True if two objects differ at most in one field, and in one of their metadata.
+fn is_same_apart(old: &Value, new: &Value, field: &str, of_metadata: &str) -> bool {
+    is_same_but(old, new, &[field, "metadata"])
+        && is_same_but(&old["metadata"], &new["metadata"], &[of_metadata])
 }
 
 fn is_same_but(old: &Value, new: &Value, ignored: &[&str]) -> bool {

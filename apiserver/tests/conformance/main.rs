@@ -18,6 +18,7 @@ mod encodings;
 mod extensions;
 mod full_store;
 mod guards;
+mod history;
 mod jobs;
 mod listener;
 mod lists;

@@ -55,6 +55,13 @@ pub(crate) fn confirm(is_given: bool, question: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn conflicts(plan: &Plan) -> Vec<String> {
+    plan.steps
+        .iter()
+        .filter_map(|step| Some(format!("{}: {}", step.object, step.conflict.as_ref()?)))
+        .collect()
+}
+
 impl Course {
     pub fn follow(
         &self,
@@ -85,8 +92,16 @@ impl Course {
             return Ok(());
         }
         confirm(yes, "Proceed?")?;
+        let shown = plan.change.as_ref().map(|change| change.id);
+        // Force must override only the conflicts that the user has seen.
+        if force && !yes {
+            let is_same = conflicts(&self.settled(ask, options, shown)?) == conflicts(&plan);
+            ensure!(
+                is_same,
+                "nothing was changed, since there are other conflicts now; run the command again"
+            );
+        }
         prepare()?;
-        let shown = plan.change.map(|change| change.id);
         self.report(&self.settled(ask, Options { perform: true, ..options }, shown)?)
     }
 

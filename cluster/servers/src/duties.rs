@@ -23,7 +23,7 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Default)]
 pub struct Duties {
     pub dns_replicas: watch::Sender<Vec<(String, Ipv4Addr)>>,
-    /// True on the oldest server that can provision local volumes. No Lease decides that: the data is there.
+    /// True on the server that provisions local volumes. No Lease decides that, since a full store renews none.
     pub provisions: watch::Sender<bool>,
     /// Names of the other servers that serve.
     pub others: watch::Sender<Vec<String>>,
@@ -75,10 +75,16 @@ impl Duties {
         self.others.send_replace(
             live.map(|record| record.name.clone()).filter(|name| name != own).collect(),
         );
-        let provisioner = records.iter().find(|record| record.has_volumes);
+        let provisioner = chosen_provisioner(records, serving);
         self.provisions.send_replace(provisioner.is_some_and(|record| record.name == own));
         records.iter().filter(|record| record.name != own).map(Record::url).collect()
     }
+}
+
+/// The oldest server that can provision local volumes, among those that serve if there is one.
+fn chosen_provisioner<'r>(records: &'r [Record], serving: &[SocketAddr]) -> Option<&'r Record> {
+    let mut able = records.iter().filter(|record| record.has_volumes);
+    able.clone().find(|record| serving.contains(&record.address)).or_else(|| able.next())
 }
 
 /// The provisioner of local volumes, without the other controllers.
@@ -127,5 +133,31 @@ pub async fn label_node(
                     .context("cannot give the Node its role and --node-labels");
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_next_server_provisions_while_the_oldest_is_down() -> anyhow::Result<()> {
+        let address = |port| SocketAddr::from(([192, 0, 2, 1], port));
+        let cluster_cidr: controller_manager::PodRanges =
+            "10.244.0.0/16".parse().map_err(anyhow::Error::msg)?;
+        let records = [(1, false), (2, true), (3, true)].map(|(port, has_volumes)| Record {
+            name: port.to_string(),
+            address: address(port),
+            external: Vec::new(),
+            cluster_cidr,
+            vip: None,
+            dns: None,
+            has_volumes,
+        });
+        for (serving, expected) in [(&[1, 2, 3][..], "2"), (&[1, 3], "3"), (&[], "2")] {
+            let serving = Vec::from_iter(serving.iter().copied().map(address));
+            assert_eq!(chosen_provisioner(&records, &serving).map(|it| &*it.name), Some(expected));
+        }
+        Ok(())
     }
 }

@@ -91,7 +91,7 @@ async fn relieve_pressure(shared: &Shared) {
 /// Free space and its threshold, in bytes.
 fn disk_space(shared: &Shared) -> (u64, u64) {
     Signal::Disk.measure(shared.layout.root()).map_or((0, 0), |disk| {
-        (disk.available, shared.config.eviction.disk_threshold(disk.capacity))
+        (disk.available, shared.config.eviction.threshold(Signal::Disk, disk.capacity))
     })
 }
 
@@ -136,7 +136,7 @@ async fn reclaim(shared: &Shared, shortage: Shortage) -> bool {
     if !matches!(shortage.signal, Signal::Disk | Signal::Inodes) {
         return false;
     }
-    if crate::volume::local::free_bin(shared, shortage.signal).await {
+    if crate::volume::local::free_bin(shared).await {
         return true;
     }
     if let Err(error) = image_gc::free(shared, u64::MAX).await {

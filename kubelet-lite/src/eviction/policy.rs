@@ -51,10 +51,10 @@ impl Policy {
         Self { transition_period: SERVER_TRANSITION_PERIOD, ..policy }
     }
 
-    /// The highest threshold of free space on a disk of this size; 0 if there is none.
-    pub(crate) fn disk_threshold(&self, disk_bytes: u64) -> u64 {
-        let of_disk = self.thresholds.iter().filter(|rule| rule.signal == Signal::Disk);
-        of_disk.map(|rule| rule.minimum.of(disk_bytes)).max().unwrap_or(0)
+    /// The highest threshold of a signal whose resource has this capacity; 0 if there is none.
+    pub(crate) fn threshold(&self, signal: Signal, capacity: u64) -> u64 {
+        let rules = self.thresholds.iter().filter(|rule| rule.signal == signal);
+        rules.map(|rule| rule.minimum.of(capacity)).max().unwrap_or(0)
     }
 
     /// Keeps 5 % of a disk of this size free, but no more than `most`. Upstream's 10 to 15 % would

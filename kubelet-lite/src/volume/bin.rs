@@ -21,8 +21,9 @@ const DIRECTORY: &str = ".bin";
 const REMOVING: &str = "removing-";
 /// The list is an annotation of the Node, with some 80 bytes for each.
 const MAX_VOLUMES: usize = 500;
-/// Free space that the bin leaves at least, or a twentieth of a smaller disk.
+/// The distance that the bin keeps from the thresholds of eviction, or a twentieth of a smaller disk.
 const SPARED_BYTES: u64 = 1 << 30;
+const SPARED_INODES: u64 = 50_000;
 
 #[derive(Clone, Debug)]
 pub struct Bin {
@@ -141,11 +142,14 @@ impl Bin {
 
     /// True if the bin's disk is near the point at which pods are evicted.
     pub fn is_short_of_space(&self, policy: &Policy) -> bool {
-        Signal::Disk.measure(&self.volumes).is_some_and(|disk| {
-            let threshold = policy.disk_threshold(disk.capacity);
-            let spared = SPARED_BYTES.min(disk.capacity / 20);
-            disk.available < threshold.saturating_add(spared)
-        })
+        [(Signal::Disk, SPARED_BYTES), (Signal::Inodes, SPARED_INODES)].into_iter().any(
+            |(signal, spared)| {
+                signal.measure(&self.volumes).is_some_and(|disk| {
+                    let threshold = policy.threshold(signal, disk.capacity);
+                    disk.available < threshold.saturating_add(spared.min(disk.capacity / 20))
+                })
+            },
+        )
     }
 }
 

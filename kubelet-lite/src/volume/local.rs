@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 
 use super::bin::{Bin, Kept};
 use crate::checkpoint::blocking;
-use crate::eviction::Signal;
 use crate::node::registration::reference;
 use crate::pod::shared::Shared;
 use crate::rest::{self, PatchKind};
@@ -53,11 +52,10 @@ pub async fn take_back(shared: &Shared, volume: &str) -> io::Result<bool> {
 }
 
 /// Gives up released volumes for a shortage of the disk. True if any has gone.
-pub async fn free_bin(shared: &Shared, signal: Signal) -> bool {
+pub async fn free_bin(shared: &Shared) -> bool {
     let Some(bin) = shared.config.local_volumes.as_deref().map(Bin::of) else { return false };
     let policy = shared.config.eviction.clone();
-    let is_short = move |bin: &Bin| signal == Signal::Inodes || bin.is_short_of_space(&policy);
-    let swept = blocking(move || bin.sweep(|_| false, || is_short(&bin))).await;
+    let swept = blocking(move || bin.sweep(|_| false, || bin.is_short_of_space(&policy))).await;
     swept
         .inspect_err(|error| tracing::warn!(%error, "the bin of volumes is not emptied"))
         .unwrap_or(false)

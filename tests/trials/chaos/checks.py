@@ -31,6 +31,16 @@ def lost_writes(history: Mapping[str, Sequence[Write]], stored: Mapping[str, str
     return found
 
 
+def unrecorded(history: Mapping[str, Sequence[Write]], recorded: Mapping[str, Sequence[str | None]]) -> list[str]:
+    """The journal has each acknowledged write of an object once and in order, and may have a last one that failed."""
+    found = []
+    for name, writes in sorted(history.items()):
+        allowed = [[write.value for write in writes if write.acknowledged], [write.value for write in writes]]
+        if (values := list(recorded.get(name, []))) not in allowed:
+            found.append(f"{name} has the changes {values}, not {allowed[0]}")
+    return found
+
+
 def key_of(one: Object) -> str:
     return f"{one['metadata'].get('namespace', '')}/{one['metadata']['name']}"
 

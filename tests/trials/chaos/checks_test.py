@@ -2,7 +2,7 @@
 
 import unittest
 
-from .checks import Object, Write, differences, lost_writes, misfits, outages, unsettled
+from .checks import Object, Write, differences, lost_writes, misfits, outages, unrecorded, unsettled
 
 READY = {"conditions": [{"type": "Ready", "status": "True"}]}
 
@@ -22,6 +22,18 @@ def settled() -> dict[str, list[Object]]:
 
 
 class Checks(unittest.TestCase):
+    def test_the_journal_has_each_acknowledged_write_once_and_in_order(self) -> None:
+        history = {"a": [Write("1", True), Write("2", True), Write(None, False)]}
+        cases: list[tuple[list[str | None], bool]] = [
+            (["1", "2"], True),
+            (["1", "2", None], True),
+            (["1"], False),
+            (["2", "1"], False),
+            (["1", "2", "2"], False),
+        ]
+        for values, is_right in cases:
+            self.assertEqual(not unrecorded(history, {"a": values}), is_right, values)
+
     def test_only_the_last_acknowledged_write_and_later_ones_may_be_stored(self) -> None:
         one, two, maybe, gone = Write("1", True), Write("2", True), Write("2", False), Write(None, True)
         cases: list[tuple[list[Write], list[str | None]]] = [

@@ -19,7 +19,7 @@ from .loops import Loops
 from .probe import Pod, Probe, steady_pods
 from .schedule import Fault, Kind
 from .workload import Workload, install
-from .writes import BATCH, Writer, burst
+from .writes import BATCH, Writer, burst, recorded_values
 
 # The promised times, in seconds. docs/design/chaos.md states them.
 RECOVERY, CONVERGENCE, INFORMER_LAG, POD_OUTAGE, SERVICE_OUTAGE = 90, 180, 40, 3, 10
@@ -164,6 +164,8 @@ class Trial:
             objects = self.cluster.api(server).items("configmaps", "labelSelector=recorded")
             stored = {one["metadata"]["name"]: one["data"]["value"] for one in objects}
             self.report(f"no acknowledged write is lost at {server.name}", checks.lost_writes(history, stored))
+            recorded = recorded_values(self.cluster.api(server))
+            self.report(f"the history has each write at {server.name}", checks.unrecorded(history, recorded))
 
     def check_informers(self) -> None:
         """A fault makes informers list again, which mends their views. So a last burst comes after all faults."""

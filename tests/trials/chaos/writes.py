@@ -42,6 +42,20 @@ class Writer:
             writes.append(Write(value, acknowledged=True))
 
 
+def recorded_values(api: Api) -> dict[str, list[str | None]]:
+    """By name, the value of a ConfigMap after each of its changes in the journal."""
+    path = f"/apis/history.coracle.io/v1/namespaces/{NAMESPACE}/changes?all=true&values=true&limit=1000"
+    values: dict[str, list[str | None]] = {}
+    page = api.get(path)
+    while True:
+        for change in page["items"]:
+            if change["resource"] == "configmaps":
+                values.setdefault(change["name"], []).insert(0, change.get("after", {}).get("data", {}).get("value"))
+        if "before" not in page:
+            return values
+        page = api.get(f"{path}&before={page['before']}")
+
+
 def burst(api: Api, node: Node, name: str) -> None:
     """Many changes in a row, and then more than a batch in one revision.
 

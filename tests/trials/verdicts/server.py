@@ -35,7 +35,7 @@ class Server(ExitStack):
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         self._connection = http.client.HTTPSConnection("127.0.0.1", self._port, context=context, timeout=60)
 
-    def start(self) -> None:
+    def start(self, *further: str) -> None:
         home = Path(self.enter_context(tempfile.TemporaryDirectory()))
         (home / "tokens").write_text(f"{TOKEN},admin,admin,system:masters\n")
         run("openssl", "genrsa", "-out", home / "key", "2048")
@@ -56,14 +56,19 @@ class Server(ExitStack):
             f"--service-account-key-file={home}/key",
             f"--service-account-signing-key-file={home}/key",
             "--disable-admission-plugins=ServiceAccount",
+            *further,
         ]
         if self.minor != self.NEWEST:
             flags.append(f"--emulated-version=1.{self.minor}")
         self._spawn(home / "apiserver.log", *self._program, *flags)
         until("the API server", self._is_ready)
 
-    def ask(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
-        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
+    def ask(self, method: str, path: str, body: Any = None, user: str = "") -> tuple[int, Any]:
+        """With a `user`, the administrator acts as that one."""
+        media = "application/merge-patch+json" if method == "PATCH" else "application/json"
+        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": media}
+        if user:
+            headers |= {"Impersonate-User": user, "Impersonate-Group": "system:masters"}
         self._connection.request(method, path, json.dumps(body).encode() if body is not None else None, headers)
         try:
             response = self._connection.getresponse()

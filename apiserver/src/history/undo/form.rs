@@ -7,6 +7,9 @@ use crate::history::api::Object;
 
 pub(super) const DEFINITIONS: (&str, &str) = ("apiextensions.k8s.io", "customresourcedefinitions");
 
+/// The ConfigMap with the cluster's CA, which every namespace gets.
+pub(super) const AUTHORITY: &str = "kube-root-ca.crt";
+
 /// The order of writes. An object is there before the controllers that would otherwise make it anew, and before the
 /// pods that use it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,7 +53,8 @@ pub(super) fn has_controller(object: &Value) -> bool {
 /// True for an object that a controller has made only because the former one was missing.
 pub(super) fn is_stand_in(object: &Object, present: &Value) -> bool {
     object.is("", "serviceaccounts") && object.name == "default"
-        || object.group == "apps" && has_controller(present)
+        || (object.is("apps", "replicasets") || object.is("apps", "controllerrevisions"))
+            && has_controller(present)
 }
 
 pub(super) fn remove(object: &mut Value, parent: &str, names: &[&str]) {

@@ -31,8 +31,8 @@ use crate::response::{json_response, status_response};
 const WORKERS: usize = 16;
 /// A controller that replaces a missing object at once may be quicker several times.
 const REPLACEMENTS: usize = 16;
-/// Time for a restored definition's kind to be served, and the pause between looks.
-const SERVING: (Duration, Duration) = (Duration::from_secs(10), Duration::from_millis(20));
+/// Time for a restored definition's kind to be served or a replaced object to go, and the pause between looks.
+const WAIT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_millis(20));
 
 pub(super) struct Performer<'a> {
     pub call: &'a Call,
@@ -44,8 +44,8 @@ pub(super) struct Performer<'a> {
 type Outcome = Result<(i64, Vec<String>), Status>;
 
 impl Performer<'_> {
-    /// Performs the steps, which are sorted, stage by stage, and returns the first revision. Unless `force` is set, a
-    /// failure ends it with its stage: a workload without its claim would make an empty one.
+    /// Performs the steps, which are sorted, stage by stage, and returns the first revision. A failure ends it with its
+    /// stage. `force` goes on, but not past a claim: a workload without its claim would make an empty one.
     pub async fn all(
         &self,
         all: &mut [Planned],
@@ -56,7 +56,10 @@ impl Performer<'_> {
         let order = |planned: &Planned| (planned.step.task == api::Task::Delete, planned.stage);
         for stage in all.chunk_by_mut(|one, other| order(one) == order(other)) {
             revisions.extend(self.each(stage, false, warnings).await);
-            if !force && stage.iter().any(|planned| planned.step.error.is_some()) {
+            let stops = |planned: &Planned| {
+                !force || planned.stage == Stage::Claims && planned.uid.is_some()
+            };
+            if stage.iter().any(|planned| planned.step.error.is_some() && stops(planned)) {
                 return revisions.into_iter().min();
             }
         }
@@ -77,7 +80,7 @@ impl Performer<'_> {
         let object = &planned.step.object;
         let is_ready = match &planned.work {
             // Bindings and pods need roles and accounts that may come back with them.
-            Work::Create { replaces: None, .. } => {
+            Work::Create { .. } => {
                 let registry = &self.call.state.registry;
                 let namespace = registry.cached("", "namespaces", "", &object.namespace);
                 registry.resource(&object.group, &object.resource).is_some()
@@ -86,9 +89,50 @@ impl Performer<'_> {
                     && !object.is("", "pods")
             }
             Work::Revert { .. } | Work::Delete { .. } => true,
-            Work::Create { .. } | Work::Nothing | Work::Wait => false,
+            Work::Nothing | Work::Wait => false,
         };
-        if is_ready { self.one(planned, false).await.err().map(|it| it.message) } else { None }
+        let outcome = match &planned.work {
+            _ if !is_ready => return None,
+            Work::Create { object: former, replaces: Some(_) } => {
+                self.rehearse_replacement(object, former).await
+            }
+            _ => self.one(planned, false).await.map(drop),
+        };
+        outcome.err().map(|status| status.message)
+    }
+
+    /// The object that is to be replaced still has the name, perhaps the addresses, and its share of a quota.
+    async fn rehearse_replacement(&self, name: &Object, former: &Value) -> Result<(), Status> {
+        let (kind, mut object) = self.read(name, former, &mut Vec::new()).await?;
+        if name.is("", "services") {
+            Vec::from_iter(form::addresses(former))
+                .into_iter()
+                .for_each(|it| form::give_up(&mut object, it));
+        }
+        let registry = &self.call.state.registry;
+        match registry.bring_back(&self.scope(&kind, name), &object, &mut Vec::new()).await {
+            Err(status)
+                if status.reason != Reason::AlreadyExists
+                    && !status.message.contains("exceeded quota") =>
+            {
+                Err(status)
+            }
+            Err(_) | Ok(_) => Ok(()),
+        }
+    }
+
+    /// A former object as the body of a request would be read.
+    async fn read(
+        &self,
+        name: &Object,
+        former: &Value,
+        warnings: &mut Vec<String>,
+    ) -> Result<(Arc<Kind>, Value), Status> {
+        let (kind, json) = (self.kind(name, former).await?, former.to_string());
+        let object =
+            read_object(&kind, Format::Json, json.as_bytes(), FieldValidation::Ignore, warnings)?;
+        let object = kind.to_stored(object);
+        Ok((kind, object))
     }
 
     /// Does the steps' work, or adds their owners.
@@ -146,16 +190,14 @@ impl Performer<'_> {
         mut replaces: Option<String>,
         warnings: &mut Vec<String>,
     ) -> Result<i64, Status> {
-        let (registry, kind) = (&self.call.state.registry, self.kind(name, former).await?);
-        let json = former.to_string();
-        let object =
-            read_object(&kind, Format::Json, json.as_bytes(), FieldValidation::Ignore, warnings)?;
-        let (object, scope) = (kind.to_stored(object), self.scope(&kind, name));
+        let (kind, object) = self.read(name, former, warnings).await?;
+        let (registry, scope) = (&self.call.state.registry, self.scope(&kind, name));
         for _ in 0..REPLACEMENTS {
             if let Some(uid) = replaces.take() {
                 // The plan has not seen one that a controller has made since.
                 Rights::of(self.call).require("delete", path_of(name, "delete")).await?;
                 self.delete(name, &uid, warnings).await?;
+                self.wait_for_removal(&kind, name, &uid).await?;
             }
             let created = self
                 .audited("create", &kind, name, registry.bring_back(&scope, &object, warnings))
@@ -175,6 +217,20 @@ impl Performer<'_> {
         }
         let message = "another object has its name, or has yet to go; run the command again";
         Err(Status::new(409, Reason::Conflict, message))
+    }
+
+    /// Finalizers keep a claim for a moment even if no pod uses it.
+    async fn wait_for_removal(&self, kind: &Kind, name: &Object, uid: &str) -> Result<(), Status> {
+        let begun = tokio::time::Instant::now();
+        self.call.state.registry.catch_up().await?;
+        while begun.elapsed() < WAIT.0
+            && kind
+                .cached(&name.namespace, &name.name)?
+                .is_some_and(|it| it["metadata"]["uid"] == uid)
+        {
+            tokio::time::sleep(WAIT.1).await;
+        }
+        Ok(())
     }
 
     async fn revert(
@@ -274,12 +330,12 @@ impl Performer<'_> {
                 {
                     return kind;
                 }
-                tokio::time::sleep(SERVING.1).await;
+                tokio::time::sleep(WAIT.1).await;
             }
         };
         let unserved =
             |_| Status::unavailable(format!("{}.{} is not served", name.resource, name.group));
-        tokio::time::timeout(SERVING.0, served).await.map_err(unserved)
+        tokio::time::timeout(WAIT.0, served).await.map_err(unserved)
     }
 
     fn scope<'a>(&'a self, kind: &'a Kind, name: &'a Object) -> Scope<'a> {

@@ -126,6 +126,12 @@ impl Planned {
         self.step.task = Task::Keep;
         let Some(present) = present else { return };
         (self.step.task, self.work) = (Task::Delete, Work::Delete { uid: uid(present).to_owned() });
+        if self.step.object.is("", "persistentvolumeclaims") {
+            self.step.loss = Some(
+                "its data can come back only from a node's bin, or if its volume is retained"
+                    .to_owned(),
+            );
+        }
         self.step.conflict =
             later.filter(|_| after.map(recorded_part) != Some(recorded_part(present)));
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use futures::StreamExt;
+use objects::fields::text;
 use resources::Status;
 
 use super::form::{self, DEFINITIONS};
@@ -16,7 +17,7 @@ use crate::history::api::{Options, Plan, Restore, Task, Undo};
 use crate::history::rights::{Rights, path_of};
 use crate::history::states::States;
 use crate::journal::{Action, Record, Search, Term, View};
-use crate::registry::{Origin, WriteOptions, refused};
+use crate::registry::{Origin, Registry, WriteOptions, is_derived, refused};
 use crate::request::ResourcePath;
 
 /// Microseconds without a further deletion after which the garbage collector counts as done.
@@ -144,6 +145,9 @@ async fn newer_contents(
         let has_others = objects.values().any(|it| !created.contains(&(it.namespace(), it.name())));
         return Ok(has_others.then(|| "objects of its kind would be deleted with it".to_owned()));
     }
+    if has_further_objects(&call.state.registry, &object.name, undone)? {
+        return Ok(Some("other objects in it would be deleted with it".to_owned()));
+    }
     let first = undone.keys().next().copied().unwrap_or_default();
     let mut cursor = view.search(Search::of([Term::namespace(&object.name)]).after(first));
     let is_newer = |it: &Record| {
@@ -153,6 +157,30 @@ async fn newer_contents(
     Ok(newer.map(|it| {
         format!("all in it would be deleted, and it has changed since (change {})", it.revision)
     }))
+}
+
+/// True if a namespace has an object that the change has not made, and that no controller would make again. Not all of
+/// them have a record.
+fn has_further_objects(
+    registry: &Registry,
+    namespace: &str,
+    undone: &BTreeMap<i64, Record>,
+) -> Result<bool, Status> {
+    let known = HashSet::<&str>::from_iter(undone.values().map(|record| &*record.uid));
+    for kind in registry.served().kinds().filter(|kind| kind.row.namespaced && !kind.row.expires) {
+        for entry in kind.cached_in(namespace) {
+            let object = entry.object()?.unwrap_or_default();
+            let name = (&*kind.row.plural, entry.name());
+            let is_made_anew =
+                matches!(name, ("serviceaccounts", "default") | ("configmaps", form::AUTHORITY))
+                    || form::has_controller(&object)
+                    || is_derived(&kind.row, &object);
+            if !is_made_anew && !known.contains(text(&object, "metadata.uid")) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 async fn finish(

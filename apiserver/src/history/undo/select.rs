@@ -8,9 +8,13 @@ use resources::status::Reason;
 use crate::call::Call;
 use crate::history::api::Undo;
 use crate::history::causes::{Causes, check_size};
+use crate::history::rights::Rights;
 use crate::history::selection::Reference;
 use crate::journal::{Record, Search, Term, View};
 use crate::registry::refused;
+
+/// The same whether it is missing or hidden from the user.
+const NO_CHANGE: &str = "such change of an object that you may get";
 
 pub(super) struct Selected {
     /// The record by which the change is known.
@@ -29,6 +33,9 @@ pub(super) async fn select(call: &Call, view: &View<'_>, undo: &Undo) -> Result<
     };
     chosen.sort_by_key(|record| record.revision);
     let first = chosen[0].clone();
+    if !Rights::of(call).reach("get", &first).await {
+        return Err(not_found(NO_CHANGE));
+    }
     if undo.change.is_some_and(|shown| chosen.iter().all(|record| record.revision != shown)) {
         let message = "there is a newer change than the one of the plan; run the command again";
         return Err(Status::new(409, Reason::Conflict, message));
@@ -59,7 +66,7 @@ fn in_namespace(call: &Call) -> String {
 /// A change with the others of its request.
 async fn of_request(view: &View<'_>, change: i64) -> Result<Vec<Record>, Status> {
     let named = view.record(change).await.map_err(refused)?;
-    let named = named.ok_or_else(|| not_found(&format!("change {change}")))?;
+    let named = named.ok_or_else(|| not_found(NO_CHANGE))?;
     if named.batch == 0 {
         return Ok(vec![named]);
     }

@@ -127,6 +127,6 @@ fn derived(object: &Object, former: &Value) -> Option<Wanted> {
     if object.is("", "pods") && super::form::has_controller(former) {
         return Some(Wanted::Derived("its controller makes pods anew"));
     }
-    let is_authority = object.is("", "configmaps") && object.name == "kube-root-ca.crt";
+    let is_authority = object.is("", "configmaps") && object.name == super::form::AUTHORITY;
     is_authority.then_some(Wanted::Derived("the cluster publishes it anew"))
 }

@@ -4,4 +4,4 @@ mod audit;
 mod authentication;
 mod encryption;
 mod flow_control;
-mod setup;
+pub mod setup;

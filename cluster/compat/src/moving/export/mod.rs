@@ -73,9 +73,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         configuration.text.as_bytes(),
     )?;
     // They have to join kubeadm's own, whose directory its `reset` empties.
-    if let Some(own) =
-        record.values.get("pod-manifest-path").map(Path::new).filter(|own| own.exists())
-    {
+    if let Some(own) = record.values.get("pod-manifest-path").map(Path::new) {
         copy_static_pods(&super::static_pods(own)?, &staged.path().join(STATIC_PODS))?;
     }
     files::rename(staged.path(), &target)?;

@@ -318,11 +318,12 @@ impl Distribution for Kubeadm {
 
     fn static_pods(&self) -> anyhow::Result<Vec<PathBuf>> {
         let mut all = crate::moving::static_pods(&self.manifests)?;
-        // Also their copies, such as kube-apiserver.yaml.bak.
-        let is_of = |file: &Path, name: &str| {
-            file.file_name().unwrap_or_default().to_string_lossy().starts_with(&format!("{name}."))
-        };
-        all.retain(|file| PROGRAMS.iter().all(|(name, _)| !is_of(file, name)));
+        // By content, which also finds their copies, such as kube-apiserver.yaml.bak.
+        all.retain(|file| {
+            let pod = static_pod(file).ok().flatten().unwrap_or_default();
+            text(&pod, "metadata.namespace") != "kube-system"
+                || PROGRAMS.iter().all(|(name, _)| text(&pod, "metadata.name") != *name)
+        });
         Ok(all)
     }
 }
