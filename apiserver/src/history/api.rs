@@ -132,7 +132,7 @@ pub struct Restore {
 pub struct Options {
     /// False asks only for the plan.
     pub perform: bool,
-    /// Overrides conflicts, and leaves out the steps that have errors.
+    /// Overrides conflicts, accepts losses, and leaves out the steps that have errors.
     pub force: bool,
     /// Any number that the attempts of one command share, so that they are undone as one.
     pub batch: u32,
@@ -194,7 +194,7 @@ impl Step {
 
     /// True if the plan is only performed by force.
     pub fn blocks(&self) -> bool {
-        self.conflict.is_some() || self.error.is_some()
+        self.conflict.is_some() || self.error.is_some() || self.loss.is_some()
     }
 }
 

@@ -18,6 +18,11 @@ pub(super) fn bin_of(node: &Value) -> Bin {
     local_volume::bin(entry(node, "metadata.annotations", BIN))
 }
 
+/// The volumes that the node has yet to remove from its bin.
+pub(super) fn purges_of(node: &Value) -> impl Iterator<Item = &str> {
+    entry(node, "metadata.annotations", PURGE).into_iter().flat_map(|list| list.split(','))
+}
+
 fn nodes(name: &str) -> ResourcePath {
     ResourcePath::new("", "v1", "nodes", "", name)
 }
@@ -80,8 +85,7 @@ pub(super) async fn purge(call: &Call) -> Result<Volumes, Status> {
     for Volume { node, .. } in &items {
         rights.require("patch", nodes(node)).await?;
         let mut change = |node: &Value, _: &mut Vec<String>| {
-            let ordered = entry(node, "metadata.annotations", PURGE).unwrap_or_default().split(',');
-            let others = ordered.filter(|other| !other.is_empty() && other != name);
+            let others = purges_of(node).filter(|other| other != name);
             let list = Vec::from_iter(others.chain([&**name])).join(",");
             let mut node = node.clone();
             ensure(&mut node, "metadata.annotations")

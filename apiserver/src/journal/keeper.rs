@@ -130,8 +130,11 @@ impl Journal {
             let success = ranges.into_iter().map(delete).collect();
             self.store.txn(Txn { success, ..Txn::default() }).await?;
         }
-        if is_full && own > 0 {
-            tracing::warn!("the store is full, so the journal of changes was dropped");
+        if own > room && room < self.settings.max_bytes {
+            tracing::warn!(
+                bytes = room,
+                "the history has dropped its oldest changes early, because the store's quota or disk is nearly full"
+            );
         }
         Ok(())
     }

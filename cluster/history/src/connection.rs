@@ -1,9 +1,11 @@
 //! Requests to the group of the history. They go through kubectl where a kubeconfig needs more than our own client
 //! has: a credential plug-in, a proxy, or several files.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
@@ -132,6 +134,14 @@ impl Connection {
     }
 }
 
+/// Prints a line once, however often a request is repeated.
+fn tell(line: &str) {
+    static TOLD: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if TOLD.lock().unwrap_or_else(PoisonError::into_inner).insert(line.to_owned()) {
+        eprintln!("{}", printable(line));
+    }
+}
+
 async fn directly(
     client: &kube::Client,
     method: &Method,
@@ -145,7 +155,7 @@ async fn directly(
     let (head, body) = client.send(request.body(body.into())?).await?.into_parts();
     for warning in head.headers.get_all(http::header::WARNING) {
         let text = String::from_utf8_lossy(warning.as_bytes());
-        eprintln!("warning: {}", printable(text.trim_start_matches("299 - ").trim_matches('"')));
+        tell(&format!("warning: {}", text.trim_start_matches("299 - ").trim_matches('"')));
     }
     let body = body.collect_bytes().await?;
     if head.status.is_success() {
@@ -182,7 +192,7 @@ fn through_kubectl(
     let output = kubectl.stdin(input).output().context("cannot run it")?;
     let said = String::from_utf8_lossy(&output.stderr);
     if output.status.success() {
-        said.lines().for_each(|line| eprintln!("{}", printable(line)));
+        said.lines().for_each(tell);
         return Ok(Ok(output.stdout));
     }
     Ok(Err(

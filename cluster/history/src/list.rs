@@ -31,7 +31,7 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// Only the changes of this last time, such as 10m, 2h or 3d
-    #[arg(long, value_name = "DURATION", value_parser = age)]
+    #[arg(long, value_name = "DURATION", value_parser = settings::flags::age)]
     since: Option<Duration>,
     /// Number of latest changes, 0 for all [default: 50, and 10000 with --since or -o html]
     #[arg(long, value_name = "N")]
@@ -64,14 +64,6 @@ enum Command {
     },
     /// Erase former values and released volumes for good; who changed what stays
     Purge(purge::Arguments),
-}
-
-fn age(text: &str) -> Result<Duration, &'static str> {
-    let days = text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok());
-    let age = days
-        .map(|days| Duration::from_secs(u64::from(days) * 86_400))
-        .or(base::duration::parse(text).ok());
-    age.filter(|age| age.as_secs() > 0).ok_or("a duration such as 90s, 10m, 2h or 3d is expected")
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {

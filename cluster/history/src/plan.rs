@@ -79,13 +79,13 @@ impl Course {
             (true, true) => self.lines(&plan).iter().for_each(|line| eprintln!("{line}")),
             (true, false) => output::json(&plan)?,
         }
+        let is_faulty = plan.steps.iter().any(Step::blocks);
+        ensure!(has_work || !is_faulty, "nothing was changed, since no step can be done");
         ensure!(
             !is_blocked,
-            "nothing was changed; --force overrides conflicts and leaves out what cannot be done"
+            "nothing was changed; --force overrides conflicts, and leaves out what cannot come back"
         );
         if !has_work {
-            let is_lost = plan.steps.iter().any(|step| step.loss.is_some() || step.error.is_some());
-            ensure!(!is_lost, "nothing was changed, since what is missing cannot be brought back");
             eprintln!("nothing to do: all is as it should be");
         }
         if !goes_on {
@@ -149,7 +149,7 @@ impl Course {
                 Task::Restore => ("restore", GREEN),
                 Task::Revert => ("revert ", YELLOW),
                 Task::Delete => ("delete ", RED),
-                Task::Keep | Task::Skip if step.blocks() || step.loss.is_some() => ("skip   ", RED),
+                Task::Keep | Task::Skip if step.blocks() => ("skip   ", RED),
                 Task::Keep | Task::Skip => {
                     let reason = step.notes.first().map_or("it is as it should be", String::as_str);
                     left.entry(reason).or_default().push(step);
@@ -217,9 +217,10 @@ impl Course {
             Some(printable(&format!("{}: {fault}", step.object)))
         });
         let faults = Vec::from_iter(faults);
+        let hint = if self.consent.force { "" } else { ", or with --force to go on without these" };
         ensure!(
             faults.is_empty(),
-            "not all was done; the command can be repeated\n{}",
+            "not all was done; run the command again once the cause is gone{hint}\n{}",
             faults.join("\n")
         );
         Ok(())

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use apiserver::history::api::{Purged, Volume, Volumes};
+use apiserver::history::api::{Changes, Purged, Volume, Volumes};
 use local::exit::Usage;
 use local::output::{self, printable};
 
@@ -81,6 +81,9 @@ pub fn run(arguments: &Arguments, access: &Access) -> anyhow::Result<()> {
         )
     };
     let is_empty = planned.values == 0 && volumes.is_empty();
+    if is_empty && !arguments.all_namespaces {
+        extent.refuse_unknown(&connection)?;
+    }
     if arguments.dry_run {
         println!("would erase {}", summary(planned.values));
     } else {
@@ -91,6 +94,11 @@ pub fn run(arguments: &Arguments, access: &Access) -> anyhow::Result<()> {
         let erased = erase(false)?;
         remove(&connection, &volumes)?;
         println!("erased {}", summary(erased.values));
+        if erased.values > 0 {
+            eprintln!(
+                "note: the servers now rewrite their files, and log when those hold the values no more"
+            );
+        }
     }
     let kept = planned.forbidden;
     ensure!(kept == 0, "{} of objects that you may not delete stay", count(kept, "former value"));
@@ -98,6 +106,21 @@ pub fn run(arguments: &Arguments, access: &Access) -> anyhow::Result<()> {
 }
 
 impl Extent<'_> {
+    /// A mistyped name must not pass for a purge.
+    fn refuse_unknown(&self, connection: &Connection) -> anyhow::Result<()> {
+        let query = [("limit", "1".to_owned()), ("all", "true".to_owned())];
+        let query = Vec::from_iter(
+            query.into_iter().chain(self.object.map(|it| ("object", it.to_owned()))),
+        );
+        let is_known = match connection.get::<Changes>(&path(self.namespace, "changes", &query)) {
+            Err(error) if error.code() == Some(403) => true,
+            found => !found?.items.is_empty(),
+        };
+        let object = self.object.map(|object| format!("{object} in ")).unwrap_or_default();
+        ensure!(is_known, "the history has nothing of {object}the namespace {}", self.namespace);
+        Ok(())
+    }
+
     fn volumes(&self, connection: &Connection) -> Result<Vec<Volume>, crate::connection::Error> {
         let (kind, name) =
             self.object.and_then(|object| object.split_once('/')).unwrap_or_default();

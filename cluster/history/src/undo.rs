@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use apiserver::history::api::Undo;
+use apiserver::history::api::{Plan, Undo};
 use local::exit::Usage;
 use local::output::OutputFlag;
 
 use crate::access::{self, Access, Opened};
-use crate::connection::path;
+use crate::connection::{Error, path};
 use crate::plan::{Consent, Course};
 use crate::text::Colours;
 
@@ -24,7 +24,7 @@ pub struct Arguments {
     /// Only show the plan
     #[arg(long)]
     dry_run: bool,
-    /// Override what has changed since, and leave out what cannot be done
+    /// Override what has changed since, and leave out what cannot come back
     #[arg(long)]
     force: bool,
     /// Do not ask
@@ -57,10 +57,39 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let consent = Consent { dry_run: *dry_run, force: *force, yes: *yes };
     let course =
         Course { consent, timeout: *timeout, is_json: format.is_json(), colours: *colours };
-    course.follow(
-        &|options, shown| {
-            connection.post(&path, &Undo { change: shown.or(undo.change), options, ..undo.clone() })
-        },
-        &mut || Ok(()),
-    )
+    let is_numbered = undo.change.is_some();
+    let ask = |options, shown: Option<i64>| {
+        let asked = connection
+            .post(&path, &Undo { change: shown.or(undo.change), options, ..undo.clone() });
+        if is_numbered {
+            check_namespace(asked, arguments.access.namespace.as_deref())
+        } else {
+            asked
+        }
+    };
+    course.follow(&ask, &mut || Ok(()))
+}
+
+/// A number names a change in any namespace, so `-n` guards against a wrong one, and chooses the Role that counts.
+fn check_namespace(asked: Result<Plan, Error>, given: Option<&str>) -> Result<Plan, Error> {
+    let plan = asked.map_err(|error| match error {
+        Error::Refused { code: 403, message }
+            if given.is_none() && message.contains("\"undos\"") =>
+        {
+            Error::Refused {
+                code: 403,
+                message: format!("{message}; -n names the change's namespace"),
+            }
+        }
+        other => other,
+    })?;
+    let object = plan.change.as_ref().map(|change| &change.object);
+    let scope = object.map(|it| if it.is("", "namespaces") { &it.name } else { &it.namespace });
+    match (scope.filter(|scope| !scope.is_empty()), given) {
+        (Some(scope), Some(given)) if scope != given => Err(Error::Refused {
+            code: 400,
+            message: format!("that change is in the namespace {scope}, not in {given}"),
+        }),
+        _ => Ok(plan),
+    }
 }

@@ -22,6 +22,20 @@ pub fn duration_or_zero(text: &str) -> Result<Duration, &'static str> {
     base::duration::parse(text).or(Err("a duration such as 5m or 90s is expected"))
 }
 
+/// Parses a positive duration in Go's syntax, or a number of days.
+pub fn age(text: &str) -> Result<Duration, &'static str> {
+    age_or_zero(text).ok().filter(|age| age.as_secs() > 0).ok_or(AGE)
+}
+
+pub fn age_or_zero(text: &str) -> Result<Duration, &'static str> {
+    let days = text.strip_suffix('d').and_then(|days| days.parse::<u32>().ok());
+    days.map(|days| Duration::from_secs(u64::from(days) * 86_400))
+        .or(base::duration::parse(text).ok())
+        .ok_or(AGE)
+}
+
+const AGE: &str = "a duration such as 90s, 10m, 2h or 3d is expected";
+
 /// `30000-32767`, or as upstream `30000+2767`.
 pub fn port_range(text: &str) -> Result<RangeInclusive<u16>, String> {
     let parsed = match (text.split_once('-'), text.split_once('+')) {

@@ -116,7 +116,13 @@ fn is_built_in(finalizer: &str) -> bool {
 /// Lets a claim ask for a new volume.
 pub(super) fn unbind(claim: &mut Value) {
     remove(claim, "spec", &["volumeName"]);
-    let marks = ["pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node"];
+    // A provisioner that is named acts at once, without waiting for the pod's node.
+    let marks = [
+        "pv.kubernetes.io/bound-by-controller",
+        "volume.kubernetes.io/selected-node",
+        "volume.kubernetes.io/storage-provisioner",
+        "volume.beta.kubernetes.io/storage-provisioner",
+    ];
     remove(claim, "metadata.annotations", &marks);
 }
 

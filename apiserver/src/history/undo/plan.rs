@@ -59,10 +59,12 @@ pub(super) fn plan(wish: Wish, is_custom: bool) -> Planned {
     let step = Step { object, ..Step::default() };
     let mut planned = Planned { step, stage, work: Work::Nothing, uid: None, owners: Vec::new() };
     match (wanted, after) {
-        (Wanted::Derived(reason), _) => planned.step.notes.push(reason.to_owned()),
-        (Wanted::Erased, _) => {
-            planned.step.loss = Some("the history no longer has its former state".to_owned())
+        // Its claims may be about to go with it.
+        (Wanted::Derived(_), _) if present.as_ref().is_some_and(is_leaving_its_set) => {
+            planned.work = Work::Wait
         }
+        (Wanted::Derived(reason), _) => planned.step.notes.push(reason.to_owned()),
+        (Wanted::Unknown(reason), _) => planned.step.loss = Some(reason.to_owned()),
         (Wanted::Absent(created), after) => {
             let present =
                 present.filter(|present| uid(present) == created && !is_deleting(present));
@@ -98,6 +100,10 @@ pub(super) fn plan(wish: Wish, is_custom: bool) -> Planned {
     planned
 }
 
+fn is_leaving_its_set(pod: &Value) -> bool {
+    is_deleting(pod) && pod["metadata"]["ownerReferences"][0]["kind"] == "StatefulSet"
+}
+
 /// True for an object that controllers maintain while it exists.
 fn is_settled(step: &Step, object: &Value) -> bool {
     let is_storage =
@@ -127,7 +133,7 @@ impl Planned {
         let Some(present) = present else { return };
         (self.step.task, self.work) = (Task::Delete, Work::Delete { uid: uid(present).to_owned() });
         if self.step.object.is("", "persistentvolumeclaims") {
-            self.step.loss = Some(
+            self.step.notes.push(
                 "its data can come back only from a node's bin, or if its volume is retained"
                     .to_owned(),
             );
@@ -164,6 +170,11 @@ impl Planned {
         let object = &self.step.object;
         self.uid = Some(uid(&former).to_owned());
         self.owners = objects::fields::items(&former, "metadata.ownerReferences").to_vec();
+        if object.is("", "persistentvolumeclaims") {
+            // A StatefulSet hands a claim to its pod in order to delete it.
+            self.owners.retain(|owner| owner["kind"] != "Pod");
+        }
+        form::remove(&mut former, "metadata", &["ownerReferences"]);
         let replaces = match present {
             None => None,
             Some(present) if is_deleting(present) => return self.work = Work::Wait,
@@ -226,7 +237,7 @@ mod tests {
             (absent(), a(1), b(1), true, Keep, false),
             (Wanted::Saved(state("a", 1)), None, a(1), false, Keep, false),
             (Wanted::Saved(state("a", 1)), None, a(2), false, Revert, true),
-            (Wanted::Erased, None, None, false, Skip, false),
+            (Wanted::Unknown(""), None, None, false, Skip, true),
         ];
         for (row, (wanted, after, present, is_changed, task, blocks)) in
             rows.into_iter().enumerate()

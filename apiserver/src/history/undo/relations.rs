@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use objects::fields::{entry, text};
+use objects::fields::{entry, items, text};
 use objects::local_volume::{self, HOLLOW, PROVISIONED_BY};
 use resources::Status;
 use serde_json::Value;
@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::form::{self, DEFINITIONS};
 use super::plan::{Planned, Work};
 use crate::history::api::{Object, Task};
-use crate::history::volumes::bin_of;
+use crate::history::volumes::{bin_of, purges_of};
 use crate::registry::{Registry, is_deleting};
 
 const CLAIMS: &str = "persistentvolumeclaims";
@@ -96,7 +96,10 @@ impl Relations<'_> {
             }
             let loss = match local_volume::host(volume) {
                 Some(host) => match self.registry.cached("", "nodes", "", host)? {
-                    Some(node) if bin_of(&node).contains_key(&name) => {
+                    Some(node)
+                        if bin_of(&node).contains_key(&name)
+                            && !purges_of(&node).any(|it| it == name) =>
+                    {
                         planned
                             .step
                             .notes
@@ -120,10 +123,11 @@ impl Relations<'_> {
         let returning = names(all, |planned| planned.step.task == Task::Restore);
         for planned in all.iter_mut().filter(|it| it.step.object.is("", CLAIMS)) {
             let Work::Create { object: claim, replaces } = &mut planned.work else { continue };
-            if replaces.is_some() {
-                planned.step.notes.push(
-                    "no pod may use the present claim, so scale its workload to 0 first".to_owned(),
-                );
+            if replaces.is_some()
+                && let Some(pod) = self.user_of(&planned.step.object)?
+            {
+                planned.step.error =
+                    Some(format!("the pod {pod} uses the present claim; stop that first"));
             }
             let name = text(claim, "spec.volumeName").to_owned();
             if name.is_empty() || returning.contains(&(VOLUMES.to_owned(), name.clone())) {
@@ -177,7 +181,6 @@ impl Relations<'_> {
                 planned.step.conflict =
                     Some(format!("its owner {owner} is gone, so it would return without one"));
             }
-            form::remove(object, "metadata", &["ownerReferences"]);
             if !alive.is_empty() {
                 object["metadata"]["ownerReferences"] = alive.into();
             }
@@ -211,6 +214,19 @@ impl Relations<'_> {
             }
         }
         Ok(())
+    }
+
+    /// The name of a pod that has this claim.
+    fn user_of(&self, claim: &Object) -> Result<Option<String>, Status> {
+        let pods = self.registry.resource("", "pods").map(|pods| pods.cached_in(&claim.namespace));
+        for pod in pods.into_iter().flatten() {
+            let is_claim =
+                |volume: &Value| text(volume, "persistentVolumeClaim.claimName") == claim.name;
+            if items(&pod.object()?.unwrap_or_default(), "spec.volumes").iter().any(is_claim) {
+                return Ok(Some(pod.name().to_owned()));
+            }
+        }
+        Ok(None)
     }
 
     fn volume(&self, name: &str) -> Result<Option<Value>, Status> {

@@ -28,6 +28,11 @@ const WORKERS: usize = 16;
 pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Result<Plan, Status> {
     let (registry, view) =
         (&call.state.registry, &call.state.journal.view().await.map_err(refused)?);
+    if !call.state.journal.settings.is_on {
+        warnings.push(
+            "this server records no changes, so the plan may take later ones back too".to_owned(),
+        );
+    }
     let Selected { first, records } = select(call, view, &request).await?;
     let wishes = wish::of_records(States { registry, view }, &records).await?;
     let mut all = prepare(call, view, wishes, &[], request.options).await?;

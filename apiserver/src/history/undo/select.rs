@@ -2,15 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use objects::fields::text;
 use resources::Status;
 use resources::status::Reason;
+use serde_json::Value;
 
 use crate::call::Call;
 use crate::history::api::Undo;
 use crate::history::causes::{Causes, check_size};
 use crate::history::rights::Rights;
 use crate::history::selection::Reference;
-use crate::journal::{Record, Search, Term, View};
+use crate::journal::{Action, Record, Search, Term, View};
 use crate::registry::refused;
 
 /// The same whether it is missing or hidden from the user.
@@ -49,7 +51,37 @@ pub(super) async fn select(call: &Call, view: &View<'_>, undo: &Undo) -> Result<
             root.unwrap_or_else(|| ", whose beginning the history no longer has".to_owned())
         )));
     }
+    for change in chosen.clone() {
+        chosen.extend(pods_scaled_away(view, &change).await?);
+    }
     Ok(Selected { first, records: causes.with_effects(chosen, |record| record).await? })
+}
+
+/// The deletions of pods after a change of a StatefulSet that deletes their claims too, up to its next change.
+async fn pods_scaled_away(view: &View<'_>, change: &Record) -> Result<Vec<Record>, Status> {
+    if !change.is("apps", "statefulsets") || change.action() != Action::Updated {
+        return Ok(Vec::new());
+    }
+    let former = view.former(change).await.map_err(refused)?.unwrap_or_default();
+    let former: Value = serde_json::from_slice(&former).unwrap_or_default();
+    if text(&former, "spec.persistentVolumeClaimRetentionPolicy.whenScaled") != "Delete" {
+        return Ok(Vec::new());
+    }
+    let terms = [Term::cause(&change.uid), Term::object(&change.namespace, &change.name)];
+    let (mut cursor, mut pods) =
+        (view.search(Search::of(terms).after(change.revision)), Vec::new());
+    while let Some(record) = cursor.next().await.map_err(refused)? {
+        if record.uid == change.uid && record.is_by_client() {
+            pods.clear();
+        } else if record.is("", "pods")
+            && record.begins_deletion()
+            && record.causes.contains(&change.uid)
+        {
+            pods.push(record);
+            check_size(pods.len(), 0)?;
+        }
+    }
+    Ok(pods)
 }
 
 fn not_found(what: &str) -> Status {
@@ -115,7 +147,7 @@ async fn of_release(
     let last =
         last.ok_or_else(|| not_found(&format!("Helm release {name}{}", in_namespace(call))))?;
     if let Some(root) = causes.root(&last).await? {
-        return Ok(vec![root]);
+        return Ok(vec![view.record(root.revision).await.map_err(refused)?.unwrap_or(root)]);
     }
     let is_beside = |record: &Record| {
         is_meant(record) && (&record.user, &record.client) == (&last.user, &last.client)

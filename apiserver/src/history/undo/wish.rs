@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use objects::fields::text;
+use objects::fields::{items, text};
 use resources::Status;
 use serde_json::Value;
 
@@ -30,8 +30,8 @@ pub(super) enum Wanted {
     Saved(Value),
     /// Made anew by its controller, for this reason.
     Derived(&'static str),
-    /// A state that the journal no longer has.
-    Erased,
+    /// A state that the journal does not have, for this reason.
+    Unknown(&'static str),
 }
 
 /// One wish for each object: to be as before the first of its records.
@@ -51,12 +51,15 @@ pub(super) async fn of_records(
             (Object::from(first), later.remove(&last.revision).unwrap_or_default());
         let after = if is_deleted { None } else { states.after(last, &later).await? };
         let wanted = match states.before(first).await? {
+            _ if !is_deleted && after.is_none() && later.next.is_none() => {
+                Wanted::Unknown("it has been deleted since, and the history has no record of that")
+            }
             _ if first.action() == Action::Created => Wanted::Absent(last.uid.clone()),
             Some(former) if is_deleted => {
                 derived(&object, &former).unwrap_or(Wanted::Former(former))
             }
             Some(former) if after.is_some() => Wanted::Former(former),
-            Some(_) | None => Wanted::Erased,
+            Some(_) | None => Wanted::Unknown("the history no longer has its former state"),
         };
         if let Wanted::Former(former) = &wanted {
             // Large values lie apart from their records, which did not count them.
@@ -126,6 +129,15 @@ pub(super) async fn of_objects(
 fn derived(object: &Object, former: &Value) -> Option<Wanted> {
     if object.is("", "pods") && super::form::has_controller(former) {
         return Some(Wanted::Derived("its controller makes pods anew"));
+    }
+    // That of a StatefulSet ends with its pod's name instead.
+    let is_ephemeral = |pod: &Value| {
+        pod["kind"] == "Pod" && object.name.starts_with(&format!("{}-", text(pod, "name")))
+    };
+    if object.is("", "persistentvolumeclaims")
+        && items(former, "metadata.ownerReferences").iter().any(is_ephemeral)
+    {
+        return Some(Wanted::Derived("an ephemeral volume is made anew with its pod"));
     }
     let is_authority = object.is("", "configmaps") && object.name == super::form::AUTHORITY;
     is_authority.then_some(Wanted::Derived("the cluster publishes it anew"))

@@ -1,4 +1,4 @@
-//! Erasure of the values that encryption at rest has rewritten, from the history and the files of this member.
+//! Erasure of the values that encryption at rest has rewritten or a purge has dropped, from the history and the files of this member.
 //!
 //! The API server notes the end of a rewrite in the store, and each member notes beside its files which rewrite
 //! it has erased. So one that crashed or was away catches up at its next start.
@@ -75,6 +75,9 @@ async fn erase(store: &Embedded, file: &Path, revision: i64) -> anyhow::Result<(
     store.defragment().await.context("cannot defragment the store")?;
     base::file::replace(file, note.as_bytes(), PRIVATE, Survives::PowerLoss)
         .with_context(|| format!("cannot write {}", file.display()))?;
-    tracing::info!(revision, "the store's files hold no value with a former encryption provider");
+    tracing::info!(
+        revision,
+        "the store's files hold no value with a former encryption provider, and none that was purged"
+    );
     Ok(())
 }

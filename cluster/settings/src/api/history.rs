@@ -5,7 +5,7 @@ use std::time::Duration;
 use apiserver::JournalSettings;
 use objects::quantity::Quantity;
 
-use crate::flags::duration;
+use crate::flags::age;
 
 /// Less would not hold the former value of one large object.
 const LEAST_BYTES: u64 = 2 << 20;
@@ -16,7 +16,7 @@ pub struct History {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     history: Option<bool>,
     /// Time for which changes and former values are kept
-    #[arg(long, value_name = "DURATION", default_value = "168h", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", default_value = "7d", value_parser = age)]
     history_max_age: Duration,
     /// Greatest size of the history, after compression
     #[arg(long, value_name = "SIZE", default_value = "128Mi", value_parser = size)]

@@ -29,7 +29,7 @@ pub struct CommonOptions {
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub allowed_unsafe_sysctls: Vec<kubelet_lite::pod::sysctl::Pattern>,
     /// Time for which a released local volume is kept for `coracle undo`, 0 for none
-    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = crate::flags::duration_or_zero)]
+    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = crate::flags::age_or_zero)]
     pub volume_bin_max_age: std::time::Duration,
     #[command(flatten)]
     pub resources: ResourceOptions,

@@ -53,6 +53,28 @@ run '--release db'
 printed 'restored 2 objects'
 prints sh.helm 'kubectl get secret -l status=deployed'
 
+# A scale-down that has deleted a claim.
+kubectl create -f - <<'END'
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: set}
+spec:
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}
+  selector: {matchLabels: {app: set}}
+  template:
+    metadata: {labels: {app: set}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers: [{name: hello, image: "coracle/hello:1", volumeMounts: [{name: data, mountPath: /data}]}]
+  volumeClaimTemplates:
+  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+END
+prints '' 'kubectl exec set-0 -- touch /data/kept'
+kubectl scale statefulset set --replicas 0
+prints data-set-0 'coracle history volumes'
+coracle undo statefulset/set --yes
+prints '' 'kubectl exec set-0 -- cat /data/kept'
+
 kubectl create rolebinding editor --clusterrole edit --user alice
 rejected 'cannot list resource "changes"' 'coracle history --as alice' true
 sample 'kind: Role' | kubectl create -f -
