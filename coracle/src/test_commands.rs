@@ -3,6 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Subcommand;
+#[cfg(feature = "node")]
+use operate::open_backup;
 use run::logging;
 use settings::logging::LogOptions;
 use test_clusters::cluster::{RunArguments, TestClusterOptions};
@@ -39,9 +41,11 @@ pub enum Command {
 /// Starts the logging too.
 pub fn run(command: &Command, log: &LogOptions) -> ExitCode {
     match command {
-        Command::Run(arguments) => test_clusters::cluster::run(arguments)
+        Command::Run(arguments) => test_clusters::cluster::run(arguments, open_backup)
             .unwrap_or_else(|error| exit::of_result(Err(error))),
-        Command::TestCluster(options) => exit::of_result(test_clusters::cluster::serve(options)),
+        Command::TestCluster(options) => {
+            exit::of_result(test_clusters::cluster::serve(options, open_backup))
+        }
         Command::Envtest(arguments) => {
             logging::start(log);
             test_clusters::envtest::run(arguments)
@@ -52,4 +56,12 @@ pub fn run(command: &Command, log: &LogOptions) -> ExitCode {
             exit::of_result(test_clusters::run(arguments))
         }
     }
+}
+
+#[cfg(not(feature = "node"))]
+fn open_backup(
+    _: &test_clusters::cluster::BackupChoice,
+    _: &std::path::Path,
+) -> anyhow::Result<test_clusters::cluster::OpenedBackup> {
+    anyhow::bail!("this program is built without the feature `node`, and opens no backups")
 }

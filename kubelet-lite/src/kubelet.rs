@@ -108,6 +108,8 @@ pub struct NodeHandle {
     /// `podLogsDir`.
     pub pod_logs: Option<std::path::PathBuf>,
     pub built_in: Option<Arc<dyn built_in::Parts>>,
+    /// Parent directory of the provisioned volumes.
+    pub local_volumes: Option<std::path::PathBuf>,
 }
 
 /// Clones are the same node, and one of them may run at a time.
@@ -142,6 +144,7 @@ impl Kubelet {
             certificates: self.config.certificates.clone(),
             pod_logs: self.config.pod_logs.pods.clone(),
             built_in: self.config.built_in.clone(),
+            local_volumes: self.config.local_volumes.clone(),
             cluster_dns: self.config.cluster_dns.clone(),
             capacity: self.config.capacity.clone(),
             policy: self.config.policy.clone(),

@@ -1,6 +1,8 @@
 //! End-to-end tests of clusters: one test program, so that it is linked once and its tests run in parallel.
 
 mod admission;
+mod backup_opening;
+mod backup_volumes;
 mod backups;
 mod bad_input;
 mod certificates;

@@ -45,9 +45,10 @@ pub enum Command {
     Rm(cluster::Removal),
     /// Back up a cluster: to one file, or incrementally to a directory or an S3 bucket
     ///
-    /// The cluster may run. A backup has its objects, certificates, keys and configuration, unencrypted.
+    /// The cluster may run. A backup has its objects, certificates, keys and configuration, unencrypted
+    /// unless you give --recipient.
     Backup(Box<backup::Arguments>),
-    /// Restore a backup into a data directory, on the same host or a new one
+    /// Restore a backup into a data directory, or a part of it into the running cluster
     Restore(Box<restore::Arguments>),
     /// Create, list, change, stop, start and delete clusters by name, in the background
     Cluster(cluster::Arguments),

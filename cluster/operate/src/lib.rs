@@ -9,6 +9,7 @@ pub mod cluster;
 mod command;
 pub mod doctor;
 pub mod history;
+mod encryption;
 pub mod image;
 pub mod inspect;
 mod install;
@@ -18,7 +19,9 @@ pub mod registry;
 mod repository;
 mod restore;
 mod upgrade;
+mod volumes;
 
+pub use self::backup::opened::open as open_backup;
 pub use self::backup::snapshot::save as save_snapshot;
 pub use self::command::{Command, Host, run};
 pub use self::instance::readiness;

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::{Context, bail, ensure};
 use local::data_dir::Entry;
+use local::exit::Usage;
 use local::files::{self, cannot};
 use objects::schedule::Schedule;
 
@@ -73,6 +74,9 @@ pub struct BackupSchedule {
     /// Number of scheduled backups to keep [default: 5]
     #[arg(long, value_name = "N", requires = "backup_schedule")]
     pub backup_keep: Option<NonZeroUsize>,
+    /// Encrypt the scheduled backups for this public key of age; may be repeated
+    #[arg(long, value_name = "KEY", requires = "backup_schedule")]
+    pub backup_recipient: Vec<String>,
     /// URL of the S3 service
     #[arg(long, value_name = "URL", requires = "backup_schedule")]
     pub backup_s3_endpoint: Option<String>,
@@ -85,6 +89,24 @@ pub struct BackupSchedule {
     /// Secret of that key; put it into the file of --config [default: $AWS_SECRET_ACCESS_KEY]
     #[arg(long, value_name = "SECRET", requires = "backup_schedule")]
     pub backup_s3_secret_key: Option<Secret>,
+}
+
+impl BackupSchedule {
+    pub fn check(&self) -> Result<(), Usage> {
+        let checked = self.backup_recipient.iter().try_for_each(|key| recipient(key).map(drop));
+        checked.map_err(|reason| Usage(format!("--backup-recipient: {reason}")))
+    }
+}
+
+/// Parses a public key. This is no parser for clap, whose error would quote a private key.
+#[expect(deprecated, reason = "the age of distributions knows no post-quantum keys")]
+pub fn recipient(text: &str) -> Result<age::x25519::Recipient, &'static str> {
+    text.parse().map_err(|_| match text.starts_with("AGE-SECRET-KEY-") {
+        true => "this is a private key; give the public one, which `age-keygen -y` prints",
+        false => {
+            "this is no public X25519 key of age, which begins with age1 and has 62 characters"
+        }
+    })
 }
 
 #[derive(Clone, Debug, clap::Args)]

@@ -70,6 +70,7 @@ pub struct ServerFlags {
 impl ServerFlags {
     /// Refuses what no server can have, on whichever host.
     pub fn check(&self, up: &Settings) -> Result<(), Usage> {
+        self.backups.check()?;
         let of_one_host = [
             ("--ephemeral", up.ephemeral),
             ("--memory", up.memory),

@@ -128,7 +128,7 @@ mod tests {
         refused.retain(|name| !crate::cluster_file::k3s::is_spelling(name));
         refused.retain(|name| find(&own, name).is_none() && !has_no_effect(name, "", None));
         refused.sort_unstable();
-        let expected = "agent-token agent-token-file backup-keep backup-repository backup-s3-access-key \
+        let expected = "agent-token agent-token-file backup-keep backup-recipient backup-repository backup-s3-access-key \
             backup-s3-endpoint backup-s3-region backup-s3-secret-key backup-schedule control-planes etcd-cafile \
             etcd-certfile etcd-keyfile etcd-prefix etcd-servers flannel-backend hardened helm-charts \
             insecure-port isolated isolated-if-new local-path-class manifests no-helm-charts node-name node-prefix profiling replace \

@@ -2,6 +2,7 @@
 
 mod access;
 mod configz;
+mod local_volumes;
 mod logs;
 mod metrics;
 pub(crate) mod page;

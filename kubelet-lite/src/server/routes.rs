@@ -1,4 +1,4 @@
-//! Routes of the kubelet's API, as upstream's.
+//! Routes of the kubelet's API, as upstream's, and those for backups.
 
 use std::sync::Arc;
 
@@ -6,10 +6,10 @@ use axum::Router;
 use axum::extract::FromRef;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{any, get};
+use axum::routing::{any, get, post};
 use tokio::sync::watch;
 
-use super::{Refusal, configz, logs, metrics, pods, stats, streams, system_logs};
+use super::{Refusal, configz, local_volumes, logs, metrics, pods, stats, streams, system_logs};
 use crate::kubelet::NodeHandle;
 use crate::pod::handle::Handle;
 
@@ -93,6 +93,9 @@ pub fn router(nodes: impl Into<LiveNodes>) -> Router {
         .route("/attach/{namespace}/{pod}/{uid}/{container}", command)
         .route("/portForward/{namespace}/{pod}", port_forward.clone())
         .route("/portForward/{namespace}/{pod}/{uid}", port_forward)
+        .route("/localVolumes/{name}/check", post(local_volumes::check))
+        .route("/localVolumes/{name}/save", post(local_volumes::save))
+        .route("/localVolumes/{name}/restore", post(local_volumes::restore))
         .route("/run/{*rest}", any(|| not_yet("run")))
         .fallback(|| async { (StatusCode::NOT_FOUND, "404 page not found\n") })
         .with_state(nodes)

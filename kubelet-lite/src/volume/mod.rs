@@ -1,7 +1,7 @@
 //! Volumes: their spec (`spec`), files from API objects (`payload`) and their atomic update
 //! (`atomic`, `links`), emptyDir and hostPath (`directory`), setup and teardown of a pod's volumes (`setup`),
 //! container mounts (`bind`, `sub_path`, `nested`), claims, CSI and NFS (`external`), tokens and
-//! certificates (`issued`), and the tmpfs for secrets (`memory`).
+//! certificates (`issued`), the tmpfs for secrets (`memory`), and backups of local volumes (`transfer`).
 
 pub mod atomic;
 mod bin;
@@ -24,6 +24,7 @@ mod pod_certificate;
 pub mod setup;
 pub mod spec;
 pub(crate) mod sub_path;
+pub mod transfer;
 mod trust_bundle;
 pub mod views;
 

@@ -20,6 +20,7 @@ use super::manifest::Manifest;
 use super::source::PIPE;
 use super::{Source, series};
 use crate::cluster::Cluster;
+use crate::encryption::{self, RecipientFlags, Recipients};
 use crate::repository::{Location, Repository};
 
 #[derive(Debug, clap::Args)]
@@ -28,13 +29,15 @@ use crate::repository::{Location, Repository};
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
-    /// File to write, - for standard output [default: coracle-TIME.tar.gz]
+    /// File to write, - for standard output [default: coracle-TIME.tar.gz, and .age if it is encrypted]
     #[arg(conflicts_with_all = ["repository", "keep", "every"])]
     file: Option<PathBuf>,
     #[command(flatten)]
     choice: ClusterChoice,
     #[command(flatten)]
     extras: Extras,
+    #[command(flatten)]
+    recipients: RecipientFlags,
     #[command(flatten)]
     location: Location,
     /// Afterwards remove all but the N latest backups of the repository
@@ -80,6 +83,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
 }
 
 fn create(arguments: &Arguments) -> anyhow::Result<()> {
+    let recipients = arguments.recipients.read()?;
+    let recipients = recipients.as_ref();
     let cluster = match arguments.every {
         // A service starts before its cluster, and must not take another for that reason.
         Some(_) => arguments.choice.named_or_default()?.announce(),
@@ -91,20 +96,21 @@ fn create(arguments: &Arguments) -> anyhow::Result<()> {
     let (cluster, Arguments { location, keep, .. }) = (Cluster::new(cluster), arguments);
     let begin = || Backup::begin(&cluster, arguments.extras);
     if !location.is_given() {
-        let default = PathBuf::from(format!("coracle-{}.tar.gz", output::stamp()));
+        let ending = recipients.map_or("", |_| ".age");
+        let default = PathBuf::from(format!("coracle-{}.tar.gz{ending}", output::stamp()));
         let file = arguments.file.as_ref().unwrap_or(&default);
-        check_file(file)?;
-        return to_file(&begin()?, file);
+        check_file(file, recipients)?;
+        return to_file(&begin()?, file, recipients);
     }
     if let Some(interval) = arguments.every {
-        return series::repeat(location, interval, *keep, &begin);
+        return series::repeat(location, interval, *keep, recipients, &begin);
     }
     let repository = location.open()?;
-    series::save(&repository, &begin()?)?;
+    series::save(&repository, &begin()?, recipients)?;
     series::prune(&repository, *keep)
 }
 
-fn check_file(path: &Path) -> anyhow::Result<()> {
+fn check_file(path: &Path, recipients: Option<&Recipients>) -> anyhow::Result<()> {
     if path == Path::new(PIPE) {
         ensure!(
             !std::io::stdout().is_terminal(),
@@ -115,19 +121,32 @@ fn check_file(path: &Path) -> anyhow::Result<()> {
     ensure!(!path.is_dir(), "{} is a directory; use --repository for one", path.display());
     // Scripts reserve a name with an empty file.
     if path.is_file() && path.metadata()?.len() > 0 {
-        let is_backup = Manifest::read(&mut GzDecoder::new(files::open(path)?)).is_ok();
+        let is_encrypted = encryption::is_backup(files::open(path)?);
+        ensure!(
+            !is_encrypted || recipients.is_some(),
+            "{} is an encrypted backup; give --recipient, or choose another name",
+            path.display()
+        );
+        let is_backup =
+            is_encrypted || Manifest::read(&mut GzDecoder::new(files::open(path)?)).is_ok();
         ensure!(is_backup, "{} exists and is not a backup; choose another name", path.display());
     }
     Ok(())
 }
 
-fn to_file(backup: &Backup, path: &Path) -> anyhow::Result<()> {
-    let write = |output: &mut dyn Write| {
+fn to_file(backup: &Backup, path: &Path, recipients: Option<&Recipients>) -> anyhow::Result<()> {
+    let compress = |output: &mut dyn Write| {
         // Dropping it after a failure would append the checksum, and a pipe's reader would get a short backup that passes.
         let mut gzip = std::mem::ManuallyDrop::new(GzEncoder::new(output, Compression::fast()));
         backup.write(&mut *gzip)?;
         gzip.try_finish()?;
         anyhow::Ok(gzip.get_mut().flush()?)
+    };
+    let write = |output: &mut dyn Write| {
+        let Some(recipients) = recipients else { return compress(output) };
+        let mut encrypted = recipients.wrap(output)?;
+        compress(&mut encrypted)?;
+        Ok(encrypted.finish()?.flush()?)
     };
     if path == Path::new(PIPE) {
         write(&mut std::io::stdout().lock())?;
@@ -146,8 +165,11 @@ fn list(repository: &Repository, format: OutputFlag) -> anyhow::Result<()> {
         let index = repository.index(&name)?;
         objects.push(json!({
             "name": name, "sizeBytes": index.size, "addedBytes": index.added, "content": index.content,
+            "encrypted": index.is_encrypted(),
         }));
-        rows.push(vec![name, output::size(index.size), output::size(index.added), index.content]);
+        let content =
+            format!("{}{}", index.content, if index.is_encrypted() { ", encrypted" } else { "" });
+        rows.push(vec![name, output::size(index.size), output::size(index.added), content]);
     }
     ensure!(!rows.is_empty(), "--repository has no backup");
     if format.is_json() {

@@ -4,29 +4,33 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::Context;
+use kubelet_lite::volume::transfer::{Archive, Owner};
 use local::command_line::CommandLine;
-use local::data_dir::{self, Entry, IMAGES, InBackup, VOLUMES};
+use local::data_dir::{self, Entry, IMAGES, InBackup};
 use local::progress::Progress;
 use local::{files, node_name};
 use settings::{Record, Role};
 use store::snapshot::SnapshotFormat;
 use tempfile::TempDir;
 
-use super::archive::{Archive, Owner};
 use super::manifest::{self, DATA, MANIFEST, Manifest, SNAPSHOT};
-use super::{Unpacked, inputs, snapshot};
+use super::unpacked::TOKEN_KEY;
+use super::{Contents, Unpacked, inputs, snapshot};
 use crate::cluster::Cluster;
-use crate::{repository, restore};
+use crate::{repository, volumes};
 
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct Extras {
-    /// Include the persistent volumes of this host's class `standard`
+    /// Include the persistent volumes of the class `standard`, from every node
     #[arg(long)]
     pub volumes: bool,
+    /// Do not run the commands of pods' annotations pre.hook.backup.velero.io and post.hook.backup.velero.io
+    #[arg(long, requires = "volumes")]
+    pub no_hooks: bool,
     /// Include the container images of this host
     #[arg(long)]
     pub images: bool,
-    /// Save a backup that lacks files or keys; it is marked, and does not count for --keep
+    /// Save a backup that lacks files, keys or volumes; it is marked, and does not count for --keep
     #[arg(long)]
     pub allow_incomplete: bool,
 }
@@ -37,6 +41,7 @@ pub struct Backup {
     pub owner: repository::Owner,
     /// Has all but images and volumes.
     scratch: TempDir,
+    volumes: volumes::Plan,
 }
 
 impl Backup {
@@ -82,6 +87,7 @@ impl Backup {
             revision: status.revision,
             keys: status.total_keys,
             volumes: extras.volumes,
+            volumes_of_other_nodes: 0,
             images: extras.images,
         };
         Self::checked(manifest, scratch, extras)
@@ -89,6 +95,10 @@ impl Backup {
 
     fn checked(manifest: Manifest, scratch: TempDir, extras: Extras) -> anyhow::Result<Self> {
         let mut unpacked = Unpacked::new(manifest, scratch.path())?;
+        let volumes = match extras.volumes {
+            true => plan_volumes(&mut unpacked, extras)?,
+            false => volumes::Plan::default(),
+        };
         let owner = match Progress::during("checking the backup", || unpacked.check()) {
             Err(error) if extras.allow_incomplete => {
                 eprintln!(
@@ -104,7 +114,13 @@ impl Backup {
         };
         let text = serde_json::to_vec_pretty(&unpacked.manifest)?;
         files::write(&scratch.path().join(MANIFEST), files::PRIVATE, &text)?;
-        Ok(Self { manifest: unpacked.manifest, owner, scratch })
+        Ok(Self { manifest: unpacked.manifest, owner, scratch, volumes })
+    }
+
+    /// A lasting secret of the cluster. Without its key for tokens, that of one backup.
+    pub fn secret(&self) -> Vec<u8> {
+        let key = std::fs::read(self.scratch.path().join(DATA).join(TOKEN_KEY));
+        key.ok().filter(|key| !key.is_empty()).unwrap_or_else(|| rand::random::<[u8; 32]>().into())
     }
 
     pub fn write(&self, output: &mut dyn Write) -> anyhow::Result<()> {
@@ -121,13 +137,26 @@ impl Backup {
                 archive.add(&path.join(&name), &data.join(&name), Owner::Cluster)?;
             }
         }
-        if self.manifest.volumes
-            && let Some(volumes) = files::optional(path.join(VOLUMES).canonicalize())?
-        {
-            archive.add_some(&volumes, &data.join(VOLUMES), &restore::volume_names(&volumes)?)?;
-        }
+        self.volumes.write(&mut archive)?;
         Ok(archive.finish()?)
     }
+}
+
+/// Notes the volumes that cannot be saved among the manifest's gaps.
+fn plan_volumes(unpacked: &mut Unpacked, extras: Extras) -> anyhow::Result<volumes::Plan> {
+    let (mut plan, scratch) =
+        (volumes::Plan::of_host(&unpacked.manifest.data_dir)?, files::scratch()?);
+    let contents = Contents::open(unpacked, scratch.path());
+    let found = contents
+        .and_then(|contents| plan.add_nodes(&contents, &unpacked.manifest).map(|()| contents));
+    match found {
+        Ok(_) if extras.no_hooks => {}
+        Ok(contents) => plan.add_hooks(&contents)?,
+        Err(error) => plan.gaps.push(format!("the volumes of other nodes are unknown: {error:#}")),
+    }
+    unpacked.manifest.volumes_of_other_nodes = plan.of_other_nodes();
+    unpacked.manifest.inputs.gaps.append(&mut plan.gaps);
+    Ok(plan)
 }
 
 /// Stands in for the settings of a stopped cluster that only an earlier release has run.

@@ -14,6 +14,7 @@ pub const FORMAT: u32 = 1;
 pub const MANIFEST: &str = "backup.json";
 pub const SNAPSHOT: &str = "store.db";
 pub const DATA: &str = "data";
+pub const NODES: &str = "nodes";
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub struct Manifest {
@@ -34,6 +35,8 @@ pub struct Manifest {
     pub revision: i64,
     pub keys: i64,
     pub volumes: bool,
+    #[serde(default)]
+    pub volumes_of_other_nodes: usize,
     pub images: bool,
 }
 
@@ -57,7 +60,11 @@ impl Manifest {
 
 impl std::fmt::Display for Manifest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let volumes = if self.volumes { ", volumes" } else { "" };
+        let volumes = match (self.volumes, self.volumes_of_other_nodes) {
+            (false, _) => String::new(),
+            (true, 0) => ", volumes".to_owned(),
+            (true, others) => format!(", volumes ({others} of other nodes)"),
+        };
         let images = if self.images { ", images" } else { "" };
         let mark = if self.inputs.gaps.is_empty() { "" } else { crate::repository::INCOMPLETE };
         write!(f, "{} keys at revision {}{volumes}{images}{mark}", self.keys, self.revision)

@@ -4,15 +4,17 @@
 //! backup.json      the manifest, first
 //! store.db         a snapshot of the store
 //! data/            files as they lie in a restored data directory; images and volumes come last
+//! nodes/NODE/      the volumes of another node, which only that node ever unpacks
 //! ```
 //!
 //! Making, verifying and restoring all have this tree on disk, and run the one check of [`Unpacked`] on it.
 
-mod archive;
 mod command;
+pub mod contents;
 mod create;
 pub mod inputs;
 pub mod manifest;
+pub mod opened;
 mod references;
 mod series;
 pub mod snapshot;
@@ -21,6 +23,7 @@ mod trial;
 mod unpacked;
 
 pub use self::command::{Arguments, run};
+pub use self::contents::Contents;
 pub use self::source::Source;
 pub use self::trial::Fault;
 pub use self::unpacked::Unpacked;

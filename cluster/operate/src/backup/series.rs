@@ -9,19 +9,27 @@ use local::{files, output};
 
 use super::Unpacked;
 use super::create::Backup;
-use crate::repository::{Location, Repository, names};
+use crate::encryption::Recipients;
+use crate::repository::{Location, Repository, Sealing, names};
 
 /// Longest pause after a scheduled backup has failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
-pub fn save(repository: &Repository, backup: &Backup) -> anyhow::Result<()> {
+pub fn save(
+    repository: &Repository,
+    backup: &Backup,
+    recipients: Option<&Recipients>,
+) -> anyhow::Result<()> {
+    let sealing = recipients.map(|recipients| Sealing::new(recipients, &backup.secret()));
+    repository.keep_to(sealing.as_ref())?;
     repository.claim(&backup.owner, &|stream| {
         let scratch = files::scratch()?;
         Ok(Unpacked::read(stream, scratch.path(), None)?.open()?.0)
     })?;
     let (name, content) =
         (names::next(&repository.names()?, &output::stamp()), backup.manifest.to_string());
-    let index = repository.save(&name, &content, &|output| backup.write(output))?;
+    let index =
+        repository.save(&name, &content, sealing.as_ref(), &|output| backup.write(output))?;
     println!("saved {name} ({} added): {content}", output::size(index.added));
     Ok(())
 }
@@ -38,6 +46,7 @@ pub fn repeat(
     location: &Location,
     interval: Duration,
     keep: Option<NonZeroUsize>,
+    recipients: Option<&Recipients>,
     begin: &dyn Fn() -> anyhow::Result<Backup>,
 ) -> anyhow::Result<()> {
     location.open()?;
@@ -56,7 +65,7 @@ pub fn repeat(
             has_waited = true;
         }
         let (started, repository) = (Instant::now(), location.open()?);
-        save(&repository, &begin()?)?;
+        save(&repository, &begin()?, recipients)?;
         if let Err(error) = prune(&repository, keep) {
             tracing::error!("old backups stay: {error:#}");
         }

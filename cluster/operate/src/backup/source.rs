@@ -7,9 +7,11 @@ use std::sync::OnceLock;
 use anyhow::Context;
 use local::files;
 use tempfile::TempDir;
+use test_clusters::cluster::BackupChoice;
 
 use super::Unpacked;
 use super::manifest::Manifest;
+use crate::encryption::{self, Identities};
 use crate::repository::Location;
 
 pub const PIPE: &str = "-";
@@ -21,12 +23,36 @@ pub struct Source {
     backup: Option<PathBuf>,
     #[command(flatten)]
     location: Location,
+    /// Private keys of age that decrypt the backup
+    #[arg(long, value_name = "FILE")]
+    identity: Option<PathBuf>,
+    /// The private keys, read once because their file may be a pipe.
+    #[arg(skip)]
+    identities: OnceLock<Identities>,
     /// The content of a pipe, once [`Self::file`] has been asked for it.
     #[arg(skip)]
     spool: OnceLock<TempDir>,
 }
 
 impl Source {
+    /// A bucket has its endpoint and keys in the environment.
+    pub fn of_choice(choice: &BackupChoice) -> anyhow::Result<Self> {
+        let (location, backup) = match choice.is_repository {
+            true => (Location::at(Some(&choice.place))?, choice.name.as_ref().map(PathBuf::from)),
+            false => (Location::at(None)?, Some(choice.place.clone())),
+        };
+        let (identities, spool) = Default::default();
+        Ok(Self { backup, location, identity: choice.identity.clone(), identities, spool })
+    }
+
+    fn identities(&self) -> anyhow::Result<&Identities> {
+        if let Some(known) = self.identities.get() {
+            return Ok(known);
+        }
+        let read = Identities::read(self.identity.as_deref())?;
+        Ok(self.identities.get_or_init(|| read))
+    }
+
     fn name(&self) -> Option<&Path> {
         self.backup.as_deref().filter(|_| !self.location.is_given())
     }
@@ -36,6 +62,9 @@ impl Source {
         let Some(name) = self.name() else { return Ok(None) };
         if name != Path::new(PIPE) && (name.is_file() || name.is_dir()) {
             return Ok(Some(name.to_owned()));
+        }
+        if let Some(spool) = self.spool.get() {
+            return Ok(Some(spool.path().join(PIPE)));
         }
         let (mut stream, scratch) = (self.open(name)?, files::scratch()?);
         let file = self.spool.get_or_init(|| scratch).path().join(PIPE);
@@ -56,13 +85,27 @@ impl Source {
         })
     }
 
+    fn open_decrypted(&self, name: &Path) -> anyhow::Result<Box<dyn Read>> {
+        let (identities, mut stream, mut head) = (self.identities()?, self.open(name)?, Vec::new());
+        // What cannot be read, such as a directory, is no backup either.
+        let _ = stream.by_ref().take(encryption::MARK.len() as u64).read_to_end(&mut head);
+        let (is_encrypted, stream) =
+            (head == encryption::MARK, io::Cursor::new(head).chain(stream));
+        Ok(match is_encrypted {
+            true => Box::new(
+                identities.unwrap(stream).with_context(files::cannot("use the backup", name))?,
+            ),
+            false => Box::new(stream),
+        })
+    }
+
     /// Gives the tar stream to `consume`. It is verified once it has been read to its end.
     pub fn read<T>(
         &self,
         consume: impl FnOnce(&mut dyn Read) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         if let Some(file) = self.name() {
-            let mut stream = flate2::read::GzDecoder::new(self.open(file)?);
+            let mut stream = flate2::read::GzDecoder::new(self.open_decrypted(file)?);
             anyhow::ensure!(
                 stream.header().is_some(),
                 "{} is not a file of `coracle backup`; name a directory with --repository",
@@ -72,7 +115,15 @@ impl Source {
         }
         let repository = self.location.open()?;
         let name = repository.find(self.backup.as_ref().map(|name| name.display().to_string()))?;
-        consume(&mut repository.read(&name)?).context(format!("cannot use the backup {name}"))
+        let stream = repository.read(&name, self.identities()?);
+        stream
+            .and_then(|mut stream| consume(&mut stream))
+            .context(format!("cannot use the backup {name}"))
+    }
+
+    /// Reads the whole backup, and keeps all but its images and volumes in `root`.
+    pub fn unpack(&self, root: &Path) -> anyhow::Result<Unpacked> {
+        self.read(|stream| Unpacked::read(stream, root, None))
     }
 
     pub fn verify(&self) -> anyhow::Result<Manifest> {

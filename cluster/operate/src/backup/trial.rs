@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use store::{Embedded, KeyRange, PutRequest, RangeRequest, Store};
 
 /// Objects in one read, which bounds its memory.
-const PAGE: i64 = 100;
+pub(super) const PAGE: i64 = 100;
 
 /// A reason for which an undamaged backup does not start a cluster by itself.
 #[derive(Debug, thiserror::Error)]
@@ -73,7 +73,7 @@ impl Trial {
     }
 
     fn sort(&mut self, object: PutRequest) {
-        if object.value.starts_with(b"k8s:enc:kms:") {
+        if object.value.starts_with(super::contents::BEHIND_KMS) {
             self.behind_kms += 1;
         } else if object.value.starts_with(b"k8s:enc:") {
             self.encrypted.push(object);
@@ -103,8 +103,10 @@ impl Trial {
         }
         let _quiet = tracing::dispatcher::set_default(&tracing::Dispatch::none());
         apiserver::set_dialer(|_, _| Box::pin(async { Err(io::ErrorKind::NetworkDown.into()) }));
-        let mut keys = without_kms(keys).context("cannot use its encryption keys")?;
-        keys.etcd_prefix.clone_from(&self.prefix);
+        let scratch = files::scratch()?;
+        let copy = scratch.path().join(keys.file_name().unwrap_or_default());
+        let keys = write_without_kms(keys, &copy, &self.prefix);
+        let keys = keys.context("cannot use its encryption keys")?;
         wait::runtime()?.block_on(async {
             let store = Embedded::open(unlimited()).await?;
             let outcome = self.start(store.clone(), keys).await;
@@ -129,13 +131,17 @@ impl Trial {
 }
 
 /// The cluster's own store has accepted these objects, whatever its limits are.
-fn unlimited() -> store::Config {
+pub(super) fn unlimited() -> store::Config {
     let maintenance = store::maintenance::Settings { quota_bytes: -1, ..Default::default() };
     store::Config { max_request_bytes: usize::MAX, maintenance, ..Default::default() }
 }
 
-/// A plug-in runs on the cluster's host, if anywhere.
-fn without_kms(file: &Path) -> anyhow::Result<Encryption> {
+/// Copies an EncryptionConfiguration and reads the copy. A plug-in runs on the cluster's host, if anywhere.
+pub(super) fn write_without_kms(
+    file: &Path,
+    copy: &Path,
+    prefix: &str,
+) -> anyhow::Result<Encryption> {
     // The parser's error could quote a key.
     let parsed = findings::parse_yaml::<Value>(&base::textfile::read(file)?).ok();
     let mut document = parsed.context("the file is not YAML")?;
@@ -145,8 +151,8 @@ fn without_kms(file: &Path) -> anyhow::Result<Encryption> {
     for provider in providers.filter(|provider| provider.get("kms").is_some()) {
         *provider = json!({"identity": {}});
     }
-    let scratch = files::scratch()?;
-    let copy = scratch.path().join(file.file_name().unwrap_or_default());
-    std::fs::write(&copy, document.to_string())?;
-    Ok(Encryption::read(&copy)?)
+    std::fs::write(copy, document.to_string())?;
+    let mut keys = Encryption::read(copy)?;
+    prefix.clone_into(&mut keys.etcd_prefix);
+    Ok(keys)
 }

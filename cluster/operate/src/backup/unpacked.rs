@@ -9,13 +9,14 @@ use local::files;
 use settings::{Record, cluster_file};
 
 use super::inputs::mode_of_copy;
-use super::manifest::{DATA, Manifest, SNAPSHOT};
+use super::manifest::{DATA, Manifest, NODES, SNAPSHOT};
 use super::trial::{Fault, Trial};
 use crate::repository::Owner;
 
 const AUTHORITY: &str = "pki/ca.crt";
+pub(super) const TOKEN_KEY: &str = "pki/sa.key";
 /// A start would make new ones, which no kubeconfig and no token fits.
-const IRREPLACEABLE: [&str; 2] = [AUTHORITY, "pki/sa.key"];
+const IRREPLACEABLE: [&str; 2] = [AUTHORITY, TOKEN_KEY];
 
 pub struct Unpacked {
     pub manifest: Manifest,
@@ -55,6 +56,7 @@ impl Unpacked {
             let path = entry.path()?.into_owned();
             let is_in = |name| path.starts_with(Path::new(DATA).join(name));
             let place = match volumes {
+                _ if path.starts_with(NODES) => continue,
                 None if is_in(VOLUMES) || is_in(IMAGES) => continue,
                 Some(volumes) if is_in(VOLUMES) => volumes,
                 _ => root,
@@ -73,10 +75,21 @@ impl Unpacked {
         Self::new(manifest, root)
     }
 
+    /// The prefix that the store has instead of `/registry`.
+    pub(super) fn etcd_prefix(&self) -> anyhow::Result<String> {
+        let prefix = self.record.external_etcd()?.map(|etcd| etcd.etcd_prefix);
+        Ok(prefix.unwrap_or_else(|| super::contents::REGISTRY.to_owned()))
+    }
+
+    /// The place of the keys for encrypted objects, which may not exist.
+    pub(super) fn encryption_config(&self) -> PathBuf {
+        let named = self.record.encryption_config().filter(|file| file.starts_with(&self.data));
+        named.map_or_else(|| Entry::Pki.at(&self.data).join("encryption.yaml"), Path::to_owned)
+    }
+
     /// Opens the store, and tells whose it is.
     pub(super) fn open(&self) -> anyhow::Result<(Owner, Trial)> {
-        let prefix = self.record.external_etcd()?.map(|etcd| etcd.etcd_prefix);
-        let trial = Trial::read(&self.snapshot, prefix.as_deref().unwrap_or("/registry"))?;
+        let trial = Trial::read(&self.snapshot, &self.etcd_prefix()?)?;
         let uid = trial.uid.clone().or_else(|| data_dir::identity(&self.data));
         Ok((Owner { uid, authority: files::sha256_of_file(&self.data.join(AUTHORITY))? }, trial))
     }
@@ -90,8 +103,7 @@ impl Unpacked {
             ensure!(self.data.join(name).exists(), Fault::Missing(name.display().to_string()));
         }
         let (owner, trial) = self.open()?;
-        let named = self.record.encryption_config().filter(|file| file.starts_with(&self.data));
-        trial.decrypt(named.unwrap_or(&Entry::Pki.at(&self.data).join("encryption.yaml")))?;
+        trial.decrypt(&self.encryption_config())?;
         Ok(owner)
     }
 

@@ -14,7 +14,7 @@ pub mod bundle;
 mod disk;
 mod log_source;
 pub mod logs;
-mod objects;
+pub(crate) mod objects;
 mod pods;
 mod problem;
 mod redaction;

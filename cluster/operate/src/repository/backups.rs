@@ -6,14 +6,14 @@ use std::num::NonZeroUsize;
 use std::time::Instant;
 
 use anyhow::{Context, ensure};
-use flate2::Compression;
-use flate2::read::{GzDecoder, GzEncoder};
-use local::{files, wait};
+use local::wait;
 use serde::{Deserialize, Serialize};
 
-use super::chunker::{Chunker, MAX_CHUNK_BYTES};
+use super::chunker::Chunker;
+use super::chunks::{Reading, Sealing, Writing};
 use super::lock::{BACKUP, PRUNE};
 use super::storage::Storage;
+use crate::encryption::Identities;
 
 const BACKUPS: &str = "backups";
 const CHUNKS: &str = "chunks";
@@ -33,6 +33,15 @@ pub struct Index {
     /// Bytes by which it made the repository grow.
     pub added: u64,
     chunks: Vec<String>,
+    /// The key of the chunks' names, encrypted. Only an encrypted backup has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
+}
+
+impl Index {
+    pub fn is_encrypted(&self) -> bool {
+        self.key.is_some()
+    }
 }
 
 impl Repository {
@@ -60,7 +69,7 @@ impl Repository {
         })
     }
 
-    fn chunks(&self) -> anyhow::Result<BTreeSet<String>> {
+    pub(super) fn chunks(&self) -> anyhow::Result<BTreeSet<String>> {
         Ok(self.0.list(CHUNKS)?.into_iter().filter(|name| is_digest(name)).collect())
     }
 
@@ -69,21 +78,23 @@ impl Repository {
         &self,
         name: &str,
         content: &str,
+        sealing: Option<&Sealing<'_>>,
         write: &dyn Fn(&mut dyn Write) -> anyhow::Result<()>,
     ) -> anyhow::Result<Index> {
         let _lock = BACKUP.announce(&*self.0)?;
         let mut is_free = || Ok(!PRUNE.is_under_way(&*self.0)?);
         wait::until("the pruning of the repository", PRUNE.lifetime, &mut is_free)?;
         let (known, mut seen) = (self.chunks()?, BTreeSet::new());
-        let mut index = Index { content: content.to_owned(), ..Index::default() };
+        let (writing, key) = (Writing(sealing), sealing.map(Sealing::wrapped_key).transpose()?);
+        let mut index = Index { content: content.to_owned(), key, ..Index::default() };
         let mut store = |chunk: &[u8]| {
-            let digest = files::sha256(chunk);
+            let digest = writing.name(chunk);
             // A chunk that has rotted would spoil this backup too.
-            let is_stored =
-                || known.contains(&digest) && (!self.0.can_rot() || self.chunk(&digest).is_ok());
+            let is_intact =
+                || self.0.get(CHUNKS, &digest).is_ok_and(|it| writing.is_intact(&digest, &it));
+            let is_stored = || known.contains(&digest) && (!self.0.can_rot() || is_intact());
             if seen.insert(digest.clone()) && !is_stored() {
-                let mut packed = Vec::new();
-                GzEncoder::new(chunk, Compression::fast()).read_to_end(&mut packed)?;
+                let packed = writing.pack(&digest, chunk)?;
                 index.added += packed.len() as u64;
                 self.0.put(CHUNKS, &digest, packed)?;
             }
@@ -105,21 +116,21 @@ impl Repository {
         Ok(index)
     }
 
-    pub fn read(&self, name: &str) -> anyhow::Result<impl Read> {
-        let Index { chunks, size, .. } = self.index(name)?;
-        let chunks = chunks.into_iter();
-        Ok(Reader { repository: self, chunks, current: Cursor::default(), read: 0, size })
+    pub fn read<'a>(
+        &'a self,
+        name: &str,
+        identities: &'a Identities,
+    ) -> anyhow::Result<impl Read + use<'a>> {
+        let Index { chunks, size, key, .. } = self.index(name)?;
+        let (chunks, reading) = (chunks.into_iter(), Reading::new(key.as_deref(), identities)?);
+        Ok(Reader { repository: self, reading, chunks, current: Cursor::default(), read: 0, size })
     }
 
-    fn chunk(&self, digest: &str) -> anyhow::Result<Vec<u8>> {
+    fn chunk(&self, digest: &str, reading: &Reading<'_>) -> anyhow::Result<Vec<u8>> {
         ensure!(is_digest(digest), "its list of chunks is damaged");
-        let (packed, mut chunk) = (self.0.get(CHUNKS, digest)?, Vec::new());
-        let read = GzDecoder::new(&packed[..]).take(MAX_CHUNK_BYTES as u64).read_to_end(&mut chunk);
-        ensure!(
-            read.is_ok() && files::sha256(&chunk) == digest,
-            "{CHUNKS}/{digest} is damaged; delete it, so that new backups do not use it"
-        );
-        Ok(chunk)
+        reading.unpack(digest, &self.0.get(CHUNKS, digest)?).with_context(|| {
+            format!("{CHUNKS}/{digest} is damaged; delete it, so that new backups do not use it")
+        })
     }
 
     /// Removes all but the latest backups and returns their names. Their chunks stay until the next time if
@@ -167,6 +178,7 @@ fn is_digest(name: &str) -> bool {
 
 struct Reader<'a> {
     repository: &'a Repository,
+    reading: Reading<'a>,
     chunks: std::vec::IntoIter<String>,
     current: Cursor<Vec<u8>>,
     read: u64,
@@ -177,7 +189,9 @@ impl Read for Reader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.current.position() == self.current.get_ref().len() as u64 {
             let chunk = match self.chunks.next() {
-                Some(digest) => self.repository.chunk(&digest).map_err(io::Error::other)?,
+                Some(digest) => {
+                    self.repository.chunk(&digest, &self.reading).map_err(io::Error::other)?
+                }
                 None if self.read == self.size => return Ok(0),
                 None => return Err(io::Error::other("its list of chunks is damaged")),
             };

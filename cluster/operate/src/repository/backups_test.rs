@@ -8,7 +8,9 @@ use local::files;
 
 use super::lock::BACKUP;
 use super::storage::Directory;
-use super::{Owner, Repository, names};
+use super::{Owner, Repository, Sealing, names};
+use crate::encryption::Identities;
+use crate::encryption::tests::pair;
 
 const FIRST: &str = "20270301-120000-000";
 const SECOND: &str = "20270301-180000-500";
@@ -19,12 +21,16 @@ fn repository() -> Result<(Repository, tempfile::TempDir)> {
 }
 
 fn save(repository: &Repository, name: &str, bytes: &[u8]) -> Result<u64> {
-    Ok(repository.save(name, "", &|output| Ok(output.write_all(bytes)?))?.added)
+    Ok(repository.save(name, "", None, &|output| Ok(output.write_all(bytes)?))?.added)
 }
 
 fn read(repository: &Repository, name: &str) -> Result<Vec<u8>> {
+    decrypt(repository, name, &Identities::default())
+}
+
+fn decrypt(repository: &Repository, name: &str, identities: &Identities) -> Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    repository.read(name)?.read_to_end(&mut bytes)?;
+    repository.read(name, identities)?.read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
@@ -115,5 +121,36 @@ fn a_repository_with_backups_goes_only_to_the_cluster_of_its_oldest_and_latest()
     assert_eq!(["a", "b"].map(takes), [false, false]);
     save(&repository, SECOND, b"a")?;
     assert_eq!(["b", "a", "b", "a"].map(takes), [false, true, false, true]);
+    Ok(())
+}
+
+#[test]
+fn encrypted_backups_share_and_repair_chunks_only_for_the_same_keys() -> Result<()> {
+    let ((repository, _directory), (public, private), (other, others)) =
+        (repository()?, pair(), pair());
+    let save = |name, recipients, secret: &str| {
+        let sealing = Sealing::new(recipients, secret.as_bytes());
+        let saved =
+            repository.save(name, "", Some(&sealing), &|output| Ok(output.write_all(b"one")?));
+        saved.map(|index| index.added)
+    };
+    assert!(save(FIRST, &public, "a")? > 0 && save(SECOND, &public, "a")? == 0);
+    let name = repository.0.list("chunks")?.remove(0);
+    assert_ne!(name, files::sha256(b"one"));
+    let mut stored = repository.0.get("chunks", &name)?;
+    assert!(stored.starts_with(b"age-encryption.org/v1"));
+    stored[200] ^= 1;
+    repository.0.put("chunks", &name, stored)?;
+    assert!(
+        decrypt(&repository, FIRST, &private).is_err_and(|error| error.to_string().contains(&name))
+    );
+    assert!(save(SECOND, &public, "a")? > 0);
+    assert_eq!(decrypt(&repository, FIRST, &private)?, b"one");
+
+    assert!(save(SECOND, &public, "b")? > 0 && save(SECOND, &other, "a")? > 0);
+    assert!(decrypt(&repository, SECOND, &private).is_err() && read(&repository, SECOND).is_err());
+    assert_eq!(repository.prune(NonZeroUsize::MIN)?, [FIRST]);
+    assert_eq!(repository.0.list("chunks")?.len(), 1);
+    assert_eq!(decrypt(&repository, SECOND, &others)?, b"one");
     Ok(())
 }

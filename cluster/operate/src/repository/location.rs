@@ -1,6 +1,9 @@
 //! The flags that name a repository.
 
+use std::path::Path;
+
 use anyhow::{Context, bail};
+use clap::{Args, FromArgMatches};
 
 use super::storage::Directory;
 use super::{Repository, s3};
@@ -16,6 +19,13 @@ pub struct Location {
 }
 
 impl Location {
+    /// As `--repository` without other flags.
+    pub fn at(place: Option<&Path>) -> anyhow::Result<Self> {
+        let flags = Self::augment_args(clap::Command::new("").no_binary_name(true));
+        let words = place.map(|place| format!("--repository={}", place.display()));
+        Ok(Self::from_arg_matches(&flags.try_get_matches_from(words)?)?)
+    }
+
     pub fn is_given(&self) -> bool {
         self.repository.is_some()
     }

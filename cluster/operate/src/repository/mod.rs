@@ -1,9 +1,10 @@
 //! Incremental backups in a directory or a bucket.
 //!
 //! ```text
-//! chunks/<sha256>         a gzipped piece of a backup's stream, shared by all backups that have it
+//! chunks/<hash>           a piece of a backup's stream, shared by all backups that have it
 //! backups/<time>.json     the list of a backup's chunks, written last
 //! cluster/identity.json   the cluster whose backups these are
+//! cluster/encrypted       present if all backups are encrypted, and missing if none is
 //! locks/                  one entry for each backup or pruning in progress
 //! ```
 //!
@@ -13,6 +14,7 @@ mod backups;
 #[cfg(test)]
 mod backups_test;
 mod chunker;
+mod chunks;
 mod location;
 mod lock;
 pub mod names;
@@ -21,5 +23,6 @@ mod s3;
 mod storage;
 
 pub use self::backups::{INCOMPLETE, Repository};
+pub use self::chunks::Sealing;
 pub use self::location::Location;
 pub use self::owner::Owner;

@@ -14,7 +14,7 @@ use settings::kinds::Kind;
 
 use super::relocate::Relocation;
 use super::staging::{Staging, replace_store};
-use super::target;
+use super::{lost_volumes, target};
 use crate::backup::manifest::Manifest;
 use crate::backup::{Fault, Source, Unpacked, inputs};
 use crate::cluster::Cluster;
@@ -34,9 +34,25 @@ pub struct Arguments {
     /// Restore a backup that lacks files or keys
     #[arg(long)]
     allow_incomplete: bool,
+    /// Give the nodes of the running cluster the volumes that they have lost; volumes with files stay
+    #[arg(long, conflicts_with = "force")]
+    volumes: bool,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    if !arguments.volumes {
+        return restore_whole(arguments);
+    }
+    let path = &arguments.choice.existing(Intent::Use)?.data_dir;
+    ensure!(!data_dir::is_agent(path), "this is an agent; run the command on one of the servers");
+    let running = crate::backup::snapshot::wait_for_start(path)?;
+    ensure!(running.is_some(), "the cluster of {} does not run; start it first", path.display());
+    // The backup is read twice.
+    arguments.source.file()?;
+    lost_volumes::restore_all(&arguments.source, path)
+}
+
+fn restore_whole(arguments: &Arguments) -> anyhow::Result<()> {
     let local = match (&arguments.choice.cluster, arguments.force) {
         // The name may be that of a cluster which is gone.
         (Some(name), _) => Places::of_user()?.named(name),
@@ -156,6 +172,12 @@ fn restore_backup(
     staging.commit()?;
     cluster.adopt(&record, manifest)?;
     println!("restored {manifest}");
+    if manifest.volumes_of_other_nodes > 0 {
+        eprintln!(
+            "note: other nodes keep their volumes as they are; once the cluster runs, `coracle restore --volumes` \
+             with this backup brings back those that they have lost"
+        );
+    }
     inputs::note_omissions(&record);
     for (copy, place) in &manifest.inputs.of_host {
         let copy = path.join(copy);

@@ -1,6 +1,7 @@
 //! `coracle restore`: a backup is unpacked and checked beside the data, and only then takes its place.
 
 mod command;
+mod lost_volumes;
 mod relocate;
 mod staging;
 mod target;

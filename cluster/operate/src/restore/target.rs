@@ -10,6 +10,9 @@ use local::files;
 
 use super::staging::{REPLACED, STAGING};
 
+/// The directory of released volumes, among the others.
+const BIN: &str = ".bin";
+
 /// True if the directory has a cluster. Refuses one that is in use or has other files.
 pub fn is_occupied(path: &Path) -> anyhow::Result<bool> {
     let shown = path.display();
@@ -38,11 +41,12 @@ pub fn volume_disk(data_dir: &Path) -> Option<PathBuf> {
     (path.is_symlink() || is_mounted(&path)).then(|| path.canonicalize().ok())?
 }
 
-/// The entries of a directory of volumes, without those of a restore and of the file system.
+/// The entries of a directory of volumes, without the bin and those of a restore and of the file system.
 pub fn volume_names(directory: &Path) -> anyhow::Result<Vec<String>> {
     let mut names = files::names(directory)?;
     names.retain(|name| {
-        name != STAGING && name != Entry::LostAndFound.name() && !name.starts_with(REPLACED)
+        ![STAGING, BIN, Entry::LostAndFound.name()].contains(&&**name)
+            && !name.starts_with(REPLACED)
     });
     Ok(names)
 }

@@ -65,6 +65,7 @@ impl Backups {
         let keep = format!("--keep={}", flags.backup_keep.map_or(USUAL_KEEP, usize::from));
         let mut command = process::coracle(&process::own_binary(), &["backup", &keep]);
         command.arg("--repository").arg(&self.repository).arg("--data-dir").arg(&self.data_dir);
+        command.args(flags.backup_recipient.iter().map(|key| format!("--recipient={key}")));
         command.env_remove(CLUSTER_VARIABLE).env_remove(DATA_DIR_VARIABLE);
         for (name, value) in [
             ("AWS_ENDPOINT_URL", flags.backup_s3_endpoint.as_ref()),

@@ -42,6 +42,8 @@ pub struct Setup {
     pub parts: PartOptions,
     /// Number of nodes at the level `cluster`.
     pub nodes: u32,
+    /// True if the Nodes of real hosts become hollow nodes.
+    pub adopts_nodes: bool,
     /// For the files of hollow nodes. The caller removes it.
     pub directory: PathBuf,
     /// PEM of the authority of the API server's certificate, for `kube-root-ca.crt`.
@@ -68,6 +70,7 @@ impl Setup {
             clock,
             faults,
             nodes: 1,
+            adopts_nodes: false,
             directory,
             root_ca: None,
             signer: None,

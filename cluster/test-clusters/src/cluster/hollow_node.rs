@@ -70,6 +70,24 @@ impl HollowNode {
             return None;
         }
         let range = text(node, "spec.podCIDR").split_once('/')?.0.parse().ok()?;
+        Self::with_range(node, range)
+    }
+
+    /// A node for each Node of a backup. Those whose range is smaller, or missing, get a free one.
+    pub fn adopt(nodes: &[Value]) -> Vec<(Self, NodeState)> {
+        let mut free = Self::free(nodes);
+        let adopt = |node| {
+            let own = text(node, "spec.podCIDR").split_once('/');
+            let own =
+                own.filter(|(_, bits)| bits.parse().is_ok_and(|bits: u8| bits <= RANGE_PREFIX));
+            let own = own.and_then(|(range, _)| range.parse().ok());
+            Self::with_range(node, own.or_else(|| Some(free.next()?.range))?)
+        };
+        nodes.iter().filter_map(adopt).collect()
+    }
+
+    /// `None` for a Node without a capacity, which no kubelet has written.
+    fn with_range(node: &Value, range: Ipv4Addr) -> Option<(Self, NodeState)> {
         let capacity = Capacity {
             milli_cpu: amount(text(node, "status.capacity.cpu"), Quantity::milli_value)?,
             memory_bytes: amount(text(node, "status.capacity.memory"), Quantity::value)?,
@@ -124,6 +142,18 @@ mod tests {
         let taken = [json!({"metadata": {"name": "node-2"}, "spec": {"podCIDR": "10.128.0.0/24"}})];
         let free = HollowNode::free(&taken).map(|node| format!("{} {}", node.name, node.range));
         assert_eq!(Vec::from_iter(free.take(2)), ["node-1 10.128.1.0", "node-3 10.128.2.0"]);
+    }
+
+    #[test]
+    fn real_nodes_are_adopted_with_any_range() {
+        let status = json!({"capacity": {"cpu": "2", "memory": "1Gi"}});
+        let nodes = ["10.244.3.0/24", "10.244.4.64/26", "fd00::/64", ""]
+            .map(|range| json!({"spec": {"podCIDR": range}, "status": status}));
+        let ranges = HollowNode::adopt(&nodes).into_iter().map(|(node, _)| node.range.to_string());
+        assert_eq!(
+            Vec::from_iter(ranges),
+            ["10.244.3.0", "10.128.0.0", "10.128.1.0", "10.128.2.0"]
+        );
     }
 
     #[test]

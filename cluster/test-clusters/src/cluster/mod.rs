@@ -2,6 +2,7 @@
 //!
 //! [`Controls`] and [`Components`](components::Components) fit any API server. Nothing here needs Linux.
 
+mod backup;
 mod components;
 mod controller;
 mod controls;
@@ -12,6 +13,7 @@ mod kustomize;
 mod log;
 mod nodes;
 mod options;
+mod outbound;
 mod plan;
 mod readiness;
 mod run;
@@ -21,6 +23,7 @@ mod webhooks;
 
 pub use settings::test_cluster::Level;
 
+pub use self::backup::{BackupChoice, OpenBackup, OpenedBackup};
 pub use self::controls::{Controls, Running, Setup};
 pub use self::options::TestClusterOptions;
 pub(crate) use self::plan::CONTROLLER;

@@ -40,6 +40,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Nodes {
     pub rules: Rules,
     parts: PartOptions,
+    adopts: bool,
     directory: PathBuf,
     clock: Clock,
     supervisor: Supervisor,
@@ -99,6 +100,7 @@ impl Nodes {
         Self {
             rules: Rules::default(),
             parts: setup.parts.clone(),
+            adopts: setup.adopts_nodes,
             directory: setup.directory.join("nodes"),
             clock: setup.clock.clone(),
             supervisor: supervisor.clone(),
@@ -114,7 +116,10 @@ impl Nodes {
     pub async fn start(&self) -> anyhow::Result<()> {
         let mut state = self.state.lock().await;
         let objects = self.objects().await?;
-        let mut nodes: Vec<_> = objects.iter().filter_map(HollowNode::of_object).collect();
+        let mut nodes: Vec<_> = match self.adopts {
+            true => HollowNode::adopt(&objects),
+            false => objects.iter().filter_map(HollowNode::of_object).collect(),
+        };
         if let Some(count) = state.first_count.take() {
             if !self.parts.no_local_volumes {
                 controller_manager::install_hollow_class(&self.admin).await?;
@@ -129,6 +134,7 @@ impl Nodes {
             }
         }
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        super::outbound::allow(listener.local_addr()?);
         let (port, stage) = (listener.local_addr()?.port(), self.supervisor.stage());
         let (tls, served) = (self.tls.server.clone(), self.served.clone());
         stage.vital("kubelet-listener", |stop| KubeletServer::serve(listener, tls, served, stop));

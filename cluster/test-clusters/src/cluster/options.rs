@@ -13,9 +13,15 @@ pub struct TestClusterOptions {
     /// Rules for pods and faults, as `coracle test rules set` takes them
     #[arg(long, value_name = "FILE")]
     pub rules: Option<PathBuf>,
-    /// Start from a state that `coracle test save` has written
+    /// Start from a state that `coracle test save` has written, or from a backup's file or repository
     #[arg(long, value_name = "FILE")]
     pub from: Option<PathBuf>,
+    /// Name of the backup in the repository of --from [default: the latest]
+    #[arg(long, value_name = "NAME", requires = "from")]
+    pub from_backup: Option<String>,
+    /// Private keys of age that decrypt the backup of --from
+    #[arg(long, value_name = "FILE", requires = "from")]
+    pub identity: Option<PathBuf>,
     /// Start the cluster's clock at this distance from real time, such as -24h
     #[arg(long, value_name = "DURATION", allow_hyphen_values = true, value_parser = crate::clock::parse_start)]
     pub clock_start: Option<jiff::SignedDuration>,

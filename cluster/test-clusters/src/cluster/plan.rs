@@ -13,6 +13,7 @@ use settings::Record;
 use settings::manifests::Manifest;
 use settings::test_cluster::TestSettings;
 
+use super::backup::{Backup, BackupChoice, OpenBackup};
 use super::{TestClusterOptions, kustomize};
 use crate::state::State;
 
@@ -27,6 +28,7 @@ pub struct Plan {
     pub manifests: Vec<Manifest>,
     pub rules: Option<Value>,
     pub state: Option<State>,
+    pub backup: Option<Backup>,
     /// Set if the caller runs the controller.
     pub webhook_port: Option<u16>,
     /// True if the manifests have all of the controller's rights.
@@ -34,8 +36,12 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub fn read(options: &TestClusterOptions, record: &Record) -> anyhow::Result<Self> {
-        let settings = TestSettings::of(record)?;
+    pub fn read(
+        options: &TestClusterOptions,
+        record: &Record,
+        open: OpenBackup,
+    ) -> anyhow::Result<Self> {
+        let mut settings = TestSettings::of(record)?;
         settings.api.version.for_tests()?.into_iter().for_each(Minor::emulate);
         anyhow::ensure!(
             options.rules.as_deref() != Some(Path::new("-")),
@@ -52,12 +58,17 @@ impl Plan {
         );
         add_namespaces(&mut all);
         let rules = options.rules.as_deref().map(crate::rules::read).transpose();
-        let state = options.from.as_deref().map(State::read).transpose();
+        let rules = rules.map_err(|error| refused("--rules", error))?;
+        let choice = BackupChoice::of(options, settings.level)?;
+        let state =
+            options.from.as_deref().filter(|_| choice.is_none()).map(State::read).transpose();
+        let backup = choice.map(|choice| Backup::open(&choice, open, &mut settings)).transpose();
         Ok(Self {
             options: options.clone(),
             settings,
             manifests: all,
-            rules: rules.map_err(|error| refused("--rules", error))?,
+            rules,
+            backup: backup.map_err(|error| refused("--from", error))?,
             state: state.map_err(|error| refused("--from", error))?,
             webhook_port: None,
             is_restricted: options.controller_account.is_some(),
@@ -100,11 +111,13 @@ impl Plan {
     }
 
     /// The clock's distance from real time. Objects of a state that was saved after an advance must not lie in
-    /// the future.
+    /// the future. A backup goes on from its own time, or all that has expired since would be deleted.
     pub fn clock_start(&self) -> SignedDuration {
         let ahead = |state: &State| state.saved_at.saturating_sub(Timestamp::now().as_second());
         let ahead = self.state.as_ref().map_or(0, ahead).max(0);
-        self.options.clock_start.unwrap_or(SignedDuration::from_secs(ahead))
+        let of_backup = |backup: &Backup| backup.opened.created - Timestamp::now().as_second();
+        let seconds = self.backup.as_ref().map_or(ahead, of_backup);
+        self.options.clock_start.unwrap_or(SignedDuration::from_secs(seconds))
     }
 }
 

@@ -16,7 +16,7 @@ use super::controller::{Controller, End};
 use super::log::{ClusterLog, Echo};
 use super::plan::Plan;
 use super::start::TestCluster;
-use super::{Setup, TestClusterOptions};
+use super::{OpenBackup, Setup, TestClusterOptions};
 use crate::faults::{Fault, Faults};
 use crate::janitor::Scratch;
 use crate::report::{Downtime, output_file};
@@ -54,10 +54,10 @@ pub struct RunArguments {
 }
 
 /// Starts the logging itself, because standard error is the command's.
-pub fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
+pub fn run(arguments: &RunArguments, open: OpenBackup) -> anyhow::Result<ExitCode> {
     let record = arguments.cluster.given.clone().resolve()?.record;
     let log = ClusterLog::start(arguments.cluster_log.as_deref(), &record.values.part()?)?;
-    arguments.run(&record).map(ExitCode::from).inspect_err(|error| {
+    arguments.run(&record, open).map(ExitCode::from).inspect_err(|error| {
         if !error.is::<Usage>() {
             log.show();
         }
@@ -65,10 +65,10 @@ pub fn run(arguments: &RunArguments) -> anyhow::Result<ExitCode> {
 }
 
 impl RunArguments {
-    fn run(&self, record: &Record) -> anyhow::Result<u8> {
+    fn run(&self, record: &Record, open: OpenBackup) -> anyhow::Result<u8> {
         let (trial, mut options) = (Trial::of_process()?, self.cluster.clone());
         options.rules.take_if(|_| trial.is_some());
-        let mut plan = Plan::read(&options, record)?;
+        let mut plan = Plan::read(&options, record, open)?;
         plan.webhook_port = self.controller.is_some().then_some(self.webhook_port);
         if let Some(trial) = trial {
             plan.rules = Some(trial.order.rules.clone());

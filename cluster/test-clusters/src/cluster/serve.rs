@@ -11,16 +11,16 @@ use run::host::{parent, runtime};
 use serde_json::json;
 use tokio::sync::oneshot;
 
-use super::TestClusterOptions;
 use super::plan::Plan;
 use super::start::TestCluster;
+use super::{OpenBackup, TestClusterOptions};
 use crate::janitor::Scratch;
 
-pub fn serve(options: &TestClusterOptions) -> anyhow::Result<()> {
+pub fn serve(options: &TestClusterOptions, open: OpenBackup) -> anyhow::Result<()> {
     parent::end_with_parent()?;
     let record = options.given.clone().resolve()?.record;
     run::logging::start(&record.values.part()?);
-    let plan = Plan::read(options, &record)?;
+    let plan = Plan::read(options, &record, open)?;
     let scratch = Scratch::create()?;
     runtime::serve_small(async {
         let mut signals = Signals::install()?.with_hangup()?;

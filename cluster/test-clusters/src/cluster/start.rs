@@ -27,7 +27,7 @@ use tokio::net::TcpListener;
 use super::credentials::Credentials;
 use super::plan::{CONTROLLER, Plan};
 use super::webhooks::Webhooks;
-use super::{Controls, Running, Setup};
+use super::{Controls, OpenedBackup, Running, Setup, outbound};
 use crate::faults::Faults;
 
 const ADMINISTRATOR: (&str, &[&str]) = ("kubernetes-admin", &["system:masters"]);
@@ -57,6 +57,7 @@ impl Plan {
         let mut setup =
             Setup::new(self.settings.level, self.settings.parts.clone(), directory.to_owned());
         setup.nodes = self.settings.nodes.unwrap_or(setup.nodes);
+        setup.adopts_nodes = self.backup.is_some();
         setup.rules.clone_from(&self.rules);
         setup.clock = Clock::adjustable(self.clock_start());
         setup.faults = Faults::new(self.controller().user, None);
@@ -90,12 +91,16 @@ impl TestCluster {
 
         let supervisor = Supervisor::default();
         let given = plan.settings.service_ranges.service_cluster_ip_range;
+        let backup = plan.backup.as_ref().map(|backup| &backup.opened);
         let ranges = given.or_else(|| plan.state.as_ref()?.service_ranges());
+        let ranges = ranges.or_else(|| backup?.service_ranges);
         let (store, ranges) = (open_store(plan).await?, ranges.unwrap_or(SERVICE_RANGE.parse()?));
         let mut config = apiserver::Config::new(store, ranges, listener.local_addr()?);
-        // Only encryption reads the prefix, and there is none.
+        // Only encryption reads the prefix, and these settings have none.
         config.access = plan.settings.api.access.open("")?;
+        config.access.encryption = backup.map(OpenedBackup::encryption).transpose()?.flatten();
         config.webhook_route = webhooks.as_ref().map(|webhooks| webhooks.address);
+        config.webhook_route.into_iter().for_each(outbound::allow);
         configure(&mut config, &mut setup, &credentials)?;
         setup.faults.check_later();
         let controls = Controls::prepare(setup, &mut config)?;
@@ -130,13 +135,17 @@ impl TestCluster {
 }
 
 async fn open_store(plan: &Plan) -> anyhow::Result<Arc<dyn Store>> {
-    let config = store::Config {
-        data_dir: None,
+    let mut config = store::Config {
+        data_dir: plan.backup.as_ref().map(|backup| backup.opened.store.clone()),
         memory_budget: plan.settings.api.budget.get(),
         max_request_bytes: MAX_STORE_REQUEST_BYTES,
         cluster: store::Cluster { election_timeout: ELECTION_TIMEOUT, ..store::Cluster::default() },
         ..store::Config::default()
     };
+    if plan.backup.is_some() {
+        // Its cluster may have had a higher one.
+        config.maintenance.quota_bytes = -1;
+    }
     let store: Arc<dyn Store> = Embedded::open(config).await.context("cannot open the store")?;
     if let Some(state) = &plan.state {
         state.load(&*store).await?;

@@ -1,10 +1,11 @@
-# Any filter exercises the two pipes.
-program age 'if [ "$1" = --decrypt ]; then base64 -d "$4"; else base64; fi'
-export RECIPIENT=operator
+needs age age-keygen
 coracle up -d --runtime hollow
 kubectl create configmap kept
-before restore 'coracle rm --force'
-run 'age --recipient'
+before 'coracle restore' 'coracle rm --force'
+run 'age-keygen'
 coracle start
 as_admin
 kubectl get configmap kept
+coracle backup cluster.tar.gz --volumes
+run 'restore cluster.tar.gz --volumes'
+printed 'no bound local volume'

@@ -1,0 +1,148 @@
+//! The volumes of a backup that is being made, and their reading.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow};
+use kubelet_lite::volume::transfer::{self, Archive, Content, Owner, VOLUME};
+use local::data_dir::{self, VOLUMES};
+use local::files;
+use local::nodes::Roster;
+
+use super::hook::{self, Group};
+use super::{Provisioned, Streams, thaw};
+use crate::backup::Contents;
+use crate::backup::manifest::{DATA, Manifest, NODES};
+
+const STOPPED: &str = "the cluster does not run";
+
+#[derive(Default)]
+pub struct Plan {
+    /// This host's directory of volumes.
+    parent: Option<PathBuf>,
+    /// All that is saved, by the name of its directory.
+    sources: BTreeMap<String, Source>,
+    groups: Vec<Group>,
+    /// `None` if the cluster does not run.
+    streams: Option<Arc<Streams>>,
+    /// Volumes that cannot be saved, each with the reason.
+    pub gaps: Vec<String>,
+}
+
+enum Source {
+    /// With its claim. The user's own files beside the volumes have none.
+    Here(Option<String>),
+    Node(Provisioned),
+}
+
+impl Source {
+    fn claim(&self) -> Option<&str> {
+        match self {
+            Self::Here(claim) => claim.as_deref(),
+            Self::Node(volume) => Some(&volume.claim),
+        }
+    }
+}
+
+impl Plan {
+    /// The volumes of this host alone.
+    pub fn of_host(data_dir: &Path) -> anyhow::Result<Self> {
+        let parent = files::optional(data_dir.join(VOLUMES).canonicalize())?;
+        let names = parent.as_deref().map(crate::restore::volume_names).transpose()?;
+        let sources = names.into_iter().flatten().map(|name| (name, Source::Here(None))).collect();
+        let streams = data_dir::running(data_dir).map(|_| Streams::of_server(data_dir));
+        Ok(Self { parent, sources, streams: streams.transpose()?.map(Arc::new), ..Self::default() })
+    }
+
+    /// Adds the other volumes that the snapshot knows, and asks their nodes for them.
+    pub fn add_nodes(&mut self, contents: &Contents, manifest: &Manifest) -> anyhow::Result<()> {
+        let mut own_nodes = Roster::read(&manifest.data_dir)?.names();
+        own_nodes.push(manifest.node.clone());
+        // A node that is away costs one timeout.
+        let mut failed = BTreeMap::<String, String>::new();
+        let all = contents.find("persistentvolumes", &|_| true)?;
+        for volume in all.iter().filter_map(|(_, volume)| Provisioned::of(volume)) {
+            if let Some(source) = self.sources.get_mut(&volume.directory) {
+                *source = Source::Here(Some(volume.claim));
+            } else if !own_nodes.contains(&volume.node) {
+                let content = match failed.get(&volume.node) {
+                    Some(reason) => Err(anyhow!("{reason}")),
+                    None => self.streams().and_then(|streams| streams.check(&volume)),
+                };
+                match content {
+                    Ok(Content::Empty | Content::Files) => {
+                        self.sources.insert(volume.directory.clone(), Source::Node(volume));
+                    }
+                    // It is on its way out.
+                    Ok(Content::Missing) if !volume.is_bound => {}
+                    Ok(Content::Missing) => self.gaps.push(format!("{volume} has no directory")),
+                    Err(error) => {
+                        self.gaps.push(format!("{volume} cannot be read: {error:#}"));
+                        failed.insert(volume.node, format!("{error:#}"));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the hooks of the pods that use the volumes.
+    pub fn add_hooks(&mut self, contents: &Contents) -> anyhow::Result<()> {
+        let pods = contents.find("pods", &hook::has_hooks)?.into_iter().map(|(_, pod)| pod);
+        let saved = self.sources.values().filter_map(Source::claim).collect();
+        let groups = hook::groups(&Vec::from_iter(pods), &saved);
+        self.groups = groups.context("cannot use a hook; correct it, or give --no-hooks")?;
+        if self.streams.is_none() && !std::mem::take(&mut self.groups).is_empty() {
+            eprintln!("note: the pods' hooks are not run, because {STOPPED}");
+        }
+        Ok(())
+    }
+
+    fn streams(&self) -> anyhow::Result<&Arc<Streams>> {
+        self.streams.as_ref().context(STOPPED)
+    }
+
+    pub fn of_other_nodes(&self) -> usize {
+        self.sources.values().filter(|source| matches!(source, Source::Node(_))).count()
+    }
+
+    pub fn write(&self, archive: &mut Archive<'_>) -> anyhow::Result<()> {
+        if let Some(parent) = &self.parent {
+            archive.add_empty(parent, &Path::new(DATA).join(VOLUMES))?;
+        }
+        let mut rest = Vec::from_iter(&self.sources);
+        for Group { claims, pods } in &self.groups {
+            let is_in =
+                |source: &Source| source.claim().is_some_and(|claim| claims.contains(claim));
+            let mut own = rest.extract_if(.., |(_, source)| is_in(source));
+            thaw::between(pods, self.streams()?, || {
+                own.try_for_each(|(name, source)| self.write_one(archive, name, source))
+            })?;
+        }
+        rest.into_iter().try_for_each(|(name, source)| self.write_one(archive, name, source))
+    }
+
+    fn write_one(
+        &self,
+        archive: &mut Archive<'_>,
+        name: &str,
+        source: &Source,
+    ) -> anyhow::Result<()> {
+        let Source::Node(volume) = source else {
+            let path = self.parent.as_ref().expect("the names are from there").join(name);
+            return Ok(archive.add(
+                &path,
+                &Path::new(DATA).join(VOLUMES).join(name),
+                Owner::Pods,
+            )?);
+        };
+        let place = Path::new(NODES).join(&volume.node).join(name);
+        let mut copy = || {
+            let mut stream = tar::Archive::new(self.streams()?.download(volume)?);
+            let add = |entry| archive.add_moved(entry, Path::new(VOLUME), &place);
+            anyhow::Ok(transfer::read(&mut stream, add)?)
+        };
+        copy().with_context(|| format!("cannot save {volume}"))
+    }
+}

@@ -1,0 +1,43 @@
+//! A PersistentVolume of the built-in provisioner.
+
+use std::path::Path;
+
+use client::local_volume::{self, OF_K3S};
+use local::kubernetes::text;
+use run::up::volume_places::{NAME, NODE, PROVISIONER};
+use serde_json::Value;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Provisioned {
+    pub node: String,
+    /// Its name in the node's directory of volumes.
+    pub directory: String,
+    /// `namespace/name`.
+    pub claim: String,
+    pub is_bound: bool,
+}
+
+impl Provisioned {
+    /// `None` for any other volume, and for a simulated one, which has no node.
+    pub fn of(volume: &Value) -> Option<Self> {
+        let node = text(volume, NODE);
+        if ![NAME, OF_K3S].contains(&text(volume, PROVISIONER)) || node.is_empty() {
+            return None;
+        }
+        let path = ["/spec/hostPath/path", "/spec/local/path"].map(|at| text(volume, at)).concat();
+        let place = local_volume::place(Path::new(""), text(volume, "/metadata/name"), Some(&path));
+        let claim = ["/spec/claimRef/namespace", "/spec/claimRef/name"].map(|at| text(volume, at));
+        Some(Self {
+            node: node.to_owned(),
+            directory: place.to_str()?.to_owned(),
+            claim: claim.join("/"),
+            is_bound: text(volume, "/status/phase") == "Bound",
+        })
+    }
+}
+
+impl std::fmt::Display for Provisioned {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "the volume of {} on node {}", self.claim, self.node)
+    }
+}

@@ -1,0 +1,97 @@
+//! The directory of one provisioned volume. All calls block.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use base::file::{optional, parent, sync_directory};
+use client::local_volume::PREFIX;
+use serde::{Deserialize, Serialize};
+
+use super::{Archive, Owner, VOLUME, stream};
+use crate::runtime::host::tree;
+use crate::runtime::host::untrusted::path_of;
+
+/// Place of unfinished restores among the volumes, which no backup holds.
+const STAGING: &str = "restoring";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub enum Content {
+    Missing,
+    Empty,
+    Files,
+}
+
+pub struct Directory {
+    path: PathBuf,
+    staging: PathBuf,
+}
+
+impl Directory {
+    /// `None` for a name that the provisioner does not give.
+    pub fn new(volumes: &Path, name: &str) -> Option<Self> {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        (name.starts_with(PREFIX) && name.bytes().all(is_plain))
+            .then(|| Self { path: volumes.join(name), staging: volumes.join(STAGING).join(name) })
+    }
+
+    pub fn content(&self) -> io::Result<Content> {
+        match optional(self.path.symlink_metadata())? {
+            None => Ok(Content::Missing),
+            Some(found) if !found.is_dir() => Err(io::ErrorKind::NotADirectory.into()),
+            Some(_) if fs::read_dir(&self.path)?.next().is_none() => Ok(Content::Empty),
+            Some(_) => Ok(Content::Files),
+        }
+    }
+
+    /// Writes the volume's stream.
+    pub fn save(&self, output: &mut dyn Write) -> io::Result<()> {
+        let mut archive = Archive::new(output);
+        let outcome = self.content().and_then(|content| match content {
+            Content::Missing => Err(io::Error::other("the volume has no directory")),
+            Content::Empty | Content::Files => {
+                archive.add(&self.path, Path::new(VOLUME), Owner::Pods)
+            }
+        });
+        stream::end(archive, outcome)
+    }
+
+    /// Makes the directory from a stream, whole or not at all. Fails with `DirectoryNotEmpty` if it has files.
+    /// Only one call for a volume may run at a time.
+    pub fn restore(&self, input: &mut dyn Read) -> io::Result<()> {
+        optional(tree::remove(&self.staging))?;
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.staging)?;
+        // The kernel refuses to replace a directory that has files.
+        let outcome = unpack(input, &self.staging)
+            .and_then(|()| fs::rename(self.staging.join(VOLUME), &self.path))
+            .and_then(|()| sync_directory(parent(&self.path)));
+        let cleared = tree::remove(&self.staging);
+        // Only if it is empty now.
+        let _ = fs::remove_dir(parent(&self.staging));
+        outcome.and(cleared)
+    }
+}
+
+fn unpack(input: &mut dyn Read, root: &Path) -> io::Result<()> {
+    let (mut archive, mut directories) = (tar::Archive::new(input), Vec::new());
+    archive.set_preserve_permissions(true);
+    archive.set_preserve_ownerships(nix::unistd::geteuid().is_root());
+    // First, so that no entry makes it a link.
+    fs::create_dir(root.join(VOLUME))?;
+    stream::read(&mut archive, |mut entry| {
+        if entry.header().entry_type().is_dir() {
+            directories.push(entry);
+            return Ok(());
+        }
+        entry.unpack_in(root).map(drop)
+    })?;
+    // After their content, because they may be read-only.
+    for mut directory in directories.into_iter().rev() {
+        directory.unpack_in(root)?;
+    }
+    tree::walk(root, |entry| match entry.metadata.is_symlink() {
+        true => Ok(()),
+        false => File::open(path_of(entry.file))?.sync_all(),
+    })
+}

@@ -1,0 +1,114 @@
+//! Volumes through their streams.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
+use std::path::Path;
+
+use tar::{EntryType, Header};
+
+use super::{Archive, Content, Directory, Owner};
+
+fn volume(parent: &Path, name: &str) -> Directory {
+    Directory::new(parent, name).expect("a volume's name")
+}
+
+fn names(path: &Path) -> Vec<std::ffi::OsString> {
+    base::file::list(path).expect("readable")
+}
+
+fn saved(parent: &Path, name: &str) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    volume(parent, name).save(&mut bytes).map(|()| bytes)
+}
+
+#[test]
+fn only_the_provisioners_names_are_volumes() {
+    for (name, is_volume) in [
+        ("pvc-1", true),
+        ("pvc-1_default_data.0", true),
+        (".bin", false),
+        ("..", false),
+        ("pvc-1/../../pki", false),
+    ] {
+        assert_eq!(Directory::new(Path::new("/v"), name).is_some(), is_volume, "{name}");
+    }
+}
+
+#[test]
+fn links_in_volumes_stay_links() -> io::Result<()> {
+    let (parent, long) = (tempfile::tempdir()?, "n".repeat(200));
+    let [from, to] = ["pvc-from", "pvc-to"].map(|name| parent.path().join(name));
+    fs::create_dir(&from)?;
+    fs::write(from.join(&long), "content")?;
+    fs::set_permissions(from.join(&long), PermissionsExt::from_mode(0o640))?;
+    fs::hard_link(from.join(&long), from.join("second"))?;
+    symlink(parent.path(), from.join("out"))?;
+    nix::unistd::mkfifo(&from.join("pipe"), nix::sys::stat::Mode::S_IRWXU)?;
+    volume(parent.path(), "pvc-to").restore(&mut &saved(parent.path(), "pvc-from")?[..])?;
+    assert_eq!(names(&to), [&long, "out", "second"]);
+    assert_eq!(fs::read_link(to.join("out"))?, parent.path());
+    let second = fs::metadata(to.join("second"))?;
+    assert_eq!((second.nlink(), second.len(), second.mode() & 0o777), (2, 7, 0o640));
+
+    symlink(&from, parent.path().join("pvc-link"))?;
+    assert_eq!(saved(parent.path(), "pvc-link").unwrap_err().kind(), ErrorKind::NotADirectory);
+    Ok(())
+}
+
+#[test]
+fn a_restore_is_whole_and_replaces_no_files() -> io::Result<()> {
+    let parent = tempfile::tempdir()?;
+    let (parent, target) = (parent.path(), volume(parent.path(), "pvc-b"));
+    fs::create_dir(parent.join("pvc-a"))?;
+    fs::write(parent.join("pvc-a/file"), "saved")?;
+    let stream = saved(parent, "pvc-a")?;
+    // Two headers and the file's block.
+    assert_eq!(target.restore(&mut &stream[..1536]).unwrap_err().kind(), ErrorKind::UnexpectedEof);
+    assert_eq!(names(parent), ["pvc-a"]);
+    fs::create_dir(parent.join("pvc-b"))?;
+    assert_eq!(target.content()?, Content::Empty);
+    target.restore(&mut &stream[..])?;
+    fs::write(parent.join("pvc-b/file"), "newer")?;
+    assert_eq!(target.restore(&mut &stream[..]).unwrap_err().kind(), ErrorKind::DirectoryNotEmpty);
+    assert_eq!(fs::read_to_string(parent.join("pvc-b/file"))?, "newer");
+    Ok(())
+}
+
+#[test]
+fn no_entry_leads_out_of_its_volume() -> io::Result<()> {
+    let parent = tempfile::tempdir()?;
+    let outside = parent.path().to_str().expect("UTF-8");
+    for entries in [
+        &[("other/file", EntryType::Regular, "")][..],
+        &[("volume", EntryType::Symlink, outside)],
+        &[("volume/out", EntryType::Symlink, outside), ("volume/out/file", EntryType::Regular, "")],
+        &[("volume/file", EntryType::Link, "volume/../../file")],
+        &[("volume/disk", EntryType::Block, "")],
+    ] {
+        let mut stream = tar::Builder::new(Vec::new());
+        for (name, kind, link) in entries.iter().chain(&[("end", EntryType::Regular, "")]) {
+            let mut header = Header::new_gnu();
+            header.set_metadata(&parent.path().metadata()?);
+            header.set_entry_type(*kind);
+            header.set_link_name_literal(link)?;
+            stream.append_data(&mut header, name, io::empty())?;
+        }
+        let restored = volume(parent.path(), "pvc-a").restore(&mut &stream.into_inner()?[..]);
+        assert!(restored.is_err() && names(parent.path()).is_empty(), "{entries:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn a_path_past_the_limit_of_levels_fails_a_backup() -> io::Result<()> {
+    let from = tempfile::tempdir()?;
+    let back_up = |levels: usize| {
+        fs::create_dir_all(from.path().join("d/".repeat(levels - 1)))?;
+        Archive::new(&mut io::sink()).add(from.path(), Path::new("v"), Owner::Pods)
+    };
+    back_up(255)?;
+    let error = back_up(256).unwrap_err().to_string();
+    assert!(error.contains("over the limit of 255 levels"), "{error}");
+    Ok(())
+}

@@ -1,0 +1,117 @@
+//! Volumes of other nodes in backups, and the hooks around their reading. Needs root.
+
+use serde_json::{Value, json};
+use tests::{Cluster, Shell, Up, eventually};
+
+use crate::pod_network::{Joined, kubectl, running, shows};
+
+fn start(shell: &Shell) -> Cluster {
+    Up::containers().on_all_addresses().start_in(&shell.home().join("data"))
+}
+
+/// A pod and its claim at /d, both with this name. Returns the volume's name.
+fn start_pod(cluster: &Cluster, name: &str, selector: Value) -> String {
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
+        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}});
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {
+        "nodeSelector": selector,
+        "containers": [{"name": "c", "image": "coracle/hello:1",
+            "volumeMounts": [{"name": "d", "mountPath": "/d"}]}],
+        "volumes": [{"name": "d", "persistentVolumeClaim": {"claimName": name}}]}});
+    for object in [claim, pod] {
+        cluster.kubectl_with(&["create", "-f-"], &object.to_string()).ok();
+    }
+    running(cluster, name);
+    eventually("exec", || kubectl(cluster, &format!("exec {name} -- true")).succeeded());
+    cluster.field(&["pvc", name], "{.spec.volumeName}")
+}
+
+#[test]
+fn another_nodes_volume_is_saved_and_comes_back_unless_it_has_files() {
+    let shell = Shell::new().with_data_dir("data");
+    let cluster = start(&shell);
+    let mut second = Joined::new(&cluster);
+    second.start();
+    let name = start_pod(&cluster, "db", json!({"kubernetes.io/hostname": "second"}));
+    let volume = second.directory.path().join("root/volumes").join(&name);
+    let (volume, digest) = (volume.display(), "stat -c '%n %u %a %h %N' *; cat rows | sha256sum");
+    let before = shell.ok(&format!(
+        "mkdir -p data/volumes/.bin/old; cd {volume}; head -c 9M /dev/urandom >rows; chown 70 rows; ln rows same; ln -s /etc out; {digest}"
+    ));
+    assert!(shell.ok("coracle backup file --volumes").contains("volumes (1 of other nodes)"));
+    let listed = shell.ok("tar tf file");
+    assert!(listed.contains(&format!("nodes/second/{name}/rows")), "{listed}");
+    assert!(!listed.contains("out/") && !listed.contains(".bin"), "{listed}");
+    let route = "/api/v1/nodes/second/proxy/localVolumes";
+    assert!(
+        kubectl(&cluster, &format!("get --raw {route}/{name}/save"))
+            .err()
+            .contains("MethodNotAllowed")
+    );
+
+    shell.ok(&format!("echo newer >{volume}/rows"));
+    assert!(shell.ok("coracle restore file --volumes").contains("has files, which stay"));
+    assert_eq!(shell.ok(&format!("cat {volume}/rows")), "newer");
+
+    second.kubelet = None;
+    shell.ok(&format!("rm -r {volume}"));
+    shell.refuses("coracle backup new --volumes", "default/db on node second cannot be read");
+    assert!(
+        shell
+            .ok("test ! -e new; coracle backup new --volumes --allow-incomplete")
+            .ends_with("incomplete")
+    );
+    shell.refuses("coracle restore file --volumes", "cannot restore the volume of default/db");
+    second.start();
+    shows("has no directory", || shell.run("coracle backup new --volumes").stderr);
+    shell.refuses("head -c -4 file >cut; coracle restore cut --volumes", "the backup cut");
+    shell.ok(&format!("test ! -e {volume}; cat file | coracle restore - --volumes"));
+    assert_eq!(shell.ok(&format!("cd {volume}; {digest}")), before);
+    assert!(
+        shell
+            .ok("coracle restore file --data-dir other 2>&1")
+            .contains("coracle restore --volumes")
+    );
+    shell.ok("test ! -e other/nodes");
+}
+
+#[test]
+fn post_hooks_run_after_a_backup_a_failure_and_a_signal() {
+    let shell = Shell::new().with_data_dir("data");
+    let cluster = start(&shell);
+    let volume = format!("data/volumes/{}", start_pod(&cluster, "db", json!({})));
+    let annotate = |key: &str, value: &str| {
+        let pair = format!("{}={value}", key.replace('/', ".hook.backup.velero.io/"));
+        cluster.kubectl(&["annotate", "--overwrite", "pod", "db", &pair]).ok();
+    };
+    let pre = |script: &str| annotate("pre/command", &json!(["sh", "-c", script]).to_string());
+    let marks = || shell.ok(&format!("ls {volume}; rm -f {volume}/*"));
+    pre("touch /d/frozen");
+    annotate("post/command", r#"["mv", "/d/frozen", "/d/thawed"]"#);
+    let listed = shell.ok("coracle backup file --volumes; tar tf file");
+    assert!(listed.contains("/frozen") && !listed.contains("/thawed"), "{listed}");
+    assert_eq!(marks(), "thawed");
+
+    // The pipe closes in the middle of the volume.
+    shell.ok(&format!("head -c 30M /dev/urandom >{volume}/a"));
+    shell.refuses(
+        "set -o pipefail; coracle backup - --volumes | head -c 10M >/dev/null",
+        "Broken pipe",
+    );
+    shell.ok(&format!(
+        "mv {volume}/thawed .; mkfifo pipe; exec 3<>pipe; coracle backup - --volumes >pipe & pid=$!
+         head -c 10M <&3 >/dev/null; kill $pid; wait $pid || test $? = 143"
+    ));
+    assert_eq!(marks(), "a\nthawed");
+
+    pre("touch /d/frozen; cat /missing");
+    shell.refuses("coracle backup new --volumes", "the pre hook of pod default/db has failed");
+    assert_eq!(marks(), "thawed");
+    shell.ok("test ! -e new; coracle backup new --volumes --no-hooks");
+    assert_eq!(marks(), "");
+    pre("touch /d/frozen; sleep 100");
+    annotate("pre/timeout", "5s");
+    annotate("pre/on-error", "Continue");
+    assert!(shell.ok("coracle backup new --volumes 2>&1").contains("no answer in 5s"));
+    assert_eq!(marks(), "thawed");
+}

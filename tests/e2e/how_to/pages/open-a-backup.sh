@@ -1,0 +1,10 @@
+coracle up -d --runtime hollow
+kubectl create namespace shop
+kubectl -n shop create secret generic database --from-literal password=lost
+kubectl -n shop create deployment web --image web
+coracle backup cluster.tar.gz
+kubectl delete namespace shop
+run 'get secret database'
+printed bG9zdA==
+run 'rollout status'
+printed 'successfully rolled out'
