@@ -115,3 +115,53 @@ fn post_hooks_run_after_a_backup_a_failure_and_a_signal() {
     assert!(shell.ok("coracle backup new --volumes 2>&1").contains("no answer in 5s"));
     assert_eq!(marks(), "thawed");
 }
+
+#[test]
+fn a_namespace_comes_back_into_the_running_cluster_with_its_uids_and_files() {
+    let shell = Shell::new().with_data_dir("data");
+    let up = Up::containers().on_all_addresses().arg("--encrypt-secrets");
+    let cluster = up.start_in(&shell.home().join("data"));
+    let mut second = Joined::new(&cluster);
+    second.start();
+    let run = |line: &str| kubectl(&cluster, line).ok();
+    run("create namespace shop");
+    run("config set-context --current --namespace shop");
+    eventually("the account", || kubectl(&cluster, "get serviceaccount default").succeeded());
+    let volume = start_pod(&cluster, "db", json!({"kubernetes.io/hostname": "second"}));
+    let definition = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "toys.example.com"}, "spec": {"group": "example.com", "scope": "Namespaced",
+        "names": {"kind": "Toy", "plural": "toys"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}]}});
+    let toy = json!({"apiVersion": "example.com/v1", "kind": "Toy", "metadata": {"name": "top"}});
+    for object in [definition, toy] {
+        let create = || cluster.kubectl_with(&["create", "-f-"], &object.to_string()).succeeded();
+        eventually("the creation", create);
+    }
+    run("create secret generic key --from-literal a=saved");
+    run("exec db -- touch /d/saved");
+    let uids =
+        || run("get ns/shop pod/db pvc/db secret/key toy/top -o jsonpath={.items[*].metadata.uid}");
+    let before = uids();
+    shell.ok("coracle backup file --volumes");
+    run("exec db -- mv /d/saved /d/later");
+    run("delete namespace shop");
+    run("delete crd toys.example.com");
+    eventually("the end of the volume", || run("get pv -oname").is_empty());
+
+    shell.refuses("coracle restore file -n shopp", "has no namespace shopp");
+    let plan = shell.ok("coracle restore file -n shop --dry-run");
+    assert!(plan.contains("restore Secret shop/key") && plan.contains("gets its files"), "{plan}");
+    shell.refuses("coracle restore file -n shop", "--yes");
+    assert!(!second.directory.path().join("root/volumes").join(volume).exists());
+    shell.ok("coracle restore file -n shop --yes");
+    assert_eq!(uids(), before);
+    running(&cluster, "db");
+    assert_eq!(run("exec db -- ls /d").trim(), "saved");
+
+    run(r#"patch secret key -p {"stringData":{"a":"newer"}}"#);
+    run("label namespace shop later=true");
+    shell.refuses("coracle restore file --object secret/key -n shop --yes", "--force");
+    shell.ok("coracle restore file --object secret/key -n shop --yes --force");
+    assert_eq!(cluster.field(&["secret", "key"], "{.data.a}"), "c2F2ZWQ=");
+    assert_eq!(cluster.field(&["namespace", "shop"], "{.metadata.labels.later}"), "true");
+}

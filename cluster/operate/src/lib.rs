@@ -8,7 +8,6 @@ mod backup;
 pub mod cluster;
 mod command;
 pub mod doctor;
-pub mod history;
 mod encryption;
 pub mod image;
 pub mod inspect;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use local::command_line::CommandLine;
+use local::data_dir::VOLUMES;
 use serde::{Deserialize, Serialize};
 use settings::Record;
 
@@ -15,6 +16,13 @@ pub const MANIFEST: &str = "backup.json";
 pub const SNAPSHOT: &str = "store.db";
 pub const DATA: &str = "data";
 pub const NODES: &str = "nodes";
+
+/// The name of the volume whose directory has this path in a backup.
+pub fn volume_at(path: &Path) -> Option<&str> {
+    let parent = path.parent()?;
+    let is_volume = parent == Path::new(DATA).join(VOLUMES) || parent.parent()? == Path::new(NODES);
+    path.file_name()?.to_str().filter(|_| is_volume)
+}
 
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub struct Manifest {

@@ -8,6 +8,7 @@ use std::path::Path;
 use local::files;
 use local::kubernetes::text;
 use local::progress::Progress;
+use objects::local_volume::HOLLOW;
 use serde_json::Value;
 use store::KeyRange;
 use test_clusters::cluster::{BackupChoice, OpenedBackup};
@@ -17,7 +18,6 @@ use super::contents::{BEHIND_KMS, Contents, REGISTRY};
 
 /// Key of a bootstrap token's Secret that makes the token a credential.
 const AUTHENTICATES: &str = "usage-bootstrap-authentication";
-const HOLLOW: &str = "coracle.io/hollow";
 
 pub fn open(choice: &BackupChoice, directory: &Path) -> anyhow::Result<OpenedBackup> {
     let (source, tree) = (Source::of_choice(choice)?, directory.join("backup"));

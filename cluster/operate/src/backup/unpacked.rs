@@ -1,5 +1,6 @@
 //! A backup as a tree of files, and the proof that it restores.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
@@ -9,7 +10,7 @@ use local::files;
 use settings::{Record, cluster_file};
 
 use super::inputs::mode_of_copy;
-use super::manifest::{DATA, Manifest, NODES, SNAPSHOT};
+use super::manifest::{DATA, Manifest, NODES, SNAPSHOT, volume_at};
 use super::trial::{Fault, Trial};
 use crate::repository::Owner;
 
@@ -24,6 +25,8 @@ pub struct Unpacked {
     pub record: Record,
     pub snapshot: PathBuf,
     pub data: PathBuf,
+    /// Names of the volumes in the stream from which it was read, of all nodes.
+    pub volumes: BTreeSet<String>,
 }
 
 impl Unpacked {
@@ -36,7 +39,7 @@ impl Unpacked {
             }
             None => of_earlier_release(&manifest, &data)?,
         };
-        Ok(Self { manifest, record, snapshot: root.join(SNAPSHOT), data })
+        Ok(Self { manifest, record, snapshot: root.join(SNAPSHOT), data, volumes: BTreeSet::new() })
     }
 
     /// Reads the stream to its end, where the checksum is. Images and volumes are kept only if there is a root
@@ -51,9 +54,11 @@ impl Unpacked {
         archive.set_preserve_ownerships(nix::unistd::geteuid().is_root());
         let (mut entries, mut directories) = (archive.entries()?, Vec::new());
         let manifest = Manifest::first_of(&mut entries)?;
+        let mut names = BTreeSet::new();
         for entry in entries {
             let mut entry = entry?;
             let path = entry.path()?.into_owned();
+            names.extend(volume_at(&path).map(str::to_owned));
             let is_in = |name| path.starts_with(Path::new(DATA).join(name));
             let place = match volumes {
                 _ if path.starts_with(NODES) => continue,
@@ -72,7 +77,7 @@ impl Unpacked {
             directory.unpack_in(place)?;
         }
         io::copy(archive.into_inner(), &mut io::sink())?;
-        Self::new(manifest, root)
+        Ok(Self { volumes: names, ..Self::new(manifest, root)? })
     }
 
     /// The prefix that the store has instead of `/registry`.

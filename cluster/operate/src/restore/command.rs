@@ -12,6 +12,7 @@ use run::host::rootless;
 use settings::Record;
 use settings::kinds::Kind;
 
+use super::part::Part;
 use super::relocate::Relocation;
 use super::staging::{Staging, replace_store};
 use super::{lost_volumes, target};
@@ -28,7 +29,8 @@ pub struct Arguments {
     source: Source,
     #[command(flatten)]
     choice: ClusterChoice,
-    /// Replace the stopped cluster in that directory; its data is moved to replaced-TIME there
+    /// Replace the stopped cluster in that directory; its data is moved to replaced-TIME there. With
+    /// --namespace or --object, override what has changed since the backup
     #[arg(long)]
     force: bool,
     /// Restore a backup that lacks files or keys
@@ -37,10 +39,13 @@ pub struct Arguments {
     /// Give the nodes of the running cluster the volumes that they have lost; volumes with files stay
     #[arg(long, conflicts_with = "force")]
     volumes: bool,
+    #[command(flatten)]
+    part: Part,
 }
 
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    if !arguments.volumes {
+    let Arguments { source, part, .. } = arguments;
+    if !arguments.volumes && !part.is_given() {
         return restore_whole(arguments);
     }
     let path = &arguments.choice.existing(Intent::Use)?.data_dir;
@@ -48,8 +53,11 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let running = crate::backup::snapshot::wait_for_start(path)?;
     ensure!(running.is_some(), "the cluster of {} does not run; start it first", path.display());
     // The backup is read twice.
-    arguments.source.file()?;
-    lost_volumes::restore_all(&arguments.source, path)
+    source.file()?;
+    match part.is_given() {
+        true => part.restore(source, path, part.consent(arguments.force)),
+        false => lost_volumes::restore_all(source, path),
+    }
 }
 
 fn restore_whole(arguments: &Arguments) -> anyhow::Result<()> {

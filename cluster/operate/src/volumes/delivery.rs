@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use kubelet_lite::volume::transfer::{self, Archive, VOLUME};
-use local::data_dir::VOLUMES;
 
 use super::{Provisioned, Streams};
-use crate::backup::manifest::{DATA, NODES};
+use crate::backup::manifest::volume_at;
 
 /// Gives each of `wanted` that the backup has to its node, and returns the outcomes for those. A node that fails
 /// does not keep the others from their volumes.
@@ -42,11 +41,4 @@ pub fn deliver<'a>(
         outcomes.push((volume, uploaded.with_context(|| format!("cannot restore {volume}"))));
     }
     Ok(outcomes)
-}
-
-/// The name of the volume whose directory has this path in a backup.
-fn volume_at(path: &Path) -> Option<&str> {
-    let parent = path.parent()?;
-    let is_volume = parent == Path::new(DATA).join(VOLUMES) || parent.parent()? == Path::new(NODES);
-    path.file_name()?.to_str().filter(|_| is_volume)
 }

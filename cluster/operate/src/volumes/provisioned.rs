@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use client::local_volume::{self, OF_K3S};
+use client::local_volume;
 use local::kubernetes::text;
-use run::up::volume_places::{NAME, NODE, PROVISIONER};
 use serde_json::Value;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,10 +19,7 @@ pub struct Provisioned {
 impl Provisioned {
     /// `None` for any other volume, and for a simulated one, which has no node.
     pub fn of(volume: &Value) -> Option<Self> {
-        let node = text(volume, NODE);
-        if ![NAME, OF_K3S].contains(&text(volume, PROVISIONER)) || node.is_empty() {
-            return None;
-        }
+        let node = objects::local_volume::host(volume)?;
         let path = ["/spec/hostPath/path", "/spec/local/path"].map(|at| text(volume, at)).concat();
         let place = local_volume::place(Path::new(""), text(volume, "/metadata/name"), Some(&path));
         let claim = ["/spec/claimRef/namespace", "/spec/claimRef/name"].map(|at| text(volume, at));

@@ -7,15 +7,11 @@ use local::kubernetes::text;
 use serde_json::Value;
 use store::{KeyRange, PutRequest, RangeRequest, Store};
 
-/// The value of [`PROVISIONER`] in the built-in provisioner's volumes.
-pub const NAME: &str = "coracle.io/local-path";
-
-pub const PROVISIONER: &str = "/metadata/annotations/pv.kubernetes.io~1provisioned-by";
+const PROVISIONER: &str = "/metadata/annotations/pv.kubernetes.io~1provisioned-by";
 
 const PATH: &str = "/spec/hostPath/path";
 
-pub const NODE: &str =
-    "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
+const NODE: &str = "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values/0";
 
 /// The home of local volumes.
 #[derive(Clone, Copy)]
@@ -65,7 +61,7 @@ pub fn moved(volume: &Value, name: &str, place: Place<'_>) -> Option<Value> {
     let node =
         further_nodes.iter().find(|name| *name == text(volume, NODE)).map_or(node, String::as_str);
     let is_ours = takes_over || text(volume, NODE) == node;
-    if !is_ours || text(volume, PROVISIONER) != NAME {
+    if !is_ours || text(volume, PROVISIONER) != "coracle.io/local-path" {
         return None;
     }
     let mut moved = volume.clone();

@@ -8,3 +8,6 @@ run 'get secret database'
 printed bG9zdA==
 run 'rollout status'
 printed 'successfully rolled out'
+run '--dry-run'
+printed 'restore Deployment shop/web'
+kubectl -n shop get secret database
