@@ -152,11 +152,16 @@ fn a_namespace_comes_back_into_the_running_cluster_with_its_uids_and_files() {
     let plan = shell.ok("coracle restore file -n shop --dry-run");
     assert!(plan.contains("restore Secret shop/key") && plan.contains("gets its files"), "{plan}");
     shell.refuses("coracle restore file -n shop", "--yes");
-    assert!(!second.directory.path().join("root/volumes").join(volume).exists());
+    assert!(!second.directory.path().join("root/volumes").join(&volume).exists());
     shell.ok("coracle restore file -n shop --yes");
     assert_eq!(uids(), before);
     running(&cluster, "db");
     assert_eq!(run("exec db -- ls /d").trim(), "saved");
+
+    // No object is missing, but the files are.
+    run("exec db -- rm /d/saved");
+    shell.ok("coracle restore file --object pvc/db -n shop --yes");
+    assert!(second.directory.path().join("root/volumes").join(&volume).join("saved").exists());
 
     run(r#"patch secret key -p {"stringData":{"a":"newer"}}"#);
     run("label namespace shop later=true");

@@ -192,6 +192,13 @@ impl Step {
         !matches!(self.task, Task::Keep | Task::Skip)
     }
 
+    /// True if not even force gets past it: a workload without its claim would make an empty one.
+    pub fn stops_all(&self) -> bool {
+        self.error.is_some()
+            && self.task == Task::Restore
+            && self.object.is("", "persistentvolumeclaims")
+    }
+
     /// True if the plan is only performed by force.
     pub fn blocks(&self) -> bool {
         self.conflict.is_some() || self.error.is_some() || self.loss.is_some()

@@ -46,10 +46,14 @@ impl Journal {
     }
 
     /// Lets the store's members erase from their files what purges have replaced, if there is any.
-    pub async fn end_purge(&self) -> Result<(), Error> {
+    pub async fn end_purge(&self, has_changed: bool) -> Result<(), Error> {
         let range = KeyRange::single(self.keys.purging());
-        let Some(note) = self.read(range.clone(), 0).await?.kvs.pop() else { return Ok(()) };
-        crate::encryption::order_erasure(&*self.store).await?;
+        let note = self.read(range.clone(), 0).await?.kvs.pop();
+        // Another purge may have taken the note meanwhile.
+        if has_changed || note.is_some() {
+            crate::encryption::order_erasure(&*self.store).await?;
+        }
+        let Some(note) = note else { return Ok(()) };
         let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { range, prev_kv: false })];
         self.store
             .txn(Txn { compare: vec![unchanged(&note)], success, failure: Vec::new() })

@@ -45,7 +45,7 @@ impl Access {
                 ensure!(file.exists(), "--kubeconfig: {} does not exist", file.display());
                 vec![file.clone()]
             }
-            None if is_named => Vec::new(),
+            None if is_named && self.context.is_none() => Vec::new(),
             None => kubeconfigs(),
         };
         files.retain(|file| file.exists());
@@ -56,6 +56,11 @@ impl Access {
             .find_map(|it| it["current-context"].as_str().filter(|it| !it.is_empty()));
         let context = self.context.as_deref().or(current);
         if context.is_none() && self.kubeconfig.is_none() {
+            // A slip of the keyboard must not lead to another cluster.
+            ensure!(
+                is_named || variable("KUBECONFIG").is_none(),
+                "the files of KUBECONFIG are missing or have no current context; correct it, or give --cluster"
+            );
             let cluster = self.choice.existing(Intent::Use)?;
             ensure!(
                 cluster.is_running(),

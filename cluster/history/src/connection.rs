@@ -25,16 +25,8 @@ const NOT_SERVED: &str = "this server keeps no history: it is no Coracle, or an 
 pub struct Connection(Way);
 
 enum Way {
-    Own {
-        client: kube::Client,
-        runtime: tokio::runtime::Runtime,
-    },
-    /// `reason` tells why it is needed.
-    Kubectl {
-        files: Vec<PathBuf>,
-        flags: Vec<String>,
-        reason: String,
-    },
+    Own { client: kube::Client, runtime: tokio::runtime::Runtime },
+    Kubectl { files: Vec<PathBuf>, flags: Vec<String> },
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -96,7 +88,13 @@ impl Connection {
             (Some(Err(error)), None) => base::error::chain(&error),
             (Some(Ok(_)) | None, None) => "KUBECONFIG has several files".to_owned(),
         };
-        Ok(Self(Way::Kubectl { files: files.to_vec(), flags, reason }))
+        // A credential plug-in's questions go to standard error, which the other calls keep to themselves.
+        let mut login = kubectl(files, &flags)?;
+        let logged_in = login.args(["get", "--raw", "/version"]).stdout(Stdio::null()).status();
+        let logged_in = logged_in
+            .with_context(|| format!("cannot run kubectl, which is needed since {reason}"))?;
+        anyhow::ensure!(logged_in.success(), "kubectl does not reach the cluster");
+        Ok(Self(Way::Kubectl { files: files.to_vec(), flags }))
     }
 
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
@@ -124,10 +122,7 @@ impl Connection {
                     tokio::time::timeout(TIMEOUT, directly(client, method, path, body)).await;
                 answer.context("the server does not answer")?.context("cannot reach the server")
             }),
-            Way::Kubectl { files, flags, reason } => {
-                through_kubectl(files, flags, method, path, &body)
-                    .with_context(|| format!("this needs kubectl, since {reason}"))
-            }
+            Way::Kubectl { files, flags } => through_kubectl(files, flags, method, path, &body),
         };
         let read = serde_json::from_slice(&answer.map_err(Error::Failed)??);
         read.context("cannot read the server's answer").map_err(Error::Failed)
@@ -167,6 +162,13 @@ async fn directly(
     Ok(Err(Error::refused(head.status.as_u16(), status["message"].as_str().unwrap_or(unnamed))))
 }
 
+fn kubectl(files: &[PathBuf], flags: &[String]) -> anyhow::Result<Command> {
+    let mut kubectl = Command::new("kubectl");
+    kubectl.env("KUBECONFIG", std::env::join_paths(files)?).args(flags);
+    kubectl.arg(format!("--request-timeout={}s", TIMEOUT.as_secs()));
+    Ok(kubectl)
+}
+
 fn through_kubectl(
     files: &[PathBuf],
     flags: &[String],
@@ -180,16 +182,9 @@ fn through_kubectl(
     let (words, input): (&[&str], Stdio) = match *method {
         Method::POST => (&["create", "-f", "-"], input.into()),
         Method::DELETE => (&["delete"], Stdio::inherit()),
-        // A credential plug-in may ask for a password.
         _ => (&["get"], Stdio::inherit()),
     };
-    let mut kubectl = Command::new("kubectl");
-    kubectl
-        .env("KUBECONFIG", std::env::join_paths(files)?)
-        .args(words)
-        .args(["--raw", path])
-        .args(flags);
-    let output = kubectl.stdin(input).output().context("cannot run it")?;
+    let output = kubectl(files, flags)?.args(words).args(["--raw", path]).stdin(input).output()?;
     let said = String::from_utf8_lossy(&output.stderr);
     if output.status.success() {
         said.lines().for_each(tell);

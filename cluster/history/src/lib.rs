@@ -11,5 +11,5 @@ mod undo;
 
 pub use connection::Connection;
 pub use list::{Arguments as HistoryArguments, run as history};
-pub use plan::{Consent, restore};
+pub use plan::{Consent, Data, restore};
 pub use undo::{Arguments as UndoArguments, run as undo};

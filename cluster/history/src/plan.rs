@@ -32,13 +32,21 @@ pub(crate) struct Course {
 /// Sends the request with these options, for the change that the plan has shown, if any.
 type Ask<'a> = &'a dyn Fn(Options, Option<i64>) -> Result<Plan, Error>;
 
-/// Brings objects of a backup into a running cluster. `place_data` runs once the user has agreed, before the first
-/// write, and must put the data of `volumes_with_data`, which are names of local PersistentVolumes, on their nodes.
+/// The files of volumes that a restore puts on their nodes.
+pub struct Data<'a> {
+    /// True if that is needed even where no object is written.
+    pub is_missing: bool,
+    /// Runs once the user has agreed, before the first write.
+    pub place: &'a mut dyn FnMut() -> anyhow::Result<()>,
+}
+
+/// Brings objects of a backup into a running cluster. `volumes_with_data` are the names of the local PersistentVolumes
+/// that have their files once `data` is placed.
 pub fn restore(
     connection: &Connection,
     (objects, volumes_with_data): (Vec<Value>, Vec<String>),
     consent: Consent,
-    place_data: &mut dyn FnMut() -> anyhow::Result<()>,
+    data: Data<'_>,
 ) -> anyhow::Result<()> {
     let restore = Restore { objects, volumes_with_data, options: Options::default() };
     let course =
@@ -46,7 +54,7 @@ pub fn restore(
     let path = path("", "restores", &[]);
     course.follow(
         &|options, _| connection.post(&path, &Restore { options, ..restore.clone() }),
-        place_data,
+        Some(data),
     )
 }
 
@@ -55,24 +63,22 @@ pub(crate) fn confirm(is_given: bool, question: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// All that `--force` would override or accept.
 fn conflicts(plan: &Plan) -> Vec<String> {
-    plan.steps
-        .iter()
-        .filter_map(|step| Some(format!("{}: {}", step.object, step.conflict.as_ref()?)))
-        .collect()
+    let faults = plan.steps.iter().filter(|step| step.blocks());
+    faults.map(|step| format!("{} {:?} {:?}", step.object, step.conflict, step.loss)).collect()
 }
 
 impl Course {
-    pub fn follow(
-        &self,
-        ask: Ask<'_>,
-        prepare: &mut dyn FnMut() -> anyhow::Result<()>,
-    ) -> anyhow::Result<()> {
+    pub fn follow(&self, ask: Ask<'_>, data: Option<Data<'_>>) -> anyhow::Result<()> {
         let Consent { dry_run, force, yes } = self.consent;
         let options = Options { perform: false, force, batch: rand::random::<u32>().max(1) };
         let plan = self.settled(ask, options, None)?;
         let is_blocked = !force && plan.steps.iter().any(Step::blocks);
-        let has_work = plan.steps.iter().any(|step| step.writes() && step.error.is_none());
+        let is_doable = |step: &Step| step.writes() && step.error.is_none();
+        let has_work = !plan.steps.iter().any(Step::stops_all)
+            && (plan.steps.iter().any(is_doable)
+                || data.as_ref().is_some_and(|data| data.is_missing));
         let goes_on = has_work && !is_blocked && !dry_run;
         match (self.is_json, goes_on) {
             (false, _) => self.lines(&plan).iter().for_each(|line| println!("{line}")),
@@ -80,7 +86,7 @@ impl Course {
             (true, false) => output::json(&plan)?,
         }
         let is_faulty = plan.steps.iter().any(Step::blocks);
-        ensure!(has_work || !is_faulty, "nothing was changed, since no step can be done");
+        ensure!(has_work || !is_faulty, "nothing was changed, because of the faults in the plan");
         ensure!(
             !is_blocked,
             "nothing was changed; --force overrides conflicts, and leaves out what cannot come back"
@@ -101,7 +107,7 @@ impl Course {
                 "nothing was changed, since there are other conflicts now; run the command again"
             );
         }
-        prepare()?;
+        data.map_or(Ok(()), |data| (data.place)())?;
         self.report(&self.settled(ask, Options { perform: true, ..options }, shown)?)
     }
 
@@ -212,15 +218,17 @@ impl Course {
             eprintln!("warning: {}", printable(&format!("{}: {loss}", step.object)));
         }
         let faults = steps().filter(|step| !step.done).filter_map(|step| {
-            let fault =
-                step.error.as_ref().or(step.conflict.as_ref().filter(|_| !self.consent.force))?;
+            let unforced =
+                step.conflict.as_ref().or(step.loss.as_ref()).filter(|_| !self.consent.force);
+            let fault = step.error.as_ref().or(unforced)?;
             Some(printable(&format!("{}: {fault}", step.object)))
         });
         let faults = Vec::from_iter(faults);
         let hint = if self.consent.force { "" } else { ", or with --force to go on without these" };
         ensure!(
             faults.is_empty(),
-            "not all was done; run the command again once the cause is gone{hint}\n{}",
+            "{} left undone; run the command again once the cause is gone{hint}\n{}",
+            count(steps().filter(|step| step.writes() && !step.done).count(), "step"),
             faults.join("\n")
         );
         Ok(())

@@ -131,6 +131,13 @@ impl Extent<'_> {
             return Ok(Vec::new());
         }
         let Volumes { mut items } = connection.get(&path("", "volumes", &[]))?;
+        let unknown = items.iter().filter(|volume| volume.change.is_none()).count();
+        if unknown > 0 && !is_volume && !self.namespace.is_empty() {
+            let unknown = count(unknown, "released volume");
+            eprintln!(
+                "warning: left out: {unknown} whose claim is unknown; name pv/NAME from `coracle history volumes`"
+            );
+        }
         items.retain(|volume| {
             let claim = volume.change.as_ref().map(|change| &change.object);
             let claim = claim.filter(|claim| claim.namespace == self.namespace);

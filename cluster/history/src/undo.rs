@@ -67,7 +67,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
             asked
         }
     };
-    course.follow(&ask, &mut || Ok(()))
+    course.follow(&ask, None)
 }
 
 /// A number names a change in any namespace, so `-n` guards against a wrong one, and chooses the Role that counts.

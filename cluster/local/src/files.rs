@@ -10,7 +10,8 @@ use aws_lc_rs::digest;
 use base::file::{self, Survives};
 pub use base::file::{EXECUTABLE, PRIVATE, optional, parent};
 use data_encoding::HEXLOWER;
-use tempfile::TempDir;
+
+use crate::janitor::Scratch;
 
 /// Context for an error of `verb` on `path`.
 pub fn cannot<'a>(verb: &'a str, path: &'a Path) -> impl FnOnce() -> String + 'a {
@@ -33,8 +34,8 @@ pub fn private_directory(path: &Path) -> anyhow::Result<()> {
     made.with_context(cannot("create", path))
 }
 
-/// A private directory for the time of one command.
-pub fn scratch() -> anyhow::Result<TempDir> {
+/// A private directory for the time of one command. It may hold keys, so it goes also when a signal ends that.
+pub fn scratch() -> anyhow::Result<Scratch> {
     let mode = Permissions::from_mode(0o700);
     let mut builder = tempfile::Builder::new();
     builder.prefix("coracle-backup-").permissions(mode);
@@ -43,7 +44,8 @@ pub fn scratch() -> anyhow::Result<TempDir> {
         Some(_) => builder.tempdir(),
         None => builder.tempdir_in("/var/tmp").or_else(|_| builder.tempdir()),
     };
-    made.context("cannot create a temporary directory; choose another place with $TMPDIR")
+    made.map(Scratch::of)
+        .context("cannot create a temporary directory; choose another place with $TMPDIR")
 }
 
 /// Sorted names in a directory; none if it is missing.

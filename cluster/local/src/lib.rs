@@ -7,6 +7,7 @@ pub mod data_dir;
 pub mod exit;
 pub mod files;
 pub mod isolated;
+pub mod janitor;
 pub mod kubeconfig;
 pub mod kubernetes;
 pub mod node_name;

@@ -82,6 +82,12 @@ pub fn stamp() -> String {
     Timestamp::now().strftime("%Y%m%d-%H%M%S-%3f").to_string()
 }
 
+/// Prints a line on standard error. Unlike `eprintln!`, it does not end the process if nobody reads that any more.
+pub fn tell(line: &str) {
+    use std::io::Write;
+    let _ = writeln!(std::io::stderr(), "{line}");
+}
+
 /// Asks on standard error, and reads the answer from standard input.
 pub fn ask(question: &str) -> std::io::Result<bool> {
     eprint!("{question} [y/N]: ");

@@ -86,7 +86,7 @@ impl Progress {
             self.last_line.store(now, Ordering::Relaxed);
             let total = self.bar.length().map(|total| format!(" of {}", output::size(total)));
             let done = output::size(self.bar.position());
-            eprintln!("{}: {done}{}", self.bar.message(), total.unwrap_or_default());
+            output::tell(&format!("{}: {done}{}", self.bar.message(), total.unwrap_or_default()));
         }
     }
 

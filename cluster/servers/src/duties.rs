@@ -23,7 +23,8 @@ const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Default)]
 pub struct Duties {
     pub dns_replicas: watch::Sender<Vec<(String, Ipv4Addr)>>,
-    /// True on the server that provisions local volumes. No Lease decides that, since a full store renews none.
+    /// True on the server that provisions local volumes. For a moment, or on a full store, several may: their work is
+    /// named by the claim, so they do the same.
     pub provisions: watch::Sender<bool>,
     /// Names of the other servers that serve.
     pub others: watch::Sender<Vec<String>>,

@@ -6,13 +6,12 @@ use std::process::ExitStatus;
 use std::sync::atomic::{AtomicI32, Ordering};
 
 use anyhow::Context;
+use local::janitor::Janitor;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, kill, sigaction};
 use nix::unistd::Pid;
 use tokio::process::{Child, Command};
-
-use super::janitor::Janitor;
 
 const PASSED_ON: [Signal; 6] = [
     Signal::SIGHUP,

@@ -7,7 +7,6 @@ mod command;
 mod control_client;
 pub mod envtest;
 pub mod faults;
-mod janitor;
 pub mod nodes;
 pub mod pods;
 pub mod report;

@@ -17,7 +17,8 @@ use objects::local_volume::PREFIX;
 use crate::eviction::{Policy, Signal};
 use crate::runtime::host::tree;
 
-const DIRECTORY: &str = ".bin";
+/// The name of the bin, among the volumes.
+pub const DIRECTORY: &str = ".bin";
 const REMOVING: &str = "removing-";
 /// The list is an annotation of the Node, with some 80 bytes for each.
 const MAX_VOLUMES: usize = 500;

@@ -29,3 +29,5 @@ mod trust_bundle;
 pub mod views;
 
 pub use fault::Fault;
+
+pub use bin::DIRECTORY as BIN;

@@ -15,6 +15,7 @@ mod relations;
 mod request;
 mod revert;
 mod select;
+mod storage;
 mod wish;
 
 pub(super) use request::{restore, undo};

@@ -45,7 +45,7 @@ type Outcome = Result<(i64, Vec<String>), Status>;
 
 impl Performer<'_> {
     /// Performs the steps, which are sorted, stage by stage, and returns the first revision. A failure ends it with its
-    /// stage. `force` goes on, but not past a claim: a workload without its claim would make an empty one.
+    /// stage. `force` goes on, but not past a claim.
     pub async fn all(
         &self,
         all: &mut [Planned],
@@ -56,10 +56,7 @@ impl Performer<'_> {
         let order = |planned: &Planned| (planned.step.task == api::Task::Delete, planned.stage);
         for stage in all.chunk_by_mut(|one, other| order(one) == order(other)) {
             revisions.extend(self.each(stage, false, warnings).await);
-            let stops = |planned: &Planned| {
-                !force || planned.stage == Stage::Claims && planned.uid.is_some()
-            };
-            if stage.iter().any(|planned| planned.step.error.is_some() && stops(planned)) {
+            if stage.iter().any(|it| it.step.stops_all() || !force && it.step.error.is_some()) {
                 return revisions.into_iter().min();
             }
         }
@@ -80,13 +77,13 @@ impl Performer<'_> {
         let object = &planned.step.object;
         let is_ready = match &planned.work {
             // Bindings and pods need roles and accounts that may come back with them.
-            Work::Create { .. } => {
+            Work::Create { replaces, .. } => {
                 let registry = &self.call.state.registry;
                 let namespace = registry.cached("", "namespaces", "", &object.namespace);
                 registry.resource(&object.group, &object.resource).is_some()
                     && (object.namespace.is_empty() || namespace.is_ok_and(|it| it.is_some()))
-                    && planned.stage != Stage::Bindings
-                    && !object.is("", "pods")
+                    && (replaces.is_some()
+                        || planned.stage != Stage::Bindings && !object.is("", "pods"))
             }
             Work::Revert { .. } | Work::Delete { .. } => true,
             Work::Nothing | Work::Wait => false,
@@ -101,7 +98,8 @@ impl Performer<'_> {
         outcome.err().map(|status| status.message)
     }
 
-    /// The object that is to be replaced still has the name, perhaps the addresses, and its share of a quota.
+    /// The object that is to be replaced still has the name, perhaps the addresses, and its share of a quota. A claim is not
+    /// deleted on the hope that its share will do.
     async fn rehearse_replacement(&self, name: &Object, former: &Value) -> Result<(), Status> {
         let (kind, mut object) = self.read(name, former, &mut Vec::new()).await?;
         if name.is("", "services") {
@@ -113,7 +111,8 @@ impl Performer<'_> {
         match registry.bring_back(&self.scope(&kind, name), &object, &mut Vec::new()).await {
             Err(status)
                 if status.reason != Reason::AlreadyExists
-                    && !status.message.contains("exceeded quota") =>
+                    && (name.is("", "persistentvolumeclaims")
+                        || !status.message.contains("exceeded quota")) =>
             {
                 Err(status)
             }

@@ -21,6 +21,12 @@ pub(super) struct Planned {
     pub owners: Vec<Value>,
 }
 
+#[derive(Clone, Copy, Default)]
+pub(super) struct Circumstances {
+    pub is_custom: bool,
+    pub force: bool,
+}
+
 pub(super) enum Work {
     Nothing,
     /// A deletion of the object is under way.
@@ -53,17 +59,19 @@ fn uid(object: &Value) -> &str {
     text(object, "metadata.uid")
 }
 
-pub(super) fn plan(wish: Wish, is_custom: bool) -> Planned {
+pub(super) fn plan(wish: Wish, Circumstances { is_custom, force }: Circumstances) -> Planned {
     let Wish { object, wanted, after, present, later } = wish;
     let stage = form::stage(&object, is_custom);
     let step = Step { object, ..Step::default() };
     let mut planned = Planned { step, stage, work: Work::Nothing, uid: None, owners: Vec::new() };
     match (wanted, after) {
-        // Its claims may be about to go with it.
-        (Wanted::Derived(_), _) if present.as_ref().is_some_and(is_leaving_its_set) => {
-            planned.work = Work::Wait
+        (Wanted::Derived(reason), _) => {
+            planned.step.notes.push(reason.to_owned());
+            // Its claims may be about to go with it.
+            if present.as_ref().is_some_and(is_leaving_its_set) && !force {
+                planned.work = Work::Wait;
+            }
         }
-        (Wanted::Derived(reason), _) => planned.step.notes.push(reason.to_owned()),
         (Wanted::Unknown(reason), _) => planned.step.loss = Some(reason.to_owned()),
         (Wanted::Absent(created), after) => {
             let present =
@@ -132,12 +140,6 @@ impl Planned {
         self.step.task = Task::Keep;
         let Some(present) = present else { return };
         (self.step.task, self.work) = (Task::Delete, Work::Delete { uid: uid(present).to_owned() });
-        if self.step.object.is("", "persistentvolumeclaims") {
-            self.step.notes.push(
-                "its data can come back only from a node's bin, or if its volume is retained"
-                    .to_owned(),
-            );
-        }
         self.step.conflict =
             later.filter(|_| after.map(recorded_part) != Some(recorded_part(present)));
     }
@@ -243,8 +245,11 @@ mod tests {
             rows.into_iter().enumerate()
         {
             let later = is_changed.then(String::new);
-            let step =
-                plan(Wish { object: Object::default(), wanted, after, present, later }, false).step;
+            let step = plan(
+                Wish { object: Object::default(), wanted, after, present, later },
+                Circumstances::default(),
+            )
+            .step;
             assert_eq!((step.task, step.blocks()), (task, blocks), "row {row}");
         }
     }

@@ -1,20 +1,15 @@
-//! The part of a plan that depends on other objects: namespaces, definitions, owners, volumes and addresses.
+//! The part of a plan that depends on other objects: namespaces, definitions, owners and addresses.
 
 use std::collections::{HashMap, HashSet};
 
-use objects::fields::{entry, items, text};
-use objects::local_volume::{self, HOLLOW, PROVISIONED_BY};
+use objects::fields::text;
 use resources::Status;
 use serde_json::Value;
 
 use super::form::{self, DEFINITIONS};
 use super::plan::{Planned, Work};
 use crate::history::api::{Object, Task};
-use crate::history::volumes::{bin_of, purges_of};
 use crate::registry::{Registry, is_deleting};
-
-const CLAIMS: &str = "persistentvolumeclaims";
-const VOLUMES: &str = "persistentvolumes";
 
 /// The caches have reached the revision at which the wishes were read.
 pub(super) struct Relations<'a> {
@@ -31,7 +26,10 @@ pub(super) fn containers(object: &Object) -> [(&'static str, &'static str, Strin
 }
 
 /// The resources and names of the cluster's objects of which `holds` is true.
-fn names(all: &[Planned], holds: impl Fn(&Planned) -> bool) -> HashSet<(String, String)> {
+pub(super) fn names(
+    all: &[Planned],
+    holds: impl Fn(&Planned) -> bool,
+) -> HashSet<(String, String)> {
     let chosen = all.iter().filter(|it| it.step.object.namespace.is_empty() && holds(it));
     chosen.map(|it| (it.step.object.resource.clone(), it.step.object.name.clone())).collect()
 }
@@ -39,8 +37,7 @@ fn names(all: &[Planned], holds: impl Fn(&Planned) -> bool) -> HashSet<(String, 
 impl Relations<'_> {
     pub fn settle(&self, all: &mut [Planned]) -> Result<(), Status> {
         self.settle_containers(all)?;
-        self.settle_volumes(all)?;
-        self.settle_claims(all)?;
+        self.settle_storage(all)?;
         self.settle_owners(all)?;
         self.settle_services(all)
     }
@@ -71,83 +68,6 @@ impl Relations<'_> {
                     }
                 }
             }
-        }
-        Ok(())
-    }
-
-    fn settle_volumes(&self, all: &mut [Planned]) -> Result<(), Status> {
-        for planned in all.iter_mut().filter(|it| it.step.object.is("", VOLUMES)) {
-            let name = planned.step.object.name.clone();
-            let volume = match &planned.work {
-                Work::Create { object, .. } => object,
-                // Deleted before its claim, a provisioner's volume could leave its storage behind.
-                Work::Delete { .. }
-                    if self.volume(&name)?.is_some_and(|it| goes_with_claim(&it)) =>
-                {
-                    planned.skip();
-                    planned.step.conflict = None;
-                    planned.step.notes.push("it goes with its claim".to_owned());
-                    continue;
-                }
-                Work::Delete { .. } | Work::Revert { .. } | Work::Nothing | Work::Wait => continue,
-            };
-            if !goes_with_claim(volume) || self.with_data.contains(&name) {
-                continue;
-            }
-            let loss = match local_volume::host(volume) {
-                Some(host) => match self.registry.cached("", "nodes", "", host)? {
-                    Some(node)
-                        if bin_of(&node).contains_key(&name)
-                            && !purges_of(&node).any(|it| it == name) =>
-                    {
-                        planned
-                            .step
-                            .notes
-                            .push(format!("its data returns from the bin of node {host}"));
-                        continue;
-                    }
-                    _ => format!("its data is not in the bin of node {host}"),
-                },
-                None if entry(volume, "metadata.annotations", PROVISIONED_BY) == Some(HOLLOW) => {
-                    continue;
-                }
-                None => "its provisioner has deleted its storage".to_owned(),
-            };
-            planned.skip();
-            planned.step.loss = Some(loss);
-        }
-        Ok(())
-    }
-
-    fn settle_claims(&self, all: &mut [Planned]) -> Result<(), Status> {
-        let returning = names(all, |planned| planned.step.task == Task::Restore);
-        for planned in all.iter_mut().filter(|it| it.step.object.is("", CLAIMS)) {
-            let Work::Create { object: claim, replaces } = &mut planned.work else { continue };
-            if replaces.is_some()
-                && let Some(pod) = self.user_of(&planned.step.object)?
-            {
-                planned.step.error =
-                    Some(format!("the pod {pod} uses the present claim; stop that first"));
-            }
-            let name = text(claim, "spec.volumeName").to_owned();
-            if name.is_empty() || returning.contains(&(VOLUMES.to_owned(), name.clone())) {
-                continue;
-            }
-            let volume = self.volume(&name)?;
-            let holder = volume.as_ref().map(|volume| text(volume, "spec.claimRef.uid"));
-            let fate = match (holder, &volume) {
-                (Some(holder), Some(volume)) if holder == text(claim, "metadata.uid") => {
-                    if goes_with_claim(volume) && !self.force {
-                        planned.work = Work::Wait;
-                    }
-                    continue;
-                }
-                (Some(""), _) => continue,
-                (Some(_), _) => "belongs to another claim now",
-                (None, _) => "is gone",
-            };
-            form::unbind(claim);
-            planned.step.loss = Some(format!("its volume {fate}, so it comes back empty"));
         }
         Ok(())
     }
@@ -216,23 +136,6 @@ impl Relations<'_> {
         Ok(())
     }
 
-    /// The name of a pod that has this claim.
-    fn user_of(&self, claim: &Object) -> Result<Option<String>, Status> {
-        let pods = self.registry.resource("", "pods").map(|pods| pods.cached_in(&claim.namespace));
-        for pod in pods.into_iter().flatten() {
-            let is_claim =
-                |volume: &Value| text(volume, "persistentVolumeClaim.claimName") == claim.name;
-            if items(&pod.object()?.unwrap_or_default(), "spec.volumes").iter().any(is_claim) {
-                return Ok(Some(pod.name().to_owned()));
-            }
-        }
-        Ok(None)
-    }
-
-    fn volume(&self, name: &str) -> Result<Option<Value>, Status> {
-        Ok(self.registry.cached("", VOLUMES, "", name)?)
-    }
-
     fn is_alive(&self, owner: &Value, namespace: &str) -> Result<bool, Status> {
         let group = text(owner, "apiVersion").rsplit_once('/').map_or("", |(group, _)| group);
         let served = self.registry.served();
@@ -244,11 +147,4 @@ impl Relations<'_> {
         let present = kind.cached(namespace, text(owner, "name"))?;
         Ok(present.is_some_and(|it| it["metadata"]["uid"] == owner["uid"] && !is_deleting(&it)))
     }
-}
-
-/// True for a volume that a provisioner deletes once its claim is gone.
-fn goes_with_claim(volume: &Value) -> bool {
-    text(volume, "spec.persistentVolumeReclaimPolicy") == "Delete"
-        && !text(volume, "spec.claimRef.uid").is_empty()
-        && entry(volume, "metadata.annotations", PROVISIONED_BY).is_some()
 }

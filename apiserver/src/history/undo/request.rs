@@ -8,7 +8,7 @@ use resources::Status;
 
 use super::form::{self, DEFINITIONS};
 use super::perform::Performer;
-use super::plan::{Planned, Work, plan};
+use super::plan::{Circumstances, Planned, Work, plan};
 use super::relations::Relations;
 use super::select::{Selected, select};
 use super::wish::{self, Wish};
@@ -88,7 +88,8 @@ async fn prepare(
     registry.wait_for(view.revision).await?;
     let planned = wishes.into_iter().map(|wish| {
         let kind = registry.resource(&wish.object.group, &wish.object.resource);
-        plan(wish, kind.is_none_or(|kind| kind.row.custom.is_some()))
+        let is_custom = kind.is_none_or(|kind| kind.row.custom.is_some());
+        plan(wish, Circumstances { is_custom, force: options.force })
     });
     let mut all = Vec::from_iter(planned);
     Relations { registry, with_data, force: options.force }.settle(&mut all)?;
@@ -214,7 +215,8 @@ async fn finish(
         planned.step.error = planned.step.error.take().or(error);
     }
     let mut id = None;
-    if options.perform && (options.force || !all.iter().any(|planned| planned.step.blocks())) {
+    let is_refused = |it: &Planned| it.step.stops_all() || !options.force && it.step.blocks();
+    if options.perform && !all.iter().any(is_refused) {
         id = performer(false).all(&mut all, options.force, warnings).await;
     }
     Plan { steps: all.into_iter().map(|planned| planned.step).collect(), id, ..Plan::default() }

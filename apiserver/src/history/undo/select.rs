@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use objects::fields::text;
+use objects::fields::{number, text};
 use resources::Status;
 use resources::status::Reason;
-use serde_json::Value;
 
 use crate::call::Call;
 use crate::history::api::Undo;
 use crate::history::causes::{Causes, check_size};
 use crate::history::rights::Rights;
 use crate::history::selection::Reference;
+use crate::history::states::States;
 use crate::journal::{Action, Record, Search, Term, View};
 use crate::registry::refused;
 
@@ -52,36 +52,43 @@ pub(super) async fn select(call: &Call, view: &View<'_>, undo: &Undo) -> Result<
         )));
     }
     for change in chosen.clone() {
-        chosen.extend(pods_scaled_away(view, &change).await?);
+        chosen.extend(
+            pods_scaled_away(States { registry: &call.state.registry, view }, &change).await?,
+        );
     }
     Ok(Selected { first, records: causes.with_effects(chosen, |record| record).await? })
 }
 
-/// The deletions of pods after a change of a StatefulSet that deletes their claims too, up to its next change.
-async fn pods_scaled_away(view: &View<'_>, change: &Record) -> Result<Vec<Record>, Status> {
+/// The deletions of the pods that a scale-down of a StatefulSet has taken away, if their claims go with them.
+async fn pods_scaled_away(states: States<'_>, change: &Record) -> Result<Vec<Record>, Status> {
     if !change.is("apps", "statefulsets") || change.action() != Action::Updated {
         return Ok(Vec::new());
     }
-    let former = view.former(change).await.map_err(refused)?.unwrap_or_default();
-    let former: Value = serde_json::from_slice(&former).unwrap_or_default();
-    if text(&former, "spec.persistentVolumeClaimRetentionPolicy.whenScaled") != "Delete" {
+    let later = states.later(&[change]).await?.remove(&change.revision).unwrap_or_default();
+    let sides = states.before(change).await?.zip(states.after(change, &later).await?);
+    let Some((before, after)) = sides else { return Ok(Vec::new()) };
+    if text(&after, "spec.persistentVolumeClaimRetentionPolicy.whenScaled") != "Delete" {
         return Ok(Vec::new());
     }
-    let terms = [Term::cause(&change.uid), Term::object(&change.namespace, &change.name)];
-    let (mut cursor, mut pods) =
-        (view.search(Search::of(terms).after(change.revision)), Vec::new());
-    while let Some(record) = cursor.next().await.map_err(refused)? {
-        if record.uid == change.uid && record.is_by_client() {
-            pods.clear();
-        } else if record.is("", "pods")
-            && record.begins_deletion()
-            && record.causes.contains(&change.uid)
-        {
-            pods.push(record);
-            check_size(pods.len(), 0)?;
-        }
+    let ordinals = |set| {
+        let start = number(set, "spec.ordinals.start");
+        start..start + number(set, "spec.replicas")
+    };
+    let is_away = |pod: &Record| {
+        let ordinal = pod.name.rsplit('-').next().and_then(|ordinal| ordinal.parse().ok());
+        ordinal.is_some_and(|it| ordinals(&before).contains(&it) && !ordinals(&after).contains(&it))
+    };
+    let is_meant = |it: &Record| {
+        it.is("", "pods") && it.begins_deletion() && it.causes.contains(&change.uid) && is_away(it)
+    };
+    let mut cursor =
+        states.view.search(Search::of([Term::cause(&change.uid)]).after(change.revision));
+    // Of each name, the oldest comes last.
+    let mut pods = BTreeMap::new();
+    while let Some(pod) = cursor.find(is_meant).await.map_err(refused)? {
+        pods.insert(pod.name.clone(), pod);
     }
-    Ok(pods)
+    Ok(pods.into_values().collect())
 }
 
 fn not_found(what: &str) -> Status {

@@ -3,6 +3,7 @@
 mod moments;
 mod rights;
 mod secrets;
+mod storage;
 mod undo;
 
 use std::time::Duration;

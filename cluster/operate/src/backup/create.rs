@@ -7,11 +7,11 @@ use anyhow::Context;
 use kubelet_lite::volume::transfer::{Archive, Owner};
 use local::command_line::CommandLine;
 use local::data_dir::{self, Entry, IMAGES, InBackup};
+use local::janitor::Scratch;
 use local::progress::Progress;
 use local::{files, node_name};
 use settings::{Record, Role};
 use store::snapshot::SnapshotFormat;
-use tempfile::TempDir;
 
 use super::manifest::{self, DATA, MANIFEST, Manifest, SNAPSHOT};
 use super::unpacked::TOKEN_KEY;
@@ -40,7 +40,7 @@ pub struct Backup {
     pub manifest: Manifest,
     pub owner: repository::Owner,
     /// Has all but images and volumes.
-    scratch: TempDir,
+    scratch: Scratch,
     volumes: volumes::Plan,
 }
 
@@ -93,7 +93,7 @@ impl Backup {
         Self::checked(manifest, scratch, extras)
     }
 
-    fn checked(manifest: Manifest, scratch: TempDir, extras: Extras) -> anyhow::Result<Self> {
+    fn checked(manifest: Manifest, scratch: Scratch, extras: Extras) -> anyhow::Result<Self> {
         let mut unpacked = Unpacked::new(manifest, scratch.path())?;
         let volumes = match extras.volumes {
             true => plan_volumes(&mut unpacked, extras)?,
@@ -147,8 +147,7 @@ fn plan_volumes(unpacked: &mut Unpacked, extras: Extras) -> anyhow::Result<volum
     let (mut plan, scratch) =
         (volumes::Plan::of_host(&unpacked.manifest.data_dir)?, files::scratch()?);
     let contents = Contents::open(unpacked, scratch.path());
-    let found = contents
-        .and_then(|contents| plan.add_nodes(&contents, &unpacked.manifest).map(|()| contents));
+    let found = contents.and_then(|contents| plan.add_nodes(&contents).map(|()| contents));
     match found {
         Ok(_) if extras.no_hooks => {}
         Ok(contents) => plan.add_hooks(&contents)?,

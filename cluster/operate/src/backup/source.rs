@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use anyhow::Context;
 use local::files;
-use tempfile::TempDir;
+use local::janitor::Scratch;
 use test_clusters::cluster::BackupChoice;
 
 use super::Unpacked;
@@ -31,7 +31,7 @@ pub struct Source {
     identities: OnceLock<Identities>,
     /// The content of a pipe, once [`Self::file`] has been asked for it.
     #[arg(skip)]
-    spool: OnceLock<TempDir>,
+    spool: OnceLock<Scratch>,
 }
 
 impl Source {

@@ -5,7 +5,7 @@
 use std::path::Path;
 
 use anyhow::{Context, bail};
-use history::{Connection, Consent};
+use history::{Connection, Consent, Data};
 use kubelet_lite::volume::transfer::Content;
 use local::kubernetes::{Api, Refused, text};
 use local::progress::Progress;
@@ -48,6 +48,13 @@ fn kind_and_name(text: &str) -> Result<(String, String), &'static str> {
         .ok_or("write KIND/NAME, as in secret/database")
 }
 
+fn present(api: &Api, path: &str) -> anyhow::Result<Option<Value>> {
+    match api.get(path) {
+        Err(error) if error.downcast_ref::<Refused>().is_some_and(|it| it.code == 404) => Ok(None),
+        found => found.map(Some),
+    }
+}
+
 impl Part {
     pub fn is_given(&self) -> bool {
         self.namespace.is_some() || self.object.is_some()
@@ -67,22 +74,31 @@ impl Part {
         };
         let (Selection { mut objects, containers }, api) = (selection, Api::of_server(path)?);
         for (place, container) in containers {
-            match api.get(&place) {
-                Ok(present) if present["metadata"]["deletionTimestamp"].is_null() => {}
-                Err(error) if error.downcast_ref::<Refused>().is_none_or(|it| it.code != 404) => {
-                    return Err(error);
-                }
-                Ok(_) | Err(_) => objects.push(container),
+            if present(&api, &place)?
+                .is_none_or(|it| !it["metadata"]["deletionTimestamp"].is_null())
+            {
+                objects.push(container);
             }
         }
         let (streams, mut with_data, mut placed) =
             (Streams::of_server(path)?, Vec::new(), Vec::new());
+        let mut lacks_files = false;
         for (object, volume) in objects.iter().filter_map(|it| Some((it, Provisioned::of(it)?))) {
-            let is_saved = saved.contains(&volume.directory);
+            let (name, is_saved) =
+                (text(object, "/metadata/name"), saved.contains(&volume.directory));
             match streams.check(&volume) {
                 Ok(Content::Missing) if !is_saved => continue,
+                // Its files may be about to go with a deletion. The server knows whether the bin gets them.
+                Ok(_)
+                    if !is_saved
+                        && present(&api, &format!("/api/v1/persistentvolumes/{name}"))?
+                            .is_some() =>
+                {
+                    continue;
+                }
                 Ok(content) => {
                     if content != Content::Files && is_saved {
+                        lacks_files = true;
                         println!("{volume} gets its files from the backup");
                     }
                     placed.extend(is_saved.then_some(volume));
@@ -93,12 +109,17 @@ impl Part {
                 }
                 Err(error) => bail!("cannot restore {volume}: {error:#}; --force leaves it out"),
             }
-            with_data.push(text(object, "/metadata/name").to_owned());
+            with_data.push(name.to_owned());
         }
         // The nodes are asked again: a deletion may have gone on since.
         let mut place = || LostVolumes::find(path, placed.clone())?.restore(source);
         let connection = Connection::open(&path.join(data_dir::KUBECONFIG))?;
-        history::restore(&connection, (objects, with_data), consent, &mut place)
+        history::restore(
+            &connection,
+            (objects, with_data),
+            consent,
+            Data { is_missing: lacks_files, place: &mut place },
+        )
     }
 
     fn select(&self, unpacked: &Unpacked, scratch: &Path) -> anyhow::Result<Selection> {

@@ -4,14 +4,12 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use kubelet_lite::runtime::host::mounts;
+use kubelet_lite::volume::BIN;
 use kubelet_lite::volume::directory::is_mounted;
 use local::data_dir::{self, Entry, IMAGES, VOLUMES};
 use local::files;
 
 use super::staging::{REPLACED, STAGING};
-
-/// The directory of released volumes, among the others.
-const BIN: &str = ".bin";
 
 /// True if the directory has a cluster. Refuses one that is in use or has other files.
 pub fn is_occupied(path: &Path) -> anyhow::Result<bool> {

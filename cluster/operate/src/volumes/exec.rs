@@ -35,7 +35,7 @@ impl Hook {
         let outcome = streams.wait(self.timeout, self.exec(streams)).map_err(anyhow::Error::from);
         match outcome.flatten().with_context(|| format!("{self} has failed")) {
             Err(error) if self.may_fail => {
-                eprintln!("warning: {}", local::output::error_text(&error));
+                super::thaw::warn(&error);
                 Ok(())
             }
             outcome => outcome,

@@ -3,18 +3,20 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
 use kubelet_lite::volume::transfer::{self, Archive, Content, Owner, VOLUME};
 use local::data_dir::{self, VOLUMES};
 use local::files;
-use local::nodes::Roster;
 
 use super::hook::{self, Group};
 use super::{Provisioned, Streams, thaw};
 use crate::backup::Contents;
-use crate::backup::manifest::{DATA, Manifest, NODES};
+use crate::backup::manifest::{DATA, NODES};
 
+/// A failure that takes longer is that of the node, and not of one volume.
+const SLOW_FAILURE: Duration = Duration::from_secs(2);
 const STOPPED: &str = "the cluster does not run";
 
 #[derive(Default)]
@@ -55,17 +57,17 @@ impl Plan {
         Ok(Self { parent, sources, streams: streams.transpose()?.map(Arc::new), ..Self::default() })
     }
 
-    /// Adds the other volumes that the snapshot knows, and asks their nodes for them.
-    pub fn add_nodes(&mut self, contents: &Contents, manifest: &Manifest) -> anyhow::Result<()> {
-        let mut own_nodes = Roster::read(&manifest.data_dir)?.names();
-        own_nodes.push(manifest.node.clone());
+    /// Adds the other volumes that the snapshot knows, and asks their nodes for them. One of this host is among them if
+    /// its disk is not mounted.
+    pub fn add_nodes(&mut self, contents: &Contents) -> anyhow::Result<()> {
         // A node that is away costs one timeout.
         let mut failed = BTreeMap::<String, String>::new();
         let all = contents.find("persistentvolumes", &|_| true)?;
         for volume in all.iter().filter_map(|(_, volume)| Provisioned::of(volume)) {
             if let Some(source) = self.sources.get_mut(&volume.directory) {
                 *source = Source::Here(Some(volume.claim));
-            } else if !own_nodes.contains(&volume.node) {
+            } else {
+                let begun = Instant::now();
                 let content = match failed.get(&volume.node) {
                     Some(reason) => Err(anyhow!("{reason}")),
                     None => self.streams().and_then(|streams| streams.check(&volume)),
@@ -79,7 +81,9 @@ impl Plan {
                     Ok(Content::Missing) => self.gaps.push(format!("{volume} has no directory")),
                     Err(error) => {
                         self.gaps.push(format!("{volume} cannot be read: {error:#}"));
-                        failed.insert(volume.node, format!("{error:#}"));
+                        if begun.elapsed() > SLOW_FAILURE {
+                            failed.insert(volume.node, format!("{error:#}"));
+                        }
                     }
                 }
             }
@@ -129,6 +133,7 @@ impl Plan {
         name: &str,
         source: &Source,
     ) -> anyhow::Result<()> {
+        archive.forget_links();
         let Source::Node(volume) = source else {
             let path = self.parent.as_ref().expect("the names are from there").join(name);
             return Ok(archive.add(

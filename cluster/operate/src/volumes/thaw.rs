@@ -2,12 +2,13 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use local::output;
 use run::host::signals::Signals;
 
 use super::Streams;
 use super::hook::{Hook, Hooks};
 
-/// Static, as the handlers of signals are. It is locked while a hook runs, so a post hook never overtakes.
+/// Static, as the handlers of signals are. It is locked while a hook is awaited, so a signal lets no post hook overtake.
 static DUE: Mutex<Due> = Mutex::new(Due { hooks: Vec::new(), has_handler: false });
 
 struct Due {
@@ -24,12 +25,17 @@ impl Due {
     fn run(&mut self, mut outcome: anyhow::Result<()>) -> anyhow::Result<()> {
         while let Some((hook, streams)) = self.hooks.pop() {
             match hook.run(&streams) {
-                Err(error) if outcome.is_err() => eprintln!("warning: {error:#}"),
+                Err(error) if outcome.is_err() => warn(&error),
                 ran => outcome = outcome.and(ran),
             }
         }
         outcome
     }
+}
+
+/// A closed standard error must not end the process while post hooks are due.
+pub(super) fn warn(error: &anyhow::Error) {
+    output::tell(&format!("warning: {}", output::error_text(error)));
 }
 
 /// Runs `read` between the hooks. A pod whose pre hook has failed gets its post hook too.
@@ -57,10 +63,13 @@ fn handle_signals() -> anyhow::Result<()> {
     let mut signals = runtime.block_on(async { Signals::install()?.with_hangup() })?;
     std::thread::Builder::new().name("signals".to_owned()).spawn(move || {
         let signal = runtime.block_on(signals.next());
+        if DUE.try_lock().is_err() {
+            output::tell("waiting for the hook that runs, and then for the post hooks");
+        }
         // Held to the end, so that no backup is finished with what it has read after its post hooks.
         let mut due = Due::lock();
         if let Err(error) = due.run(Ok(())) {
-            eprintln!("warning: {error:#}");
+            warn(&error);
         }
         signal.terminate();
     })?;

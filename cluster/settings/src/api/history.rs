@@ -24,6 +24,8 @@ pub struct History {
 }
 
 fn size(text: &str) -> Result<u64, &'static str> {
+    // --memory-budget writes MiB.
+    let text = text.strip_suffix('B').filter(|text| text.ends_with('i')).unwrap_or(text);
     let size = Quantity::parse(text).ok().and_then(|size| u64::try_from(size.value()).ok());
     size.filter(|size| *size >= LEAST_BYTES)
         .ok_or("a size of 2Mi or more is expected; --history=false turns the history off")

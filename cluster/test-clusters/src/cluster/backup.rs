@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use apiserver::ServiceRanges;
 use apiserver::access::Encryption;
 use local::exit::Usage;
+use local::janitor::Scratch;
 use settings::test_cluster::TestSettings;
 
 use super::{Level, TestClusterOptions, outbound};
-use crate::janitor::Scratch;
 
 /// The first bytes of gzip and of age.
 const MARKS: [&[u8]; 2] = [b"\x1f\x8b", b"age-"];

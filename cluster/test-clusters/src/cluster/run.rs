@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use local::exit::Usage;
+use local::janitor::Scratch;
 use run::host::runtime;
 use settings::Record;
 use tokio::process::Command;
@@ -18,7 +19,6 @@ use super::plan::Plan;
 use super::start::TestCluster;
 use super::{OpenBackup, Setup, TestClusterOptions};
 use crate::faults::{Fault, Faults};
-use crate::janitor::Scratch;
 use crate::report::{Downtime, output_file};
 use crate::seeds::{Inventory, Outcome, Search, SuiteOptions, Trial};
 use crate::suite;

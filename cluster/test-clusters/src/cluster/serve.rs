@@ -6,6 +6,7 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::FileTypeExt;
 
 use anyhow::Context;
+use local::janitor::Scratch;
 use run::host::signals::Signals;
 use run::host::{parent, runtime};
 use serde_json::json;
@@ -14,7 +15,6 @@ use tokio::sync::oneshot;
 use super::plan::Plan;
 use super::start::TestCluster;
 use super::{OpenBackup, TestClusterOptions};
-use crate::janitor::Scratch;
 
 pub fn serve(options: &TestClusterOptions, open: OpenBackup) -> anyhow::Result<()> {
     parent::end_with_parent()?;

@@ -99,6 +99,8 @@ impl TestCluster {
         // Only encryption reads the prefix, and these settings have none.
         config.access = plan.settings.api.access.open("")?;
         config.access.encryption = backup.map(OpenedBackup::encryption).transpose()?.flatten();
+        // An undo can be rehearsed too.
+        config.history.is_on = backup.is_some();
         config.webhook_route = webhooks.as_ref().map(|webhooks| webhooks.address);
         config.webhook_route.into_iter().for_each(outbound::allow);
         configure(&mut config, &mut setup, &credentials)?;

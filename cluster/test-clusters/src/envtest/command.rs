@@ -12,6 +12,7 @@ use std::time::Instant;
 
 use anyhow::Context;
 use local::exit::Usage;
+use local::janitor::Scratch;
 use run::host::runtime;
 use serde_json::{Value, json};
 use settings::kubernetes_version::KubernetesVersion;
@@ -20,7 +21,6 @@ use super::folder;
 use super::suite::{DIRECTORY_VARIABLE, ORDER, REFUSAL, VERSION_VARIABLE, chosen_level};
 use crate::cluster::CONTROLLER;
 use crate::faults::{Fault, Faults};
-use crate::janitor::Scratch;
 use crate::rules::RuleBook;
 use crate::seeds::{self, Order, Outcome, Search, SuiteOptions, Trial};
 use crate::suite;

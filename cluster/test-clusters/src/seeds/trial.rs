@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use local::command_line::CommandLine;
 use local::exit::Usage;
+use local::janitor::Scratch;
 use local::progress::Progress;
 use run::host::runtime;
 use serde::de::DeserializeOwned;
@@ -20,7 +21,6 @@ use super::Inventory;
 use super::finding::Symptom;
 use crate::child::Guarded;
 use crate::faults::{FaultRule, Site};
-use crate::janitor::Scratch;
 use crate::report::{Downtime, Report, Run};
 
 /// Names the directory of a trial.

@@ -62,6 +62,11 @@ impl<'a> Archive<'a> {
         Ok(())
     }
 
+    /// Lets no later entry be a hard link to an earlier one, so that it can be unpacked alone.
+    pub fn forget_links(&mut self) {
+        self.linked.clear();
+    }
+
     /// Adds a directory of pods' files without its entries.
     pub fn add_empty(&mut self, path: &Path, name: &Path) -> io::Result<()> {
         self.entry(&File::open(path)?, name, Owner::Pods).map(drop)

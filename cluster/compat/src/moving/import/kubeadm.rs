@@ -318,11 +318,14 @@ impl Distribution for Kubeadm {
 
     fn static_pods(&self) -> anyhow::Result<Vec<PathBuf>> {
         let mut all = crate::moving::static_pods(&self.manifests)?;
-        // By content, which also finds their copies, such as kube-apiserver.yaml.bak.
+        // The content finds their copies too, such as kube-apiserver.yaml.bak.
         all.retain(|file| {
             let pod = static_pod(file).ok().flatten().unwrap_or_default();
-            text(&pod, "metadata.namespace") != "kube-system"
-                || PROGRAMS.iter().all(|(name, _)| text(&pod, "metadata.name") != *name)
+            let is_system = text(&pod, "metadata.namespace") == "kube-system";
+            !PROGRAMS.iter().any(|(name, _)| {
+                file.ends_with(format!("{name}.yaml"))
+                    || is_system && text(&pod, "metadata.name") == *name
+            })
         });
         Ok(all)
     }

@@ -8,6 +8,7 @@ use apiserver::access::Encryption;
 use certs::x509::Certificate;
 use local::data_dir::Entry;
 use local::exit::Usage;
+use local::janitor::Scratch;
 use local::progress::Progress;
 use local::{files, output};
 use objects::fields::{items, text};
@@ -15,7 +16,6 @@ use settings::cluster_file::{Flags, Outcome};
 use settings::kinds::Kind;
 use settings::moved::{self, Moved};
 use settings::{Record, Role, Values};
-use tempfile::TempDir;
 
 use super::distribution::{self, Credentials, Distribution, Keys, Root};
 use super::images::Images;
@@ -36,7 +36,7 @@ pub struct Plan {
     pub credentials: Option<Credentials>,
     pub images: Images,
     pub static_pods: Vec<PathBuf>,
-    pub scratch: TempDir,
+    pub scratch: Scratch,
     lines: Vec<(&'static str, String)>,
     notes: Vec<String>,
 }

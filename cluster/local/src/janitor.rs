@@ -24,6 +24,7 @@ done
 kill -s KILL -- "$target""#;
 
 /// Dropping it lets it do its work, and waits for that.
+#[derive(Debug)]
 pub struct Janitor(Child);
 
 impl Janitor {
@@ -58,9 +59,10 @@ impl Drop for Janitor {
 }
 
 /// A private temporary directory that does not outlive this process.
+#[derive(Debug)]
 pub struct Scratch {
     directory: TempDir,
-    _janitor: Janitor,
+    _janitor: Option<Janitor>,
 }
 
 impl Scratch {
@@ -69,8 +71,13 @@ impl Scratch {
         let directory =
             tempfile::Builder::new().prefix("coracle-test-").permissions(private).tempdir();
         let directory = directory.context("cannot create a temporary directory; check TMPDIR")?;
-        let _janitor = Janitor::start(REMOVE, directory.path())?;
+        let _janitor = Some(Janitor::start(REMOVE, directory.path())?);
         Ok(Self { directory, _janitor })
+    }
+
+    /// On a host without a shell, the directory outlives a signal.
+    pub(crate) fn of(directory: TempDir) -> Self {
+        Self { _janitor: Janitor::start(REMOVE, directory.path()).ok(), directory }
     }
 
     pub fn path(&self) -> &Path {

@@ -1,0 +1,212 @@
+//! The part of a plan that decides about the data of claims and volumes.
+
+use std::collections::HashSet;
+
+use jiff::Timestamp;
+use objects::fields::{entry, items, text};
+use objects::local_volume::{self, BIN, HOLLOW, PROVISIONED_BY};
+use resources::Status;
+use serde_json::Value;
+
+use super::form;
+use super::plan::{Planned, Work};
+use super::relations::{Relations, names};
+use crate::history::api::{Object, Task};
+use crate::history::volumes::{bin_of, purges_of};
+
+const CLAIMS: &str = "persistentvolumeclaims";
+const VOLUMES: &str = "persistentvolumes";
+/// Seconds after which a released volume counts as stuck, so that force may bind it again.
+const RELEASE_SECONDS: i64 = 30;
+
+impl Relations<'_> {
+    pub(super) fn settle_storage(&self, all: &mut [Planned]) -> Result<(), Status> {
+        let left =
+            all.iter().filter(|it| it.step.object.is("", CLAIMS) && it.step.task == Task::Skip);
+        let left = HashSet::<_>::from_iter(
+            left.map(|it| (it.step.object.namespace.clone(), it.step.object.name.clone())),
+        );
+        for planned in all.iter_mut().filter(|it| it.step.object.is("", VOLUMES)) {
+            self.settle_volume(planned, &left)?;
+        }
+        let returning = names(all, |planned| planned.step.task == Task::Restore);
+        for planned in all {
+            if planned.step.object.is("", CLAIMS) {
+                self.settle_claim(planned, &returning)?;
+            }
+            if matches!(planned.work, Work::Delete { .. } | Work::Create { replaces: Some(_), .. })
+            {
+                self.note_released(planned)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// `left` has the claims that do not come back.
+    fn settle_volume(
+        &self,
+        planned: &mut Planned,
+        left: &HashSet<(String, String)>,
+    ) -> Result<(), Status> {
+        let name = planned.step.object.name.clone();
+        let is_left = |volume| {
+            let [namespace, name] = ["spec.claimRef.namespace", "spec.claimRef.name"]
+                .map(|it| text(volume, it).to_owned());
+            left.contains(&(namespace, name))
+        };
+        let volume = match &planned.work {
+            Work::Create { object, .. } if !goes_with_claim(object) => return Ok(()),
+            Work::Create { object, .. } => Some(object).filter(|volume| !is_left(volume)),
+            // Deleted before its claim, a provisioner's volume could leave its storage behind.
+            Work::Delete { .. } if self.volume(&name)?.is_some_and(|it| goes_with_claim(&it)) => {
+                None
+            }
+            Work::Delete { .. } | Work::Revert { .. } | Work::Nothing | Work::Wait => return Ok(()),
+        };
+        let Some(volume) = volume else {
+            planned.skip();
+            planned.step.conflict = None;
+            planned.step.notes.push("it goes with its claim".to_owned());
+            return Ok(());
+        };
+        let (host, node) = (local_volume::host(volume), self.node_of(volume)?.unwrap_or_default());
+        let is_in_bin = bin_of(&node).contains_key(&name) && !purges_of(&node).any(|it| it == name);
+        let outcome = match (host, self.with_data.contains(&name), is_in_bin) {
+            (_, true, false) => return Ok(()),
+            (_, true, true) => {
+                Ok("a bin has its later files, which `coracle undo` would bring back instead"
+                    .to_owned())
+            }
+            (Some(host), false, true) => {
+                Ok(format!("its data returns from the bin of node {host}"))
+            }
+            (Some(host), false, false) => Err(format!("its data is not in the bin of node {host}")),
+            (None, false, _) if is_hollow(volume) => return Ok(()),
+            (None, false, _) => Err("its provisioner has deleted its storage".to_owned()),
+        };
+        match outcome {
+            Ok(note) => planned.step.notes.push(note),
+            Err(loss) => {
+                planned.skip();
+                planned.step.loss = Some(loss);
+            }
+        }
+        Ok(())
+    }
+
+    fn settle_claim(
+        &self,
+        planned: &mut Planned,
+        returning: &HashSet<(String, String)>,
+    ) -> Result<(), Status> {
+        let Work::Create { object: claim, replaces } = &mut planned.work else { return Ok(()) };
+        let (name, is_taken) = (text(claim, "spec.volumeName").to_owned(), replaces.is_some());
+        let is_returning = returning.contains(&(VOLUMES.to_owned(), name.clone()));
+        let fate = match self.volume(&name)? {
+            _ if is_returning => None,
+            None if name.is_empty() => is_taken.then_some("had no volume"),
+            None => Some("has lost its volume"),
+            Some(volume) => match text(&volume, "spec.claimRef.uid") {
+                "" => None,
+                holder if holder != text(claim, "metadata.uid") => {
+                    Some("has lost its volume to another")
+                }
+                _ if goes_with_claim(&volume) && !(self.force && self.is_stuck(&volume)) => {
+                    planned.work = Work::Wait;
+                    return Ok(());
+                }
+                _ => None,
+            },
+        };
+        match fate {
+            // No data goes in exchange for none.
+            Some(fate) if is_taken => {
+                planned.skip();
+                (planned.step.conflict, planned.step.loss) =
+                    (None, Some(format!("it {fate}, so the present claim stays")));
+            }
+            Some(fate) => {
+                form::unbind(claim);
+                planned.step.loss = Some(format!("it {fate}, so it comes back empty"));
+            }
+            None if is_taken => {
+                let user = self.user_of(&planned.step.object)?;
+                planned.step.error = user
+                    .map(|pod| format!("the pod {pod} uses the present claim; stop that first"));
+            }
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Tells what becomes of the data of a claim that the step deletes, or of those in a namespace.
+    fn note_released(&self, planned: &mut Planned) -> Result<(), Status> {
+        let (object, Some(claims)) = (&planned.step.object, self.registry.resource("", CLAIMS))
+        else {
+            return Ok(());
+        };
+        let deleted = match (&*object.group, &*object.resource) {
+            ("", "namespaces") => claims.cached_in(&object.name),
+            ("", CLAIMS) => {
+                Vec::from_iter(claims.cache.get(&claims.suffix(&object.namespace, &object.name)))
+            }
+            _ => return Ok(()),
+        };
+        for claim in deleted {
+            let volume =
+                self.volume(text(&claim.object()?.unwrap_or_default(), "spec.volumeName"))?;
+            let Some(volume) = volume.filter(|it| goes_with_claim(it) && !is_hollow(it)) else {
+                continue;
+            };
+            let has_bin = self
+                .node_of(&volume)?
+                .is_some_and(|it| entry(&it, "metadata.annotations", BIN).is_some());
+            let data = format!("the present data of the claim {}", claim.name());
+            match has_bin {
+                true => planned.step.notes.push(format!("{data} goes to its node's bin")),
+                false => planned.step.loss = Some(format!("{data} is deleted for good")),
+            }
+        }
+        Ok(())
+    }
+
+    fn is_stuck(&self, released: &Value) -> bool {
+        let since = text(released, "status.lastPhaseTransitionTime")
+            .parse::<Timestamp>()
+            .unwrap_or_default();
+        self.registry.sources.now().as_second() - since.as_second() > RELEASE_SECONDS
+    }
+
+    fn node_of(&self, volume: &Value) -> Result<Option<Value>, Status> {
+        let host = local_volume::host(volume).unwrap_or_default();
+        Ok(self.registry.cached("", "nodes", "", host)?)
+    }
+
+    /// The name of a pod that has this claim.
+    fn user_of(&self, claim: &Object) -> Result<Option<String>, Status> {
+        let pods = self.registry.resource("", "pods").map(|pods| pods.cached_in(&claim.namespace));
+        for pod in pods.into_iter().flatten() {
+            let is_claim =
+                |volume: &Value| text(volume, "persistentVolumeClaim.claimName") == claim.name;
+            if items(&pod.object()?.unwrap_or_default(), "spec.volumes").iter().any(is_claim) {
+                return Ok(Some(pod.name().to_owned()));
+            }
+        }
+        Ok(None)
+    }
+
+    fn volume(&self, name: &str) -> Result<Option<Value>, Status> {
+        Ok(self.registry.cached("", VOLUMES, "", name)?)
+    }
+}
+
+fn is_hollow(volume: &Value) -> bool {
+    entry(volume, "metadata.annotations", PROVISIONED_BY) == Some(HOLLOW)
+}
+
+/// True for a volume that a provisioner deletes once its claim is gone.
+fn goes_with_claim(volume: &Value) -> bool {
+    text(volume, "spec.persistentVolumeReclaimPolicy") == "Delete"
+        && !text(volume, "spec.claimRef.uid").is_empty()
+        && entry(volume, "metadata.annotations", PROVISIONED_BY).is_some()
+}
