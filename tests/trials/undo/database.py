@@ -4,11 +4,12 @@ import json
 import time
 from pathlib import Path
 
+from moving.programs import POSTGRES, postgres
+
 from lab import Host, Lab, until
 from lab.cluster import VIP, Cluster
 from lab.images import installed, save, tar
 from lab.node import Node
-from moving.programs import POSTGRES, postgres
 
 HERE = Path(__file__).resolve().parent
 KINDS = "statefulsets,controllerrevisions,services,secrets,serviceaccounts,persistentvolumeclaims,persistentvolumes"

@@ -24,7 +24,8 @@ pub(super) struct Planned {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Circumstances {
     pub is_custom: bool,
-    pub force: bool,
+    /// With force, the Unix time before which a deletion should have ended.
+    pub stuck_before: Option<i64>,
 }
 
 pub(super) enum Work {
@@ -59,7 +60,7 @@ fn uid(object: &Value) -> &str {
     text(object, "metadata.uid")
 }
 
-pub(super) fn plan(wish: Wish, Circumstances { is_custom, force }: Circumstances) -> Planned {
+pub(super) fn plan(wish: Wish, Circumstances { is_custom, stuck_before }: Circumstances) -> Planned {
     let Wish { object, wanted, after, present, later } = wish;
     let stage = form::stage(&object, is_custom);
     let step = Step { object, ..Step::default() };
@@ -68,7 +69,8 @@ pub(super) fn plan(wish: Wish, Circumstances { is_custom, force }: Circumstances
         (Wanted::Derived(reason), _) => {
             planned.step.notes.push(reason.to_owned());
             // Its claims may be about to go with it.
-            if present.as_ref().is_some_and(is_leaving_its_set) && !force {
+            let is_stuck = |pod| form::is_before(text(pod, "metadata.deletionTimestamp"), stuck_before);
+            if present.as_ref().is_some_and(|pod| is_leaving_its_set(pod) && !is_stuck(pod)) {
                 planned.work = Work::Wait;
             }
         }

@@ -14,9 +14,10 @@ use crate::registry::{Registry, is_deleting};
 /// The caches have reached the revision at which the wishes were read.
 pub(super) struct Relations<'a> {
     pub registry: &'a Registry,
-    /// Local volumes whose data is in place.
-    pub with_data: &'a [String],
-    pub force: bool,
+    /// For a restore, the local volumes whose data is in place.
+    pub with_data: Option<&'a [String]>,
+    /// With force, the Unix time before which a deletion should have ended.
+    pub stuck_before: Option<i64>,
 }
 
 /// The namespace and the definition that an object needs: group, resource and name.

@@ -22,6 +22,8 @@ use crate::request::ResourcePath;
 
 /// Microseconds without a further deletion after which the garbage collector counts as done.
 const QUIET: i64 = 500_000;
+/// Time by which a deletion is overdue when force no longer waits for it.
+const STUCK_SECONDS: i64 = 30;
 /// Concurrent dry runs.
 const WORKERS: usize = 16;
 
@@ -35,7 +37,7 @@ pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Res
     }
     let Selected { first, records } = select(call, view, &request).await?;
     let wishes = wish::of_records(States { registry, view }, &records).await?;
-    let mut all = prepare(call, view, wishes, &[], request.options).await?;
+    let mut all = prepare(call, view, wishes, None, request.options).await?;
     require_rights(call, &all, false).await?;
     let change = Some((&first).into());
     let now = registry.sources.now().as_microsecond();
@@ -71,7 +73,7 @@ pub async fn restore(
         (&call.state.registry, &call.state.journal.view().await.map_err(refused)?);
     registry.wait_for(view.revision).await?;
     let wishes = wish::of_objects(States { registry, view }, objects).await?;
-    let all = prepare(call, view, wishes, &volumes_with_data, options).await?;
+    let all = prepare(call, view, wishes, Some(&volumes_with_data), options).await?;
     require_rights(call, &all, true).await?;
     Ok(finish(call, all, Origin { verb: "restore", ..call.origin() }, options, warnings).await)
 }
@@ -81,18 +83,19 @@ async fn prepare(
     call: &Call,
     view: &View<'_>,
     wishes: Vec<Wish>,
-    with_data: &[String],
+    with_data: Option<&[String]>,
     options: Options,
 ) -> Result<Vec<Planned>, Status> {
     let registry = &call.state.registry;
     registry.wait_for(view.revision).await?;
+    let stuck_before = options.force.then(|| registry.sources.now().as_second() - STUCK_SECONDS);
     let planned = wishes.into_iter().map(|wish| {
         let kind = registry.resource(&wish.object.group, &wish.object.resource);
         let is_custom = kind.is_none_or(|kind| kind.row.custom.is_some());
-        plan(wish, Circumstances { is_custom, force: options.force })
+        plan(wish, Circumstances { is_custom, stuck_before })
     });
     let mut all = Vec::from_iter(planned);
-    Relations { registry, with_data, force: options.force }.settle(&mut all)?;
+    Relations { registry, with_data, stuck_before }.settle(&mut all)?;
     // Deletions come first, in the reverse order: they free names and addresses.
     let place = |it: &Planned| match it.step.task {
         Task::Delete => -1 - it.stage as i32,

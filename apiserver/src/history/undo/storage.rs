@@ -2,7 +2,6 @@
 
 use std::collections::HashSet;
 
-use jiff::Timestamp;
 use objects::fields::{entry, items, text};
 use objects::local_volume::{self, BIN, HOLLOW, PROVISIONED_BY};
 use resources::Status;
@@ -16,8 +15,6 @@ use crate::history::volumes::{bin_of, purges_of};
 
 const CLAIMS: &str = "persistentvolumeclaims";
 const VOLUMES: &str = "persistentvolumes";
-/// Seconds after which a released volume counts as stuck, so that force may bind it again.
-const RELEASE_SECONDS: i64 = 30;
 
 impl Relations<'_> {
     pub(super) fn settle_storage(&self, all: &mut [Planned]) -> Result<(), Status> {
@@ -55,7 +52,7 @@ impl Relations<'_> {
             left.contains(&(namespace, name))
         };
         let volume = match &planned.work {
-            Work::Create { object, .. } if !goes_with_claim(object) => return Ok(()),
+            Work::Create { object, .. } if self.is_retained(object) => return Ok(()),
             Work::Create { object, .. } => Some(object).filter(|volume| !is_left(volume)),
             // Deleted before its claim, a provisioner's volume could leave its storage behind.
             Work::Delete { .. } if self.volume(&name)?.is_some_and(|it| goes_with_claim(&it)) => {
@@ -71,7 +68,7 @@ impl Relations<'_> {
         };
         let (host, node) = (local_volume::host(volume), self.node_of(volume)?.unwrap_or_default());
         let is_in_bin = bin_of(&node).contains_key(&name) && !purges_of(&node).any(|it| it == name);
-        let outcome = match (host, self.with_data.contains(&name), is_in_bin) {
+        let outcome = match (host, self.with_data.is_some_and(|all| all.contains(&name)), is_in_bin) {
             (_, true, false) => return Ok(()),
             (_, true, true) => {
                 Ok("a bin has its later files, which `coracle undo` would bring back instead"
@@ -111,7 +108,7 @@ impl Relations<'_> {
                 holder if holder != text(claim, "metadata.uid") => {
                     Some("has lost its volume to another")
                 }
-                _ if goes_with_claim(&volume) && !(self.force && self.is_stuck(&volume)) => {
+                _ if goes_with_claim(&volume) && !self.is_stuck(&volume) => {
                     planned.work = Work::Wait;
                     return Ok(());
                 }
@@ -170,11 +167,14 @@ impl Relations<'_> {
         Ok(())
     }
 
-    fn is_stuck(&self, released: &Value) -> bool {
-        let since = text(released, "status.lastPhaseTransitionTime")
-            .parse::<Timestamp>()
-            .unwrap_or_default();
-        self.registry.sources.now().as_second() - since.as_second() > RELEASE_SECONDS
+    /// True if a deleted volume's data has stayed. A restore has looked at the local ones.
+    fn is_retained(&self, volume: &Value) -> bool {
+        !goes_with_claim(volume) && (self.with_data.is_none() || local_volume::host(volume).is_none())
+    }
+
+    fn is_stuck(&self, volume: &Value) -> bool {
+        text(volume, "status.phase") != "Bound"
+            && form::is_before(text(volume, "status.lastPhaseTransitionTime"), self.stuck_before)
     }
 
     fn node_of(&self, volume: &Value) -> Result<Option<Value>, Status> {

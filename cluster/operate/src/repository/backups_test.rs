@@ -15,7 +15,7 @@ use crate::encryption::tests::pair;
 const FIRST: &str = "20270301-120000-000";
 const SECOND: &str = "20270301-180000-500";
 
-fn repository() -> Result<(Repository, tempfile::TempDir)> {
+fn repository() -> Result<(Repository, local::janitor::Scratch)> {
     let directory = files::scratch()?;
     Ok((Repository(Box::new(Directory(directory.path().into()))), directory))
 }

@@ -44,7 +44,11 @@ impl LostVolumes {
         for volume in candidates {
             match streams.check(&volume) {
                 Ok(Content::Files) => println!("{volume} has files, which stay"),
-                Ok(Content::Missing | Content::Empty) => volumes.push(volume),
+                Ok(Content::Missing) => volumes.push(volume),
+                Ok(Content::Empty) => {
+                    eprintln!("note: if {volume} gets files, a pod that runs with it sees them only once it is made anew");
+                    volumes.push(volume);
+                }
                 Err(error) => failures.push(error.context(format!("cannot restore {volume}"))),
             }
         }

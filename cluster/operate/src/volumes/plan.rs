@@ -9,11 +9,12 @@ use anyhow::{Context, anyhow};
 use kubelet_lite::volume::transfer::{self, Archive, Content, Owner, VOLUME};
 use local::data_dir::{self, VOLUMES};
 use local::files;
+use local::nodes::Roster;
 
 use super::hook::{self, Group};
 use super::{Provisioned, Streams, thaw};
 use crate::backup::Contents;
-use crate::backup::manifest::{DATA, NODES};
+use crate::backup::manifest::{DATA, Manifest, NODES};
 
 /// A failure that takes longer is that of the node, and not of one volume.
 const SLOW_FAILURE: Duration = Duration::from_secs(2);
@@ -59,7 +60,9 @@ impl Plan {
 
     /// Adds the other volumes that the snapshot knows, and asks their nodes for them. One of this host is among them if
     /// its disk is not mounted.
-    pub fn add_nodes(&mut self, contents: &Contents) -> anyhow::Result<()> {
+    pub fn add_nodes(&mut self, contents: &Contents, manifest: &Manifest) -> anyhow::Result<()> {
+        let mut own_nodes = Roster::read(&manifest.data_dir)?.names();
+        own_nodes.push(manifest.node.clone());
         // A node that is away costs one timeout.
         let mut failed = BTreeMap::<String, String>::new();
         let all = contents.find("persistentvolumes", &|_| true)?;
@@ -78,6 +81,7 @@ impl Plan {
                     }
                     // It is on its way out.
                     Ok(Content::Missing) if !volume.is_bound => {}
+                    Err(_) if !volume.is_bound && own_nodes.contains(&volume.node) => {}
                     Ok(Content::Missing) => self.gaps.push(format!("{volume} has no directory")),
                     Err(error) => {
                         self.gaps.push(format!("{volume} cannot be read: {error:#}"));

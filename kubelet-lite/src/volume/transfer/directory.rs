@@ -62,14 +62,22 @@ impl Directory {
     pub fn restore(&self, input: &mut dyn Read) -> io::Result<()> {
         optional(tree::remove(&self.staging))?;
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.staging)?;
-        // The kernel refuses to replace a directory that has files.
         let outcome = unpack(input, &self.staging)
-            .and_then(|()| fs::rename(self.staging.join(VOLUME), &self.path))
+            .and_then(|()| self.replace_with(&self.staging.join(VOLUME)))
             .and_then(|()| sync_directory(parent(&self.path)));
         let cleared = tree::remove(&self.staging);
         // Only if it is empty now.
         let _ = fs::remove_dir(parent(&self.staging));
         outcome.and(cleared)
+    }
+
+    /// The kernel refuses to replace a directory that has files.
+    fn replace_with(&self, unpacked: &Path) -> io::Result<()> {
+        // A running pod would lose its directory for nothing.
+        if self.content()? == Content::Empty && fs::read_dir(unpacked)?.next().is_none() {
+            return Ok(());
+        }
+        fs::rename(unpacked, &self.path)
     }
 }
 

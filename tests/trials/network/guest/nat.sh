@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # WireGuard between a server and an agent behind NAT, whose router forwards WireGuard's port.
 inside() { name=$1 && shift && nsenter -n/run/netns/"$name" "$@"; }
 

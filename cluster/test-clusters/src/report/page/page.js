@@ -301,7 +301,9 @@ function details(item) {
     ...(entry.outcome === "fault" ? {} : { Answer: `${entry.code ?? "none"} after ${duration(entry.seconds)}` }),
     ...(entry.faults ? { Fault: entry.faults.join("; ") } : {}),
   };
-  const listed = entry.facts ? [["User", entry.user], ["Time", timeText(entry.at)], ...entry.facts] : Object.entries(facts);
+  const listed = entry.facts
+    ? [["User", entry.user], ["Time", timeText(entry.at)], ...entry.facts]
+    : Object.entries(facts);
   const pairs = listed.flatMap(([name = "", text = ""]) => [element("dt", "", name), element("dd", "", text)]);
   return [
     element("h2", "", `${entry.verb} ${targetText(entry)}`),
