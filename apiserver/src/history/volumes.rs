@@ -54,6 +54,8 @@ pub(super) async fn list(call: &Call) -> Result<Volumes, Status> {
     let view = call.state.journal.view().await.map_err(refused)?;
     for volume in &mut items {
         let uid = volume.name.strip_prefix(PREFIX).unwrap_or_default();
+        // The name of one that a backup has replaced has an ending.
+        let uid = uid.split('.').next().unwrap_or_default();
         let is_deletion = |record: &Record| record.uid == uid && record.begins_deletion();
         let found = view.search(Search::of([Term::life(uid)])).find(is_deletion).await;
         let Some(claim) = found.map_err(refused)? else { continue };

@@ -59,7 +59,9 @@ pub(super) fn is_stand_in(object: &Object, present: &Value) -> bool {
 
 /// True if there is a bound in Unix time, and an object's time lies before it.
 pub(super) fn is_before(time: &str, bound: Option<i64>) -> bool {
-    bound.is_some_and(|bound| time.parse::<jiff::Timestamp>().unwrap_or_default().as_second() < bound)
+    bound.is_some_and(|bound| {
+        time.parse::<jiff::Timestamp>().unwrap_or_default().as_second() < bound
+    })
 }
 
 pub(super) fn remove(object: &mut Value, parent: &str, names: &[&str]) {

@@ -60,7 +60,10 @@ fn uid(object: &Value) -> &str {
     text(object, "metadata.uid")
 }
 
-pub(super) fn plan(wish: Wish, Circumstances { is_custom, stuck_before }: Circumstances) -> Planned {
+pub(super) fn plan(
+    wish: Wish,
+    Circumstances { is_custom, stuck_before }: Circumstances,
+) -> Planned {
     let Wish { object, wanted, after, present, later } = wish;
     let stage = form::stage(&object, is_custom);
     let step = Step { object, ..Step::default() };
@@ -69,7 +72,8 @@ pub(super) fn plan(wish: Wish, Circumstances { is_custom, stuck_before }: Circum
         (Wanted::Derived(reason), _) => {
             planned.step.notes.push(reason.to_owned());
             // Its claims may be about to go with it.
-            let is_stuck = |pod| form::is_before(text(pod, "metadata.deletionTimestamp"), stuck_before);
+            let is_stuck =
+                |pod| form::is_before(text(pod, "metadata.deletionTimestamp"), stuck_before);
             if present.as_ref().is_some_and(|pod| is_leaving_its_set(pod) && !is_stuck(pod)) {
                 planned.work = Work::Wait;
             }
@@ -187,8 +191,8 @@ impl Planned {
                 self.owners.retain(|owner| known.iter().all(|known| known["uid"] != owner["uid"]));
                 return self.step.task = Task::Keep;
             }
-            // Replacing it would delete all that is in it.
-            Some(present) if form::is_container(object) => {
+            // Replacing it would delete all that is in it. A volume has the name of the claim that it was made for.
+            Some(present) if form::is_container(object) || object.is("", "persistentvolumes") => {
                 self.step.notes.push("it has been created anew, and stays as it is".to_owned());
                 self.owners.clear();
                 return (self.step.task, self.uid) = (Task::Keep, Some(uid(present).to_owned()));

@@ -68,7 +68,8 @@ impl Relations<'_> {
         };
         let (host, node) = (local_volume::host(volume), self.node_of(volume)?.unwrap_or_default());
         let is_in_bin = bin_of(&node).contains_key(&name) && !purges_of(&node).any(|it| it == name);
-        let outcome = match (host, self.with_data.is_some_and(|all| all.contains(&name)), is_in_bin) {
+        let outcome = match (host, self.with_data.is_some_and(|all| all.contains(&name)), is_in_bin)
+        {
             (_, true, false) => return Ok(()),
             (_, true, true) => {
                 Ok("a bin has its later files, which `coracle undo` would bring back instead"
@@ -169,7 +170,8 @@ impl Relations<'_> {
 
     /// True if a deleted volume's data has stayed. A restore has looked at the local ones.
     fn is_retained(&self, volume: &Value) -> bool {
-        !goes_with_claim(volume) && (self.with_data.is_none() || local_volume::host(volume).is_none())
+        !goes_with_claim(volume)
+            && (self.with_data.is_none() || local_volume::host(volume).is_none())
     }
 
     fn is_stuck(&self, volume: &Value) -> bool {

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use objects::fields::{items, text};
+use objects::fields::{entry, items, text};
 use resources::Status;
 use serde_json::Value;
 
 use crate::history::api::Object;
 use crate::history::states::States;
 use crate::journal::{Action, Record};
+use crate::registry::Registry;
 
 pub(super) struct Wish {
     pub object: Object,
@@ -123,7 +124,43 @@ pub(super) async fn of_objects(
         };
         wishes.insert(object.clone(), Wish { object, wanted, after: None, present, later: None });
     }
-    Ok(wishes.into_values().collect())
+    let mut wishes = Vec::from_iter(wishes.into_values());
+    let mut superseded = Vec::new();
+    for wish in &wishes {
+        superseded.extend(later_revisions(states.registry, wish)?);
+    }
+    superseded.retain(|later| wishes.iter().all(|wish| wish.object != later.object));
+    wishes.extend(superseded);
+    Ok(wishes)
+}
+
+/// If a wish makes a revision of a Helm release the deployed one, the wishes for its later ones to go. Helm would
+/// otherwise take the last for the state of the objects.
+fn later_revisions(registry: &Registry, wish: &Wish) -> Result<Vec<Wish>, Status> {
+    let mut wishes = Vec::new();
+    let Wish { object, wanted: Wanted::Saved(saved), .. } = wish else { return Ok(wishes) };
+    let label = |key| entry(saved, "metadata.labels", key);
+    let revision = |text: Option<&str>| text.and_then(|text| text.parse::<u64>().ok());
+    let kind = registry.resource(&object.group, &object.resource);
+    let kind =
+        kind.filter(|_| (label("owner"), label("status")) == (Some("helm"), Some("deployed")));
+    for other in kind.iter().flat_map(|kind| kind.cached_in(&object.namespace)) {
+        if ["owner", "name"].iter().all(|key| other.label(key) == label(key))
+            && revision(other.label("version")) > revision(label("version"))
+            && let Some(present) = other.object()?
+        {
+            wishes.push(Wish {
+                object: Object { name: other.name().to_owned(), ..object.clone() },
+                wanted: Wanted::Absent(text(&present, "metadata.uid").to_owned()),
+                after: None,
+                present: Some(present),
+                later: Some(
+                    "it is a later revision of a Helm release than the backup has".to_owned(),
+                ),
+            });
+        }
+    }
+    Ok(wishes)
 }
 
 fn derived(object: &Object, former: &Value) -> Option<Wanted> {

@@ -66,3 +66,15 @@ async fn a_claim_without_its_data_returns_by_force_but_replaces_none() {
         (&newer, &Value::Null)
     );
 }
+
+#[tokio::test]
+async fn a_restore_never_deletes_a_volume_for_its_name() {
+    let (world, path) = (World::recording().await, format!("{VOLUMES}/first"));
+    provision(&world, "first").await;
+    let present = world.get(&path).await.expect(200);
+    let mut saved = present.clone();
+    saved["metadata"]["uid"] = "former".into();
+    let body = json!({"objects": [saved], "volumesWithData": ["first"], "options": {"perform": true, "force": true}});
+    world.post(&format!("{}/restores", super::PREFIX), &body).await.expect(200);
+    assert_eq!(world.get(&path).await.json(), present);
+}

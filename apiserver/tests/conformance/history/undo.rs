@@ -220,3 +220,22 @@ async fn a_restore_keeps_uids_and_overwrites_only_by_force() {
         restore(&wrong, true).await.refused_with(400, "objects[0]");
     }
 }
+
+#[tokio::test]
+async fn a_restored_helm_release_loses_its_later_revisions() {
+    let world = World::recording().await;
+    let revision = |name: &str, version: u8| {
+        let labels = json!({"owner": "helm", "name": name, "status": "deployed", "version": version.to_string()});
+        json!({"metadata": {"name": format!("{name}.v{version}"), "labels": labels}})
+    };
+    let saved = world.post(CONFIG_MAPS, &revision("db", 9)).await.expect(201);
+    for other in [revision("db", 8), revision("db", 10), revision("web", 10)] {
+        world.post(CONFIG_MAPS, &other).await.expect(201);
+    }
+    for (force, expected) in [(false, "db.v10 db.v8 db.v9 web.v10"), (true, "db.v8 db.v9 web.v10")]
+    {
+        let body = json!({"objects": [saved], "options": {"perform": true, "force": force}});
+        world.post(&format!("{PREFIX}/restores"), &body).await.expect(200);
+        assert_eq!(crate::harness::names(&world.get(CONFIG_MAPS).await.json()).join(" "), expected);
+    }
+}

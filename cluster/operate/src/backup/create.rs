@@ -147,7 +147,8 @@ fn plan_volumes(unpacked: &mut Unpacked, extras: Extras) -> anyhow::Result<volum
     let (mut plan, scratch) =
         (volumes::Plan::of_host(&unpacked.manifest.data_dir)?, files::scratch()?);
     let contents = Contents::open(unpacked, scratch.path());
-    let found = contents.and_then(|contents| plan.add_nodes(&contents, &unpacked.manifest).map(|()| contents));
+    let found = contents
+        .and_then(|contents| plan.add_nodes(&contents, &unpacked.manifest).map(|()| contents));
     match found {
         Ok(_) if extras.no_hooks => {}
         Ok(contents) => plan.add_hooks(&contents)?,

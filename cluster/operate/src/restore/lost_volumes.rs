@@ -46,7 +46,9 @@ impl LostVolumes {
                 Ok(Content::Files) => println!("{volume} has files, which stay"),
                 Ok(Content::Missing) => volumes.push(volume),
                 Ok(Content::Empty) => {
-                    eprintln!("note: if {volume} gets files, a pod that runs with it sees them only once it is made anew");
+                    eprintln!(
+                        "note: if {volume} gets files, a pod that runs with it sees them only once it is made anew"
+                    );
                     volumes.push(volume);
                 }
                 Err(error) => failures.push(error.context(format!("cannot restore {volume}"))),

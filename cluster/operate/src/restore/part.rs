@@ -101,6 +101,11 @@ impl Part {
                         lacks_files = true;
                         println!("{volume} gets its files from the backup");
                     }
+                    if content == Content::Files && is_saved {
+                        eprintln!(
+                            "note: {volume} keeps its present files; delete the claim first to get the backup's"
+                        );
+                    }
                     placed.extend(is_saved.then_some(volume));
                 }
                 Err(error) if consent.force => {
