@@ -278,7 +278,8 @@ fn follows_its_directory(up: &Up) {
     }
     cluster.kubectl(&["delete", "pod/p", "pvc/data"]).ok();
     eventually("the volume's removal", || {
-        fs::read_dir(cluster.data_dir.join("volumes")).expect("there").next().is_none()
+        let mut entries = fs::read_dir(cluster.data_dir.join("volumes")).expect("there");
+        entries.all(|entry| entry.expect("readable").file_name() == ".bin")
     });
 }
 

@@ -29,8 +29,8 @@ fn a_claim_lives_on_the_node_of_its_pod_and_only_its_volume_ends_it() {
     });
     assert!(directory.join("mark").exists());
 
-    let is_settled =
-        || !cluster.field(&["node", "second"], "{.metadata.annotations}").contains(&name);
+    let annotations = || cluster.field(&["node", "second"], "{.metadata.annotations}");
+    let is_settled = || !annotations().contains(&format!("local-volumes.coracle.io/{name}"));
     eventually("the end of the order", is_settled);
     kubectl(&cluster, &format!("annotate node second local-volumes.coracle.io/{name}=delete")).ok();
     eventually("the refusal of an order that is not the provisioner's", is_settled);
@@ -44,6 +44,6 @@ fn a_claim_lives_on_the_node_of_its_pod_and_only_its_volume_ends_it() {
     assert_eq!(cluster.field(&["pv", &name], "{.status.phase}"), "Released");
     second.start();
     eventually("the end of the volume", || kubectl(&cluster, "get pv -oname").ok().is_empty());
-    assert!(!directory.exists());
+    assert!(!directory.exists() && annotations().contains(&name), "it is in the bin");
     eventually("the end of the order", is_settled);
 }

@@ -2,10 +2,10 @@
 
 /// The commands. The first screen has the first [`COMMON_GROUPS`], and `--help-all` all.
 pub const GROUPS: [(&str, &str); 8] = [
-    ("Everyday", "up down ls rm status logs history undo doctor image node"),
+    ("Everyday", "up down ls rm status logs history undo doctor image"),
     ("Testing", "run test envtest"),
     ("Servers", "server agent token install backup restore upgrade"),
-    ("More for clusters", "start config registry explain bundle clean test-cluster"),
+    ("More for clusters", "start node config registry explain bundle clean test-cluster"),
     ("More for servers", "import export uninstall witness certs ctl"),
     ("kubeadm's, kind's and kubeasz's commands", "init join reset kind cluster"),
     ("Single components", "store apiserver controller-manager scheduler kubelet proxy dns network"),

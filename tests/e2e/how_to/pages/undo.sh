@@ -1,4 +1,6 @@
 coracle up -d --encrypt-secrets
+# With it, the commands take the namespace of the context although CORACLE_DATA_DIR is set.
+export KUBECONFIG=$HOME/.kube/config
 kubectl create namespace shop
 kubectl config set-context --current --namespace shop
 kubectl create deployment web --image coracle/hello:1 --replicas 2
