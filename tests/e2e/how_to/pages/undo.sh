@@ -33,7 +33,7 @@ prints 2 'kubectl get deployment web -o jsonpath={.spec.replicas}'
 uids() { kubectl get pv,pvc,deployment,replicaset,secret,sa -o jsonpath='{..uid}'; }
 former=$(uids)
 # Neither the history nor the bin is lost with the process.
-before 'coracle undo' 'prints shop/data "coracle history volumes"; prints Bin "coracle status"; pkill -9 -f "coracle up"; coracle start'
+before 'coracle undo' 'prints shop/data "coracle history volumes"; prints Bin "coracle status"; pkill -9 -f "coracle up"; prints "" "coracle start"'
 replace 'coracle undo' 'coracle undo --yes'
 run 'kubectl delete namespace'
 printed 'its data returns from the bin'
