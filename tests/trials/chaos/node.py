@@ -97,8 +97,9 @@ class FaultyNode(Node):
         for logs in Path("/var/log/pods").glob("*"):
             with contextlib.suppress(OSError):  # It is just being made or removed.
                 found += [f"file {logs}"] if str((logs / ".coracle").readlink()).startswith(f"{self.tag()}:") else []
-        patterns = ("kubelet/pods/*", "kubelet/logs/pods/*", "pods/*", "logs/pods/*", "runtime/sandboxes/*", "volumes/*")
-        return found + [f"file {one}" for pattern in patterns for one in self.data.glob(pattern)]
+        patterns = ("kubelet/pods/*", "kubelet/logs/pods/*", "pods/*", "logs/pods/*", "runtime/sandboxes/*")
+        patterns_of_volumes = ("volumes/[!.]*", "volumes/.bin/removing-*")  # The bin keeps released ones.
+        return found + [f"file {one}" for pattern in patterns + patterns_of_volumes for one in self.data.glob(pattern)]
 
     def traces(self) -> list[str]:
         """Those of the node too."""
