@@ -109,6 +109,11 @@ def catalog(binary: Path, peers: Path, logs: Path) -> list[Trial]:
             [*cluster, "busybox", "helm", "openssl", "pg_config", *upstream("kube-apiserver")],
         ),
         Trial(
+            "gateway",
+            [HERE / "gateway/run", tested, f"--peers={peers}", f"--logs={logs}/gateway", "suite", "certificates"],
+            [*cluster, "busybox", "go", "openssl", "pebble"],
+        ),
+        Trial(
             "swap",
             [HERE / "peers/swap", tested, f"--peers={peers}"],
             [*LAB, "busybox", "containerd", "runc", *upstream(*SWAPPED)],
