@@ -57,7 +57,8 @@ pub use live::{LiveClient, LiveServer, RevocationFile, Revocations, Revoked};
 pub use protocol::{Protocol, TlsVersion};
 pub use self_signed::{self_signed, self_signed_at};
 pub use tls::{
-    ClientAuth, ServerTrust, chain_verifier, client_config, client_config_trusting, server_config,
+    ClientAuth, ServerTrust, chain_verifier, client_config, client_config_naming,
+    client_config_trusting, roots, server_config,
 };
 pub use tokens::{LiveTokenKeys, TokenKey, TokenKeys};
 pub use x509::AlternativeNames;

@@ -12,17 +12,20 @@ use rustls::{DigitallySignedStruct, RootCertStore, SignatureScheme};
 
 use crate::trusted_leaf::is_root;
 use crate::version_1::readable;
+use crate::x509::AlternativeNames;
 
 #[derive(Debug)]
 pub(crate) struct ServerVerifier {
     /// Without them any certificate is accepted, if the server holds its key.
     roots: Option<RootCertStore>,
     algorithms: WebPkiSupportedAlgorithms,
+    /// Hosts and URIs of which the certificate needs one, in place of the name that the client asks for.
+    pub names: Option<AlternativeNames>,
 }
 
 impl ServerVerifier {
     pub fn new(roots: Option<RootCertStore>, provider: &CryptoProvider) -> Self {
-        Self { roots, algorithms: provider.signature_verification_algorithms }
+        Self { roots, algorithms: provider.signature_verification_algorithms, names: None }
     }
 }
 
@@ -48,8 +51,19 @@ impl ServerCertVerifier for ServerVerifier {
             Err(_) if is_root(roots, end_entity, now, |usage| usage.server_auth) => {}
             chain => chain?,
         }
-        verify_server_name(&parsed, name)?;
-        Ok(ServerCertVerified::assertion())
+        let Some(names) = &self.names else {
+            return verify_server_name(&parsed, name).map(|()| ServerCertVerified::assertion());
+        };
+        let own = AlternativeNames::of(end_entity);
+        let has_host = |host: &String| match ServerName::try_from(host.as_str()) {
+            Ok(host) => verify_server_name(&parsed, &host).is_ok(),
+            Err(_) => own.hosts.contains(host), // A wildcard.
+        };
+        match names.hosts.iter().any(has_host) || names.uris.iter().any(|it| own.uris.contains(it))
+        {
+            true => Ok(ServerCertVerified::assertion()),
+            false => Err(rustls::CertificateError::NotValidForName.into()),
+        }
     }
 
     fn verify_tls12_signature(

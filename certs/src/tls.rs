@@ -18,7 +18,7 @@ use crate::live::Revoked;
 use crate::protocol::Protocol;
 use crate::server_verifier::ServerVerifier;
 use crate::version_1::{self, certified_key};
-use crate::x509::normalized_pem;
+use crate::x509::{AlternativeNames, normalized_pem};
 
 /// Client certificate policy of a listener.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,12 +66,30 @@ pub fn client_config_trusting(
     trust: ServerTrust<'_>,
     pair: Option<&Pair>,
 ) -> Result<ClientConfig, Error> {
-    let roots = match trust {
-        ServerTrust::Pem(pem) => Some(roots(pem)?),
-        ServerTrust::System => Some(system_authorities()),
-        ServerTrust::Anyone => None,
-    };
-    client(pair, roots, &Protocol::default(), refused_client)
+    client(pair, trust.roots()?, &Protocol::default(), refused_client)
+}
+
+/// As [`client_config_trusting`], but a server needs one of these hosts or URIs, whatever the client asks for.
+pub fn client_config_naming(
+    trust: ServerTrust<'_>,
+    pair: Option<&Pair>,
+    names: AlternativeNames,
+) -> Result<ClientConfig, Error> {
+    let mut config = client_config_trusting(ServerTrust::Anyone, pair)?;
+    let mut verifier = ServerVerifier::new(trust.roots()?, config.crypto_provider());
+    verifier.names = Some(names);
+    config.dangerous().set_certificate_verifier(Arc::new(verifier));
+    Ok(config)
+}
+
+impl ServerTrust<'_> {
+    fn roots(self) -> Result<Option<RootCertStore>, Error> {
+        match self {
+            Self::Pem(pem) => roots(pem).map(Some),
+            Self::System => Ok(Some(system_authorities())),
+            Self::Anyone => Ok(None),
+        }
+    }
 }
 
 fn refused_server(error: rustls::Error) -> Error {
@@ -159,7 +177,8 @@ fn presented(
     Ok(Arc::new(pair.into()))
 }
 
-pub(crate) fn roots(pem: &str) -> Result<RootCertStore, Error> {
+/// The authorities in a text, which may be none.
+pub fn roots(pem: &str) -> Result<RootCertStore, Error> {
     let refuse = |reason: String| Error::Tls { purpose: "trusted CAs", reason };
     let mut store = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(normalized_pem(pem).as_bytes()) {

@@ -87,8 +87,8 @@ pub enum Command {
     ///
     /// Also under the name `kube-scheduler`. Replicas elect a leader, with upstream's too.
     Scheduler(Box<alone::component::SchedulerOptions>),
-    /// Show for each node why it rejects a pod, or how it scores
-    Explain(alone::explain::Arguments),
+    /// Show why each node rejects or how it scores a pod, or which route takes a URL
+    Explain(Box<alone::explain::Arguments>),
     /// Show who changed what, and when
     ///
     /// Needs only a kubeconfig. Also a plug-in of kubectl, by a link to this binary with the name `kubectl-history`.

@@ -141,15 +141,10 @@ impl Encrypted {
             .open(&kv.key, &place, &stored)
             .await?
             .ok_or_else(|| RewriteError::NoKey(String::from_utf8_lossy(&kv.key).into_owned()))?;
-        let unchanged = Compare {
-            range: KeyRange::single(kv.key.clone()),
-            result: CompareResult::Equal,
-            target: CompareTarget::ModRevision(kv.mod_revision),
-        };
         let put =
             PutRequest { key: kv.key.clone(), value, lease: kv.lease, ..PutRequest::default() };
         let txn = Txn {
-            compare: vec![unchanged],
+            compare: vec![Compare::unchanged(kv)],
             success: vec![RequestOp::Put(put)],
             failure: Vec::new(),
         };

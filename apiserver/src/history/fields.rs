@@ -66,10 +66,7 @@ pub(super) fn hide_secrets(resource: (&str, &str), mut object: Value) -> Value {
 
 /// Cuts a long text.
 pub fn shortened(text: &str) -> String {
-    match text.char_indices().nth(MAX_CHARS) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
+    base::text::cut(text, MAX_CHARS)
 }
 
 /// Two long texts without the beginning and the end that they share, cut between lines where there are any.

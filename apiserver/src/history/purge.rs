@@ -45,7 +45,7 @@ pub(super) async fn purge(call: &Call) -> Result<Purged, Status> {
     let erased = journal.rewrite(&search, &mut eraser).await.map_err(refused)?;
     if !is_dry_run {
         eraser.purged.values = erased;
-        journal.end_purge(erased > 0).await.map_err(refused)?;
+        journal.end_purge(erased).await.map_err(refused)?;
     }
     Ok(eraser.purged)
 }

@@ -88,7 +88,7 @@ impl Journal {
             KeyRange { key: first.key.clone(), end: [&last.key, &b"\0"[..]].concat().into() };
         // Another keeper has taken the first, or a record has come or changed among them.
         let compare = vec![
-            unchanged(first),
+            Compare::unchanged(first),
             Compare {
                 range: range.clone(),
                 result: CompareResult::Less,
@@ -194,14 +194,6 @@ fn dropped(mut queues: [&[Item]; 2], horizon: i64, room: u64) -> [Option<i64>; 2
             return last;
         };
         (last[at], queues[at], bytes) = (Some(item.place), &queues[at][1..], bytes - item.bytes);
-    }
-}
-
-pub(super) fn unchanged(kv: &KeyValue) -> Compare {
-    Compare {
-        range: KeyRange::single(kv.key.clone()),
-        result: CompareResult::Equal,
-        target: CompareTarget::ModRevision(kv.mod_revision),
     }
 }
 

@@ -4,10 +4,9 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use prost::Message;
 use store_contract::{
-    Damaged, DeleteRangeRequest, Error, KeyRange, KeyValue, RangeRequest, RequestOp, Txn,
+    Compare, Damaged, DeleteRangeRequest, Error, KeyRange, KeyValue, RangeRequest, RequestOp, Txn,
 };
 
-use super::keeper::unchanged;
 use super::keys::Folder;
 use super::pack;
 use super::read::Search;
@@ -46,17 +45,17 @@ impl Journal {
     }
 
     /// Lets the store's members erase from their files what purges have replaced, if there is any.
-    pub async fn end_purge(&self, has_changed: bool) -> Result<(), Error> {
+    pub async fn end_purge(&self, erased: usize) -> Result<(), Error> {
         let range = KeyRange::single(self.keys.purging());
         let note = self.read(range.clone(), 0).await?.kvs.pop();
         // Another purge may have taken the note meanwhile.
-        if has_changed || note.is_some() {
+        if erased > 0 || note.is_some() {
             crate::encryption::order_erasure(&*self.store).await?;
         }
         let Some(note) = note else { return Ok(()) };
         let success = vec![RequestOp::DeleteRange(DeleteRangeRequest { range, prev_kv: false })];
         self.store
-            .txn(Txn { compare: vec![unchanged(&note)], success, failure: Vec::new() })
+            .txn(Txn { compare: vec![Compare::unchanged(&note)], success, failure: Vec::new() })
             .await
             .map(drop)
     }
@@ -82,7 +81,7 @@ impl Journal {
                 _ => pack::compress(records),
             };
             let success = vec![RequestOp::Put(put(key.clone(), value))];
-            let txn = Txn { compare: vec![unchanged(&kv)], success, failure: Vec::new() };
+            let txn = Txn { compare: vec![Compare::unchanged(&kv)], success, failure: Vec::new() };
             if self.store.txn(txn).await?.succeeded {
                 return Ok(changed);
             }

@@ -1,10 +1,14 @@
-//! `coracle explain pod`: the scheduler's verdict on each node.
+//! `coracle explain`: the scheduler's verdict on each node for a pod, or the route of a `url`.
+
+#[cfg(feature = "node")]
+mod url;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
+use axum::http::{Method, Uri};
 use client::https::Kubeconfig;
 use client::light::Pod;
 use kube::Api;
@@ -23,15 +27,22 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug, clap::Args)]
 #[command(mut_arg("scheduler_config", |flag| flag.long("config")))]
 pub struct Arguments {
-    #[arg(value_name = "KIND", value_parser = ["pod"])]
-    _kind: String,
+    /// The word pod, or a URL that an Ingress or a Gateway should serve
+    #[arg(value_name = "pod|URL", value_parser = subject)]
+    subject: Subject,
     /// Name of the pod
-    #[arg(value_parser = object_name)]
-    name: String,
+    #[arg(value_parser = object_name, required_if_eq("subject", "pod"))]
+    name: Option<String>,
+    /// Method of the request for the URL
+    #[arg(short = 'X', long, default_value = "GET", conflicts_with = "name")]
+    method: Method,
+    /// Header of that request, as in 'Name: value'; may be repeated
+    #[arg(short = 'H', long, conflicts_with = "name")]
+    header: Vec<String>,
     /// Namespace of the pod
     #[arg(short, long, default_value = "default", value_parser = object_name)]
     namespace: String,
-    /// Kubeconfig of a user who may list what the scheduler reads [default: $KUBECONFIG, or the
+    /// Kubeconfig of a user who may list what the scheduler or the proxy reads [default: $KUBECONFIG, or the
     /// administrator's]
     #[arg(long, value_name = "FILE", conflicts_with_all = ["cluster", "data_dir"])]
     kubeconfig: Option<PathBuf>,
@@ -43,12 +54,45 @@ pub struct Arguments {
     format: OutputFlag,
 }
 
+#[derive(Clone, Debug)]
+enum Subject {
+    Pod,
+    Url(Uri),
+}
+
+fn subject(text: &str) -> Result<Subject, &'static str> {
+    let is_whole = |url: &Uri| matches!(url.scheme_str(), Some("http" | "https"));
+    match text {
+        "pod" => Ok(Subject::Pod),
+        _ => text
+            .parse()
+            .ok()
+            .filter(is_whole)
+            .map(Subject::Url)
+            .ok_or("write `pod NAME`, or a URL with http:// or https://"),
+    }
+}
+
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let kubeconfig = kubeconfig(arguments)?;
-    let (node, verdicts) = block_on(async {
-        let answer = tokio::time::timeout(TIMEOUT, judge(arguments, &kubeconfig)).await;
+    match (&arguments.subject, &arguments.name) {
+        (Subject::Pod, Some(name)) => pod(arguments, name),
+        #[cfg(feature = "node")]
+        (Subject::Url(url), None) => url::explain(arguments, url),
+        #[cfg(not(feature = "node"))]
+        (Subject::Url(url), None) => anyhow::bail!("only the build for Linux can explain {url}"),
+        _ => Err(local::exit::Usage("write `pod NAME`, or one URL".to_owned()).into()),
+    }
+}
+
+fn listing<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    block_on(async {
+        let answer = tokio::time::timeout(TIMEOUT, work).await;
         answer.context("cannot list the cluster; --log-level debug shows the requests that fail")?
-    })?;
+    })
+}
+
+fn pod(arguments: &Arguments, name: &str) -> anyhow::Result<()> {
+    let (node, verdicts) = listing(judge(arguments, name, &kubeconfig(arguments)?))?;
     if arguments.format.is_json() {
         println!("{:#}", serde_json::json!({"nodeName": node, "nodes": verdicts}));
         return Ok(());
@@ -56,7 +100,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let place = node.map_or("has no node".to_owned(), |node| format!("is on {node}"));
     let (fitting, all) =
         (verdicts.iter().filter(|verdict| verdict.total.is_some()).count(), verdicts.len());
-    println!("pod {} {place}; it fits on {fitting} of {all} nodes now", arguments.name);
+    println!("pod {name} {place}; it fits on {fitting} of {all} nodes now");
     let width = verdicts.iter().map(|verdict| verdict.node.len()).fold("NODE".len(), usize::max);
     println!("{:width$}  SCORE  REASONS", "NODE");
     for Verdict { node, rejections, scores, total } in verdicts {
@@ -91,9 +135,10 @@ fn kubeconfig(Arguments { kubeconfig, choice, .. }: &Arguments) -> anyhow::Resul
 
 async fn judge(
     arguments: &Arguments,
+    name: &str,
     kubeconfig: &Path,
 ) -> anyhow::Result<(Option<Box<str>>, Vec<Verdict>)> {
-    let Arguments { name, namespace, .. } = arguments;
+    let namespace = &arguments.namespace;
     let configuration = arguments.scheduler.read()?;
     let client = Kubeconfig::read(kubeconfig).context("--kubeconfig")?.client("coracle")?;
     let pod = Api::<Pod>::namespaced(client.clone(), namespace)

@@ -12,11 +12,13 @@ use anyhow::{Context, anyhow};
 use apiserver::history::api::PREFIX;
 use client::https::Kubeconfig;
 use http::Method;
+use http_body_util::BodyExt;
 use local::output::printable;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use tokio::time::timeout;
 
 /// Above the server's own limit.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -66,8 +68,10 @@ pub fn path(namespace: &str, resource: &str, query: &[(&str, String)]) -> String
     )
 }
 
+/// One segment of a path, or one value of a query.
 pub fn encode(text: &str) -> String {
-    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 impl Connection {
@@ -110,6 +114,40 @@ impl Connection {
         self.send(&Method::POST, path, body)
     }
 
+    /// Writes the answer to a POST as it arrives. Only a pause has a time limit.
+    pub(crate) fn download(
+        &self,
+        path: &str,
+        mut output: std::io::PipeWriter,
+    ) -> anyhow::Result<()> {
+        let (client, runtime) = match &self.0 {
+            Way::Own { client, runtime } => (client, runtime),
+            Way::Kubectl { files, flags } => {
+                let mut kubectl = kubectl(files, flags)?;
+                kubectl.args(["--request-timeout=0", "create", "-f", "-", "--raw", path]);
+                let status = kubectl.stdin(Stdio::null()).stdout(output).status()?;
+                anyhow::ensure!(status.success(), "kubectl has failed");
+                return Ok(());
+            }
+        };
+        let silent = |_| anyhow!("the server does not answer");
+        runtime.block_on(async {
+            let request = client.send(http::Request::post(path).body(Vec::new().into())?);
+            let (head, mut body) = timeout(TIMEOUT, request).await.map_err(silent)??.into_parts();
+            if !head.status.is_success() {
+                let answer = body.collect_bytes().await?;
+                let (text, status) =
+                    (String::from_utf8_lossy(&answer), serde_json::from_slice(&answer));
+                let status: Value = status.unwrap_or_default();
+                anyhow::bail!("{}", printable(status["message"].as_str().unwrap_or(text.trim())));
+            }
+            while let Some(frame) = timeout(TIMEOUT, body.frame()).await.map_err(silent)? {
+                output.write_all(&frame?.into_data().unwrap_or_default())?;
+            }
+            Ok(())
+        })
+    }
+
     fn send<T: DeserializeOwned>(
         &self,
         method: &Method,
@@ -118,8 +156,7 @@ impl Connection {
     ) -> Result<T, Error> {
         let answer = match &self.0 {
             Way::Own { client, runtime } => runtime.block_on(async {
-                let answer =
-                    tokio::time::timeout(TIMEOUT, directly(client, method, path, body)).await;
+                let answer = timeout(TIMEOUT, directly(client, method, path, body)).await;
                 answer.context("the server does not answer")?.context("cannot reach the server")
             }),
             Way::Kubectl { files, flags } => through_kubectl(files, flags, method, path, &body),

@@ -1,6 +1,7 @@
 //! `coracle history` and `coracle undo`: clients of [`apiserver::history`] that need nothing but a kubeconfig.
 
 mod access;
+mod bin;
 mod connection;
 mod list;
 mod page;
@@ -9,7 +10,7 @@ mod purge;
 mod text;
 mod undo;
 
-pub use connection::Connection;
+pub use connection::{Connection, encode};
 pub use list::{Arguments as HistoryArguments, run as history};
 pub use plan::{Consent, Data, restore};
 pub use undo::{Arguments as UndoArguments, run as undo};

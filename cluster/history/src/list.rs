@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use apiserver::history::api::{Change, Changes, MAX_LIMIT, Volumes};
+use apiserver::history::api::{Changes, MAX_LIMIT};
 use local::exit::Usage;
 use local::output::{self, OutputFlag, printable};
 
 use crate::access::{self, Access, Opened};
 use crate::connection::{Connection, Error, path};
-use crate::text::{self, Colours};
-use crate::{page, purge};
+use crate::text::Colours;
+use crate::{bin, page, purge};
 
 const USUAL_LIMIT: usize = 50;
 /// The default with `--since` and for a page.
@@ -62,6 +62,8 @@ enum Command {
         #[command(flatten)]
         format: OutputFlag,
     },
+    /// Copy the files of a released volume to this machine
+    Copy(bin::Copy),
     /// Erase former values and released volumes for good; who changed what stays
     Purge(purge::Arguments),
 }
@@ -69,12 +71,14 @@ enum Command {
 pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.command.is_some() && arguments.has_flags_of_list() {
         return Err(Usage(
-            "the flags of the list of changes do not apply to `volumes` and `purge`".to_owned(),
+            "the flags of the list of changes do not apply to `volumes`, `copy` and `purge`"
+                .to_owned(),
         )
         .into());
     }
     match &arguments.command {
-        Some(Command::Volumes { format }) => volumes(&arguments.access, *format),
+        Some(Command::Volumes { format }) => bin::list(&arguments.access, *format),
+        Some(Command::Copy(copy)) => bin::copy(copy, &arguments.access),
         Some(Command::Purge(purge)) => purge::run(purge, &arguments.access),
         None => changes(arguments),
     }
@@ -167,32 +171,4 @@ impl Arguments {
             }
         }
     }
-}
-
-fn volumes(access: &Access, format: OutputFlag) -> anyhow::Result<()> {
-    let Volumes { mut items } = access.open()?.connection.get(&path("", "volumes", &[]))?;
-    if let Some(namespace) = &access.namespace {
-        items.retain(|volume| {
-            volume.change.as_ref().is_some_and(|it| it.object.namespace == *namespace)
-        });
-    }
-    if format.is_json() {
-        return output::json(&items);
-    }
-    if items.is_empty() {
-        eprintln!("no released volumes found");
-        return Ok(());
-    }
-    let rows = items.iter().map(|volume| {
-        let of_claim =
-            |part: fn(&Change) -> String| volume.change.as_ref().map_or("-".to_owned(), part);
-        let claim =
-            of_claim(|change| format!("{}/{}", change.object.namespace, change.object.name));
-        let (size, change) = (output::size(volume.bytes), of_claim(|change| change.id.to_string()));
-        [&volume.name, &claim, &volume.node, &size, &text::time(&volume.until), &change]
-            .map(|it| printable(it))
-            .into()
-    });
-    output::table(&["VOLUME", "CLAIM", "NODE", "SIZE", "KEPT UNTIL", "CHANGE"], rows.collect());
-    Ok(())
 }

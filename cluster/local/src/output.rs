@@ -61,14 +61,6 @@ pub fn error_text(error: &impl std::fmt::Display) -> String {
     format!("{error:#}").lines().map(printable).collect::<Vec<_>>().join("\n")
 }
 
-/// The first `chars` characters, with an ellipsis if there are more.
-pub fn cut(text: &str, chars: usize) -> String {
-    match text.char_indices().nth(chars) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
 pub fn size(bytes: u64) -> String {
     match bytes {
         ..1_000_000 => format!("{} kB", bytes.div_ceil(1000)),

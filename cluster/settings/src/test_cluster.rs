@@ -25,7 +25,8 @@ const MOOT: &str = "advertise-address bgp-password-file bind-address ca-lifetime
     pod-logs-dir pod-max-pids private-registry protect-kernel-defaults publish quota-backend-bytes registry \
     registry-hosts-dir registry-mirror registry-port resolv-conf scheduler-bind-address seccomp-default \
     secure-port shutdown-grace-period shutdown-grace-period-by-pod-priority shutdown-grace-period-critical-pods \
-    cni-watch-dir flannel-iface load-balancer-on-nodes node-external-ip volume-bin-max-age \
+    cni-watch-dir flannel-iface gateway gateway-definitions gateway-port \
+    load-balancer-on-nodes node-external-ip volume-bin-max-age \
     streaming-connection-idle-timeout subnet-file swap-behavior tls-cipher-suites tls-min-version tls-san";
 
 /// Values that ask for what a test cluster does anyway.

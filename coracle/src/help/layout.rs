@@ -20,13 +20,13 @@ pub const ABRIDGED: [&str; 5] = ["up", "server", "agent", "run", "test-cluster"]
 const COMMON: [(&str, &str); 13] = [
     (
         "up",
-        "detach cluster config nodes runtime ingress registry publish image apply data-dir ephemeral memory bind-address secure-port \
+        "detach cluster config nodes runtime ingress gateway registry publish image apply data-dir ephemeral memory bind-address secure-port \
          client-port peer-port no-etcd-listener",
     ),
     (
         "server",
         "config server token token-file node-name advertise-address tls-san vip witness node-label \
-         node-taint data-dir runtime ingress hardened bind-address secure-port",
+         node-taint data-dir runtime ingress gateway hardened bind-address secure-port",
     ),
     (
         "agent",
@@ -86,7 +86,7 @@ pub const HEADINGS: [(&str, &str); 15] = [
     (
         "Network",
         "cluster-cidr pod-cidr node-cidr-* allocate-node-cidrs cni-* flannel-* node-external-ip subnet-file bgp-* no-firewall-rules \
-         no-proxy kube-proxy-arg publish load-balancer-* ingress* service-cluster-* service-node-* cluster-dns cluster-domain \
+         no-proxy kube-proxy-arg publish load-balancer-* ingress* gateway* service-cluster-* service-node-* cluster-dns cluster-domain \
          resolv-conf pod-network-cidr service-cidr service-dns-domain detect-local-mode nodeport-* \
          masquerade-all iptables-* ipvs-* conntrack-*",
     ),

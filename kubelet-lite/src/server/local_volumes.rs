@@ -17,7 +17,8 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{Nodes, Refusal};
 use crate::checkpoint::blocking;
-use crate::volume::transfer::{Content, Directory};
+use crate::volume::bin::Bin;
+use crate::volume::transfer::{self, Content, Directory};
 
 const PIECE_BYTES: usize = 256 << 10;
 /// A client that is silent for so long has gone, and would keep others from their turn.
@@ -27,10 +28,14 @@ static SAVES: Semaphore = Semaphore::const_new(4);
 /// Two restores of a volume would share their staging directory.
 static RESTORES: Semaphore = Semaphore::const_new(1);
 
+fn volumes(nodes: &Nodes, headers: &HeaderMap) -> Result<std::path::PathBuf, Refusal> {
+    let volumes = nodes.addressed(headers)?.local_volumes.as_deref();
+    Ok(volumes.ok_or_else(|| refusal("this node holds no local volumes"))?.to_owned())
+}
+
 fn find(nodes: &Nodes, headers: &HeaderMap, name: &str) -> Result<Directory, Refusal> {
-    let volumes = nodes.addressed(headers)?.local_volumes.as_ref();
-    let volumes = volumes.ok_or_else(|| refusal("this node holds no local volumes"))?;
-    Directory::new(volumes, name).ok_or_else(|| refusal("that is no name of a provisioned volume"))
+    Directory::new(&volumes(nodes, headers)?, name)
+        .ok_or_else(|| refusal("that is no name of a provisioned volume"))
 }
 
 fn refusal(reason: &str) -> Refusal {
@@ -59,12 +64,32 @@ pub(super) async fn save(
     headers: HeaderMap,
     Path(name): Path<String>,
 ) -> Result<Body, Refusal> {
-    let (directory, turn) = (find(&nodes, &headers, &name)?, SAVES.try_acquire().map_err(busy)?);
+    let directory = find(&nodes, &headers, &name)?;
+    stream(name, move |output| directory.save(output))
+}
+
+pub(super) async fn save_from_bin(
+    State(nodes): State<Nodes>,
+    headers: HeaderMap,
+    Path(name): Path<String>,
+) -> Result<Body, Refusal> {
+    let bin = Bin::of(&volumes(&nodes, &headers)?);
+    let volume = name.clone();
+    let found = blocking(move || Ok(bin.latest(&volume)?.map(|kept| bin.path(&kept))));
+    let path = found.await.map_err(failure)?.ok_or_else(|| refusal("the bin does not have it"))?;
+    stream(name, move |output| transfer::save(&path, output))
+}
+
+fn stream(
+    name: String,
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
+) -> Result<Body, Refusal> {
+    let turn = SAVES.try_acquire().map_err(busy)?;
     let (sender, pieces) = mpsc::channel(1);
     // It ends with the response, at its next write.
     tokio::task::spawn_blocking(move || {
         let mut output = BufWriter::with_capacity(PIECE_BYTES, Pieces(sender));
-        if let Err(error) = directory.save(&mut output).and(output.flush()) {
+        if let Err(error) = write(&mut output).and(output.flush()) {
             tracing::warn!(%error, volume = name, "a volume is not saved");
         }
         drop(turn);

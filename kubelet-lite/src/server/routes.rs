@@ -95,6 +95,7 @@ pub fn router(nodes: impl Into<LiveNodes>) -> Router {
         .route("/portForward/{namespace}/{pod}/{uid}", port_forward)
         .route("/localVolumes/{name}/check", post(local_volumes::check))
         .route("/localVolumes/{name}/save", post(local_volumes::save))
+        .route("/localVolumes/{name}/saveFromBin", post(local_volumes::save_from_bin))
         .route("/localVolumes/{name}/restore", post(local_volumes::restore))
         .route("/run/{*rest}", any(|| not_yet("run")))
         .fallback(|| async { (StatusCode::NOT_FOUND, "404 page not found\n") })

@@ -80,6 +80,10 @@ impl Bin {
         Ok(all)
     }
 
+    pub fn latest(&self, volume: &str) -> io::Result<Option<Kept>> {
+        Ok(self.contents()?.into_iter().rfind(|kept| kept.volume() == volume))
+    }
+
     /// Moves a volume's directory here, if it exists.
     pub fn put(&self, path: &Path, now: i64) -> io::Result<()> {
         let Some(found) = optional(path.symlink_metadata())? else { return Ok(()) };
@@ -94,9 +98,7 @@ impl Bin {
     /// Moves a volume back to its place. False if it is not here, or if a backup has filled that place. It then stays
     /// under another name.
     pub fn take(&self, volume: &str) -> io::Result<bool> {
-        let Some(kept) = self.contents()?.into_iter().rfind(|kept| kept.volume() == volume) else {
-            return Ok(false);
-        };
+        let Some(kept) = self.latest(volume)? else { return Ok(false) };
         match rename(&self.path(&kept), &self.volumes.join(&kept.name)) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {
                 let aside = Kept { name: format!("{volume}.replaced"), ..kept };

@@ -4,7 +4,7 @@
 //! certificates (`issued`), the tmpfs for secrets (`memory`), and backups of local volumes (`transfer`).
 
 pub mod atomic;
-mod bin;
+pub(crate) mod bin;
 pub mod bind;
 pub mod claim;
 pub(crate) mod csi;

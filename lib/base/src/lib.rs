@@ -12,6 +12,7 @@ pub mod spare;
 pub mod stall;
 pub mod system;
 pub mod task;
+pub mod text;
 pub mod textfile;
 pub mod time;
 pub mod version;

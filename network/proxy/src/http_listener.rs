@@ -21,18 +21,19 @@ pub async fn serve(
     handler: Handler,
     stop: CancellationToken,
 ) {
-    run(listener.into(), security, limits, handler, stop).await;
+    serve_each(listener.into(), security, limits, Box::new(move |_| handler.clone()), stop).await;
 }
 
-async fn run(
+/// Makes a handler for each connection.
+pub async fn serve_each(
     listener: Listener,
     security: Security,
     limits: Limits,
-    handler: Handler,
+    handler: Box<dyn Fn(&Client) -> Handler + Send + Sync>,
     stop: CancellationToken,
 ) {
     let service = move |client: &Client| {
-        let (handler, address) = (handler.clone(), client.address);
+        let (handler, address) = (handler(client), client.address);
         tower::service_fn(move |request| {
             let answer = handler(request, address);
             async move { Ok::<_, Infallible>(answer.await) }

@@ -11,10 +11,12 @@
 
 pub mod config;
 mod dataplane;
+pub mod edge;
 mod error;
+mod gateway;
 mod health;
 mod http_listener;
-pub mod ingress;
+mod ingress;
 mod iptables;
 mod ipvs;
 pub mod load_balancer;

@@ -72,8 +72,18 @@ pub fn publication(addresses: &[IpAddr]) -> Value {
 /// All objects of a cache, the oldest first: in a conflict it keeps what it has.
 pub fn by_age<K: Resource>(cache: &Cache<K>) -> Vec<Arc<K>> {
     let mut all = cache.list();
-    all.sort_by_cached_key(|one| (one.meta().creation_timestamp.clone(), ObjectKey::of(&**one)));
+    all.sort_by(|one, other| age(&**one).cmp(&age(&**other)));
     all
+}
+
+/// Sorts the oldest first, and then by namespace and name.
+pub fn age(object: &impl Resource) -> impl Ord {
+    let meta = object.meta();
+    (&meta.creation_timestamp, &meta.namespace, &meta.name)
+}
+
+pub fn name(object: &impl Resource) -> &str {
+    object.meta().name.as_deref().unwrap_or_default()
 }
 
 pub fn label<'a>(object: &'a impl Resource, name: &str) -> Option<&'a str> {

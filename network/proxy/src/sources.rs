@@ -15,7 +15,7 @@ use crate::policy::Dns;
 use crate::views::{EndpointSlice, Service};
 
 /// Label of an EndpointSlice with the name of its Service.
-const SERVICE_NAME: &str = "kubernetes.io/service-name";
+pub const SERVICE_NAME: &str = "kubernetes.io/service-name";
 
 pub struct Sources {
     pub services: Cache<Service>,
@@ -94,6 +94,16 @@ impl Sources {
         let all = slices.values().flat_map(|slice| &slice.endpoints);
         let ready = all.filter(|one| one.conditions.ready != Some(false));
         ready.filter_map(|one| one.node_name.as_deref()).map(str::to_owned).collect()
+    }
+
+    pub fn slices_of(&self, service: &ObjectKey) -> Vec<Arc<EndpointSlice>> {
+        lock(&self.index)
+            .slices
+            .get(service)
+            .into_iter()
+            .flat_map(BTreeMap::values)
+            .cloned()
+            .collect()
     }
 
     pub fn built_in_dns(&self) -> Dns {

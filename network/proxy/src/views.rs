@@ -66,6 +66,7 @@ pub struct Port {
     pub protocol: Option<Box<str>>,
     pub port: i32,
     pub node_port: i32,
+    pub app_protocol: Option<Box<str>>,
     /// 0 for a name.
     #[serde(deserialize_with = "number")]
     pub target_port: i32,

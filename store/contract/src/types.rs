@@ -171,6 +171,17 @@ pub struct Compare {
     pub target: CompareTarget,
 }
 
+impl Compare {
+    /// Holds while nobody has written or deleted the key.
+    pub fn unchanged(kv: &KeyValue) -> Self {
+        Self {
+            range: KeyRange::single(kv.key.clone()),
+            result: CompareResult::Equal,
+            target: CompareTarget::ModRevision(kv.mod_revision),
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RequestOp {
     Range(RangeRequest),

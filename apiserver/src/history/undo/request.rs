@@ -37,7 +37,8 @@ pub async fn undo(call: &Call, request: Undo, warnings: &mut Vec<String>) -> Res
     }
     let Selected { first, records } = select(call, view, &request).await?;
     let wishes = wish::of_records(States { registry, view }, &records).await?;
-    let mut all = prepare(call, view, wishes, None, request.options).await?;
+    registry.wait_for(view.revision).await?;
+    let mut all = prepare(call, wishes, None, request.options)?;
     require_rights(call, &all, false).await?;
     let change = Some((&first).into());
     let now = registry.sources.now().as_microsecond();
@@ -73,21 +74,19 @@ pub async fn restore(
         (&call.state.registry, &call.state.journal.view().await.map_err(refused)?);
     registry.wait_for(view.revision).await?;
     let wishes = wish::of_objects(States { registry, view }, objects).await?;
-    let all = prepare(call, view, wishes, Some(&volumes_with_data), options).await?;
+    let all = prepare(call, wishes, Some(&volumes_with_data), options)?;
     require_rights(call, &all, true).await?;
     Ok(finish(call, all, Origin { verb: "restore", ..call.origin() }, options, warnings).await)
 }
 
-/// The steps in their order.
-async fn prepare(
+/// The steps in their order. The caches must have reached the revision of the wishes.
+fn prepare(
     call: &Call,
-    view: &View<'_>,
     wishes: Vec<Wish>,
     with_data: Option<&[String]>,
     options: Options,
 ) -> Result<Vec<Planned>, Status> {
     let registry = &call.state.registry;
-    registry.wait_for(view.revision).await?;
     let stuck_before = options.force.then(|| registry.sources.now().as_second() - STUCK_SECONDS);
     let planned = wishes.into_iter().map(|wish| {
         let kind = registry.resource(&wish.object.group, &wish.object.resource);

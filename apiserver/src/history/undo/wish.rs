@@ -96,6 +96,10 @@ pub(super) async fn of_objects(
         let [version, kind, namespace, name, uid] =
             ["apiVersion", "kind", "metadata.namespace", "metadata.name", "metadata.uid"]
                 .map(|path| text(&saved, path).to_owned());
+        if version.is_empty() || kind.is_empty() {
+            let fault = format!("objects[{at}] is no object with apiVersion and kind");
+            return Err(Status::bad_request(fault));
+        }
         let wrong =
             |fault: &str| Status::bad_request(format!("objects[{at}], {kind} {name}, {fault}"));
         let group = version.rsplit_once('/').map_or("", |(group, _)| group).to_owned();

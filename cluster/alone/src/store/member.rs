@@ -212,7 +212,7 @@ impl Running {
         let Bound { listener, url, file } = bound;
         let demand = tls.for_clients(&url);
         match demand {
-            Demand::Tls(_) | Demand::Checked(..) => {
+            Demand::Tls(_) | Demand::Checked(..) | Demand::Chosen(_) => {
                 tracing::info!("serving {traffic} traffic securely on {url}")
             }
             Demand::Plain => tracing::info!("serving {traffic} traffic without TLS on {url}"),

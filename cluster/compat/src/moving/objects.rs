@@ -38,7 +38,7 @@ impl Objects {
         let value = stored.value.read()?;
         let opened = match &self.encryption {
             Some(keys) => self.runtime.block_on(keys.reveal(&stored.key, value))?,
-            None => Some(value).filter(|value| !value.starts_with(b"k8s:enc:")),
+            None => Some(value).filter(|value| !apiserver::is_encrypted(value)),
         };
         opened.context("it is encrypted, and the cluster's EncryptionConfiguration lacks its key")
     }

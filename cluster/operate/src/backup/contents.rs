@@ -86,9 +86,9 @@ impl Contents {
     /// The object of a stored value.
     pub fn decode(&self, key: &str, stored: Bytes) -> anyhow::Result<Value> {
         anyhow::ensure!(!stored.starts_with(BEHIND_KMS), "the key of {key} is in a KMS");
-        let plain = match self.keys.as_ref().filter(|_| stored.starts_with(b"k8s:enc:")) {
+        let plain = match self.keys.as_ref().filter(|_| apiserver::is_encrypted(&stored)) {
             Some(keys) => self.runtime.block_on(keys.reveal(key.as_bytes(), stored))?,
-            None => Some(stored).filter(|stored| !stored.starts_with(b"k8s:enc:")),
+            None => Some(stored).filter(|stored| !apiserver::is_encrypted(stored)),
         };
         let plain = plain.ok_or_else(|| Fault::NoKey(key.to_owned()))?;
         // A parser's error could quote a Secret.

@@ -75,7 +75,7 @@ impl Trial {
     fn sort(&mut self, object: PutRequest) {
         if object.value.starts_with(super::contents::BEHIND_KMS) {
             self.behind_kms += 1;
-        } else if object.value.starts_with(b"k8s:enc:") {
+        } else if apiserver::is_encrypted(&object.value) {
             self.encrypted.push(object);
         } else if object.key.starts_with(b"/registry/apiextensions.k8s.io/") {
             self.definitions.push(object);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use local::output::{cut, printable};
+use base::text::cut;
+use local::output::printable;
 use serde::Serialize;
 
 const MAX_CHARS: usize = 600;

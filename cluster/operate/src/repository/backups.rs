@@ -57,9 +57,27 @@ impl Repository {
     /// Checks a name, or returns that of the latest backup.
     pub fn find(&self, name: Option<String>) -> anyhow::Result<String> {
         let mut names = self.names()?;
-        let Some(name) = name else { return names.pop().context("--repository has no backup") };
+        let Some(name) = name else { return names.pop().with_context(|| self.emptiness()) };
         ensure!(names.contains(&name), "there is no backup {name:?}; see `coracle backup ls`");
         Ok(name)
+    }
+
+    /// A server's scheduled backups lie one level below the place that its flag names.
+    fn emptiness(&self) -> String {
+        let has_backups = |name: &String| {
+            self.0.list(&format!("{name}/{BACKUPS}")).is_ok_and(|names| !names.is_empty())
+        };
+        match self.0.list("").unwrap_or_default().into_iter().find(has_backups) {
+            Some(server) => format!(
+                "the repository has no backup, but each server has its own in it: add /{}",
+                local::output::printable(&server)
+            ),
+            None => {
+                "the repository has no backup; those of --backup-schedule are in a folder with \
+                     the server's name"
+                    .to_owned()
+            }
+        }
     }
 
     pub fn index(&self, name: &str) -> anyhow::Result<Index> {

@@ -3,6 +3,7 @@
 use anyhow::{Context, bail, ensure};
 use data_encoding::BASE64;
 use futures::StreamExt;
+use history::encode;
 use http::Request;
 use http::header::{
     CONNECTION, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
@@ -10,7 +11,6 @@ use http::header::{
 use http_body_util::Empty;
 use hyper_util::rt::TokioIo;
 use local::kubernetes::text;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::Role;
@@ -23,11 +23,6 @@ const STANDARD_ERROR: u8 = 2;
 const STATUS: u8 = 3;
 /// The end of standard error that a failure quotes.
 const QUOTED_BYTES: usize = 500;
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
-
-pub(super) fn escape(word: &str) -> String {
-    utf8_percent_encode(word, ESCAPED).to_string()
-}
 
 impl Hook {
     /// Fails only if the hook says that its failure counts.
@@ -45,8 +40,8 @@ impl Hook {
     async fn exec(&self, streams: &Streams) -> anyhow::Result<()> {
         let Self { namespace, pod, container, .. } = self;
         let mut path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/exec?stderr=true");
-        path.extend(["&container=".to_owned(), escape(container)]);
-        path.extend(self.command.iter().map(|word| format!("&command={}", escape(word))));
+        path.extend(["&container=".to_owned(), encode(container)]);
+        path.extend(self.command.iter().map(|word| format!("&command={}", encode(word))));
         let request = Request::get(path)
             .header(CONNECTION, "Upgrade")
             .header(UPGRADE, "websocket")

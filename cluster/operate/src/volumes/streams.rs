@@ -128,7 +128,7 @@ impl Streams {
 }
 
 fn route(Provisioned { node, directory, .. }: &Provisioned, verb: &str) -> http::request::Builder {
-    let [node, directory] = [node, directory].map(|name| super::exec::escape(name));
+    let [node, directory] = [node, directory].map(|name| history::encode(name));
     Request::post(format!("/api/v1/nodes/{node}/proxy/localVolumes/{directory}/{verb}"))
 }
 

@@ -106,7 +106,7 @@ pub static KINDS: [Kind; 11] = [
     Kind {
         name: "coracle-ingress",
         part: "ingress",
-        crates: &["proxy::ingress"],
+        crates: &["proxy::edge", "proxy::gateway", "proxy::ingress"],
         labels: &[("k8s-app", "coracle-ingress")],
         restarts: false,
         ..OWN

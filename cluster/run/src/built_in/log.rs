@@ -126,7 +126,7 @@ mod tests {
             ("proxy::notices", span("network-policy"), Some("coracle-network-policy")),
             ("apiserver::chain", span("kube-scheduler"), Some("kube-apiserver")),
             ("controller_manager::run", span("local-volumes"), None),
-            ("proxy::ingress::forward", None, Some("coracle-ingress")),
+            ("proxy::edge::forward", None, Some("coracle-ingress")),
             ("dns::plugin::log", None, Some("coredns")),
             ("store_contract", None, None),
         ] {

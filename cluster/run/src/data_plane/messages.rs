@@ -15,9 +15,6 @@ use nix::sys::socket::{ControlMessage, ControlMessageOwned, MsgFlags, recvmsg, s
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub const INGRESS_HTTP: &str = "ingress http";
-pub const INGRESS_HTTPS: &str = "ingress https";
-
 /// The header that makes a request to the node's socket one to the API, as the [`User`] that it names.
 pub const USER_HEADER: &str = "coracle-user";
 /// A line for each change of the network policies. It stays open while the node's process runs.
@@ -59,8 +56,8 @@ pub struct Orders {
     pub is_rootless: bool,
     pub log_filter: String,
     pub dns: Option<DnsOrders>,
-    /// The address for the status of Ingresses, if it serves any.
-    pub ingress: Option<IpAddr>,
+    /// `None` if it serves neither Ingresses nor Gateways.
+    pub edge: Option<proxy::edge::Config>,
     pub announces: bool,
     /// The addresses of load balancers that its predecessor holds.
     pub addresses: BTreeSet<IpAddr>,
@@ -92,7 +89,7 @@ impl State {
     pub fn supersedes(&self, former: &Self, orders: &Orders) -> bool {
         let lacks = [
             (orders.dns.is_some(), former.dns.is_some(), self.dns.is_some()),
-            (orders.ingress.is_some(), former.serves_ingress, self.serves_ingress),
+            (orders.edge.is_some(), former.serves_ingress, self.serves_ingress),
             (orders.announces, former.announces, self.announces),
         ];
         !lacks.contains(&(true, true, false))
@@ -180,7 +177,15 @@ mod tests {
             let dns = DnsOrders { address, domain: String::new(), has_events: false };
             let orders = Orders {
                 dns: wanted.contains('d').then_some(dns),
-                ingress: wanted.contains('i').then_some(address.into()),
+                edge: wanted.contains('i').then(|| proxy::edge::Config {
+                    has_ingresses: true,
+                    has_gateways: false,
+                    node: String::new(),
+                    address: address.into(),
+                    bridge_address: address,
+                    ports: Vec::new(),
+                    has_pool: false,
+                }),
                 announces: wanted.contains('a'),
                 ..Orders::default()
             };
@@ -194,11 +199,11 @@ mod tests {
         let (ours, theirs) = UnixStream::pair().unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
-        let sockets = Sockets::from([(INGRESS_HTTP.to_owned(), Arc::new(listener.into()))]);
+        let sockets = Sockets::from([("http".to_owned(), Arc::new(listener.into()))]);
         send(&theirs, &serde_json::json!({"serves_ingress": true, "later": 1}), &sockets).unwrap();
         let (state, sockets) = receive::<State>(&ours).unwrap();
         assert_eq!(state, State { serves_ingress: true, ..State::default() });
-        let passed = TcpListener::from(sockets[INGRESS_HTTP].try_clone().unwrap());
+        let passed = TcpListener::from(sockets["http"].try_clone().unwrap());
         assert_eq!(passed.local_addr().unwrap(), address);
     }
 }

@@ -1,9 +1,9 @@
-//! A node's data plane: the process that serves DNS, Ingresses and the addresses of load balancers, and outlives
+//! A node's data plane: the process that serves DNS, Ingresses, Gateways and the addresses of load balancers, and outlives
 //! the node's process as its pods do (`docs/adr/0101-the-data-plane-is-a-process.md`).
 //!
 //! ```text
 //!  the node's process                              the data plane
-//!  parts ── keeper ── orders, listeners ─────────► process: DNS, Ingress, announcer
+//!  parts ── keeper ── orders, listeners ─────────► process: DNS, edge, announcer
 //!             │   ◄── state ──────────────────────    │
 //!             │   relay ◄── API, policies, log ──── link
 //!             └── peers ── sockets, retirement ──► its predecessors
@@ -23,7 +23,7 @@ mod process;
 mod relay;
 
 pub use self::log::TARGET as LOG_TARGET;
-pub use self::messages::{INGRESS_HTTP, INGRESS_HTTPS, User};
+pub use self::messages::User;
 pub use self::parts::{Dns, Plan};
 pub use self::paths::sockets;
 pub use self::peers::{Legacy, await_orphans, end, end_unless_known_to, of_stopped_nodes};

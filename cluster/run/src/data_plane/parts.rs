@@ -1,6 +1,6 @@
 //! The parts that stand for a data plane in the node's supervisor, and so in its health, its status and its pods.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use dns::addon::{Publication, State};
@@ -26,8 +26,8 @@ pub struct Plan {
     /// Cancelled once it is to start. `None` for at once.
     pub is_due: Option<CancellationToken>,
     pub dns: Option<Dns>,
-    /// The address for the status of Ingresses, and their listeners.
-    pub ingress: Option<(IpAddr, Sockets)>,
+    /// The proxy of Ingresses and Gateways, and its listeners.
+    pub edge: Option<(proxy::edge::Config, Sockets)>,
     /// True if it holds addresses of load balancers.
     pub announces: bool,
 }
@@ -42,9 +42,9 @@ pub struct Dns {
 impl Plan {
     /// To be called before the proxy starts, whose first rules have to lead to the DNS server of the `legacy`.
     pub fn start(self, stage: &Stage, legacy: &Legacy) {
-        let Self { node_name, embedding, clients, board, is_due, dns, ingress, announces } = self;
+        let Self { node_name, embedding, clients, board, is_due, dns, edge, announces } = self;
         let address = network::ipam::gateway(embedding.pod_range);
-        let (ingress, listeners) = ingress.unzip();
+        let (has_edge, (edge, listeners)) = (edge.is_some(), edge.unzip());
         let orders = Orders {
             node_name,
             bridge: embedding.names.bridge(),
@@ -55,7 +55,7 @@ impl Plan {
                 domain: dns.domain.clone(),
                 has_events: dns.publication.is_some(),
             }),
-            ingress,
+            edge,
             announces,
             addresses: Default::default(),
         };
@@ -63,7 +63,7 @@ impl Plan {
             runtime_dir: embedding.directory,
             orders,
             listeners: listeners.unwrap_or_default(),
-            relay: Arc::new(Relay { clients, gate: ingress.map(|_| embedding.gate) }),
+            relay: Arc::new(Relay { clients, gate: has_edge.then_some(embedding.gate) }),
             is_due,
             local_dns: embedding.dns,
             dns: watch::Sender::default(),
@@ -71,7 +71,7 @@ impl Plan {
             failure: watch::Sender::default(),
         };
         keeper.inherit(legacy);
-        for (name, is_served) in [("ingress", ingress.is_some()), ("load-balancer", announces)] {
+        for (name, is_served) in [("ingress", has_edge), ("load-balancer", announces)] {
             if is_served {
                 stage.part(name, keeper.failure.clone(), |failure, stop| {
                     stop.run_until_cancelled_owned(failed(failure))

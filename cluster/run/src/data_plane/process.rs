@@ -16,15 +16,15 @@ use futures::FutureExt;
 use network::handover::{Handover, Sockets};
 use network::node_netns;
 use proxy::policy::Gate;
-use proxy::{Notices, ingress, load_balancer};
-use tokio::net::{TcpListener, UnixListener};
+use proxy::{Notices, edge, load_balancer};
+use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::TaskTracker;
 
 use super::link::{Link, PAUSE};
-use super::messages::{self, DnsOrders, INGRESS_HTTP, INGRESS_HTTPS, Orders, State, Update, User};
+use super::messages::{self, DnsOrders, Orders, State, Update, User};
 use super::{log, paths};
 use crate::host::signals::Signals;
 use crate::host::{rootless, runtime, socket};
@@ -80,8 +80,8 @@ fn start(runtime_dir: PathBuf, parent: &UnixStream) -> anyhow::Result<()> {
     if orders.is_rootless {
         node_netns::separate(&rootless::network_directory(&runtime_dir))?;
     }
-    // Each thread costs memory, and only Ingresses have work for several.
-    match orders.ingress {
+    // Each thread costs memory, and only the reverse proxy has work for several.
+    match orders.edge {
         Some(_) => runtime::serve(serve(orders, inherited, &runtime_dir, parent)),
         None => runtime::block_on(serve(orders, inherited, &runtime_dir, parent)),
     }
@@ -119,7 +119,7 @@ async fn serve(
         stage: supervisor.stage(),
         unfinished: TaskTracker::new(),
     };
-    plane.start(inherited)?;
+    plane.start(inherited);
     let retired = async {
         retirement.recv().await;
         plane.state.send_modify(|state| state.is_retired = true);
@@ -142,12 +142,12 @@ async fn serve(
 }
 
 impl Plane {
-    fn start(&self, inherited: Sockets) -> anyhow::Result<()> {
+    fn start(&self, inherited: Sockets) {
         inherited.iter().for_each(|(name, socket)| self.handover.offer(name, socket));
-        let Orders { node_name, dns, ingress, announces, .. } = &self.orders;
+        let Orders { node_name, dns, edge, announces, .. } = &self.orders;
         let notices = Notices::start(self.link.client(User::Events), node_name, self.stage.token());
-        if let Some(address) = *ingress {
-            self.start_ingress(address, notices.clone())?;
+        if let Some(config) = edge {
+            self.start_edge(config.clone(), notices.clone(), inherited.clone());
         }
         if *announces {
             self.start_announcer(notices);
@@ -155,7 +155,6 @@ impl Plane {
         if let Some(orders) = dns {
             self.start_dns(orders, inherited);
         }
-        Ok(())
     }
 
     fn start_dns(&self, orders: &DnsOrders, inherited: Sockets) {
@@ -178,32 +177,24 @@ impl Plane {
         });
     }
 
-    fn start_ingress(&self, address: std::net::IpAddr, notices: Notices) -> anyhow::Result<()> {
+    fn start_edge(&self, config: edge::Config, notices: Notices, inherited: Sockets) {
         let (handover, link) = (self.handover.beside(), self.link.clone());
-        self.once_serving(&handover, |state| state.serves_ingress = true);
-        let find = |name| handover.find(name).with_context(|| format!("no socket for {name}"));
-        let sockets = [find(INGRESS_HTTP)?, find(INGRESS_HTTPS)?];
+        let of_node =
+            |port: &edge::NodePort| handover.find(&edge::NodePort::socket_name(port.usual));
+        let sockets = Vec::from_iter(config.ports.iter().map(of_node));
         // No longer, or a port that the successor has given up would stay open with nobody to accept.
         tokio::spawn(handover.retired.clone().cancelled_owned().map(move |()| drop(sockets)));
-        let origins: ingress::Origins = Arc::new(move |client| link.clone().origin(client).boxed());
-        let origins = self.orders.is_rootless.then_some(origins);
-        let clients = (self.link.client(User::Ingress), notices, self.gate.clone());
-        let with = (clients, handover, origins, self.unfinished.token());
-        self.stage.job("ingress", with, move |with, stop| async move {
-            let ((client, notices, gate), handover, origins, _) = with;
-            let (Some(http), Some(https)) =
-                (handover.find(INGRESS_HTTP), handover.find(INGRESS_HTTPS))
-            else {
-                return Ok(());
-            };
-            let [http, https] =
-                [http, https].map(|socket| TcpListener::from_std(socket.try_clone()?.into()));
-            let listeners =
-                ingress::Listeners { http: http?, https: https?, address, handover, origins };
-            ingress::run(client, notices, listeners, gate, stop).await;
-            io::Result::Ok(())
+        self.once_serving(&handover, move |state| {
+            state.serves_ingress = true;
+            drop(inherited); // Those of Gateways that are gone close now.
         });
-        Ok(())
+        let origins: edge::Origins = Arc::new(move |client| link.clone().origin(client).boxed());
+        let guards = (self.gate.clone(), self.orders.is_rootless.then_some(origins));
+        let clients = (self.link.client(User::Ingress), notices);
+        let with = (clients, config, handover, guards, self.unfinished.token());
+        self.stage.job("ingress", with, |(clients, config, handover, guards, _), stop| {
+            edge::run(clients, config, handover, guards, stop)
+        });
     }
 
     fn start_announcer(&self, notices: Notices) {

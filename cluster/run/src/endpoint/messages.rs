@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use local::output::{cut, printable};
+use base::text::cut;
+use local::output::printable;
 use serde::{Deserialize, Serialize};
 use store::AlarmKind;
 

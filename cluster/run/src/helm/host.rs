@@ -51,7 +51,7 @@ pub async fn run(helm: &Path, kubeconfig: &Path, plan: &Plan) -> anyhow::Result<
         ensure!(
             ended.status.success(),
             "helm: {}",
-            local::output::cut(error.trim(), MAX_MESSAGE_CHARS)
+            base::text::cut(error.trim(), MAX_MESSAGE_CHARS)
         );
     }
     Ok(())

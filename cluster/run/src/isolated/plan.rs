@@ -24,13 +24,14 @@ pub const API_PORT: u16 = 6443;
 pub const STORE_PORT: u16 = 2379;
 /// Settings that the machine's process carries out, or gives each node in another form.
 #[rustfmt::skip]
-const OF_MACHINE: [&str; 21] = [
+const OF_MACHINE: [&str; 23] = [
     "apply", "bind-address", "client-port", "config", "data-dir", "ephemeral", "image", "ingress-http-port",
     "ingress-https-port", "mount", "node-label", "node-taint", "nodes", "peer-port", "publish", "registry",
-    "registry-port", "secure-port", "manifests", "helm-charts", "no-helm-charts",
+    "registry-port", "secure-port", "manifests", "helm-charts", "no-helm-charts", "gateway-definitions",
+    "gateway-port",
 ];
-const OF_FIRST_NODE: [&str; 4] =
-    ["flannel-iface", "ingress", "node-external-ip", "pod-manifest-path"];
+const OF_FIRST_NODE: [&str; 5] =
+    ["flannel-iface", "gateway", "ingress", "node-external-ip", "pod-manifest-path"];
 /// Settings whose paths are the node's own. All other paths are the machine's.
 const NODE_PATHS: [&str; 6] = [
     "cni-bin-dir",

@@ -7,12 +7,13 @@ use std::path::Path;
 use anyhow::Context;
 use network::isolation::address;
 use proxy::Published;
+use proxy::edge::{HTTP, HTTPS, NodePort};
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::plan::{API_PORT, STORE_PORT};
-use crate::data_plane::{INGRESS_HTTP, INGRESS_HTTPS, Legacy};
+use crate::data_plane::Legacy;
 use crate::endpoint::Address;
 use crate::supervisor::Stage;
 use crate::up::ingress_ports::IngressPorts;
@@ -49,17 +50,19 @@ impl Ports {
         };
         let of_control_planes = listeners.map(relayed).collect::<Result<_, _>>()?;
         let (mut addresses, mut ingress_flags) = (Vec::new(), Vec::new());
-        if options.services.ingress {
+        if options.services.has_edge() {
             let ingress = IngressPorts::bind(options, runtime_dir, &mut Legacy::default()).await?;
-            for (name, scheme) in [(INGRESS_HTTP, "http"), (INGRESS_HTTPS, "https")] {
-                let socket = ingress.sockets.get(name).context("the Ingress has no port")?;
-                let listener = std::net::TcpListener::from(socket.try_clone()?);
-                let port = listener.local_addr()?.port();
-                ingress_flags.push(format!("--ingress-{scheme}-port={port}"));
-                let socket = Published::of_listener(OwnedFd::from(listener));
-                of_nodes.push((socket, (address(1), port).into()));
+            for NodePort { usual, bound } in ingress.numbers {
+                let socket = ingress.sockets.get(&NodePort::socket_name(usual));
+                let socket: OwnedFd = socket.context("the Ingress has no port")?.try_clone()?;
+                ingress_flags.push(match usual {
+                    HTTP => format!("--ingress-http-port={bound}"),
+                    HTTPS => format!("--ingress-https-port={bound}"),
+                    _ => format!("--gateway-port={bound}"),
+                });
+                of_nodes.push((Published::of_listener(socket), (address(1), bound).into()));
             }
-            addresses.extend(ingress.urls.iter().map(|url| Address::new("Ingress", url)));
+            addresses.extend(ingress.addresses);
             notes.extend(ingress.notes);
         }
         addresses.extend(published::addresses(options));
@@ -88,6 +91,7 @@ fn exposure(options: &Settings) -> String {
     let open = [
         is_open(None).then(|| "the API".to_owned()),
         (is_open(None) && options.services.ingress).then(|| "the Ingress".to_owned()),
+        (is_open(None) && options.services.gateway).then(|| "the Gateways".to_owned()),
     ];
     let open =
         open.into_iter().flatten().chain(published.map(|port| format!("port {}", port.host_port)));

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::apply::discover;
 
-const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+pub const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /// Time without work. The API server needs milliseconds, unless it has many objects to load.
 const TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -5,4 +5,4 @@ mod definitions;
 
 pub use self::apply::FIELD_MANAGER;
 pub use self::apply::{apply, apply_each, client_of, locate};
-pub use self::definitions::until_served;
+pub use self::definitions::{DEFINITIONS, until_served};

@@ -81,7 +81,7 @@ pub async fn start_on_joined_node(
         board: ports.board.clone(),
         is_due: Some(ways.opened.clone()),
         dns: domain.map(|domain| Dns { domain, publication: None }),
-        ingress: None,
+        edge: None,
         // A further node is on no network with clients.
         announces: inside::shared().is_none(),
     };

@@ -1,4 +1,4 @@
-//! The two listeners of Ingresses: those of the running data plane if they fit, or new ones.
+//! The node's listeners for Ingresses and Gateways: those of the running data plane if they fit, or new ones.
 
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU16;
@@ -8,25 +8,31 @@ use std::sync::Arc;
 
 use anyhow::Context;
 use network::handover::Sockets;
+use proxy::edge::{HTTP, HTTPS, NodePort};
 use settings::cluster::Settings;
 use tokio::net::TcpListener;
 
-use crate::data_plane::{self, INGRESS_HTTP, INGRESS_HTTPS, Legacy};
+use crate::data_plane::{self, Legacy};
+use crate::endpoint::Address;
+
+/// With the sockets of Gateways, they fit into the message to a data plane.
+const MAX_FURTHER_PORTS: usize = 32;
+/// The scheme of those ports.
+const FURTHER: &str = "tcp";
 
 pub struct IngressPorts {
-    /// For the status of Ingresses.
+    /// For statuses.
     pub address: IpAddr,
     pub sockets: Sockets,
-    pub numbers: Vec<u16>,
-    /// As this host reaches them.
-    pub urls: Vec<String>,
+    pub numbers: Vec<NodePort>,
+    /// For `coracle status`, as this host reaches them.
+    pub addresses: Vec<Address>,
     /// Remarks about default ports that were replaced.
     pub notes: Vec<String>,
 }
 
 struct Port {
     scheme: &'static str,
-    name: &'static str,
     given: Option<NonZeroU16>,
     usual: u16,
     other: u16,
@@ -41,10 +47,30 @@ impl IngressPorts {
         legacy: &mut Legacy,
     ) -> anyhow::Result<Self> {
         let (http, https) = (all.services.ingress_http_port, all.services.ingress_https_port);
-        let ports = [
-            Port { scheme: "http", name: INGRESS_HTTP, given: http, usual: 80, other: 8080 },
-            Port { scheme: "https", name: INGRESS_HTTPS, given: https, usual: 443, other: 8443 },
-        ];
+        let mut further = Vec::from_iter(all.services.gateway_port.iter().copied());
+        further.sort();
+        further.dedup();
+        further.retain(|port| {
+            ![HTTP, HTTPS].contains(&port.get()) && ![http, https].contains(&Some(*port))
+        });
+        anyhow::ensure!(
+            further.len() <= MAX_FURTHER_PORTS,
+            "--gateway-port takes {MAX_FURTHER_PORTS} ports at most"
+        );
+        let further = further.into_iter().map(|port| Port {
+            scheme: FURTHER,
+            given: Some(port),
+            usual: port.get(),
+            other: 0,
+        });
+        let ports = Vec::from_iter(
+            [
+                Port { scheme: "http", given: http, usual: HTTP, other: 8080 },
+                Port { scheme: "https", given: https, usual: HTTPS, other: 8443 },
+            ]
+            .into_iter()
+            .chain(further),
+        );
         let is_in_the_way = |port: &Port| {
             port.inherited(legacy).is_some_and(|(_, held)| {
                 held != port.wanted(all)
@@ -56,16 +82,25 @@ impl IngressPorts {
             *legacy = Legacy::default();
         }
         let address = all.host.vip.unwrap_or_else(|| all.node_address());
-        let mut bound =
-            Self { address, sockets: Sockets::new(), numbers: vec![], urls: vec![], notes: vec![] };
+        let mut bound = Self {
+            address,
+            sockets: Sockets::new(),
+            numbers: vec![],
+            addresses: vec![],
+            notes: vec![],
+        };
         for port in ports {
             let (socket, at) = port.bind(all, port.inherited(legacy), &mut bound.notes).await?;
-            bound.sockets.insert(port.name.to_owned(), socket);
-            bound.numbers.push(at.port());
-            bound.urls.push(match at.ip().is_unspecified() {
+            bound.sockets.insert(NodePort::socket_name(port.usual), socket);
+            bound.numbers.push(NodePort { usual: port.usual, bound: at.port() });
+            let url = match at.ip().is_unspecified() {
                 true => format!("{}://localhost:{}", port.scheme, at.port()),
                 false => format!("{}://{at}", port.scheme),
-            });
+            };
+            let is_of_ingress = all.services.ingress && port.scheme != FURTHER;
+            bound
+                .addresses
+                .push(Address::new(if is_of_ingress { "Ingress" } else { "Gateway" }, url));
         }
         Ok(bound)
     }
@@ -76,8 +111,15 @@ impl Port {
         SocketAddr::new(all.bind_address, self.given.map_or(self.usual, NonZeroU16::get))
     }
 
+    fn flag(&self) -> String {
+        match self.scheme {
+            FURTHER => "--gateway-port".to_owned(),
+            scheme => format!("--ingress-{scheme}-port"),
+        }
+    }
+
     fn inherited(&self, legacy: &Legacy) -> Option<Socket> {
-        let socket = legacy.sockets.get(self.name)?;
+        let socket = legacy.sockets.get(&NodePort::socket_name(self.usual))?;
         let address = std::net::TcpListener::from(socket.try_clone().ok()?).local_addr().ok()?;
         Some((socket.clone(), address))
     }
@@ -88,7 +130,7 @@ impl Port {
         mut inherited: Option<Socket>,
         notes: &mut Vec<String>,
     ) -> anyhow::Result<Socket> {
-        let (wanted, flag) = (self.wanted(all), format!("--ingress-{}-port", self.scheme));
+        let (wanted, flag) = (self.wanted(all), self.flag());
         if let Some(socket) = inherited.take_if(|(_, held)| *held == wanted) {
             return Ok(socket);
         }
@@ -99,7 +141,8 @@ impl Port {
             Err(error) if self.given.is_none() && !all.host.is_server => error,
             bound => return bound.with_context(failure),
         };
-        let is_published = all.per_node.publish.iter().any(|one| one.host_port == self.other);
+        let is_published = all.per_node.publish.iter().any(|one| one.host_port == self.other)
+            || all.services.gateway_port.iter().any(|port| port.get() == self.other);
         let socket = match inherited.filter(|(_, held)| held.ip() == address) {
             Some(socket) => socket,
             None => match listen(address, if is_published { 0 } else { self.other }).await {
@@ -109,8 +152,8 @@ impl Port {
         };
         let is_denied = error.kind() == std::io::ErrorKind::PermissionDenied;
         let cause = if is_denied { "needs root" } else { "is in use" };
-        notes
-            .push(format!("port {port} {cause}: Ingresses have port {} ({flag})", socket.1.port()));
+        let users = if all.services.ingress { "Ingresses" } else { "Gateways" };
+        notes.push(format!("port {port} {cause}: {users} have port {} ({flag})", socket.1.port()));
         Ok(socket)
     }
 }

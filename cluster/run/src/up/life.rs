@@ -83,8 +83,7 @@ struct Running {
 impl Running {
     /// For `coracle status`.
     fn facts(&self, options: &Settings) -> Facts {
-        let ingress = self.services.ingress_urls().into_iter();
-        let mut addresses: Vec<Address> = ingress.map(|url| Address::new("Ingress", url)).collect();
+        let mut addresses = self.services.addresses();
         addresses.extend(self.registry.address().map(|address| Address::new("registry", address)));
         addresses.extend(super::published::addresses(options));
         let further = self.nodes.further.as_ref();

@@ -21,6 +21,7 @@ use super::tls::Tls;
 use crate::built_in::ports::Exposure;
 use crate::built_in::service_proxy::ProxyPorts;
 use crate::data_plane::{self, Dns, Legacy, Plan, User};
+use crate::endpoint::Address;
 use crate::host::rootless;
 use crate::manifests::client_of;
 use crate::node::services::{Ways, add_route, embedding};
@@ -55,13 +56,13 @@ impl Services {
         check(all).map_err(|text| Usage(text.to_owned()))?;
         let (options, bind_address) = (all.services.clone(), all.bind_address);
         let mut legacy = Legacy::find(runtime_dir).await;
-        let mut ingress = match options.ingress {
+        let mut ingress = match options.has_edge() {
             false => None,
             true => Some(IngressPorts::bind(all, runtime_dir, &mut legacy).await?),
         };
         let notes = ingress.iter_mut().flat_map(|ports| ports.notes.drain(..)).collect();
         let of_ingress =
-            ingress.iter().flat_map(|ports| &ports.numbers).map(|port| (*port, INGRESS));
+            ingress.iter().flat_map(|ports| &ports.numbers).map(|port| (port.bound, INGRESS));
         let of_store =
             [all.client_port, all.peer_port].into_iter().flatten().map(|port| (port, "the store"));
         Ok(Self {
@@ -80,9 +81,9 @@ impl Services {
         })
     }
 
-    /// The addresses of Ingresses, as this host reaches them. Known until [`Self::start`].
-    pub fn ingress_urls(&self) -> Vec<String> {
-        self.ingress.iter().flat_map(|ports| ports.urls.clone()).collect()
+    /// Those of Ingresses and Gateways. Known until [`Self::start`].
+    pub fn addresses(&self) -> Vec<Address> {
+        self.ingress.iter().flat_map(|ports| ports.addresses.clone()).collect()
     }
 
     /// Notes the pod network of a node with containers, and routes the service range to it.
@@ -117,7 +118,7 @@ impl Services {
         let Some(embedding) = self.embedding.clone() else {
             data_plane::end(&self.runtime_dir).await;
             if listeners.is_some() || pool.is_some() {
-                tracing::warn!("simulated pods get neither Ingresses nor load balancers");
+                tracing::warn!("simulated pods get no Ingresses, Gateways or load balancers");
             }
             if self.has_nodes {
                 let notices = Notices::start(client, &cluster.name, self.tasks.token());
@@ -137,7 +138,7 @@ impl Services {
             opened: Default::default(),
         };
         let add_ons = unserved::AddOns {
-            has_ingress: listeners.is_some(),
+            has_ingress: self.options.ingress,
             has_pool: pool.is_some() || self.reserved.is_some(),
         };
         let with = (controller.clone(), notices.clone());
@@ -182,6 +183,18 @@ impl Services {
                 announces = true;
             }
         }
+        let edge = listeners.map(|ports| {
+            let config = proxy::edge::Config {
+                has_ingresses: self.options.ingress,
+                has_gateways: self.options.gateway,
+                node: cluster.name.clone(),
+                address: ports.address,
+                bridge_address: network::ipam::gateway(embedding.pod_range),
+                ports: ports.numbers,
+                has_pool: announces,
+            };
+            (config, ports.sockets)
+        });
         let plan = Plan {
             node_name: cluster.name.clone(),
             embedding,
@@ -193,7 +206,7 @@ impl Services {
                 (User::Events, client.clone()),
             ]
             .into_iter()
-            .chain(listeners.as_ref().map(|_| (User::Ingress, controller.clone())))
+            .chain(edge.as_ref().map(|_| (User::Ingress, controller.clone())))
             .chain(
                 announces.then(|| (User::Node, (cluster.connector)(Identity::node(&cluster.name)))),
             )
@@ -201,7 +214,7 @@ impl Services {
             board: cluster.board.clone(),
             is_due: None,
             dns,
-            ingress: listeners.map(|ports| (ports.address, ports.sockets)),
+            edge,
             announces,
         };
         plan.start(tasks, &legacy);
@@ -234,6 +247,9 @@ fn check(all: &Settings) -> Result<(), &'static str> {
     let ServiceOptions { ingress, load_balancer_pool: ref pool, .. } = all.services;
     if all.is_simulated() && (ingress || pool.is_some()) {
         return Err("--ingress and --load-balancer-pool need --runtime containers");
+    }
+    if all.is_simulated() && all.services.gateway {
+        return Err("--gateway needs --runtime containers");
     }
     if all.services.load_balancer_on_nodes
         && (all.is_simulated() || rootless::is_entered() || !rootless::is_root())

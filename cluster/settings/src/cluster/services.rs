@@ -1,10 +1,13 @@
-//! The settings of Services, load balancers and Ingresses.
+//! The settings of Services, load balancers, Ingresses and Gateways.
 
 use std::num::NonZeroU16;
 
 use proxy::load_balancer;
 
+use crate::kinds::Input;
+
 #[derive(Clone, Debug, clap::Args)]
+#[command(group = clap::ArgGroup::new("edge").multiple(true))]
 pub struct ServiceOptions {
     /// Leave Services to another proxy, such as an upstream kube-proxy
     #[arg(long)]
@@ -19,12 +22,28 @@ pub struct ServiceOptions {
     #[arg(long, conflicts_with = "load_balancer_pool")]
     pub load_balancer_on_nodes: bool,
     /// Serve Ingress objects
-    #[arg(long)]
+    #[arg(long, group = "edge")]
     pub ingress: bool,
-    /// Port of Ingresses for HTTP [default: 80; if `up` cannot bind it, 8080 or a free one]
-    #[arg(long, value_name = "P", requires = "ingress")]
+    /// Serve Gateway API, and install its definitions unless the cluster has them
+    #[arg(long, group = "edge")]
+    pub gateway: bool,
+    /// Manifest with the definitions of Gateway API [default: those of its release 1.6.3, which are downloaded]
+    #[arg(long, value_name = "FILE", requires = "gateway")]
+    pub gateway_definitions: Option<Input>,
+    /// Further port of this host for the listeners of Gateways, beside 80 and 443; may be repeated
+    #[arg(long, value_name = "P", requires = "gateway")]
+    pub gateway_port: Vec<NonZeroU16>,
+    /// Port of Ingresses and Gateways for HTTP [default: 80; if `up` cannot bind it, 8080 or a free one]
+    #[arg(long, value_name = "P", requires = "edge")]
     pub ingress_http_port: Option<NonZeroU16>,
-    /// Port of Ingresses for HTTPS [default: 443; if `up` cannot bind it, 8443 or a free one]
-    #[arg(long, value_name = "P", requires = "ingress")]
+    /// Port of Ingresses and Gateways for HTTPS [default: 443; if `up` cannot bind it, 8443 or a free one]
+    #[arg(long, value_name = "P", requires = "edge")]
     pub ingress_https_port: Option<NonZeroU16>,
+}
+
+impl ServiceOptions {
+    /// True if the node runs the proxy of Ingresses and Gateways.
+    pub fn has_edge(&self) -> bool {
+        self.ingress || self.gateway
+    }
 }

@@ -1,6 +1,7 @@
 //! The report as text for a terminal, whole or as the summary of a failed command.
 
-use local::output::{cut, printable, table_text};
+use base::text::cut;
+use local::output::{printable, table_text};
 use serde_json::Value;
 
 use super::model::{Change, ChangeKind, Entry, Field, Finding, Numbers, Refused, Report, UserKind};

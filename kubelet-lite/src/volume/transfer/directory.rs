@@ -37,24 +37,12 @@ impl Directory {
     }
 
     pub fn content(&self) -> io::Result<Content> {
-        match optional(self.path.symlink_metadata())? {
-            None => Ok(Content::Missing),
-            Some(found) if !found.is_dir() => Err(io::ErrorKind::NotADirectory.into()),
-            Some(_) if fs::read_dir(&self.path)?.next().is_none() => Ok(Content::Empty),
-            Some(_) => Ok(Content::Files),
-        }
+        content(&self.path)
     }
 
     /// Writes the volume's stream.
     pub fn save(&self, output: &mut dyn Write) -> io::Result<()> {
-        let mut archive = Archive::new(output);
-        let outcome = self.content().and_then(|content| match content {
-            Content::Missing => Err(io::Error::other("the volume has no directory")),
-            Content::Empty | Content::Files => {
-                archive.add(&self.path, Path::new(VOLUME), Owner::Pods)
-            }
-        });
-        stream::end(archive, outcome)
+        save(&self.path, output)
     }
 
     /// Makes the directory from a stream, whole or not at all. Fails with `DirectoryNotEmpty` if it has files.
@@ -81,7 +69,27 @@ impl Directory {
     }
 }
 
-fn unpack(input: &mut dyn Read, root: &Path) -> io::Result<()> {
+fn content(path: &Path) -> io::Result<Content> {
+    match optional(path.symlink_metadata())? {
+        None => Ok(Content::Missing),
+        Some(found) if !found.is_dir() => Err(io::ErrorKind::NotADirectory.into()),
+        Some(_) if fs::read_dir(path)?.next().is_none() => Ok(Content::Empty),
+        Some(_) => Ok(Content::Files),
+    }
+}
+
+/// Writes the stream of the volume at `path`.
+pub fn save(path: &Path, output: &mut dyn Write) -> io::Result<()> {
+    let mut archive = Archive::new(output);
+    let outcome = content(path).and_then(|content| match content {
+        Content::Missing => Err(io::Error::other("the volume has no directory")),
+        Content::Empty | Content::Files => archive.add(path, Path::new(VOLUME), Owner::Pods),
+    });
+    stream::end(archive, outcome)
+}
+
+/// Makes the directory [`VOLUME`] in `root` from a stream.
+pub fn unpack(input: &mut dyn Read, root: &Path) -> io::Result<()> {
     let (mut archive, mut directories) = (tar::Archive::new(input), Vec::new());
     archive.set_preserve_permissions(true);
     archive.set_preserve_ownerships(nix::unistd::geteuid().is_root());

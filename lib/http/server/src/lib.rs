@@ -22,13 +22,15 @@ mod connection;
 mod limits;
 mod listener;
 mod log_limit;
+mod reception;
 mod security;
 mod server;
 mod upgrade;
 
 pub use limits::{Execution, Keepalive, Limits};
-pub use listener::Listener;
+pub use listener::{Listener, Socket};
 pub use log_limit::LogLimit;
+pub use reception::{Choice, Named, Reception, Receptionist, Relay};
 pub use security::{Checked, Client, PeerCertificates, PeerCheck, Security};
 pub use server::serve;
 pub use upgrade::Upgrade;

@@ -9,12 +9,13 @@ use certs::LiveServer;
 use futures::future::BoxFuture;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
-use rustls::server::Acceptor;
+use rustls::server::Accepted;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
-use tokio_rustls::LazyConfigAcceptor;
+use tokio_rustls::StartHandshake;
 
 use crate::listener::{Socket, Stream};
+use crate::reception::{Named, Reception, Receptionist, Relay, read_hello};
 
 /// Timeout for the ClientHello, and again for the rest. etcd's for the whole handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -27,6 +28,8 @@ pub enum Security {
     Tls(LiveServer),
     /// As `Tls`; a client that presents a certificate must also pass this check.
     Checked(LiveServer, PeerCheck),
+    /// Decided for each connection.
+    Chosen(Receptionist),
 }
 
 impl From<LiveServer> for Security {
@@ -68,6 +71,16 @@ pub struct Client {
     pub address: Option<SocketAddr>,
     /// `None` if it presented none.
     pub certificates: Option<PeerCertificates>,
+    /// The server that it has named in the handshake, which may be empty. `None` without TLS.
+    pub server_name: Option<Arc<str>>,
+}
+
+/// A connection after its handshake.
+pub(crate) struct Secured {
+    pub socket: Box<dyn Socket>,
+    pub client: Client,
+    /// In place of HTTP, with the bytes that were read already.
+    pub relay: Option<(Relay, Vec<u8>)>,
 }
 
 impl Client {
@@ -80,8 +93,19 @@ impl Client {
 impl Security {
     fn tls(&self) -> Option<&LiveServer> {
         match self {
-            Self::Plain => None,
+            Self::Plain | Self::Chosen(_) => None,
             Self::Tls(tls) | Self::Checked(tls, _) => Some(tls),
+        }
+    }
+
+    fn reception(&self) -> Reception {
+        match self {
+            Self::Plain => Reception::Http,
+            Self::Tls(tls) | Self::Checked(tls, _) => {
+                let tls = tls.clone();
+                Reception::ByName(Box::new(move |_| Some(Named::Https(with_alpn(tls.current())))))
+            }
+            Self::Chosen(receptionist) => (receptionist.0)(),
         }
     }
 
@@ -92,28 +116,41 @@ impl Security {
         mut stream: Stream,
         address: Option<SocketAddr>,
         handshakes: &Semaphore,
-    ) -> io::Result<(Box<dyn Socket>, Client)> {
-        let Some(tls) = self.tls() else {
-            return Ok((stream.boxed(), Client { address, certificates: None }));
+    ) -> io::Result<Secured> {
+        let mut client = Client { address, certificates: None, server_name: None };
+        let choose = match self.reception() {
+            Reception::Http => return Ok(Secured { socket: stream.boxed(), client, relay: None }),
+            Reception::Relay(relay) => {
+                let relay = Some((relay, Vec::new()));
+                return Ok(Secured { socket: stream.boxed(), client, relay });
+            }
+            Reception::Close => return Err(io::ErrorKind::ConnectionReset.into()),
+            Reception::ByName(choose) => choose,
         };
         // The whole ClientHello comes first, so that a client cannot hold a permit with a few bytes.
         let hello = async move {
             stream.begins_tls().await?;
-            LazyConfigAcceptor::new(Acceptor::default(), stream.boxed()).await
+            let mut socket = stream.boxed();
+            read_hello(&mut socket).await.map(|hello| (socket, hello))
         };
-        let hello = timeout(HANDSHAKE_TIMEOUT, hello).await??;
-        let permit = handshakes.acquire().await.expect("nobody closes the semaphore");
-        let handshake = hello.into_stream(with_alpn(tls.current()));
-        let stream = timeout(HANDSHAKE_TIMEOUT, handshake).await??;
-        drop(permit);
-        let certificates = stream.get_ref().1.peer_certificates().map(|chain| {
-            PeerCertificates(chain.iter().map(|each| each.clone().into_owned()).collect())
-        });
+        let (socket, (hello, read)) = timeout(HANDSHAKE_TIMEOUT, hello).await??;
+        let name = hello.client_hello().server_name().map(Arc::<str>::from);
+        let named = choose(name.as_deref()).ok_or(io::ErrorKind::ConnectionReset)?;
+        client.server_name = Some(name.unwrap_or_default());
+        let (config, relay) = match named {
+            Named::Https(config) => (config, None),
+            Named::Terminate(config, relay) => (config, Some((relay, Vec::new()))),
+            Named::Passthrough(relay) => {
+                return Ok(Secured { socket, client, relay: Some((relay, read)) });
+            }
+        };
+        drop(read);
+        let (socket, certificates) = shake_hands(socket, hello, config, handshakes).await?;
         if let (Self::Checked(_, check), Some(certificates)) = (self, &certificates) {
             let checked = (check.0)(certificates.clone(), address.map(|address| address.ip()));
             checked.await.map_err(io::Error::other)?;
         }
-        Ok((Box::new(stream), Client { address, certificates }))
+        Ok(Secured { socket, client: Client { certificates, ..client }, relay })
     }
 
     /// Waits until the client's certificate is revoked.
@@ -123,6 +160,21 @@ impl Security {
             _ => std::future::pending().await,
         }
     }
+}
+
+async fn shake_hands(
+    socket: Box<dyn Socket>,
+    hello: Accepted,
+    config: Arc<ServerConfig>,
+    handshakes: &Semaphore,
+) -> io::Result<(Box<dyn Socket>, Option<PeerCertificates>)> {
+    let _permit = handshakes.acquire().await.expect("nobody closes the semaphore");
+    let handshake = StartHandshake::from_parts(hello, socket).into_stream(config);
+    let stream = timeout(HANDSHAKE_TIMEOUT, handshake).await??;
+    let certificates = stream.get_ref().1.peer_certificates().map(|chain| {
+        PeerCertificates(chain.iter().map(|each| each.clone().into_owned()).collect())
+    });
+    Ok((Box::new(stream), certificates))
 }
 
 fn with_alpn(tls: Arc<ServerConfig>) -> Arc<ServerConfig> {

@@ -26,7 +26,7 @@ use crate::connection::{ConnectionTask, Corked, PrefaceStream, Requests};
 use crate::limits::{Keepalive, Limits};
 use crate::listener::{Listener, Socket, Stream};
 use crate::log_limit::LogLimit;
-use crate::security::{Client, Security};
+use crate::security::{Client, Secured, Security};
 use crate::upgrade::Upgrades;
 
 /// Concurrent handshakes per listener. Each costs some 50 KB and a signature.
@@ -160,11 +160,18 @@ impl<F> Server<F> {
         B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
     {
         let securing = self.security.secure(stream, address, &self.handshakes);
-        let (socket, client) = match self.stop.run_until_cancelled(securing).await {
+        let Secured { socket, client, relay } = match self.stop.run_until_cancelled(securing).await
+        {
             Some(Ok(secured)) => secured,
             Some(Err(error)) => return self.log_refused(&error, address),
             None => return,
         };
+        if let Some((relay, read)) = relay {
+            // The server may be the one to speak first, so silence is not held against the client.
+            asked.notify_one();
+            self.stop.run_until_cancelled(relay(socket, read, client)).await;
+            return;
+        }
         let activity = self.limits.idle_timeout.map(|timeout| (Activity::new(), timeout));
         let service = (self.service)(&client);
         let counted = activity.as_ref().map(|(activity, _)| activity.clone());
@@ -185,7 +192,7 @@ impl<F> Server<F> {
                 Ok::<_, Infallible>(answer.map(|body| RunningBody { body, _running }))
             }
         });
-        let (socket, requests) = self.transport(socket, head_timeout);
+        let (socket, requests) = self.transport(socket, &client, head_timeout);
         let builder = self.builder(head_timeout, requests.clone());
         let io = TokioIo::new(socket.clone());
         let connection = builder.serve_connection_with_upgrades(io, service);
@@ -241,10 +248,10 @@ impl<F> Server<F> {
     fn transport(
         &self,
         socket: Box<dyn Socket>,
+        client: &Client,
         head_timeout: Duration,
     ) -> (Corked<PrefaceStream<Box<dyn Socket>>>, Requests) {
-        let is_plain = matches!(self.security, Security::Plain);
-        let socket = PrefaceStream::new(socket, head_timeout, is_plain);
+        let socket = PrefaceStream::new(socket, head_timeout, client.server_name.is_none());
         (Corked::new(socket, self.limits.execution), Requests::new(self.limits.execution))
     }
 

@@ -116,8 +116,7 @@ impl Login {
 pub fn secret_name(annotations: Annotations<'_>) -> Option<&str> {
     let (text, own) = (annotations.get("auth-secret")?, namespace(annotations.0));
     let (named, name) = text.split_once('/').unwrap_or((own, text));
-    let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
-    (named == own && is_plain && !name.is_empty()).then_some(name)
+    (named == own && crate::edge::named::is_plain(name)).then_some(name)
 }
 
 fn challenge(realm: &str) -> HeaderValue {

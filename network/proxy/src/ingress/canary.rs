@@ -9,10 +9,10 @@ use http::header::COOKIE;
 use http::{HeaderMap, HeaderName};
 
 use super::annotations::{Annotations, NGINX};
-use super::budget::Expressions;
-use super::expression::{Expression, Steps};
 use super::settings::{Reader, boolean};
 use super::views::Ingress;
+use crate::edge::budget::Expressions;
+use crate::edge::expression::{Expression, Steps};
 
 /// The default of `canary-weight-total`, and its least value.
 const PERCENT: u32 = 100;

@@ -3,25 +3,15 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use certs::{AlternativeNames, Authority, Leaf, Usage};
-use client::light::Secret;
-use rustls::ServerConfig;
-use rustls::crypto::aws_lc_rs::default_provider;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use tokio::sync::watch;
 
-use super::host::{for_host, wildcard};
 use super::routes::{MAX_EVENTS, Warning};
 use super::views::{Ingress, Tls};
+use crate::edge::host::{for_host, for_named_host, wildcard};
 
 /// By host, which is empty for the certificate of all other hosts.
 pub type Certificates = HashMap<String, Arc<CertifiedKey>>;
-
-/// The name in the certificate for hosts without one.
-const DEFAULT_NAME: &str = "ingress.coracle.invalid";
 
 /// A certificate, as far as the choice among them needs it.
 pub trait Key: Clone {
@@ -36,12 +26,7 @@ impl Key for Arc<CertifiedKey> {
     }
 
     fn names(&self) -> Vec<String> {
-        let Some(leaf) = self.cert.first() else { return Vec::new() };
-        let mut names = AlternativeNames::of(leaf).hosts;
-        if names.is_empty() {
-            names.extend(certs::common_name(leaf));
-        }
-        names.iter().map(|name| name.to_ascii_lowercase()).collect()
+        crate::edge::keys::names(self)
     }
 }
 
@@ -106,57 +91,23 @@ fn hosts<'a>(ingress: &'a Ingress, tls: &'a Tls, key: &impl Key) -> Vec<&'a str>
 }
 
 #[derive(Debug)]
-struct ByName {
-    certificates: watch::Receiver<Certificates>,
-    default: Option<Arc<CertifiedKey>>,
+pub struct ByName {
+    pub certificates: Certificates,
+    pub default: Option<Arc<CertifiedKey>>,
+}
+
+impl ByName {
+    /// True if an Ingress has a certificate for this host in particular.
+    pub fn names(&self, host: &str) -> bool {
+        for_named_host(&self.certificates, host).next().is_some()
+    }
 }
 
 impl ResolvesServerCert for ByName {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let name = hello.server_name().unwrap_or_default();
-        for_host(&self.certificates.borrow(), name).next().or(self.default.as_ref()).cloned()
+        for_host(&self.certificates, name).next().or(self.default.as_ref()).cloned()
     }
-}
-
-/// Signed by an authority that is then forgotten: the cluster's own must not vouch for any host.
-fn default_certificate() -> Result<Arc<CertifiedKey>, String> {
-    let leaf = Leaf {
-        usage: Usage::Server,
-        dns_names: vec![DEFAULT_NAME.to_owned()],
-        ..Leaf::client("Coracle Ingress Default Certificate", None)
-    };
-    let pair = Authority::generate("Coracle Ingress").and_then(|authority| authority.issue(&leaf));
-    let pair = pair.map_err(|error| error.to_string())?;
-    Ok(parse(pair.certificate.as_bytes(), pair.key.as_bytes())?)
-}
-
-pub fn server(certificates: watch::Receiver<Certificates>) -> certs::LiveServer {
-    let default = default_certificate()
-        .inspect_err(|error| tracing::error!(%error, "cannot create the default certificate"))
-        .ok();
-    let mut config = ServerConfig::builder_with_provider(default_provider().into())
-        .with_safe_default_protocol_versions()
-        .expect("the default provider has the default versions")
-        .with_no_client_auth()
-        .with_cert_resolver(Arc::new(ByName { certificates, default }));
-    config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-    Arc::new(config).into()
-}
-
-/// The error quotes nothing of the Secret.
-pub fn read(secret: &Secret) -> Result<Arc<CertifiedKey>, &'static str> {
-    let [chain, key] =
-        ["tls.crt", "tls.key"].map(|name| secret.data.get(name).map_or(&[][..], |bytes| &bytes.0));
-    parse(chain, key)
-}
-
-fn parse(chain: &[u8], key: &[u8]) -> Result<Arc<CertifiedKey>, &'static str> {
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(chain).collect();
-    let chain =
-        chain.ok().filter(|all| !all.is_empty()).ok_or("has no PEM certificate in tls.crt")?;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "has no PEM key in tls.key")?;
-    let pair = CertifiedKey::from_der(chain, key, &default_provider());
-    pair.map(Arc::new).map_err(|_| "has a key that is not supported or not the certificate's")
 }
 
 #[cfg(test)]

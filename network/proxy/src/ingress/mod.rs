@@ -1,41 +1,26 @@
-//! An ingress controller and its reverse proxy, for the IngressClass `coracle`.
+//! The Ingresses of the class `coracle`, as rules for the [`edge`](crate::edge).
 //!
-//! `run` builds the `routes` and `certificates` whenever an object changes, from the oldest Ingress to the
-//! youngest; each rule has the `settings` from its Ingress's `annotations`, and an `expression` if the `budget`
-//! allows. A change of endpoints only updates its `backend`. `forward` normalizes the `host` and `path` of each
-//! request, checks its `access` and its `destination`, and sends it by `transport` straight to an endpoint.
+//! `build` makes the `routes` and `certificates`, from the oldest Ingress to the youngest. Each rule has the
+//! `settings` from its Ingress's `annotations`. `serve` checks a request's `access`, and applies its `rewrite`.
 
 mod access;
 mod annotations;
-mod backend;
-mod budget;
-mod canary;
-mod certificates;
-mod classes;
-mod destination;
-mod expression;
-mod external;
-mod forward;
-#[cfg(test)]
-mod forward_test;
-mod headers;
-mod host;
+pub mod build;
+pub mod canary;
+pub mod certificates;
+pub mod classes;
+pub mod explain;
 #[cfg(test)]
 mod nginx_test;
-mod passwords;
-mod path;
+pub mod passwords;
 mod pattern;
 mod rewrite;
-mod routes;
+pub mod routes;
 #[cfg(test)]
-mod routes_test;
-mod run;
-mod secrets;
+pub mod routes_test;
+pub mod serve;
 mod settings;
-mod transport;
-mod upload;
-mod views;
+pub mod views;
 
-pub(crate) use classes::unserved;
-pub use run::{Listeners, Origins, run};
-pub(crate) use views::{Ingress, IngressClass};
+pub use classes::unserved;
+pub use views::{Ingress, IngressClass};

@@ -13,14 +13,13 @@ use serde_json::json;
 use tests::{Process, eventually, free_port, require_tool};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
-use tokio::sync::watch;
 
-use super::forward::{Forwarder, handler};
-use super::forward_test::{at, head, listen};
 use super::routes::Routes;
 use super::routes_test::{LOGIN, ingress, spec};
+use crate::edge::HTTP;
+use crate::edge::forward_test::{at, head, listen, of_ingresses, open};
+use crate::edge::visit::Door;
 use crate::http_listener::Handler;
-use crate::policy::Gate;
 
 const OFFICE: &str = "allowlist-source-range=192.0.2.0/24";
 const SPECIFIC: &str = "ImplementationSpecific";
@@ -182,8 +181,7 @@ async fn what_nginx_refuses_is_refused_and_the_rest_arrives_alike() {
         }
     }
     let _nginx = start_nginx(directory.path(), port, &servers);
-    let forwarder = Arc::new(Forwarder::new(watch::channel(routes).1, Gate::open(), 443));
-    let ours = listen(Security::Plain, handler(forwarder, "http")).await;
+    let ours = open(Arc::new(of_ingresses(routes)), Door::Node(HTTP)).await;
     let nginx = SocketAddr::from(([127, 0, 0, 1], port));
 
     let mut differences = vec![];

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::expression::{Expression, Steps};
-use super::path::comparable;
 use super::views;
+use crate::edge::expression::{Expression, Steps};
+use crate::edge::path::comparable;
 
 /// Characters by which other controllers' regular expressions and globs are recognized.
 const OPERATORS: &str = "()[]{}*+?|^$\\";

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use http::StatusCode;
 use percent_encoding::{AsciiSet, CONTROLS, percent_encode, utf8_percent_encode};
 
-use super::host::Host;
-use super::path::{Path, comparable};
 use super::routes::Rule;
+use crate::edge::asked::Asked;
+use crate::edge::path::{Path, comparable};
 
 /// Escaped in the text of an annotation, which may have a query.
 const NOT_IN_URL: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
@@ -19,14 +19,6 @@ const NOT_IN_QUERY: &AsciiSet = &NOT_IN_PATH.add(b'&').add(b'+').add(b';');
 const MAX_TEMPLATE_BYTES: usize = 4096;
 /// Of a template with its variables expanded, each of which may repeat the whole request.
 const MAX_EXPANDED_BYTES: usize = 64 << 10;
-
-/// The URL that a client has asked for.
-pub struct Asked {
-    pub scheme: &'static str,
-    pub host: Host,
-    pub path: Path,
-    pub query: Option<String>,
-}
 
 #[derive(Debug, PartialEq)]
 pub enum Step {
@@ -52,10 +44,6 @@ enum Piece {
 }
 
 impl Asked {
-    fn target(&self) -> String {
-        with_query(self.path.normal.clone(), self.query.as_deref())
-    }
-
     pub fn over_https(&self, port: u16) -> String {
         let port = if port == 443 { String::new() } else { format!(":{port}") };
         format!("https://{}{port}{}", self.host.name, self.target())
@@ -83,7 +71,7 @@ impl Asked {
         // As in nginx, a question mark at the end drops the client's query.
         let target = match expanded.strip_suffix('?') {
             Some(target) => target.to_owned(),
-            None => with_query(expanded, self.query.as_deref()),
+            None => self.with_query(expanded),
         };
         if template.is_url() {
             return Some(Step::Redirect(StatusCode::FOUND, target));
@@ -94,11 +82,6 @@ impl Asked {
         }
         Some(Step::Forward(Path::parse(&format!("/{path}"))?.normal + query))
     }
-}
-
-fn with_query(target: String, query: Option<&str>) -> String {
-    let Some(query) = query else { return target };
-    format!("{target}{}{query}", if target.contains('?') { '&' } else { '?' })
 }
 
 impl Template {

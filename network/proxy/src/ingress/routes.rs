@@ -4,17 +4,19 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, OnceLock};
 
+use client::ObjectKey;
+
 use super::access::Access;
-use super::budget::Expressions;
 use super::canary::{Canary, Split};
-use super::expression::Steps;
-use super::host::{for_host, wildcard};
 use super::passwords::UserSecret;
-use super::path::Path;
 use super::pattern::{Identity, Pattern, source};
 use super::rewrite::Template;
 use super::settings::{Https, Settings};
 use super::views::{self, Ingress, Target};
+use crate::edge::budget::Expressions;
+use crate::edge::expression::Steps;
+use crate::edge::host::{for_host, for_named_host, wildcard};
+use crate::edge::path::Path;
 
 /// A rule for this path is not redirected to HTTPS, because it serves to get the certificate.
 const ACME_CHALLENGES: &str = "/.well-known/acme-challenge";
@@ -39,6 +41,7 @@ struct Site<B> {
 }
 
 pub struct Rule<B> {
+    pub ingress: ObjectKey,
     pub pattern: Pattern,
     pub backend: B,
     pub canary: OnceLock<Canary<B>>,
@@ -98,6 +101,7 @@ impl<B: Default + PartialEq> Routes<B> {
                             path: &views::Path| {
             let is_used = !is_closed && settings.redirect.is_none();
             Arc::new(Rule {
+                ingress: ObjectKey::of(ingress),
                 pattern,
                 canary: OnceLock::new(),
                 backend: if is_used { resolve(&path.backend) } else { B::default() },
@@ -187,6 +191,16 @@ impl<B: Default + PartialEq> Routes<B> {
         }
         let is_clear = rules.flatten().all(|other| Arc::ptr_eq(rule, other) || rule.is_like(other));
         is_clear.then(|| Arc::clone(rule)).ok_or(Miss::Ambiguous)
+    }
+
+    /// True if a rule for this host in particular covers the path, however a backend reads that.
+    pub fn claims(&self, host: &str, path: &Path) -> bool {
+        let mut steps = Steps::default();
+        let is_covered = for_named_host(&self.hosts, host).any(|site| {
+            site.app_root.is_some() && path.normal == "/"
+                || path.readings.iter().any(|reading| site.rule(reading, &mut steps).is_some())
+        });
+        is_covered || steps.are_spent()
     }
 
     /// The path to which the clients of `/` are sent.

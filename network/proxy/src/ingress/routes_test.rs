@@ -7,11 +7,11 @@ use k8s_openapi::ByteString;
 use serde_json::{Map, Value, json};
 
 use super::annotations::NGINX;
-use super::budget::Expressions;
 use super::passwords::UserSecret;
-use super::path::Path;
 use super::routes::{Miss, Routes, Warning};
 use super::views::{Ingress, Target};
+use crate::edge::budget::Expressions;
+use crate::edge::path::Path;
 
 /// A restriction that is not enforced.
 pub const PASSWORD: &str = "auth-url=https://login.test";

@@ -10,17 +10,13 @@ use http::{HeaderValue, StatusCode};
 
 use super::access::Access;
 use super::annotations::{Annotations, NGINX};
-use super::budget::Expressions;
 use super::canary::Split;
 use super::passwords::UserSecret;
 use super::rewrite::Template;
 use super::routes::Warning;
-use super::transport::Scheme;
 use super::views::Ingress;
-
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Of the pause in an upload, and of the wait for an answer's head after it.
-const SILENCE_TIMEOUT: Duration = Duration::from_secs(300);
+use crate::edge::budget::Expressions;
+use crate::edge::transport::{Scheme, Timeouts};
 
 pub struct Settings {
     /// `None` if the Ingress is not served.
@@ -45,13 +41,6 @@ pub enum Https {
     Optional,
     HostsWithTls,
     AllHosts,
-}
-
-#[derive(Clone, Copy)]
-pub struct Timeouts {
-    pub connect: Duration,
-    pub send: Duration,
-    pub read: Duration,
 }
 
 /// Parses a value, or tells what is expected.
@@ -93,9 +82,11 @@ impl Settings {
             scheme,
             max_body: reader.get("proxy-body-size", size).filter(|bytes| *bytes > 0),
             timeouts: Timeouts {
-                connect: reader.get("proxy-connect-timeout", seconds).unwrap_or(CONNECT_TIMEOUT),
-                send: reader.get("proxy-send-timeout", seconds).unwrap_or(SILENCE_TIMEOUT),
-                read: reader.get("proxy-read-timeout", seconds).unwrap_or(SILENCE_TIMEOUT),
+                connect: reader
+                    .get("proxy-connect-timeout", seconds)
+                    .unwrap_or(Timeouts::USUAL.connect),
+                send: reader.get("proxy-send-timeout", seconds).unwrap_or(Timeouts::USUAL.send),
+                read: reader.get("proxy-read-timeout", seconds).unwrap_or(Timeouts::USUAL.read),
             },
             headers: reader.headers(),
         };

@@ -119,7 +119,7 @@ fn most_sockets() -> usize {
     MAX_SOCKETS.min(Room::most_descriptors(Purpose::Services) / 3)
 }
 
-pub(super) fn bind(frontend: Frontend) -> io::Result<OwnedFd> {
+pub fn bind(frontend: Frontend) -> io::Result<OwnedFd> {
     let kind = match frontend.protocol {
         Protocol::Tcp => SockType::Stream,
         Protocol::Udp => SockType::Datagram,

@@ -8,7 +8,7 @@ mod listeners;
 mod published;
 mod relay;
 
-pub use listeners::Listeners;
+pub use listeners::{Listeners, bind};
 pub use published::Published;
 pub use relay::connect;
 

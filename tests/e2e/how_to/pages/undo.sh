@@ -74,6 +74,10 @@ END
 prints '' 'kubectl exec set-0 -- touch /data/kept'
 kubectl scale statefulset set --replicas 0
 prints data-set-0 'coracle history volumes'
+volume=$(coracle history volumes | awk '/data-set-0/ { print $1 }')
+coracle history copy "$volume" copied
+test -e copied/volume/kept
+rejected 'no bin has' 'coracle history copy pvc-0 other' true
 coracle undo statefulset/set --yes
 prints '' 'kubectl exec set-0 -- cat /data/kept'
 

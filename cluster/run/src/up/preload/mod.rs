@@ -5,6 +5,7 @@
 
 mod apply;
 mod faults;
+mod gateway_api;
 pub mod images;
 mod prune;
 mod stamp;

@@ -10,8 +10,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::apply::Follower;
 use super::faults::{Faults, Reporter};
+use super::gateway_api::{self, GatewayApi};
 use super::images::{self, Failed};
 use super::tracker::Tracker;
+use crate::isolated::inside;
 use crate::supervisor::Stage;
 use crate::up::announce::node_reference;
 use crate::up::cluster_store::ClusterStore;
@@ -34,6 +36,7 @@ pub struct Preload {
     /// `None` leaves it to the manifests.
     wants_helm: Option<bool>,
     runs_pods: bool,
+    gateway_api: Option<GatewayApi>,
 }
 
 /// The cluster that gets the manifests.
@@ -81,7 +84,13 @@ impl Preload {
         }
         let wants_helm = (flags.helm_charts || flags.no_helm_charts).then_some(flags.helm_charts);
         let runs_pods = !options.is_simulated();
-        Ok(Self { data_dir, tracker, required, failed_images, wants_helm, runs_pods })
+        let services = &options.services;
+        let is_brought = required.as_deref().is_some_and(gateway_api::is_among);
+        // The machine's process installs them for isolated nodes.
+        let gateway_api = (services.gateway && !is_brought && !inside::is_inside())
+            .then(|| GatewayApi { file: settings::kinds::owned(&services.gateway_definitions) });
+        gateway_api.iter().filter(|_| is_first).try_for_each(GatewayApi::check)?;
+        Ok(Self { data_dir, tracker, required, failed_images, wants_helm, runs_pods, gateway_api })
     }
 
     /// Applies the manifests, and starts the parts that follow them and the images. Returns notes about the faults.
@@ -92,10 +101,23 @@ impl Preload {
         events: EventRecorder,
         faults: Faults,
     ) -> anyhow::Result<Vec<String>> {
-        let Self { data_dir, mut tracker, required, failed_images, wants_helm, runs_pods } = self;
+        let Self {
+            data_dir,
+            mut tracker,
+            required,
+            failed_images,
+            wants_helm,
+            runs_pods,
+            gateway_api,
+        } = self;
         let reporter =
             Reporter { faults: faults.clone(), events, node: node_reference(&cluster.node) };
         images::follow(stage, failed_images, data_dir.clone(), reporter.clone());
+        if let Some(gateway_api) = gateway_api {
+            gateway_api
+                .install(manifests::client_of(&cluster.connector), stage, reporter.clone())
+                .await;
+        }
         if wants_helm.unwrap_or(tracker.has_paths()) {
             let kubeconfig = local::data_dir::Entry::Kubeconfig.at(&data_dir);
             let controller = helm::Controller {

@@ -13,12 +13,13 @@ use client::ObjectKey;
 use network::Protocol;
 use serde_json::json;
 
-use super::destination::{Destinations, is_routable};
+use super::destination::Destinations;
 use super::external::{External, Lookup, Unusable};
-use super::views::{Port, ServiceTarget, Target};
+use crate::ingress::views::{Port, ServiceTarget, Target};
 use crate::model::{Endpoint, Locality, Plan, Policy, protocol};
 use crate::objects::{addresses, port_number};
 use crate::sources::Sources;
+use crate::views;
 
 /// ExternalName Services that lead to one another.
 const MAX_ALIASES: usize = 8;
@@ -27,6 +28,8 @@ const MAX_ATTEMPTS: usize = 16;
 
 #[derive(Default)]
 pub struct Backend {
+    /// For people.
+    pub name: String,
     endpoints: Mutex<Arc<[SocketAddr]>>,
     /// In place of the endpoints.
     pub external: Option<External>,
@@ -103,10 +106,11 @@ pub struct Finder<'a> {
 }
 
 impl<'a> Finder<'a> {
-    pub fn new(sources: &'a Sources) -> Self {
+    /// Endpoints have to pass `is_usable`.
+    pub fn new(sources: &'a Sources, is_usable: fn(IpAddr) -> bool) -> Self {
         let services = sources.services.list();
         let cluster_ips = addresses(services.iter().flat_map(|service| &service.spec.cluster_ips));
-        let destinations = Destinations::new(cluster_ips.into_iter().collect(), is_routable);
+        let destinations = Destinations::new(cluster_ips.into_iter().collect(), is_usable);
         Self {
             sources,
             destinations,
@@ -148,9 +152,38 @@ impl<'a> Finder<'a> {
         Err(format!("Service {name} leads through more than {MAX_ALIASES} ExternalNames"))
     }
 
+    /// The backend of a route, with the port as the Service lists it. An ExternalName does not lead on to another
+    /// Service, which would need no grant.
+    pub fn find_port(
+        &mut self,
+        key: &ObjectKey,
+        number: i32,
+    ) -> Result<(Arc<Backend>, views::Port), String> {
+        let service = self.sources.services.get(key);
+        let service = service.ok_or_else(|| format!("Service {key} does not exist"))?;
+        let is_wanted =
+            |it: &&views::Port| it.port == number && protocol(&it.protocol) == Protocol::Tcp;
+        let port = service.spec.ports.iter().find(is_wanted).cloned();
+        let no_port = || format!("Service {key} has no TCP port {number}");
+        if &*service.spec.type_ != "ExternalName" {
+            let port = port.ok_or_else(no_port)?;
+            return Ok((self.pods(key, &port.name), port));
+        }
+        let (host, port) =
+            (service.spec.external_name.trim_end_matches('.'), port.unwrap_or_default());
+        if let Some(next) = in_cluster(host)? {
+            return Err(format!("Service {key} is another name of {next}; refer to that one"));
+        }
+        let number = port_number(port.target_port).or(port_number(number)).ok_or_else(no_port)?;
+        Ok((self.external(host, number)?, port))
+    }
+
     fn pods(&mut self, service: &ObjectKey, port: &str) -> Arc<Backend> {
         let ports = self.found.0.entry(service.clone()).or_default();
-        let new = || Arc::new(Backend::new(None, self.destinations.clone()));
+        let new = || {
+            let name = format!("Service {service}{}{port}", if port.is_empty() { "" } else { ":" });
+            Arc::new(Backend { name, ..Backend::new(None, self.destinations.clone()) })
+        };
         ports.entry(port.to_owned()).or_insert_with(new).clone()
     }
 
@@ -167,7 +200,8 @@ impl<'a> Finder<'a> {
                  name another server, or a Service as NAME.NAMESPACE.svc.cluster.local"
             ));
         }
-        Ok(Arc::new(Backend::new(Some(external), self.destinations.clone())))
+        let name = format!("{host}:{port}");
+        Ok(Arc::new(Backend { name, ..Backend::new(Some(external), self.destinations.clone()) }))
     }
 }
 
@@ -188,7 +222,8 @@ fn in_cluster(host: &str) -> Result<Option<ObjectKey>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ingress::path::Path;
+    use crate::edge::destination::is_routable;
+    use crate::edge::path::Path;
     use crate::ingress::routes::Routes;
     use crate::ingress::routes_test::{ingress, spec};
     use crate::objects::of;
@@ -211,7 +246,7 @@ mod tests {
                 of(json!({"metadata": metadata, "spec": spec, "status": {}}))
             }));
             set_endpoint(&sources, "s0", "10.0.0.1");
-            let (mut finder, mut routes) = (Finder::new(&sources), Routes::default());
+            let (mut finder, mut routes) = (Finder::new(&sources, is_routable), Routes::default());
             for number in 0..count {
                 let mut spec = spec(&format!("h{number}/"));
                 spec["rules"][0]["http"]["paths"][0]["backend"]["service"] =

@@ -12,14 +12,20 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 
 use super::backend::Backend;
-use super::canary::canaries_last;
-use super::certificates;
+use super::config::{HTTP, HTTPS, NodePort};
 use super::destination::Destinations;
+use super::doors::{self, limits};
 use super::external::External;
-use super::forward::{Forwarder, NO_ROOM, handler, limits};
-use super::routes::Routes;
-use super::routes_test::{LOGIN, PASSWORD, ingress, spec};
+use super::forward::Forwarder;
+use super::keys::Keys;
+use super::refusal::NO_ROOM;
+use super::table::{Ingresses, Table};
+use super::visit::Door;
 use crate::http_listener::{Handler, serve};
+use crate::ingress::canary::canaries_last;
+use crate::ingress::certificates::ByName;
+use crate::ingress::routes::Routes;
+use crate::ingress::routes_test::{LOGIN, PASSWORD, ingress, spec};
 use crate::policy::Gate;
 
 pub async fn head(stream: &mut TcpStream) -> String {
@@ -30,7 +36,7 @@ pub async fn head(stream: &mut TcpStream) -> String {
     head
 }
 
-async fn bind() -> TcpListener {
+pub async fn bind() -> TcpListener {
     TcpListener::bind("127.0.0.1:0").await.unwrap()
 }
 
@@ -48,7 +54,30 @@ fn forwarder(annotations: &str, backend: impl Fn() -> Arc<Backend>) -> Forwarder
         spec["tls"] = json!([{"hosts": ["h"]}]);
         routes.add(&ingress("n", annotations, spec), |_| backend());
     }
-    Forwarder::new(watch::channel(routes).1, Gate::open(), 8443)
+    of_ingresses(routes)
+}
+
+fn ingresses(routes: Routes<Arc<Backend>>) -> Ingresses {
+    let keys = Keys::default();
+    let certificates =
+        Arc::new(ByName { certificates: Default::default(), default: keys.default.clone() });
+    Ingresses { routes, tls: Arc::new(keys.server(certificates.clone(), None)), certificates }
+}
+
+pub fn of_ingresses(routes: Routes<Arc<Backend>>) -> Forwarder {
+    let table = Table { ingresses: Some(ingresses(routes)), ..Table::default() };
+    Forwarder::new(
+        watch::channel(table).1,
+        Gate::open(),
+        vec![NodePort { usual: HTTPS, bound: 8443 }],
+    )
+}
+
+pub async fn open(forwarder: Arc<Forwarder>, door: Door) -> SocketAddr {
+    let listener = bind().await;
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(doors::serve(forwarder, door, listener.into(), Default::default()));
+    address
 }
 
 pub async fn listen(security: Security, handler: Handler) -> SocketAddr {
@@ -59,7 +88,7 @@ pub async fn listen(security: Security, handler: Handler) -> SocketAddr {
 }
 
 async fn send_to(forwarder: Forwarder, request: &str) -> TcpStream {
-    let front = listen(Security::Plain, handler(Arc::new(forwarder), "http")).await;
+    let front = open(Arc::new(forwarder), Door::Node(HTTP)).await;
     let mut client = TcpStream::connect(front).await.unwrap();
     client.write_all(request.as_bytes()).await.unwrap();
     client
@@ -234,7 +263,7 @@ async fn a_backend_is_spoken_to_in_its_protocol() {
         let answer = http::Response::builder().header("seen", seen);
         Box::pin(std::future::ready(answer.body(axum::body::Body::empty()).unwrap()))
     });
-    let tls = || Security::Tls(certificates::server(watch::channel(Default::default()).1));
+    let tls = || Security::from(ingresses(Routes::default()).tls);
     for (protocol, security, seen) in [
         ("HTTPS", tls(), "HTTP/1.1 /a"),
         ("GRPC", Security::Plain, "HTTP/2.0 http://h/a"),
@@ -281,7 +310,7 @@ async fn an_older_canary_gets_only_its_share_and_has_the_password_of_the_main_in
                 false => at(&[main.local_addr().unwrap()]),
             });
         }
-        let forwarder = Forwarder::new(watch::channel(routes).1, Gate::open(), 8443);
+        let forwarder = of_ingresses(routes);
         let request = format!("GET / HTTP/1.1\r\nhost: h\r\n{headers}\r\n");
         let mut client = send_to(forwarder, &request).await;
         let outcome = tokio::select! {
@@ -291,4 +320,39 @@ async fn an_older_canary_gets_only_its_share_and_has_the_password_of_the_main_in
         };
         assert!(outcome.starts_with(expected), "{weight} {endpoints}: {outcome}");
     }
+}
+
+#[tokio::test]
+async fn a_connection_to_an_endpoint_is_used_again_unless_it_has_ended() {
+    let request = "GET / HTTP/1.1\r\nhost: h\r\n\r\n";
+    let (mut client, back) = send(request).await;
+    let mut server = back.accept().await.unwrap().0;
+    for framing in [
+        "content-length: 2\r\n\r\nok",
+        "transfer-encoding: chunked\r\n\r\n0\r\n\r\n",
+        "content-length: 0\r\n\r\n",
+    ] {
+        head(&mut server).await;
+        server.write_all(format!("HTTP/1.1 200 OK\r\n{framing}").as_bytes()).await.unwrap();
+        assert!(head(&mut client).await.starts_with("HTTP/1.1 200"), "{framing}");
+        let body = framing.split_once("\r\n\r\n").unwrap().1;
+        client.read_exact(&mut vec![0; body.len()]).await.unwrap();
+        client.write_all(request.as_bytes()).await.unwrap();
+    }
+    drop(server);
+    assert!(head(&mut back.accept().await.unwrap().0).await.starts_with("GET / "));
+}
+
+#[tokio::test]
+async fn the_rest_of_an_answer_that_nobody_read_reaches_no_other_client() {
+    let (back, request) = (bind().await, b"GET / HTTP/1.1\r\nhost: h\r\n\r\n");
+    let forwarder = Arc::new(forwarder("", || at(&[back.local_addr().unwrap()])));
+    let mut client = TcpStream::connect(open(forwarder, Door::Node(HTTP)).await).await.unwrap();
+    client.write_all(request).await.unwrap();
+    let mut server = back.accept().await.unwrap().0;
+    head(&mut server).await;
+    server.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nfirst").await.unwrap();
+    head(&mut client).await;
+    drop(client);
+    assert!(server.read_u8().await.is_err(), "the connection is closed");
 }

@@ -1,25 +1,19 @@
-//! The memory that the regular expressions of all Ingresses may take, and its division among namespaces.
+//! The memory that the regular expressions of all Ingresses and routes may take, and its division among namespaces.
 //!
 //! Each namespace has a reserve that nothing outside it can touch. The rest is shared: the namespace that has
 //! used least is served next, so those that run short are the largest. Age counts only within a namespace,
-//! because an old Ingress can be edited to take everything.
+//! because an old object can be edited to take everything.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, HashMap, VecDeque};
 use std::sync::Arc;
 
-use super::annotations::Annotations;
-use super::canary::{HEADER_PATTERN, is_canary};
 use super::expression::{Expression, Refusal};
-use super::pattern::source;
-use super::settings::boolean;
-use super::views::Ingress;
-use crate::objects::namespace;
 
 /// In bytes of compiled expressions. A usual one takes 2 KiB.
 #[derive(Clone, Copy)]
 struct Limits {
-    ingress: usize,
+    object: usize,
     namespace: usize,
     /// The part of a namespace's use that does not count as shared.
     reserve: usize,
@@ -27,11 +21,17 @@ struct Limits {
 }
 
 const LIMITS: Limits =
-    Limits { ingress: 2 << 20, namespace: 8 << 20, reserve: 256 << 10, shared: 32 << 20 };
+    Limits { object: 2 << 20, namespace: 8 << 20, reserve: 256 << 10, shared: 32 << 20 };
 
 pub type Outcome = Result<Arc<Expression>, Refusal>;
 
-/// The expressions of one Ingress, by their text.
+/// The sources of the expressions of one Ingress or route.
+pub struct Texts<'a> {
+    pub namespace: &'a str,
+    pub all: Vec<String>,
+}
+
+/// The expressions of one Ingress or route, by their text.
 #[derive(Default)]
 pub struct Expressions(HashMap<String, Outcome>);
 
@@ -42,8 +42,8 @@ impl Expressions {
 
     /// Those of an Ingress that is alone in its cluster.
     #[cfg(test)]
-    pub fn of(ingress: &Arc<Ingress>) -> Self {
-        Compiler::default().compile(std::slice::from_ref(ingress)).remove(0)
+    pub fn of(ingress: &crate::ingress::Ingress) -> Self {
+        Compiler::default().compile(vec![crate::ingress::build::texts(ingress)]).remove(0)
     }
 }
 
@@ -55,18 +55,18 @@ pub struct Compiler {
     compilations: usize,
 }
 
-/// Bytes that have been used, as they stand for one Ingress.
+/// Bytes that have been used, as they stand for one object.
 #[derive(Clone, Copy)]
 struct Used {
-    ingress: usize,
+    object: usize,
     namespace: usize,
     shared: usize,
 }
 
 impl Limits {
     fn check(self, used: Used) -> Result<(), Refusal> {
-        if used.ingress > self.ingress {
-            Err(Refusal::IngressFull)
+        if used.object > self.object {
+            Err(Refusal::ObjectFull)
         } else if used.namespace > self.namespace {
             Err(Refusal::NamespaceFull)
         } else if used.namespace > self.reserve && used.shared > self.shared {
@@ -79,26 +79,26 @@ impl Limits {
     fn charge(self, used: Used, cost: usize) -> Used {
         let namespace = used.namespace + cost;
         let shared = used.shared + cost.min(namespace.saturating_sub(self.reserve));
-        Used { ingress: used.ingress + cost, namespace, shared }
+        Used { object: used.object + cost, namespace, shared }
     }
 }
 
 impl Compiler {
-    /// The expressions of each Ingress. Within a namespace the earlier ones are preferred.
-    pub fn compile(&mut self, ingresses: &[Arc<Ingress>]) -> Vec<Expressions> {
-        self.compile_within(LIMITS, ingresses)
+    /// The expressions of each object. Within a namespace the earlier ones are preferred.
+    pub fn compile(&mut self, objects: Vec<Texts<'_>>) -> Vec<Expressions> {
+        self.compile_within(LIMITS, objects)
     }
 
-    fn compile_within(&mut self, limits: Limits, ingresses: &[Arc<Ingress>]) -> Vec<Expressions> {
+    fn compile_within(&mut self, limits: Limits, objects: Vec<Texts<'_>>) -> Vec<Expressions> {
         let mut earlier = std::mem::take(&mut self.known);
-        let mut queues = by_namespace(ingresses);
+        let mut all: Vec<_> = objects.iter().map(|_| (Expressions::default(), 0)).collect();
+        let mut queues = by_namespace(objects);
         let mut turns: BinaryHeap<_> = (0..queues.len()).map(|at| Reverse((0, at))).collect();
-        let mut all: Vec<_> = ingresses.iter().map(|_| (Expressions::default(), 0)).collect();
         let mut shared = 0;
         while let Some(Reverse((namespace, queue))) = turns.pop() {
             let Some((owner, text)) = queues[queue].pop_front() else { continue };
-            let (expressions, ingress) = &mut all[owner];
-            let mut used = Used { ingress: *ingress, namespace, shared };
+            let (expressions, object) = &mut all[owner];
+            let mut used = Used { object: *object, namespace, shared };
             // The expression that crosses a limit is paid for, so none after it is compiled.
             expressions.0.entry(text).or_insert_with_key(|text| {
                 limits.check(used)?;
@@ -106,7 +106,7 @@ impl Compiler {
                 used = limits.charge(used, cost);
                 outcome.and_then(|expression| limits.check(used).map(|()| expression))
             });
-            (*ingress, shared) = (used.ingress, used.shared);
+            (*object, shared) = (used.object, used.shared);
             turns.push(Reverse((used.namespace, queue)));
         }
         all.into_iter().map(|(expressions, _)| expressions).collect()
@@ -131,30 +131,20 @@ impl Compiler {
     }
 }
 
-/// For each namespace, its expressions with the index of their Ingress.
-fn by_namespace(ingresses: &[Arc<Ingress>]) -> Vec<VecDeque<(usize, String)>> {
+/// For each namespace, its expressions with the index of their object.
+fn by_namespace(objects: Vec<Texts<'_>>) -> Vec<VecDeque<(usize, String)>> {
     let mut queues = BTreeMap::<_, VecDeque<_>>::new();
-    for (index, ingress) in ingresses.iter().enumerate() {
-        let own = texts(ingress).into_iter().map(|text| (index, text));
-        queues.entry(namespace(&**ingress)).or_default().extend(own);
+    for (index, Texts { namespace, all }) in objects.into_iter().enumerate() {
+        queues.entry(namespace).or_default().extend(all.into_iter().map(|text| (index, text)));
     }
     queues.into_values().collect()
-}
-
-fn texts(ingress: &Ingress) -> Vec<String> {
-    let annotations = Annotations(ingress);
-    if is_canary(annotations) {
-        return Vec::from_iter(annotations.get(HEADER_PATTERN).map(str::to_owned));
-    }
-    let is_regex = annotations.get("use-regex").map(boolean) == Some(Ok(true))
-        || annotations.get("rewrite-target").is_some();
-    let rules = ingress.spec.rules.iter().filter(|_| is_regex);
-    rules.flat_map(|rule| &rule.http.paths).filter_map(|path| source(&path.path)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::ingress::Ingress;
+    use crate::ingress::build::texts;
     use crate::ingress::routes_test::{ingress, paths};
 
     /// An Ingress with expressions of equal cost.
@@ -167,11 +157,15 @@ mod tests {
         expressions.0.values().flatten().count()
     }
 
+    fn of(all: &[Arc<Ingress>]) -> Vec<Texts<'_>> {
+        all.iter().map(|ingress| texts(ingress)).collect()
+    }
+
     #[test]
     fn those_that_run_short_are_the_largest_namespaces_whatever_their_age() {
-        let unit = Expression::compile(&texts(&with("n", 1))[0]).1;
+        let unit = Expression::compile(&texts(&with("n", 1)).all[0]).1;
         let limits = Limits {
-            ingress: 10 * unit,
+            object: 10 * unit,
             namespace: 15 * unit,
             reserve: 2 * unit,
             shared: 19 * unit,
@@ -187,7 +181,7 @@ mod tests {
         ] {
             let all: Vec<_> = sizes.iter().map(|(name, count)| with(name, *count)).collect();
             let found: Vec<_> =
-                Compiler::default().compile_within(limits, &all).iter().map(served).collect();
+                Compiler::default().compile_within(limits, of(&all)).iter().map(served).collect();
             assert!(found.ends_with(&expected), "{sizes:?}: {found:?}");
         }
     }
@@ -196,7 +190,8 @@ mod tests {
     fn expressions_that_fail_are_paid_for() {
         let all = (0..1500).map(|number| format!("/{number}/([a-z]{{200}}){{200}}"));
         let mut compiler = Compiler::default();
-        let found = compiler.compile(&[ingress("n", "use-regex=true", paths(all)), with("n", 1)]);
+        let found =
+            compiler.compile(of(&[ingress("n", "use-regex=true", paths(all)), with("n", 1)]));
         assert_eq!((served(&found[0]), served(&found[1])), (0, 1));
         assert_eq!(compiler.compilations, 9 + 1);
     }
@@ -205,7 +200,7 @@ mod tests {
     fn only_new_expressions_are_compiled_and_unused_ones_are_forgotten() {
         let mut compiler = Compiler::default();
         for (count, compilations) in [(100, 100), (100, 100), (101, 101), (1, 101)] {
-            compiler.compile(&[with("n", count)]);
+            compiler.compile(of(&[with("n", count)]));
             assert_eq!((compiler.compilations, compiler.known.len()), (compilations, count));
         }
     }

@@ -38,7 +38,7 @@ impl Host {
             Some(address) => address.parse::<Ipv6Addr>().is_ok(),
             None => name.split('.').all(is_label),
         };
-        let authority = format!("{name}{}", port.trim_end_matches(':'));
+        let authority = [&name, port.trim_end_matches(':')].concat();
         let has_digits = port.bytes().skip(1).all(|byte| byte.is_ascii_digit());
         (is_valid && has_digits).then_some(Self { name, authority })
     }
@@ -54,9 +54,20 @@ pub fn for_host<'a, T>(
     entries: &'a HashMap<String, T>,
     host: &str,
 ) -> impl Iterator<Item = &'a T> + use<'a, T> {
-    let host = host.trim_end_matches('.').to_ascii_lowercase();
-    let wider = wildcard(&host).and_then(|name| entries.get(&name));
-    [entries.get(&host), wider, entries.get("")].into_iter().flatten()
+    for_named_host(entries, host).chain(entries.get(""))
+}
+
+/// The same without the entry for all hosts.
+pub fn for_named_host<'a, T>(
+    entries: &'a HashMap<String, T>,
+    host: &str,
+) -> impl Iterator<Item = &'a T> + use<'a, T> {
+    let mut found = [None; 2];
+    if !entries.is_empty() && !host.is_empty() {
+        let host = host.trim_end_matches('.').to_ascii_lowercase();
+        found = [entries.get(&host), wildcard(&host).and_then(|name| entries.get(&name))];
+    }
+    found.into_iter().flatten()
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! One regular expression from an Ingress, with bounds on its compilation and on the matches of a request.
+//! One regular expression from an Ingress or a route, with bounds on its compilation and on the matches of a request.
 //!
 //! The engine is the plain simulation of an NFA. Its size can be measured, a match takes at most one step for
 //! each state and byte, and it keeps no cache that grows with the number of threads.
@@ -28,7 +28,7 @@ pub struct Expression(PikeVM);
 pub enum Refusal {
     Invalid,
     TooLarge,
-    IngressFull,
+    ObjectFull,
     NamespaceFull,
     ClusterFull,
 }
@@ -54,8 +54,8 @@ impl Refusal {
             Self::TooLarge => {
                 "the regular expression is too large; use less text, fewer groups or smaller counts"
             }
-            Self::IngressFull => {
-                "the regular expressions of this Ingress are too large in sum; use fewer or smaller ones"
+            Self::ObjectFull => {
+                "the regular expressions of this object are too large in sum; use fewer or smaller ones"
             }
             Self::NamespaceFull => {
                 "the regular expressions of this namespace are too large in sum; use fewer or smaller \

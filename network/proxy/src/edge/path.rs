@@ -27,6 +27,13 @@ impl Path {
     /// `None` for a relative path, a broken escape, NUL, and a `..` that leaves the root or that only some
     /// backends would see.
     pub fn parse(raw: &str) -> Option<Self> {
+        if is_plain(raw) {
+            return Some(Self { normal: raw.to_owned(), readings: vec![raw.to_owned()] });
+        }
+        Self::read(raw)
+    }
+
+    fn read(raw: &str) -> Option<Self> {
         let is_sound = |rest: &str| escaped(rest).is_some_and(|byte| byte != 0);
         if !raw.starts_with('/') || !raw.split('%').skip(1).all(is_sound) {
             return None;
@@ -45,6 +52,13 @@ impl Path {
         let climbs = readings.iter().flat_map(|one| one.split('/')).any(|name| name == "..");
         (!climbs).then_some(Self { normal, readings })
     }
+}
+
+/// True for most paths: those that have one reading, which is their text.
+fn is_plain(raw: &str) -> bool {
+    raw.starts_with('/')
+        && !raw.bytes().any(|byte| matches!(byte, b'%' | b';' | b'\\' | b'?' | b'#'))
+        && !raw.as_bytes().windows(2).any(|two| matches!(two, b"//" | b"/."))
 }
 
 /// The spelling in which paths and rules are compared: only characters with a disputed meaning are escaped.
@@ -106,6 +120,18 @@ fn without_parameters(path: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_plain_path_has_the_reading_that_the_long_way_gives() {
+        let pieces = ["/", "a", ".", "é", "%2F", ";", "\\", "?", "-"];
+        for number in 0..pieces.len().pow(4) {
+            let piece = |place: u32| pieces[number / pieces.len().pow(place) % pieces.len()];
+            let raw = format!("/{}", String::from_iter((0..4).map(piece)));
+            let [quick, long] = [Path::parse(&raw), Path::read(&raw)]
+                .map(|it| it.map(|it| (it.normal, it.readings)));
+            assert_eq!(quick, long, "{raw}");
+        }
+    }
 
     #[test]
     fn paths_are_normalized_once_and_for_all() {

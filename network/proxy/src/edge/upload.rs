@@ -9,14 +9,21 @@ use std::time::Duration;
 use http::HeaderMap;
 use http::header::EXPECT;
 use http_body_util::BodyExt;
-use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
+use hyper::body::{Body, Bytes, Frame, SizeHint};
 use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::settings::Timeouts;
+use super::transport::Timeouts;
 
 /// Time for which the rest of an unwanted body is read, as nginx's `lingering_time`.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Bytes that wait for all mirrors together. A mirror that would need more loses its request.
+static COPIED_BYTES: Semaphore = Semaphore::const_new(16 << 20);
+
+/// A piece of a body for a mirror. `None` is its end.
+type Copied = Option<(Bytes, SemaphorePermit<'static>)>;
 
 /// Clones read the same body.
 #[derive(Clone)]
@@ -24,7 +31,8 @@ pub struct Upload(Arc<Mutex<State>>);
 
 struct State {
     /// `None` after its end.
-    body: Option<Incoming>,
+    body: Option<axum::body::Body>,
+    mirrors: Vec<mpsc::UnboundedSender<Copied>>,
     limit: Option<u64>,
     sent: u64,
     /// Time of the last progress.
@@ -42,11 +50,29 @@ impl State {
     }
 
     fn is_complete(&self) -> bool {
-        self.body.as_ref().is_none_or(Incoming::is_end_stream)
+        self.body.as_ref().is_none_or(Body::is_end_stream)
     }
 
     fn rest(&self) -> SizeHint {
-        self.body.as_ref().map_or_else(|| SizeHint::with_exact(0), Incoming::size_hint)
+        self.body.as_ref().map_or_else(|| SizeHint::with_exact(0), Body::size_hint)
+    }
+
+    /// Gives the mirrors the next piece, if any, and then the end if that is reached.
+    fn copy(&mut self, data: Option<&Bytes>) {
+        let is_complete = self.is_complete();
+        self.mirrors.retain(|mirror| {
+            let is_sent = data.is_none_or(|data| {
+                let room = COPIED_BYTES.try_acquire_many(data.len().try_into().unwrap_or(u32::MAX));
+                // Not shared: a piece may hold a much larger buffer.
+                room.is_ok_and(|room| {
+                    mirror.send(Some((Bytes::copy_from_slice(data), room))).is_ok()
+                })
+            });
+            if is_sent && is_complete {
+                let _ = mirror.send(None); // It may have given up.
+            }
+            is_sent && !is_complete
+        });
     }
 }
 
@@ -64,15 +90,32 @@ impl Drop for State {
 }
 
 impl Upload {
-    pub fn new(body: Incoming, headers: &HeaderMap) -> Self {
+    pub fn new(body: Option<axum::body::Body>, headers: &HeaderMap) -> Self {
         Self(Arc::new(Mutex::new(State {
-            body: Some(body),
+            body,
+            mirrors: Vec::new(),
             limit: None,
             sent: 0,
             moved: Instant::now(),
             is_begun: false,
             is_awaiting_continue: headers.contains_key(EXPECT),
         })))
+    }
+
+    /// A body with the bytes that are read from this one, which never waits for it. It fails if it misses any.
+    pub fn mirror(&self) -> Self {
+        let mut state = self.state();
+        let body = (!state.is_complete()).then(|| {
+            let (sender, mut pieces) = mpsc::unbounded_channel();
+            state.mirrors.push(sender);
+            axum::body::Body::from_stream(futures::stream::poll_fn(move |context| {
+                pieces.poll_recv(context).map(|piece| match piece {
+                    Some(piece) => piece.map(|(data, _room)| Ok(data)),
+                    None => Some(Err(io::Error::other("the mirror has fallen behind"))),
+                })
+            }))
+        });
+        Self::new(body, &HeaderMap::new())
     }
 
     pub fn set_limit(&self, bytes: Option<u64>) {
@@ -123,12 +166,15 @@ impl Body for Upload {
         state.is_begun = true;
         state.moved = Instant::now();
         // Trailers end the body and are dropped, because some backends merge them into the headers.
-        let frame = frame.transpose().map_err(io::Error::other)?;
+        let frame = frame.transpose().inspect_err(|_| state.mirrors.clear());
+        let frame = frame.map_err(io::Error::other)?;
         let Some(data) = frame.and_then(|frame| frame.into_data().ok()) else {
             state.body = None;
+            state.copy(None);
             return Poll::Ready(None);
         };
         state.sent += data.len() as u64;
+        state.copy(Some(&data));
         Poll::Ready(Some(match state.is_too_large() {
             true => Err(io::ErrorKind::FileTooLarge.into()),
             false => Ok(Frame::data(data)),

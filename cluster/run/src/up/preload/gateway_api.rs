@@ -1,0 +1,155 @@
+//! The definitions of Gateway API, for a cluster that has none.
+//!
+//! They are that project's work, so they come from its release or from the user's file, unchanged. A cluster with
+//! the definition of Gateways keeps the set that it has: versions and channels must not be mixed.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use certs::ServerTrust;
+use http_client::{Client, Connector, Get, Limits, Proxy, Redirects, Versions};
+use kubelet_lite::rest;
+use objects::fields::text;
+use proxy::edge::GATEWAY_GROUP;
+use serde_json::Value;
+use settings::documents::decode_all;
+use settings::manifests::Manifest;
+
+use super::faults::Reporter;
+use crate::endpoint::Fault;
+use crate::manifests::{DEFINITIONS, until_served};
+use crate::supervisor::Stage;
+
+const PART: &str = "gateway-definitions";
+const RELEASE: &str =
+    "https://github.com/kubernetes-sigs/gateway-api/releases/download/v1.6.3/standard-install.yaml";
+const LIMITS: Limits = Limits { timeout: Duration::from_secs(20), response_bytes: 8 << 20 };
+const RETRY_PAUSE: Duration = Duration::from_secs(30);
+
+#[derive(Clone)]
+pub struct GatewayApi {
+    /// `None` for the release.
+    pub file: Option<PathBuf>,
+}
+
+fn main_definition() -> String {
+    format!("gateways.{GATEWAY_GROUP}")
+}
+
+/// True if manifests have the definitions themselves.
+pub fn is_among(manifests: &[Manifest]) -> bool {
+    manifests.iter().any(|one| one.definition() == Some(&main_definition()))
+}
+
+impl GatewayApi {
+    /// For a first start, which fails on a bad file.
+    pub fn check(&self) -> anyhow::Result<()> {
+        self.file.as_deref().map_or(Ok(()), |file| read(file).map(drop))
+    }
+
+    /// After a failure it reports the fault, and tries again in the background.
+    pub async fn install(self, client: kube::Client, stage: &Stage, reporter: Reporter) {
+        if self.attempt(&client, &reporter).await {
+            return;
+        }
+        stage.job(PART, (self, client, reporter), |(this, client, reporter), stop| {
+            stop.run_until_cancelled_owned(async move {
+                tokio::time::sleep(RETRY_PAUSE).await;
+                while !this.attempt(&client, &reporter).await {
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
+            })
+        });
+    }
+
+    async fn attempt(&self, client: &kube::Client, reporter: &Reporter) -> bool {
+        let outcome = self.define(client).await;
+        let fault = outcome
+            .as_ref()
+            .err()
+            .map(|error| Fault::new("--gateway", "NoGatewayDefinitions", &format!("{error:#}")));
+        reporter.report(PART, fault.into_iter());
+        outcome.is_ok()
+    }
+
+    async fn define(&self, client: &kube::Client) -> anyhow::Result<()> {
+        let main = main_definition();
+        if rest::optional::<Value>(client, &format!("{DEFINITIONS}/{main}")).await?.is_some() {
+            return Ok(());
+        }
+        let mut all = match &self.file {
+            Some(file) => read(file)?,
+            None => download().await.and_then(|text| definitions(&text)).with_context(|| {
+                format!("apply the definitions of Gateway API, or name their file with --gateway-definitions; cannot use {RELEASE}")
+            })?,
+        };
+        // That of Gateways comes last, so that a start which is cut short is completed by the next.
+        all.sort_by_key(|one| text(one, "metadata.name") == main);
+        for definition in &all {
+            let name = text(definition, "metadata.name");
+            match rest::create::<Value>(client, DEFINITIONS, definition).await {
+                Err(error) if rest::code(&error) != Some(409) => {
+                    return Err(error).with_context(|| format!("cannot create {name}"));
+                }
+                _ => until_served(client, name).await?,
+            }
+        }
+        tracing::info!("installed {} definitions of Gateway API", all.len());
+        Ok(())
+    }
+}
+
+fn read(file: &Path) -> anyhow::Result<Vec<Value>> {
+    let text = base::textfile::read(file).context("--gateway-definitions")?;
+    definitions(&text).with_context(|| format!("--gateway-definitions {}", file.display()))
+}
+
+/// Leaves out all else. The release's admission policy would refuse the charts that bring their own copies.
+fn definitions(source: &str) -> anyhow::Result<Vec<Value>> {
+    let mut all = Vec::from_iter(decode_all(source)?.into_iter().map(|document| document.object));
+    all.retain(|one| {
+        text(one, "kind") == "CustomResourceDefinition" && text(one, "spec.group") == GATEWAY_GROUP
+    });
+    ensure!(
+        all.iter().any(|one| text(one, "metadata.name") == main_definition()),
+        "it lacks the CustomResourceDefinition {}; use standard-install.yaml of a release",
+        main_definition()
+    );
+    Ok(all)
+}
+
+async fn download() -> anyhow::Result<String> {
+    let tls = certs::client_config_trusting(ServerTrust::System, None)?;
+    let client = Client::new(Connector::new(Proxy::AllHosts).tls(&tls, Versions::Http1));
+    let mut get = Get::new(RELEASE.parse()?, Default::default(), Redirects::Secure);
+    loop {
+        let answer = client.fetch(get.request(), LIMITS).await?;
+        if !get.follow(&answer)? {
+            ensure!(answer.status().is_success(), "the server answers {}", answer.status());
+            return Ok(String::from_utf8(answer.into_body().into())?);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_definitions_of_the_group_are_taken() {
+        let definition = |plural: &str, group: &str| {
+            format!(
+                "kind: CustomResourceDefinition\nmetadata: {{name: {plural}.{group}}}\nspec: {{group: {group}}}\n---\n"
+            )
+        };
+        let others =
+            definition("gateways", "example.com") + "kind: ValidatingAdmissionPolicy\n---\n";
+        assert!(definitions(&others).is_err());
+        let all = definitions(&(others + &definition("gateways", GATEWAY_GROUP))).unwrap();
+        assert_eq!(
+            Vec::from_iter(all.iter().map(|it| text(it, "metadata.name"))),
+            [main_definition()]
+        );
+    }
+}

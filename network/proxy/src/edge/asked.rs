@@ -1,0 +1,50 @@
+//! The URL that a client has asked for.
+
+use axum::response::IntoResponse;
+use http::header::LOCATION;
+use http::{HeaderValue, Method, Request, StatusCode};
+
+use super::host::Host;
+use super::path::{MAX_PATH_BYTES, Path};
+use super::refusal::{BAD_REQUEST, NO_TRACE, Refusal, TOO_LONG};
+use crate::http_listener::Response;
+
+pub struct Asked {
+    pub scheme: &'static str,
+    pub host: Host,
+    pub path: Path,
+    pub query: Option<String>,
+}
+
+impl Asked {
+    pub fn of<B>(request: &Request<B>, scheme: &'static str) -> Result<Self, Refusal> {
+        let uri = request.uri();
+        match *request.method() {
+            Method::CONNECT => return Err(BAD_REQUEST),
+            // A backend would echo the headers, with the client's cookies.
+            Method::TRACE => return Err(NO_TRACE),
+            _ if uri.path().len() > MAX_PATH_BYTES => return Err(TOO_LONG),
+            _ => {}
+        }
+        let (host, path) = Host::of(request).zip(Path::parse(uri.path())).ok_or(BAD_REQUEST)?;
+        Ok(Self { scheme, host, path, query: uri.query().map(str::to_owned) })
+    }
+
+    /// The path and the query.
+    pub fn target(&self) -> String {
+        self.with_query(self.path.normal.clone())
+    }
+
+    /// Adds the client's query to a target, which may have one of its own.
+    pub fn with_query(&self, target: String) -> String {
+        let Some(query) = &self.query else { return target };
+        format!("{target}{}{query}", if target.contains('?') { '&' } else { '?' })
+    }
+}
+
+pub fn redirect(code: StatusCode, url: &str) -> Result<Response, Refusal> {
+    let url = HeaderValue::from_bytes(url.as_bytes()).map_err(|_| BAD_REQUEST)?;
+    let mut answer = code.into_response();
+    answer.headers_mut().insert(LOCATION, url);
+    Ok(answer)
+}

@@ -1,0 +1,49 @@
+//! The settings of one node's proxy.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use serde::{Deserialize, Serialize};
+
+pub const HTTP: u16 = 80;
+pub const HTTPS: u16 = 443;
+
+#[derive(Clone, Deserialize, Serialize)]
+pub struct Config {
+    pub has_ingresses: bool,
+    pub has_gateways: bool,
+    pub node: String,
+    /// The node's, for statuses.
+    pub address: IpAddr,
+    /// The address on which the Services of Gateways reach this node.
+    pub bridge_address: Ipv4Addr,
+    pub ports: Vec<NodePort>,
+    /// True if the Services of Gateways are load balancers.
+    pub has_pool: bool,
+}
+
+/// A port that the node has open.
+#[derive(Clone, Copy, Deserialize, Serialize)]
+pub struct NodePort {
+    /// The port that it stands for, as 8080 may for 80.
+    pub usual: u16,
+    pub bound: u16,
+}
+
+impl NodePort {
+    /// The name of its socket, which passes between releases.
+    pub fn socket_name(usual: u16) -> String {
+        match usual {
+            HTTP => "ingress http".to_owned(),
+            HTTPS => "ingress https".to_owned(),
+            other => format!("port {other}"),
+        }
+    }
+}
+
+impl Config {
+    /// The node's port for a listener.
+    pub(crate) fn node_port(&self, listed: u16) -> Option<NodePort> {
+        let find = |key: fn(&NodePort) -> u16| self.ports.iter().find(|port| key(port) == listed);
+        find(|port| port.usual).or_else(|| find(|port| port.bound)).copied()
+    }
+}

@@ -1,0 +1,144 @@
+//! The listening sockets: the node's ports, and one for each port of a Gateway's Service.
+
+use std::collections::{BTreeMap, HashSet};
+use std::io;
+use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+
+use http_server::budget::{Purpose, Room};
+use http_server::{Client, Limits, Listener, Named, Reception, Receptionist, Security};
+use network::Protocol;
+use network::handover::Handover;
+use tokio::net::TcpListener;
+use tokio_util::sync::{CancellationToken, DropGuard};
+use tokio_util::task::TaskTracker;
+
+use super::config::NodePort;
+use super::forward::Forwarder;
+use super::relay::relay;
+use super::table::Greeter;
+use super::visit::{Door, Visit};
+use crate::gateway::ports::{Family, Mode};
+use crate::http_listener::{Handler, serve_each};
+use crate::model::Frontend;
+
+/// The clients of two doors leave a third of the descriptors for connections to endpoints.
+pub fn limits() -> Limits {
+    let purpose = Purpose::Services;
+    Limits { connections: Room::most_descriptors(purpose) / 3, purpose, ..Limits::DEFAULT }
+}
+
+pub struct Doors {
+    pub forwarder: Arc<Forwarder>,
+    pub handover: Handover,
+    /// Has each door until its last client has finished.
+    pub serving: TaskTracker,
+    pub stop: CancellationToken,
+    pub open: BTreeMap<Door, Open>,
+}
+
+pub struct Open {
+    pub port: u16,
+    /// Held, so that a successor is offered it.
+    _socket: Arc<OwnedFd>,
+    _retire: DropGuard,
+}
+
+impl Doors {
+    /// Opens what is missing, and retires the rest, whose running requests go on. False if a door stays shut.
+    /// New sockets of Gateways are bound to `bridge`.
+    pub fn update(&mut self, bridge: SocketAddr) -> bool {
+        let of_node = self.forwarder.ports.iter().map(|port| Door::Node(port.usual));
+        let wanted: HashSet<_> =
+            self.forwarder.table.borrow().ports.keys().cloned().chain(of_node).collect();
+        self.open.retain(|door, _| wanted.contains(door));
+        for door in wanted.iter().filter(|door| !self.open.contains_key(door)).collect::<Vec<_>>() {
+            match self.start(door, bridge) {
+                Ok(open) => _ = self.open.insert(door.clone(), open),
+                Err(error) => tracing::warn!(%error, "cannot listen for {}", name(door)),
+            }
+        }
+        self.open.len() == wanted.len()
+    }
+
+    fn start(&self, door: &Door, bridge: SocketAddr) -> io::Result<Open> {
+        let socket = match (self.handover.find(&name(door)), door) {
+            (Some(socket), _) => socket,
+            (None, Door::Node(_)) => return Err(io::ErrorKind::NotFound.into()),
+            (None, Door::Own(..)) => {
+                let frontend = Frontend { address: bridge, protocol: Protocol::Tcp };
+                Arc::new(network::node_netns::open(move || crate::userspace::bind(frontend))?)
+            }
+        };
+        self.handover.offer(&name(door), &socket);
+        let listener = TcpListener::from_std(socket.try_clone()?.into())?;
+        let (port, retired) = (listener.local_addr()?.port(), self.handover.retired.child_token());
+        let listener = Listener::Shared(listener, retired.clone());
+        self.serving.spawn(serve(
+            self.forwarder.clone(),
+            door.clone(),
+            listener,
+            self.stop.clone(),
+        ));
+        Ok(Open { port, _socket: socket, _retire: retired.drop_guard() })
+    }
+}
+
+/// Passes between releases.
+fn name(door: &Door) -> String {
+    match door {
+        Door::Node(usual) => NodePort::socket_name(*usual),
+        Door::Own(uid, port) => format!("port {port} of gateway {uid}"),
+    }
+}
+
+pub async fn serve(
+    forwarder: Arc<Forwarder>,
+    door: Door,
+    listener: Listener,
+    stop: CancellationToken,
+) {
+    let with = (forwarder.clone(), door.clone());
+    let security = Security::Chosen(Receptionist(Arc::new(move || receive(&with.0, &with.1))));
+    let handler = move |client: &Client| -> Handler {
+        let (forwarder, visit) =
+            (forwarder.clone(), Arc::new(Visit::new(door.clone(), client.clone())));
+        Arc::new(move |request, _| Box::pin(forwarder.clone().answer(request, visit.clone())))
+    };
+    serve_each(listener, security, limits(), Box::new(handler), stop).await;
+}
+
+fn receive(forwarder: &Arc<Forwarder>, door: &Door) -> Reception {
+    let (forwarder, door) = (forwarder.clone(), door.clone());
+    let family = forwarder.table.borrow().family(&door);
+    match family {
+        Some(Family::Http) => Reception::Http,
+        Some(Family::Tls) => Reception::ByName(Box::new(move |name| {
+            greet(&forwarder, &door, name.unwrap_or_default())
+        })),
+        Some(Family::Tcp) => match greet(&forwarder, &door, "") {
+            Some(Named::Passthrough(relay)) => Reception::Relay(relay),
+            _ => Reception::Close,
+        },
+        None => Reception::Close,
+    }
+}
+
+fn greet(forwarder: &Arc<Forwarder>, door: &Door, name: &str) -> Option<Named> {
+    let (table, name) = (forwarder.table.borrow(), name.trim_end_matches('.').to_ascii_lowercase());
+    let listener = match table.greeter(door, &name)? {
+        Greeter::Ingresses(tls) => return Some(Named::Https(tls.clone())),
+        Greeter::Gateway(listener) => listener,
+    };
+    let relay = || {
+        let rule = listener.stream(&name)?.clone();
+        Some(relay(forwarder.clone(), door.clone(), listener.clone(), rule))
+    };
+    match &listener.mode {
+        Mode::Https(tls, _) => Some(Named::Https(tls.clone())),
+        Mode::Terminate(tls) => Some(Named::Terminate(tls.clone(), relay()?)),
+        Mode::Passthrough => relay().map(Named::Passthrough),
+        Mode::Http | Mode::Broken => None,
+    }
+}

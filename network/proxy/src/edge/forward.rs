@@ -1,0 +1,250 @@
+//! One request's way to an endpoint and back. Bodies are streamed.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::IntoResponse;
+use futures::future::OptionFuture;
+use http::header::{CONNECTION, UPGRADE};
+use http::request::Parts;
+use http::uri::PathAndQuery;
+use http::{HeaderValue, StatusCode, Version};
+use http_server::Upgrade;
+use http_server::budget::{Purpose, Room, Slot};
+use hyper::body::Body as _;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use network::Protocol;
+use tokio::sync::watch;
+
+use super::asked::{Asked, redirect};
+use super::backend::Backend;
+use super::config::NodePort;
+use super::download::{Cutoff, Download};
+use super::external::Unusable;
+use super::headers::{remove_hop_by_hop, rewrite};
+use super::refusal::{
+    BAD_REQUEST, DENIED, FAILED, NO_ENDPOINT, NO_ROOM, NOT_OUTSIDE, Refusal, TIMED_OUT, TOO_LARGE,
+    UNRESOLVED,
+};
+use super::table::{Found, Table};
+use super::transport::{Failure, Peer, Timeouts, Transport, Way};
+use super::upload::Upload;
+use super::visit::{Origins, Visit};
+use crate::gateway::grants::{Grants, Need, withdrawal};
+use crate::http_listener::{Request, Response};
+use crate::ingress::passwords::Checker;
+use crate::policy::{Connection, Gate};
+use crate::{gateway, ingress};
+
+/// Wait for a file descriptor. Silent connections make room within it.
+const ROOM_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub struct Forwarder {
+    pub table: watch::Receiver<Table>,
+    /// Newer than the table, and also followed by a proxy that is retired.
+    pub grants: watch::Receiver<Grants>,
+    pub gate: Gate,
+    pub origins: Option<Origins>,
+    pub ports: Vec<NodePort>,
+    pub transport: Transport,
+    pub passwords: Checker,
+    /// Connections to endpoints: one for each running request, of which a client of HTTP/2 has many.
+    pub room: Room,
+}
+
+/// A request on its way.
+pub struct Call {
+    pub asked: Asked,
+    pub from: SocketAddr,
+    pub head: Parts,
+    pub upload: Upload,
+    /// The client's side of a WebSocket.
+    upgrade: Option<Upgrade>,
+}
+
+/// A rule's decision about a call.
+pub struct Order<'a> {
+    pub backend: &'a Backend,
+    pub way: &'a Way,
+    pub timeouts: Timeouts,
+    /// Time until the end of the response. A WebSocket has none.
+    pub deadline: Option<Duration>,
+    /// The request ends when one of them loses its grant.
+    pub needs: Vec<Need>,
+}
+
+impl<'a> Order<'a> {
+    pub fn new(backend: &'a Backend, way: &'a Way, timeouts: Timeouts) -> Self {
+        Self { backend, way, timeouts, deadline: None, needs: Vec::new() }
+    }
+}
+
+impl Call {
+    /// Replaces the client's claims in the headers. A rule's own changes come after this.
+    pub fn prepare(&mut self) {
+        let Parts { headers, extensions, .. } = &mut self.head;
+        // Other upgrades, h2c above all, would carry requests that no rule has seen.
+        let is_websocket = (headers.get(UPGRADE))
+            .is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"));
+        self.upgrade = extensions.remove::<Upgrade>().filter(|_| is_websocket);
+        rewrite(headers, self.asked.scheme, &self.asked.host, self.from.ip());
+    }
+
+    pub fn set_target(&mut self, target: String) -> Result<(), Refusal> {
+        self.head.uri = PathAndQuery::try_from(target).map_err(|_| BAD_REQUEST)?.into();
+        Ok(())
+    }
+}
+
+impl Forwarder {
+    pub fn new(table: watch::Receiver<Table>, gate: Gate, ports: Vec<NodePort>) -> Self {
+        let (transport, passwords) = (Transport::default(), Checker::default());
+        let (grants, room) =
+            (watch::channel(Grants::default()).1, Room::new(Purpose::Services, 1, usize::MAX));
+        Self { table, grants, gate, origins: None, ports, transport, passwords, room }
+    }
+
+    /// The node's port that stands for this one.
+    pub fn bound_port(&self, usual: u16) -> u16 {
+        self.ports.iter().find(|port| port.usual == usual).map_or(usual, |port| port.bound)
+    }
+
+    pub async fn answer(self: Arc<Self>, request: Request, visit: Arc<Visit>) -> Response {
+        self.route(request, &visit).await.unwrap_or_else(|refusal| {
+            let mut answer = refusal.into_response();
+            if refusal.0 == StatusCode::MISDIRECTED_REQUEST {
+                // The next connection may fare better. HTTP/2 drops the header, and its clients know.
+                answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            answer
+        })
+    }
+
+    async fn route(self: &Arc<Self>, request: Request, visit: &Visit) -> Result<Response, Refusal> {
+        let asked = Asked::of(&request, visit.scheme())?;
+        let (head, body) = request.into_parts();
+        let upload = Upload::new((!body.is_end_stream()).then(|| Body::new(body)), &head.headers);
+        let from = visit.origin(self.origins.as_ref()).await.ok_or(DENIED)?;
+        let found = self.table.borrow().find(visit, &asked, &head)?;
+        let call = Call { asked, from, head, upload, upgrade: None };
+        match found {
+            Found::Root(url) => redirect(StatusCode::FOUND, &url),
+            Found::Ingress(rule) => ingress::serve::serve(self, &rule, call).await,
+            Found::Gateway(hit) => gateway::serve::serve(self, &hit, &visit.door, call).await,
+        }
+    }
+
+    pub async fn slot(&self) -> Result<Slot, Refusal> {
+        match self.room.try_take() {
+            Some(slot) => Ok(slot),
+            None => tokio::time::timeout(ROOM_TIMEOUT, self.room.take()).await.map_err(|_| NO_ROOM),
+        }
+    }
+
+    pub async fn forward(&self, mut call: Call, mut order: Order<'_>) -> Result<Response, Refusal> {
+        if call.upload.is_too_large() {
+            return Err(TOO_LARGE);
+        }
+        let upgrade = call.upgrade.take().filter(|_| !order.way.scheme.is_http2());
+        if upgrade.is_some() {
+            call.head.headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+            call.head.headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+        }
+        let (slot, mut withdrawal) =
+            (self.slot().await?, withdrawal(&self.grants, std::mem::take(&mut order.needs)));
+        let mut deadline = order.deadline.map(|time| -> Cutoff {
+            let late = tokio::time::sleep(time);
+            Box::pin(async { (late.await, TIMED_OUT).1 })
+        });
+        let (mut answer, connection) = tokio::select! {
+            biased;
+            Some(refusal) = OptionFuture::from(withdrawal.as_mut()) => return Err(refusal),
+            answer = self.exchange(&call.head, &call.upload, call.from, &order) => answer?,
+            Some(refusal) = OptionFuture::from(deadline.as_mut()) => return Err(refusal),
+        };
+        *answer.version_mut() = Version::HTTP_11;
+        if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
+            let ends = (upgrade.ok_or(FAILED)?, hyper::upgrade::on(&mut answer));
+            tokio::spawn(
+                self.gate.clone().while_allowed(connection, tunnel(ends, withdrawal, slot)),
+            );
+            return Ok(answer.map(Body::new));
+        }
+        remove_hop_by_hop(answer.headers_mut());
+        let body = answer.body_mut();
+        body.slot = Some(slot);
+        body.cutoff = match (withdrawal, deadline) {
+            (Some(one), Some(other)) => {
+                Some(Box::pin(async { futures::future::select(one, other).await.factor_first().0 }))
+            }
+            (one, other) => one.or(other),
+        };
+        Ok(answer.map(Body::new))
+    }
+
+    /// Tries one endpoint after another while none is reached. A request that may have arrived is sent
+    /// once more only if that is harmless: an idle connection can end just when it is used.
+    pub async fn exchange(
+        &self,
+        head: &Parts,
+        upload: &Upload,
+        from: SocketAddr,
+        order: &Order<'_>,
+    ) -> Result<(http::Response<Download>, Connection), Refusal> {
+        let endpoints = candidates(order.backend).await?;
+        let (mut attempts, mut made, mut may_repeat) =
+            (endpoints.len(), 0, head.method.is_idempotent());
+        while made < attempts {
+            let endpoint = endpoints[made % endpoints.len()];
+            made += 1;
+            let connection = Connection::new(from, endpoint, Protocol::Tcp);
+            if !self.gate.allows(connection) {
+                return Err(DENIED);
+            }
+            let peer = Peer { way: order.way, endpoint, connect_timeout: order.timeouts.connect };
+            let outcome = tokio::select! {
+                biased;
+                outcome = self.transport.send(peer, head, upload) => outcome,
+                () = upload.stalled(order.timeouts) => return Err(TIMED_OUT),
+            };
+            match outcome {
+                Ok(answer) => return Ok((answer, connection)),
+                Err(_) if upload.is_too_large() => return Err(TOO_LARGE),
+                Err(_) if upload.is_begun() => break,
+                Err(Failure::Unreached) => {}
+                Err(Failure::Broken) if may_repeat => {
+                    (may_repeat, attempts) = (false, attempts + 1)
+                }
+                Err(Failure::Broken) => break,
+            }
+        }
+        Err(FAILED)
+    }
+}
+
+/// At least one.
+pub async fn candidates(backend: &Backend) -> Result<Vec<SocketAddr>, Refusal> {
+    match backend.candidates().await {
+        Ok(endpoints) if endpoints.is_empty() => Err(NO_ENDPOINT),
+        Ok(endpoints) => Ok(endpoints),
+        Err(Unusable::Unresolved) => Err(UNRESOLVED),
+        Err(Unusable::Forbidden) => Err(NOT_OUTSIDE),
+    }
+}
+
+async fn tunnel(
+    (mut upgrade, backend): (Upgrade, OnUpgrade),
+    withdrawal: Option<Cutoff>,
+    _slot: Slot,
+) -> hyper::Result<()> {
+    let (mut client, mut backend) = (upgrade.stream().await?, TokioIo::new(backend.await?));
+    tokio::select! {
+        _ = tokio::io::copy_bidirectional(&mut client, &mut backend) => {}
+        () = upgrade.ended() => {}
+        Some(_) = OptionFuture::from(withdrawal) => {}
+    }
+    Ok(())
+}

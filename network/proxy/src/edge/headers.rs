@@ -1,0 +1,87 @@
+//! The headers that a backend gets.
+
+use std::net::IpAddr;
+
+use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, HOST, TRAILER};
+use http::{HeaderMap, HeaderName, HeaderValue};
+
+use super::host::Host;
+
+const HOP_BY_HOP: [&str; 7] = [
+    "connection",
+    "keep-alive",
+    "proxy-authorization",
+    "proxy-connection",
+    "te",
+    "transfer-encoding",
+    "upgrade",
+];
+/// Beginnings of the headers that backends believe because only a proxy should set them. Some frameworks
+/// route by `X-Original-URL` or `X-Rewrite-URL` in place of the path.
+const OF_PROXIES: [&str; 12] = [
+    "client-ip",
+    "forwarded",
+    "ssl-client-",
+    "true-client-ip",
+    "x-client-ip",
+    "x-forwarded",
+    "x-original-forwarded-",
+    "x-original-host",
+    "x-original-ur",
+    "x-real-ip",
+    "x-rewrite-url",
+    "x-scheme",
+];
+
+/// A client's claims about its own origin are replaced, not extended.
+pub fn rewrite(headers: &mut HeaderMap, scheme: &'static str, host: &Host, client: IpAddr) {
+    remove_hop_by_hop(headers);
+    // Only announced trailers are sent on, and some backends merge them into the headers.
+    headers.remove(TRAILER);
+    // CGI turns it into `HTTP_PROXY`, which sends the backend's own requests to the client's server.
+    headers.remove("proxy");
+    let claims: Vec<_> = headers.keys().filter(|name| is_of_proxies(name)).cloned().collect();
+    for name in claims {
+        headers.remove(name);
+    }
+    // HTTP/2 may split the cookies, HTTP/1 may not.
+    if headers.get_all(COOKIE).iter().nth(1).is_some() {
+        let cookies: Vec<_> = headers.get_all(COOKIE).iter().map(HeaderValue::as_bytes).collect();
+        let joined = HeaderValue::from_bytes(&cookies.join(&b"; "[..]));
+        headers.insert(COOKIE, joined.expect("its parts are values"));
+    }
+    let [host, client] = [&host.authority, &client.to_canonical().to_string()]
+        .map(|text| HeaderValue::from_str(text).expect("hosts and addresses are plain ASCII"));
+    headers.insert(HOST, host.clone());
+    headers.insert(const { HeaderName::from_static("x-forwarded-for") }, client.clone());
+    headers.insert(const { HeaderName::from_static("x-forwarded-host") }, host);
+    let scheme = HeaderValue::from_static(scheme);
+    headers.insert(const { HeaderName::from_static("x-forwarded-proto") }, scheme);
+    headers.insert(const { HeaderName::from_static("x-real-ip") }, client);
+}
+
+/// CGI and its heirs do not tell `X_Real_IP` from `X-Real-IP`.
+fn is_of_proxies(name: &HeaderName) -> bool {
+    let name = name.as_str().as_bytes();
+    let is_like =
+        |(own, other): (u8, &u8)| own == *other || own == b'-' && !other.is_ascii_alphanumeric();
+    OF_PROXIES.iter().any(|start| start.len() <= name.len() && start.bytes().zip(name).all(is_like))
+}
+
+/// True for the headers that frame a message or belong to its connection.
+pub fn is_of_transport(name: &HeaderName) -> bool {
+    name == CONTENT_LENGTH || name == TRAILER || HOP_BY_HOP.contains(&name.as_str())
+}
+
+pub fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    // One look at each name costs less than a search for each of the list.
+    let is_hop = |name: &&HeaderName| HOP_BY_HOP.contains(&name.as_str());
+    while let Some(name) = headers.keys().find(is_hop).cloned() {
+        let lists =
+            Vec::from_iter(headers.get_all(&name).iter().filter(|_| name == CONNECTION).cloned());
+        headers.remove(name);
+        for named in lists.iter().flat_map(|list| list.to_str().unwrap_or_default().split(',')) {
+            headers.remove(named.trim());
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The caches of the controller, and their content for one pass.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use client::cache::Config as Selectors;
+use client::light::Secret;
+use client::{Cache, ObjectKey};
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::CancellationToken;
+
+use super::config::Config;
+use super::named::Named;
+use crate::gateway::grants::Grants;
+use crate::ingress::canary::canaries_last;
+use crate::ingress::classes::is_ours;
+use crate::ingress::{Ingress, IngressClass};
+use crate::sources::Sources;
+use crate::{gateway, ingress, objects};
+
+pub struct Inputs {
+    client: kube::Client,
+    ingresses: Option<(Cache<Ingress>, Cache<IngressClass>)>,
+    gateways: Option<gateway::caches::Caches>,
+    secrets: Cache<Secret>,
+    users: Named<Secret>,
+    sources: Arc<Sources>,
+    pub grants: watch::Sender<Grants>,
+    /// Notified of all objects but EndpointSlices.
+    pub wake: Arc<Notify>,
+    pub endpoints_changed: Arc<Notify>,
+}
+
+pub struct Objects {
+    /// Those of our classes, in the order in which they get their rules.
+    pub ingresses: Vec<Arc<Ingress>>,
+    /// The Secrets that Ingresses name for their passwords.
+    pub users: HashMap<ObjectKey, Arc<Secret>>,
+    /// Those of the type kubernetes.io/tls.
+    pub secrets: Cache<Secret>,
+    pub sources: Arc<Sources>,
+    /// `None` if Gateways are not served, or not all kinds could be read.
+    pub gateways: Option<gateway::caches::Objects>,
+}
+
+impl Inputs {
+    /// The caches end with `stop`.
+    pub fn start(client: &kube::Client, config: &Config, stop: &CancellationToken) -> Self {
+        let (wake, endpoints_changed, grants) =
+            (Arc::default(), Arc::default(), watch::Sender::default());
+        let sources = Sources::start(client, Selectors::default(), &endpoints_changed, stop);
+        objects::waking(sources.services.clone(), &wake);
+        let ingresses = config.has_ingresses.then(|| {
+            let classes = objects::watch(client, Selectors::default(), &wake, stop);
+            (objects::watch(client, Selectors::default(), &wake, stop), classes)
+        });
+        let gateways = || gateway::caches::Caches::start(client, &wake, grants.clone(), stop);
+        Self {
+            client: client.clone(),
+            ingresses,
+            gateways: config.has_gateways.then(gateways),
+            secrets: objects::watch(
+                client,
+                Selectors::fields("type=kubernetes.io/tls"),
+                &wake,
+                stop,
+            ),
+            users: Named::default(),
+            sources: Arc::new(sources),
+            grants,
+            wake,
+            endpoints_changed,
+        }
+    }
+
+    /// Waits until the caches are filled.
+    pub async fn read(&mut self) -> Objects {
+        tokio::join!(self.secrets.synced(), self.sources.synced());
+        self.sources.take_changed();
+        let mut ingresses = Vec::new();
+        if let Some((all, classes)) = &self.ingresses {
+            tokio::join!(all.synced(), classes.synced());
+            ingresses = canaries_last(&objects::by_age(all));
+            ingresses.retain(|ingress| is_ours(ingress, classes));
+        }
+        let named = ingress::build::named_secrets(&ingresses);
+        let users = self.users.follow(&self.client, named, &self.wake).await;
+        let gateways = match &mut self.gateways {
+            Some(caches) => caches.read().await,
+            None => None,
+        };
+        Objects {
+            ingresses,
+            users,
+            secrets: self.secrets.clone(),
+            sources: self.sources.clone(),
+            gateways,
+        }
+    }
+
+    /// The Ingresses that nobody serves, with the reasons.
+    pub fn unserved_ingresses(&self) -> Vec<(Arc<Ingress>, String)> {
+        let Some((all, classes)) = &self.ingresses else { return Vec::new() };
+        let is_on = classes.find("", ingress::classes::CLASS).is_some();
+        let with_reason =
+            |one: Arc<Ingress>| Some((one.clone(), ingress::unserved(&one, classes, is_on)?));
+        all.list().into_iter().filter_map(with_reason).collect()
+    }
+}

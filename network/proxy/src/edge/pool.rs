@@ -1,0 +1,110 @@
+//! Connections to endpoints, and those of them that wait for the next request.
+//!
+//! A connection of HTTP/1 has no task. The request that uses it polls it, which spares each message a wake-up of
+//! another task. A connection of HTTP/2 also carries one request at a time, so that a long stream never makes
+//! another wait for the server's limit.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::task::{Context, Waker};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use hyper::client::conn::{http1, http2};
+use tokio::time::Instant;
+
+use super::transport::Way;
+use super::upload::Upload;
+
+/// With the sweep's period, below the five seconds after which common servers close an idle connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
+const SWEEP_PERIOD: Duration = Duration::from_secs(1);
+const MAX_IDLE_PER_ENDPOINT: usize = 256;
+
+pub enum Link {
+    /// The future is `None` once the connection has ended.
+    Http1(http1::SendRequest<Upload>, Option<BoxFuture<'static, ()>>),
+    Http2(http2::SendRequest<Upload>),
+}
+
+impl Link {
+    /// Lets the connection read and write.
+    pub fn drive(&mut self, context: &mut Context<'_>) {
+        if let Self::Http1(_, connection) = self {
+            connection.take_if(|connection| connection.poll_unpin(context).is_ready());
+        }
+    }
+
+    /// Leaves the connection to a task, which ends with the present request.
+    pub fn detach(self) {
+        if let Self::Http1(_, Some(connection)) = self {
+            tokio::spawn(connection);
+        }
+    }
+
+    fn is_ready(&mut self) -> bool {
+        self.drive(&mut Context::from_waker(Waker::noop()));
+        match self {
+            Self::Http1(sender, connection) => connection.is_some() && sender.is_ready(),
+            Self::Http2(sender) => sender.is_ready(),
+        }
+    }
+}
+
+pub type Place = (Way, SocketAddr);
+
+#[derive(Default)]
+struct Idle {
+    /// The latest last. A place stays until a sweep finds it empty.
+    links: HashMap<Place, Vec<(Instant, Link)>>,
+    is_swept: bool,
+}
+
+#[derive(Clone, Default)]
+pub struct Pool(Arc<Mutex<Idle>>);
+
+impl Pool {
+    fn idle(&self) -> MutexGuard<'_, Idle> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn take(&self, place: &Place) -> Option<Link> {
+        loop {
+            let (_, mut link) = self.idle().links.get_mut(place)?.pop()?;
+            if link.is_ready() {
+                return Some(link);
+            }
+        }
+    }
+
+    pub fn put(&self, place: Place, link: Link) {
+        let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
+        let mut idle = self.idle();
+        if !std::mem::replace(&mut idle.is_swept, true) {
+            runtime.spawn(sweep(Arc::downgrade(&self.0)));
+        }
+        let links = idle.links.entry(place).or_default();
+        if links.len() < MAX_IDLE_PER_ENDPOINT {
+            links.push((Instant::now(), link));
+        }
+    }
+}
+
+/// Ends with the last idle connection, so that an idle proxy has no timer.
+async fn sweep(idle: Weak<Mutex<Idle>>) {
+    loop {
+        tokio::time::sleep(SWEEP_PERIOD).await;
+        let Some(pool) = idle.upgrade().map(Pool) else { return };
+        let mut idle = pool.idle();
+        idle.links.retain(|_, links| {
+            links.retain(|(since, _)| since.elapsed() < IDLE_TIMEOUT);
+            !links.is_empty()
+        });
+        if idle.links.is_empty() {
+            *idle = Idle::default();
+            return;
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! The controller: a pass after each change, whose results go to the proxy and to the API.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::ObjectKey;
+use network::handover::Handover;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::backend::Backends;
+use super::build::{Builder, Built};
+use super::config::Config;
+use super::doors::Doors;
+use super::forward::Forwarder;
+use super::inputs::{Inputs, Objects};
+use super::table::Table;
+use super::visit::Origins;
+use super::writes::{self, Write};
+use crate::model::Locality;
+use crate::notices::Reported;
+use crate::objects::ensure;
+use crate::policy::Gate;
+use crate::sources::Sources;
+use crate::{Notices, gateway, ingress};
+
+/// Least time between two passes, each of which reads all objects.
+const PASS_PAUSE: Duration = Duration::from_millis(50);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+struct Controller {
+    config: Arc<Config>,
+    inputs: Inputs,
+    notices: Notices,
+    doors: Doors,
+    table: watch::Sender<Table>,
+    writes: watch::Sender<Vec<Write>>,
+}
+
+/// Serves until `stop`, or until it is retired and its clients have finished. `handover` has the sockets of the
+/// node's ports. No connection is accepted before the routes and the policies are complete.
+pub async fn run(
+    (client, notices): (kube::Client, Notices),
+    config: Config,
+    handover: Handover,
+    (gate, origins): (Gate, Option<Origins>),
+    stop: CancellationToken,
+) {
+    // Its caches and doors end with this call, also after a panic.
+    let stop = stop.child_token();
+    let _tasks = stop.clone().drop_guard();
+    let (inputs, table) = (Inputs::start(&client, &config, &stop), watch::Sender::default());
+    let forwarder = Arc::new(Forwarder {
+        grants: inputs.grants.subscribe(),
+        origins,
+        ..Forwarder::new(table.subscribe(), gate, config.ports.clone())
+    });
+    let (retired, serving) = (handover.retired.clone(), TaskTracker::new());
+    let doors = Doors {
+        forwarder,
+        handover,
+        serving: serving.clone(),
+        stop: stop.clone(),
+        open: Default::default(),
+    };
+    let (wake, (writes, latest)) = (inputs.wake.clone(), watch::channel(Vec::new()));
+    let mut controller =
+        Controller { config: Arc::new(config), inputs, notices, doors, table, writes };
+    let following = async {
+        if controller.config.has_ingresses
+            && let Err(error) =
+                ensure(&client, ingress::build::CLASSES, &ingress::build::class()).await
+        {
+            tracing::warn!(%error, "cannot create the IngressClass {}", ingress::classes::CLASS);
+        }
+        tokio::select! {
+            () = controller.follow() => {}
+            () = writes::send(&client, latest, &wake) => {}
+        }
+    };
+    stop.run_until_cancelled(retired.run_until_cancelled(following)).await;
+    controller.doors.open.clear();
+    serving.close();
+    serving.wait().await;
+}
+
+impl Controller {
+    async fn follow(&mut self) {
+        let (mut reported, mut builder) = (Reported::default(), Builder::default());
+        self.doors.forwarder.gate.known().await;
+        loop {
+            let (objects, started) =
+                (Arc::new(self.inputs.read().await), std::time::Instant::now());
+            let Some((built, kept)) = build(builder, self.config.clone(), objects.clone()).await
+            else {
+                return;
+            };
+            let Built { table, backends, faults, mut report } = built;
+            builder = kept;
+            self.table.send_replace(table);
+            let is_open = self.doors.update((self.config.bridge_address, 0).into());
+            self.doors.handover.serving.cancel();
+            reported.update(&self.notices, faults);
+            let mut watched = HashSet::from([api_service()]);
+            watched.extend(report.fronts.iter().map(|front| front.service_key()));
+            let mut writes = self.publish(&objects, &report.fronts);
+            writes.append(&mut report.writes);
+            self.writes.send_replace(writes);
+            let is_done = is_open && objects.gateways.is_some() == self.config.has_gateways;
+            let (sources, took) = (objects.sources.clone(), started.elapsed());
+            drop((objects, report));
+            let next_pass = async {
+                // Passes take at most half of a processor, however many objects change.
+                tokio::time::sleep(PASS_PAUSE.max(took)).await;
+                tokio::select! {
+                    () = self.inputs.wake.notified() => {}
+                    () = tokio::time::sleep(RETRY_PAUSE), if !is_done => {}
+                }
+            };
+            tokio::select! {
+                () = next_pass => {}
+                () = self.follow_endpoints(&sources, &backends, &watched) => {}
+            }
+        }
+    }
+
+    /// Starts a pass if the endpoints of the `watched` Services change, which statuses list. Never returns.
+    async fn follow_endpoints(
+        &self,
+        sources: &Sources,
+        backends: &Backends,
+        watched: &HashSet<ObjectKey>,
+    ) {
+        loop {
+            self.inputs.endpoints_changed.notified().await;
+            let changed = sources.take_changed();
+            let updated = backends.update(sources, &changed);
+            tracing::trace!(updated, "endpoints have changed");
+            if !changed.is_disjoint(watched) {
+                self.inputs.wake.notify_one();
+            }
+            tokio::time::sleep(PASS_PAUSE).await;
+        }
+    }
+
+    /// The writes that tell where this server is reached.
+    fn publish(&self, objects: &Objects, fronts: &[gateway::front::Front]) -> Vec<Write> {
+        let (Objects { ingresses, sources, gateways, .. }, config) = (objects, &*self.config);
+        let servers = sources.endpoints(&api_service(), &Locality::default());
+        let servers = Vec::from_iter(servers.iter().map(|one| one.address.ip()));
+        let mut writes = Vec::new();
+        if let Some(objects) = gateways {
+            let port_of = |door: &_| self.doors.open.get(door).map(|open| open.port);
+            let publisher =
+                gateway::publish::Publisher { config, objects, sources, port_of: &port_of };
+            writes = publisher.writes(fronts);
+        }
+        let status = |one: &Arc<_>| ingress::build::status(one, config.address, &servers);
+        writes.extend(ingresses.iter().filter_map(status));
+        writes
+    }
+}
+
+fn api_service() -> ObjectKey {
+    ObjectKey::new("default", "kubernetes")
+}
+
+/// Works on another thread, because this one also serves requests. `None` if the runtime ends.
+async fn build(
+    mut builder: Builder,
+    config: Arc<Config>,
+    objects: Arc<Objects>,
+) -> Option<(Built, Builder)> {
+    match tokio::task::spawn_blocking(move || (builder.build(&config, &objects), builder)).await {
+        Ok(outcome) => Some(outcome),
+        Err(error) => std::panic::resume_unwind(error.try_into_panic().ok()?),
+    }
+}

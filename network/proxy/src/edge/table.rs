@@ -1,0 +1,87 @@
+//! All routes of the node, and the choice between an Ingress and a Gateway.
+//!
+//! On a port that both use, an Ingress that names the host comes first, so a new Gateway takes nothing from it.
+//! Then come the Gateways, and last the Ingresses' rules for any host.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use http::request::Parts;
+use rustls::ServerConfig;
+
+use super::asked::Asked;
+use super::backend::Backend;
+use super::config::{HTTP, HTTPS};
+use super::refusal::{NO_INGRESS, NO_ROUTE, Refusal};
+use super::visit::{Door, Visit};
+use crate::gateway::ports::{Family, Hit, Listener, Port};
+use crate::ingress::certificates::ByName;
+use crate::ingress::routes::{Routes, Rule};
+
+#[derive(Default)]
+pub struct Table {
+    /// `None` if the node serves no Ingresses.
+    pub ingresses: Option<Ingresses>,
+    pub ports: HashMap<Door, Port>,
+}
+
+pub struct Ingresses {
+    pub routes: Routes<Arc<Backend>>,
+    pub certificates: Arc<ByName>,
+    /// Presents the `certificates`.
+    pub tls: Arc<ServerConfig>,
+}
+
+pub enum Found {
+    /// The URL of an Ingress's `app-root`.
+    Root(String),
+    Ingress(Arc<Rule<Arc<Backend>>>),
+    Gateway(Hit),
+}
+
+/// The side that answers a ClientHello.
+pub enum Greeter<'a> {
+    Ingresses(&'a Arc<ServerConfig>),
+    Gateway(&'a Arc<Listener>),
+}
+
+impl Table {
+    fn ingresses_at(&self, door: &Door) -> Option<&Ingresses> {
+        self.ingresses.as_ref().filter(|_| door.is_for_ingresses())
+    }
+
+    /// The protocol with which connections begin. `None` if nothing is served there.
+    pub fn family(&self, door: &Door) -> Option<Family> {
+        self.ports.get(door).map(|port| port.family).or(Family::usual_at(door))
+    }
+
+    pub fn greeter(&self, door: &Door, name: &str) -> Option<Greeter<'_>> {
+        let ingresses = self.ingresses_at(door);
+        let is_theirs = ingresses.is_some_and(|all| all.certificates.names(name));
+        let listener = self.ports.get(door).filter(|_| !is_theirs).and_then(|it| it.listener(name));
+        listener.map(Greeter::Gateway).or(ingresses.map(|all| Greeter::Ingresses(&all.tls)))
+    }
+
+    pub fn find(&self, visit: &Visit, asked: &Asked, head: &Parts) -> Result<Found, Refusal> {
+        let routes = self.ingresses_at(&visit.door).map(|all| &all.routes);
+        let is_claimed = || routes.is_some_and(|all| all.claims(&asked.host.name, &asked.path));
+        let port = self.ports.get(&visit.door).filter(|_| !is_claimed());
+        if let Some(port) = port
+            && let Some(hit) = port.find(visit, asked, head)?
+        {
+            return Ok(Found::Gateway(hit));
+        }
+        let Some(routes) = routes else { return Err(NO_ROUTE) };
+        crate::ingress::serve::find(routes, asked)?.ok_or(port.map_or(NO_INGRESS, |_| NO_ROUTE))
+    }
+}
+
+impl Family {
+    pub fn usual_at(door: &Door) -> Option<Self> {
+        match door {
+            Door::Node(HTTP) => Some(Self::Http),
+            Door::Node(HTTPS) => Some(Self::Tls),
+            Door::Node(_) | Door::Own(..) => None,
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! One client's connection.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
+use futures::future::BoxFuture;
+use http_server::Client;
+use tokio::sync::OnceCell;
+
+use super::config::{HTTP, HTTPS};
+
+/// Finds the pod behind a client, where another process relays the pods' connections. `None` refuses the client.
+pub type Origins = Arc<dyn Fn(SocketAddr) -> BoxFuture<'static, Option<SocketAddr>> + Send + Sync>;
+
+/// A listening socket.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Door {
+    /// One of the node's ports, by its usual number. Ingresses and Gateways share these.
+    Node(u16),
+    /// A port of the Service of one Gateway, which has this UID.
+    Own(Arc<str>, u16),
+}
+
+impl Door {
+    pub fn is_for_ingresses(&self) -> bool {
+        matches!(self, Self::Node(HTTP | HTTPS))
+    }
+}
+
+pub struct Visit {
+    pub door: Door,
+    pub client: Client,
+    /// The digest of the authorities by which the client's certificate was last found valid.
+    pub verified_by: AtomicU64,
+    origin: OnceCell<Option<SocketAddr>>,
+}
+
+impl Visit {
+    pub fn new(door: Door, client: Client) -> Self {
+        Self { door, client, verified_by: AtomicU64::default(), origin: OnceCell::new() }
+    }
+
+    pub fn scheme(&self) -> &'static str {
+        if self.client.server_name.is_some() { "https" } else { "http" }
+    }
+
+    /// The address that policies and backends see.
+    pub async fn origin(&self, origins: Option<&Origins>) -> Option<SocketAddr> {
+        let (address, Some(origins)) = (self.client.address?, origins) else {
+            return self.client.address;
+        };
+        *self.origin.get_or_init(|| origins(address)).await
+    }
+}

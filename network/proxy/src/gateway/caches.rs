@@ -1,0 +1,261 @@
+//! The caches of Gateway API's kinds, which come and go with their definitions.
+
+use std::collections::{BTreeSet, HashMap};
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::cache::Config as Selectors;
+use client::light::{ConfigMap, Namespace, Node};
+use client::{Cache, Decode, Delta, ObjectKey};
+use kube::core::{ApiResource, GroupVersionKind};
+use kube::{Api, Resource};
+use tokio::sync::{Notify, watch};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::GROUP;
+use super::grants::Grants;
+use super::views::{Class, Definition, Gateway, Grant, Policy, Ref, Route};
+use crate::edge::named::Named;
+use crate::objects::{self, age, by_age, namespace};
+
+/// Wait for the lists of kinds that were just defined. Ingresses are served without them after it.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
+/// Each has a watch. Further ones count as missing.
+const MAX_CONFIG_MAPS: usize = 1000;
+/// The versions whose fields mean the same, the best first.
+const VERSIONS: [&str; 4] = ["v1", "v1beta1", "v1alpha3", "v1alpha2"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    Class,
+    Gateway,
+    Set,
+    Grant,
+    Policy,
+    Http,
+    Grpc,
+    Tls,
+    Tcp,
+}
+
+impl Kind {
+    pub const ROUTES: [Self; 4] = [Self::Http, Self::Grpc, Self::Tls, Self::Tcp];
+
+    fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Class => ("GatewayClass", "gatewayclasses"),
+            Self::Gateway => ("Gateway", "gateways"),
+            Self::Set => ("ListenerSet", "listenersets"),
+            Self::Grant => ("ReferenceGrant", "referencegrants"),
+            Self::Policy => ("BackendTLSPolicy", "backendtlspolicies"),
+            Self::Http => ("HTTPRoute", "httproutes"),
+            Self::Grpc => ("GRPCRoute", "grpcroutes"),
+            Self::Tls => ("TLSRoute", "tlsroutes"),
+            Self::Tcp => ("TCPRoute", "tcproutes"),
+        }
+    }
+
+    pub fn name(self) -> &'static str {
+        self.names().0
+    }
+
+    fn definition(self) -> String {
+        format!("{}.{GROUP}", self.names().1)
+    }
+
+    pub fn resource(self, version: &str) -> ApiResource {
+        let (kind, plural) = self.names();
+        ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, version, kind), plural)
+    }
+}
+
+/// All lists have the oldest first.
+#[derive(Default)]
+pub struct Objects {
+    /// Of the kinds that are defined.
+    pub resources: HashMap<Kind, ApiResource>,
+    pub classes: Vec<Arc<Class>>,
+    pub gateways: Vec<Arc<Gateway>>,
+    pub sets: Vec<Arc<Gateway>>,
+    pub routes: Vec<(Kind, Arc<Route>)>,
+    pub policies: Vec<Arc<Policy>>,
+    pub grants: Grants,
+    pub namespaces: Cache<Namespace>,
+    pub nodes: Cache<Node>,
+    /// Those with authorities, which Gateways and policies name.
+    pub config_maps: HashMap<ObjectKey, Arc<ConfigMap>>,
+}
+
+struct Defined<K> {
+    kind: Kind,
+    cache: Cache<K>,
+    /// The version that is watched.
+    feed: Option<(&'static str, DropGuard)>,
+}
+
+pub struct Caches {
+    feeds: Feeds,
+    classes: Defined<Class>,
+    gateways: [Defined<Gateway>; 2],
+    routes: [Defined<Route>; 4],
+    grants: Defined<Grant>,
+    policies: Defined<Policy>,
+    namespaces: Cache<Namespace>,
+    nodes: Cache<Node>,
+    config_maps: Named<ConfigMap>,
+    current_grants: watch::Sender<Grants>,
+}
+
+struct Feeds {
+    client: kube::Client,
+    definitions: Cache<Definition>,
+    wake: Arc<Notify>,
+    stop: CancellationToken,
+}
+
+impl<K: Resource> Defined<K> {
+    fn new(kind: Kind) -> Self {
+        Self { kind, cache: Cache::of([]), feed: None }
+    }
+
+    fn version(&self) -> Option<&'static str> {
+        self.feed.as_ref().map(|(version, _)| *version)
+    }
+}
+
+impl Feeds {
+    fn version(&self, kind: Kind) -> Option<&'static str> {
+        let definition = self.definitions.find("", &kind.definition())?;
+        let mut conditions = definition.status.conditions.iter().flatten();
+        conditions.find(|it| &*it.type_ == "Established" && it.is_true())?;
+        let is_served =
+            |name: &&str| definition.spec.versions.iter().any(|it| it.served && *it.name == **name);
+        VERSIONS.into_iter().find(is_served)
+    }
+
+    /// Follows the definition of a kind. `None` if the cache is not filled yet.
+    async fn follow<K>(&self, defined: &mut Defined<K>, objects: &mut Objects) -> Option<()>
+    where
+        K: Resource<DynamicType = ApiResource> + Clone + Debug + Decode + Send + Sync + 'static,
+    {
+        let (kind, version) = (defined.kind, self.version(defined.kind));
+        let is_new = version != defined.version();
+        if is_new {
+            *defined = Defined::new(kind);
+        }
+        let Some(version) = version else { return Some(()) };
+        let resource = objects.resources.entry(kind).or_insert(kind.resource(version));
+        if is_new {
+            let (api, stop) =
+                (Api::all_with(self.client.clone(), resource), self.stop.child_token());
+            defined.cache =
+                objects::waking(Cache::start(api, Selectors::default(), stop.clone()), &self.wake);
+            defined.feed = Some((version, stop.drop_guard()));
+            if tokio::time::timeout(SYNC_TIMEOUT, defined.cache.synced()).await.is_err() {
+                tracing::warn!("no Gateway is served while {} cannot be listed", kind.definition());
+            }
+        }
+        defined.cache.is_synced().then_some(())
+    }
+}
+
+impl Caches {
+    /// `grants` is told of each change of those.
+    pub fn start(
+        client: &kube::Client,
+        wake: &Arc<Notify>,
+        grants: watch::Sender<Grants>,
+        stop: &CancellationToken,
+    ) -> Self {
+        let kind = GroupVersionKind::gvk("apiextensions.k8s.io", "v1", "CustomResourceDefinition");
+        let api = Api::all_with(client.clone(), &ApiResource::from_gvk(&kind));
+        let definitions =
+            objects::waking(Cache::start(api, Selectors::default(), stop.clone()), wake);
+        let (nodes, of_nodes) =
+            (objects::watch(client, Selectors::default(), &Arc::default(), stop), wake.clone());
+        nodes.on_change(move |delta: &Delta<Node>| match delta {
+            Delta::Updated { old, new } if old.is_ready() == new.is_ready() => {}
+            _ => of_nodes.notify_one(),
+        });
+        Self {
+            feeds: Feeds {
+                client: client.clone(),
+                definitions,
+                wake: wake.clone(),
+                stop: stop.clone(),
+            },
+            classes: Defined::new(Kind::Class),
+            gateways: [Kind::Gateway, Kind::Set].map(Defined::new),
+            routes: Kind::ROUTES.map(Defined::new),
+            grants: Defined::new(Kind::Grant),
+            policies: Defined::new(Kind::Policy),
+            namespaces: objects::watch(client, Selectors::default(), wake, stop),
+            nodes,
+            config_maps: Named::default(),
+            current_grants: grants,
+        }
+    }
+
+    /// `None` while a kind that is defined cannot be listed: the missing objects may be those that restrict.
+    pub async fn read(&mut self) -> Option<Objects> {
+        let Self { feeds, classes, gateways, routes, grants, policies, namespaces, nodes, .. } =
+            self;
+        tokio::join!(feeds.definitions.synced(), namespaces.synced(), nodes.synced());
+        let mut all =
+            Objects { namespaces: namespaces.clone(), nodes: nodes.clone(), ..Objects::default() };
+        let former = grants.version();
+        let has_grants = feeds.follow(grants, &mut all).await;
+        all.grants = Grants(grants.cache.clone());
+        if grants.version() != former {
+            self.current_grants.send_replace(all.grants.clone());
+            let current = self.current_grants.clone();
+            grants.cache.on_change(move |_| current.send_modify(|_| {}));
+        }
+        has_grants?;
+        feeds.follow(classes, &mut all).await?;
+        feeds.follow(policies, &mut all).await?;
+        for defined in gateways.iter_mut() {
+            feeds.follow(defined, &mut all).await?;
+        }
+        for defined in routes.iter_mut() {
+            feeds.follow(defined, &mut all).await?;
+        }
+        (all.classes, all.policies) = (by_age(&classes.cache), by_age(&policies.cache));
+        [all.gateways, all.sets] = gateways.each_ref().map(|defined| by_age(&defined.cache));
+        let with_kind = |it: &Defined<Route>| {
+            Vec::from_iter(it.cache.list().into_iter().map(|route| (it.kind, route)))
+        };
+        all.routes = routes.iter().flat_map(with_kind).collect();
+        all.routes.sort_by(|(_, one), (_, other)| age(&**one).cmp(&age(&**other)));
+        all.config_maps =
+            self.config_maps.follow(&feeds.client, all.named_config_maps(), &feeds.wake).await;
+        Some(all)
+    }
+}
+
+impl Objects {
+    fn named_config_maps(&self) -> BTreeSet<ObjectKey> {
+        let keys = |home: &str, all: &[Ref]| {
+            let maps = all.iter().filter(|it| it.kind_in("", "") == Some("ConfigMap"));
+            Vec::from_iter(maps.map(|it| it.key(home)))
+        };
+        let of_gateways = self.gateways.iter().flat_map(|gateway| {
+            let clients = &gateway.spec.tls.frontend;
+            let all = clients.per_port.iter().map(|it| &it.tls).chain([&clients.default]);
+            let all = all.filter_map(|tls| tls.validation.as_ref());
+            all.flat_map(|it| keys(namespace(&**gateway), &it.ca_certificate_refs))
+        });
+        let of_policies = self
+            .policies
+            .iter()
+            .flat_map(|it| keys(namespace(&**it), &it.spec.validation.ca_certificate_refs));
+        let mut named = BTreeSet::new();
+        for key in of_gateways.chain(of_policies) {
+            if named.len() < MAX_CONFIG_MAPS {
+                named.insert(key);
+            }
+        }
+        named
+    }
+}

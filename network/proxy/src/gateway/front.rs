@@ -1,0 +1,215 @@
+//! One Gateway during a pass, with its ListenerSets, and what remains of it for its status.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use client::ObjectKey;
+use client::light::Secret;
+
+use super::build::Context;
+use super::caches::Kind;
+use super::conditions::{Condition, Flaw, flaw, settle};
+use super::grants::{Need, Referrer};
+use super::listeners::{Draft, INSECURE_FALLBACK};
+use super::placement::Placement;
+use super::ports::Family;
+use super::views::{Class, Gateway, GatewayStatus, List, ListenerStatus};
+use crate::model::digest;
+use crate::objects::{name, namespace};
+
+/// A Gateway or a ListenerSet.
+pub struct Owner<'a> {
+    pub kind: Kind,
+    pub object: &'a Arc<Gateway>,
+    pub listeners: Vec<Draft<'a>>,
+}
+
+/// The certificate that a Gateway shows to backends.
+pub type Identity = Result<Option<(Arc<Secret>, Vec<Need>)>, Flaw>;
+
+pub struct Assembly<'a> {
+    pub gateway: &'a Arc<Gateway>,
+    /// The Gateway itself, and then its ListenerSets from the oldest on.
+    pub owners: Vec<Owner<'a>>,
+    /// Keeps all of it from being served.
+    pub refusal: Option<Flaw>,
+    pub identity: Identity,
+    /// The addresses that it asks for.
+    pub wishes: Vec<IpAddr>,
+    families: BTreeMap<u16, Family>,
+    hosts: HashSet<(u16, &'a str)>,
+}
+
+/// A Gateway after its pass.
+pub struct Front {
+    pub gateway: Arc<Gateway>,
+    /// All but `Programmed`, which depends on its addresses.
+    pub conditions: Vec<Condition>,
+    pub obstacle: Option<Flaw>,
+    pub listeners: List<ListenerStatus>,
+    pub sets: usize,
+    pub wishes: Vec<IpAddr>,
+    pub placement: Placement,
+}
+
+impl<'a> Assembly<'a> {
+    pub fn new(context: &mut Context<'_, '_>, class: &Class, gateway: &'a Arc<Gateway>) -> Self {
+        let from = Referrer { kind: Kind::Gateway, namespace: namespace(&**gateway) };
+        let identity = gateway.spec.tls.backend.client_certificate_ref.as_ref().map(|reference| {
+            let mut needs = Vec::new();
+            let found =
+                context.key_pair((from, reference), "InvalidClientCertificateRef", &mut needs);
+            found.map(|(_, secret)| (secret, needs)).map_err(|it| it.at("spec.tls.backend"))
+        });
+        let (wishes, mut refusal) =
+            wishes(gateway).map_or_else(|it| (vec![], Some(it)), |all| (all, None));
+        if class.spec.parameters_ref.is_some()
+            || gateway.spec.infrastructure.parameters_ref.is_some()
+        {
+            let message = "this controller has no parameters; remove parametersRef from the Gateway and its class";
+            refusal = Some(flaw("InvalidParameters", message));
+        }
+        let mut assembly = Self {
+            gateway,
+            owners: Vec::new(),
+            refusal,
+            identity: identity.transpose(),
+            wishes,
+            families: BTreeMap::new(),
+            hosts: HashSet::new(),
+        };
+        assembly.add(context, Kind::Gateway, gateway);
+        assembly
+    }
+
+    /// Listeners that cannot be told apart all lose within one object, and else the later one does.
+    pub fn add(&mut self, context: &mut Context<'_, '_>, kind: Kind, object: &'a Arc<Gateway>) {
+        let from = Referrer { kind, namespace: namespace(&**object) };
+        let new = |spec| Draft::new(context, self.gateway, from, spec);
+        let mut listeners = Vec::from_iter(object.spec.listeners.iter().map(new));
+        let place = |it: &Draft<'a>| Some((it.served.port, it.family?, it.host()));
+        let places = Vec::from_iter(listeners.iter().map(place));
+        for (at, listener) in listeners.iter_mut().enumerate() {
+            let Some((port, family, host)) = places[at] else { continue };
+            let others = places.iter().enumerate().filter(|(other, _)| *other != at);
+            let others = others.filter_map(|(_, place)| place.filter(|it| it.0 == port));
+            let mut families =
+                others.clone().map(|it| it.1).chain(self.families.get(&port).copied());
+            if families.any(|other| other != family) {
+                let message =
+                    format!("another listener has port {port} with another protocol; change one");
+                listener.conflict = Some(flaw("ProtocolConflict", message));
+            } else if self.hosts.contains(&(port, host)) || others.clone().any(|it| it.2 == host) {
+                let message =
+                    format!("another listener has port {port} with the same hostname; change one");
+                listener.conflict = Some(flaw("HostnameConflict", message));
+            }
+        }
+        for (port, family, host) in listeners.iter().filter(|it| it.has_place()).filter_map(place) {
+            self.families.insert(port, family);
+            self.hosts.insert((port, host));
+        }
+        self.owners.push(Owner { kind, object, listeners });
+    }
+
+    pub fn ports(&self) -> BTreeSet<u16> {
+        self.families.keys().copied().collect()
+    }
+
+    /// The report on the Gateway, still without its placement.
+    pub fn front(&self) -> Front {
+        let (own, sets) = self.owners.split_first().expect("the Gateway is the first owner");
+        let all = || self.owners.iter().flat_map(|owner| &owner.listeners);
+        let is_accepted = all().any(|it| it.rejection().is_none());
+        let accepted = match (&self.refusal, own.flaw()) {
+            (Some(refusal), _) => Condition::unless("Accepted", Some(refusal)),
+            (None, Some(it)) => Condition::new("Accepted", is_accepted, it.reason, &it.message),
+            (None, None) => Condition::unless("Accepted", None),
+        };
+        let clients = &self.gateway.spec.tls.frontend;
+        let validations = clients.per_port.iter().map(|it| &it.tls).chain([&clients.default]);
+        let is_lenient =
+            validations.flat_map(|it| &it.validation).any(|it| &*it.mode == INSECURE_FALLBACK);
+        let lenience =
+            is_lenient.then(|| flaw("ConfigurationChanged", "clients need no valid certificate"));
+        let mut conditions =
+            vec![accepted, Condition::unless("ResolvedRefs", self.identity.as_ref().err())];
+        conditions.extend(Condition::given("InsecureFrontendValidationMode", lenience.as_ref()));
+        let idle = (!all().any(Draft::works))
+            .then(|| "no listener works; see their conditions".to_owned());
+        let obstacle = self.refusal.as_ref().map(|it| it.message.clone()).or(idle);
+        Front {
+            gateway: self.gateway.clone(),
+            conditions,
+            obstacle: obstacle.map(|message| flaw("Invalid", message)),
+            listeners: own.listener_statuses(self.refusal.as_ref()),
+            sets: sets.iter().filter(|set| set.set_flaw(self.refusal.as_ref()).is_none()).count(),
+            wishes: self.wishes.clone(),
+            placement: Placement::default(),
+        }
+    }
+}
+
+impl Owner<'_> {
+    fn flaw(&self) -> Option<Flaw> {
+        let names =
+            Vec::from_iter(self.listeners.iter().filter(|it| !it.works()).map(|it| &*it.spec.name));
+        let message = || format!("see the conditions of these listeners: {}", names.join(", "));
+        (!names.is_empty()).then(|| flaw("ListenersNotValid", message()))
+    }
+
+    /// The reason why a ListenerSet is of no use. `obstacle` is that of its Gateway.
+    fn set_flaw(&self, obstacle: Option<&Flaw>) -> Option<Flaw> {
+        let of_parent = obstacle.map(|_| flaw("ParentNotAccepted", "see the Gateway's conditions"));
+        of_parent.or_else(|| self.flaw().filter(|_| !self.listeners.iter().any(Draft::works)))
+    }
+
+    fn listener_statuses(&self, obstacle: Option<&Flaw>) -> List<ListenerStatus> {
+        self.listeners.iter().map(|it| it.status(self.object, obstacle)).collect()
+    }
+
+    /// The status of a ListenerSet.
+    pub fn status(&self, obstacle: Option<&Flaw>) -> GatewayStatus {
+        let listeners = self.listener_statuses(obstacle);
+        GatewayStatus { listeners, ..set_status(self.object, self.set_flaw(obstacle).as_ref()) }
+    }
+}
+
+/// The status of a ListenerSet, without its listeners.
+pub fn set_status(set: &Gateway, flaw: Option<&Flaw>) -> GatewayStatus {
+    let wanted = ["Accepted", "Programmed"].map(|name| Condition::unless(name, flaw));
+    let conditions = settle(wanted, &set.status.conditions, set.metadata.generation);
+    GatewayStatus { conditions, ..GatewayStatus::default() }
+}
+
+fn wishes(gateway: &Gateway) -> Result<Vec<IpAddr>, Flaw> {
+    let wrong = || flaw("UnsupportedAddress", "spec.addresses takes only IP addresses");
+    let mut all = Vec::new();
+    for address in &gateway.spec.addresses {
+        if address.type_.as_deref().is_some_and(|kind| kind != "IPAddress") {
+            return Err(wrong());
+        }
+        // Without a value, any address will do.
+        if !address.value.is_empty() {
+            all.push(address.value.parse().map_err(|_| wrong())?);
+        }
+    }
+    Ok(all)
+}
+
+impl Front {
+    pub fn service_key(&self) -> ObjectKey {
+        service_key(&self.gateway)
+    }
+}
+
+/// `NAME-coracle`, or a name with a digest where that is not one for a Service.
+pub fn service_key(gateway: &Gateway) -> ObjectKey {
+    let own = name(gateway);
+    let name = match own.len() <= 55 && !own.contains('.') && own.starts_with(char::is_alphabetic) {
+        true => format!("{own}-coracle"),
+        false => format!("gateway-{}-coracle", digest(own).to_ascii_lowercase()),
+    };
+    ObjectKey::new(namespace(gateway), &name)
+}

@@ -1,0 +1,41 @@
+//! The Gateways of the class `coracle` and their routes, as listeners for the [`edge`](crate::edge).
+//!
+//! ```text
+//! caches ──► build ──► front: listeners, termination ──► placement ──► ports ──► serve
+//!              │         ▲ attachment                        │
+//!              └───────► rules: matches, filters, backends   └─► publish: Services, statuses
+//! ```
+//!
+//! All that `build` calls is pure. A reference into another namespace needs one of the `grants`, and a backend may
+//! have one of the `policies` for TLS.
+
+mod attachment;
+pub mod backends;
+pub mod build;
+#[cfg(test)]
+mod build_test;
+pub mod caches;
+mod conditions;
+mod cors;
+pub mod explain;
+mod features;
+pub mod filters;
+pub mod front;
+pub mod grants;
+pub mod hosts;
+mod listeners;
+pub mod matches;
+mod placement;
+mod policies;
+pub mod ports;
+pub mod publish;
+pub mod rules;
+pub mod serve;
+#[cfg(test)]
+mod serve_test;
+mod termination;
+pub mod views;
+
+pub const GROUP: &str = "gateway.networking.k8s.io";
+pub const CLASS: &str = "coracle";
+pub const CONTROLLER: &str = "coracle.io/gateway";

@@ -1,0 +1,172 @@
+//! The certificates and authorities that Gateways, listeners and policies name.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use client::light::Secret;
+use rustls::ServerConfig;
+use rustls::pki_types::UnixTime;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{ClientHello, ResolvesServerCert};
+
+use super::build::Context;
+use super::conditions::{Flaw, flaw};
+use super::grants::{Need, Referrer};
+use super::hosts::{self, covers};
+use super::views::{ClientValidation, Ref};
+use crate::edge::keys::{self, Key};
+use crate::edge::visit::Visit;
+
+/// The key of a ConfigMap or Secret.
+const AUTHORITIES: &str = "ca.crt";
+
+/// The check of clients' certificates.
+#[derive(Clone)]
+pub struct Clients {
+    verifier: Arc<dyn ClientCertVerifier>,
+    /// Of the authorities; never 0.
+    digest: u64,
+}
+
+impl Clients {
+    /// A connection outlives the listener that has greeted it, so each request asks. That costs a verification
+    /// only when the authorities have changed.
+    pub fn accept(&self, visit: &Visit) -> bool {
+        if visit.verified_by.load(Relaxed) == self.digest {
+            return true;
+        }
+        let chain = visit.client.certificates.as_ref().and_then(|chain| chain.0.split_first());
+        let is_valid = chain.is_some_and(|(leaf, rest)| {
+            self.verifier.verify_client_cert(leaf, rest, UnixTime::now()).is_ok()
+        });
+        visit.verified_by.store(if is_valid { self.digest } else { 0 }, Relaxed);
+        is_valid
+    }
+}
+
+/// The certificates of one listener, each with the keys of its hosts.
+#[derive(Debug)]
+struct Choice(Vec<(Key, Vec<String>)>);
+
+impl ResolvesServerCert for Choice {
+    /// The first that has the name and that the client can verify, or else the nearest to that.
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Key> {
+        let name = hello.server_name().unwrap_or_default();
+        let faults = |(key, names): &&(Key, Vec<String>)| {
+            let has_name = names.iter().any(|own| covers(hosts::key(own), name));
+            (key.key.choose_scheme(hello.signature_schemes()).is_none(), !has_name)
+        };
+        match &self.0[..] {
+            [(only, _)] => Some(only.clone()),
+            all => all.iter().min_by_key(faults).map(|(key, _)| key.clone()),
+        }
+    }
+}
+
+/// The part of a list of references that is usable, and the first flaw.
+pub struct Partial<T> {
+    pub usable: Option<T>,
+    pub flaw: Option<Flaw>,
+}
+
+fn sift<T>(field: &str, all: impl Iterator<Item = Result<T, Flaw>>) -> (Vec<T>, Option<Flaw>) {
+    let mut first = None;
+    let usable = all.enumerate().filter_map(|(at, outcome)| {
+        outcome.map_err(|flaw| _ = first.get_or_insert(flaw.at(format!("{field}[{at}]")))).ok()
+    });
+    (usable.collect(), first)
+}
+
+impl Context<'_, '_> {
+    /// A Secret with a certificate and its key. `reason` is for all flaws but a missing grant.
+    pub fn key_pair(
+        &mut self,
+        (from, reference): (Referrer<'_>, &Ref),
+        reason: &'static str,
+        needs: &mut Vec<Need>,
+    ) -> Result<(Key, Arc<Secret>), Flaw> {
+        if reference.kind_in("", "Secret") != Some("Secret") {
+            return Err(flaw(reason, "only a Secret can have the certificate"));
+        }
+        let key = reference.key(from.namespace);
+        self.objects.grants.check(from, ("Secret", &key), needs)?;
+        let secret = self.pass.objects.secrets.get(&key);
+        let read = self.pass.keys.read(secret.as_deref());
+        let read = read.map_err(|why| flaw(reason, format!("Secret {key} {why}")))?;
+        Ok((read, secret.unwrap_or_default()))
+    }
+
+    pub fn server(
+        &mut self,
+        (from, references): (Referrer<'_>, &[Ref]),
+        clients: Option<&Clients>,
+        needs: &mut Vec<Need>,
+    ) -> Partial<ServerConfig> {
+        const INVALID: &str = "InvalidCertificateRef";
+        let all = references.iter().map(|it| self.key_pair((from, it), INVALID, needs));
+        let (found, first) = sift("tls.certificateRefs", all);
+        if found.is_empty() {
+            let none = || flaw(INVALID, "tls.certificateRefs has to name a Secret");
+            return Partial { usable: None, flaw: Some(first.unwrap_or_else(none)) };
+        }
+        let has_choice = found.len() > 1;
+        let named =
+            |(key, _): (Key, _)| (key.clone(), if has_choice { keys::names(&key) } else { vec![] });
+        let choice = Arc::new(Choice(found.into_iter().map(named).collect()));
+        let config = self.pass.keys.server(choice, clients.map(|it| it.verifier.clone()));
+        Partial { usable: Some(config), flaw: first }
+    }
+
+    /// The PEM of all references. `wrong_kind` is the reason for one that is no ConfigMap or Secret.
+    pub fn authorities(
+        &self,
+        (from, references): (Referrer<'_>, &[Ref]),
+        wrong_kind: &'static str,
+        needs: &mut Vec<Need>,
+    ) -> Partial<String> {
+        let read = |reference: &Ref| {
+            let key = reference.key(from.namespace);
+            let (kind, text) = match reference.kind_in("", "") {
+                Some("ConfigMap") => {
+                    let found = self.objects.config_maps.get(&key);
+                    ("ConfigMap", found.and_then(|it| it.data.get(AUTHORITIES).cloned()))
+                }
+                Some("Secret") => {
+                    let found = self.pass.objects.secrets.get(&key);
+                    let bytes = found.and_then(|it| it.data.get(AUTHORITIES).cloned());
+                    ("Secret", bytes.and_then(|it| String::from_utf8(it.0).ok()))
+                }
+                _ => {
+                    return Err(flaw(
+                        wrong_kind,
+                        "use a ConfigMap, or a Secret of the type kubernetes.io/tls",
+                    ));
+                }
+            };
+            self.objects.grants.check(from, (kind, &key), needs)?;
+            let text = text.filter(|text| certs::roots(text).is_ok_and(|roots| !roots.is_empty()));
+            let why =
+                || format!("{kind} {key} is missing, or has no PEM certificate in {AUTHORITIES}");
+            text.ok_or_else(|| flaw("InvalidCACertificateRef", why()))
+        };
+        let (found, flaw) = sift("caCertificateRefs", references.iter().map(read));
+        Partial { usable: (!found.is_empty()).then(|| found.join("\n")), flaw }
+    }
+
+    pub fn clients(
+        &self,
+        from: Referrer<'_>,
+        validation: &ClientValidation,
+        needs: &mut Vec<Need>,
+    ) -> Partial<Clients> {
+        let references = (from, &*validation.ca_certificate_refs);
+        let Partial { usable, flaw } =
+            self.authorities(references, "InvalidCACertificateKind", needs);
+        let usable = usable.and_then(|pem| {
+            let verifier = certs::chain_verifier(certs::roots(&pem).ok()?).ok()?;
+            let digest = u64::from_be_bytes(*keys::checksum([pem.as_bytes()]).first_chunk()?);
+            Some(Clients { verifier, digest: digest | 1 })
+        });
+        Partial { usable, flaw }
+    }
+}

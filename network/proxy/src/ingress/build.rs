@@ -1,0 +1,101 @@
+//! The Ingresses' part of a pass.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use client::ObjectKey;
+use serde_json::{Value, json};
+
+use super::access::secret_name;
+use super::annotations::Annotations;
+use super::canary::{HEADER_PATTERN, is_canary};
+use super::certificates::{self, ByName, Certificates};
+use super::classes::{CLASS, CONTROLLER};
+use super::passwords::UserSecret;
+use super::pattern::source;
+use super::routes::{MAX_EVENTS, Routes, Warning};
+use super::settings::boolean;
+use super::views::{Ingress, Target, Tls};
+use crate::edge::budget::{Expressions, Texts};
+use crate::edge::build::Pass;
+use crate::edge::table::Ingresses;
+use crate::edge::writes::Write;
+use crate::notices::Fault;
+use crate::objects::{namespace, publication};
+
+pub const CLASSES: &str = "/apis/networking.k8s.io/v1/ingressclasses";
+
+pub fn class() -> Value {
+    json!({
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "IngressClass",
+        "metadata": {"name": CLASS},
+        "spec": {"controller": CONTROLLER},
+    })
+}
+
+/// The Secrets with users.
+pub fn named_secrets(ingresses: &[Arc<Ingress>]) -> BTreeSet<ObjectKey> {
+    let key = |ingress: &Arc<Ingress>| {
+        Some(ObjectKey::new(namespace(&**ingress), secret_name(Annotations(ingress))?))
+    };
+    ingresses.iter().filter_map(key).collect()
+}
+
+pub fn texts(ingress: &Ingress) -> Texts<'_> {
+    let (annotations, namespace) = (Annotations(ingress), namespace(ingress));
+    if is_canary(annotations) {
+        let all = Vec::from_iter(annotations.get(HEADER_PATTERN).map(str::to_owned));
+        return Texts { namespace, all };
+    }
+    let is_regex = annotations.get("use-regex").map(boolean) == Some(Ok(true))
+        || annotations.get("rewrite-target").is_some();
+    let paths = ingress.spec.rules.iter().filter(|_| is_regex).flat_map(|rule| &rule.http.paths);
+    Texts { namespace, all: paths.filter_map(|path| source(&path.path)).collect() }
+}
+
+pub fn build(pass: &mut Pass<'_>, expressions: &[Expressions]) -> (Ingresses, Vec<Fault<Ingress>>) {
+    let Pass { objects, finder, keys, .. } = pass;
+    let (mut routes, mut by_host, mut faults) = (Routes::default(), Certificates::new(), vec![]);
+    let users = objects.users.iter().map(|(key, it)| (key, Arc::new(UserSecret::new(it.clone()))));
+    let users = std::collections::HashMap::<_, _>::from_iter(users);
+    for (ingress, expressions) in objects.ingresses.iter().zip(expressions) {
+        let (namespace, mut unresolved) = (namespace(&**ingress), vec![]);
+        let resolve = |target: &Target| {
+            let backend = finder.find(namespace, target);
+            backend.map_err(|why| unresolved.push(("InvalidBackend", why))).unwrap_or_default()
+        };
+        let secret = |name: &str| users.get(&ObjectKey::new(namespace, name)).cloned();
+        let mut warnings = routes.insert(ingress, expressions, secret, resolve);
+        let load =
+            |tls: &Tls| keys.read(objects.secrets.find(namespace, &tls.secret_name).as_deref());
+        warnings.extend(certificates::insert(&mut by_host, ingress, load));
+        warnings.extend(unresolved);
+        let fault = |(reason, message)| Fault { object: ingress.clone(), reason, message };
+        faults.extend(first_of(warnings).into_iter().map(fault));
+    }
+    let certificates = Arc::new(ByName { certificates: by_host, default: keys.default.clone() });
+    let tls = Arc::new(keys.server(certificates.clone(), None));
+    (Ingresses { routes, certificates, tls }, faults)
+}
+
+/// Each server of a cluster adds its own address to a status, and removes those of `servers` that are gone.
+pub fn status(ingress: &Ingress, own: IpAddr, servers: &[IpAddr]) -> Option<Write> {
+    let published = ingress.status.published();
+    let mut all = published.clone();
+    all.extend((!published.contains(&own)).then_some(own));
+    all.retain(|ip| *ip == own || servers.contains(ip));
+    (all != published).then(|| Write::status(ingress, &(), publication(&all)))
+}
+
+/// The warnings that become events.
+fn first_of(mut warnings: Vec<Warning>) -> Vec<Warning> {
+    warnings.dedup();
+    if warnings.len() > MAX_EVENTS {
+        warnings.truncate(MAX_EVENTS);
+        let message = "the Ingress has further faults; mend the others to see them";
+        warnings.push(("TooManyFaults", message.to_owned()));
+    }
+    warnings
+}

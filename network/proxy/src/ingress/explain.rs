@@ -1,0 +1,35 @@
+//! The way of a request under the rule of an Ingress, in words.
+
+use std::sync::Arc;
+
+use super::rewrite::Step;
+use super::routes::Rule;
+use crate::edge::asked::Asked;
+use crate::edge::backend::Backend;
+use crate::edge::explain::Way;
+use crate::edge::refusal::BAD_REQUEST;
+
+pub fn way(rule: &Rule<Arc<Backend>>, asked: &Asked) -> Way {
+    let mut steps = vec![format!("Ingress {}", rule.ingress)];
+    if rule.needs_https && asked.scheme == "http" {
+        steps.push("308 to HTTPS".to_owned());
+        return Way { steps, works: true };
+    }
+    if rule.settings.access.as_ref().is_some_and(|access| access.is_restricted()) {
+        steps.push("only for the addresses or users that its annotations allow".to_owned());
+    }
+    match asked.step(rule) {
+        None => return Way::refused(steps, BAD_REQUEST),
+        Some(Step::Redirect(code, url)) => {
+            steps.push(format!("{} to {url}", code.as_u16()));
+            return Way { steps, works: true };
+        }
+        Some(Step::Forward(target)) => {
+            steps.extend(rule.is_rewritten.then(|| format!("rewritten to {target}")))
+        }
+    }
+    let (line, works) = rule.backend.describe();
+    steps.push(line);
+    steps.extend(rule.canary.get().map(|it| format!("or its canary: {}", it.backend.describe().0)));
+    Way { steps, works }
+}

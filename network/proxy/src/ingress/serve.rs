@@ -1,0 +1,93 @@
+//! One request under the rule of an Ingress.
+
+use std::sync::Arc;
+
+use axum::response::IntoResponse;
+use http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
+use http::{HeaderMap, StatusCode};
+use network::Protocol;
+
+use super::access::Admission;
+use super::rewrite::Step;
+use super::routes::{Miss, Routes, Rule};
+use crate::edge::asked::{Asked, redirect};
+use crate::edge::backend::Backend;
+use crate::edge::forward::{Call, Forwarder, Order};
+use crate::edge::refusal::{AMBIGUOUS, BAD_REQUEST, Refusal, TOO_LONG};
+use crate::edge::table::Found;
+use crate::edge::transport::Way;
+use crate::http_listener::Response;
+
+const CLOSED: Refusal = (
+    StatusCode::FORBIDDEN,
+    "the Ingress asks for a restriction that is not enforced; see its events\n",
+);
+const NOT_ALLOWED: Refusal = (StatusCode::FORBIDDEN, "the Ingress does not allow this address\n");
+const NO_PASSWORD: Refusal = (StatusCode::UNAUTHORIZED, "the Ingress asks for a password\n");
+
+pub fn find(routes: &Routes<Arc<Backend>>, asked: &Asked) -> Result<Option<Found>, Refusal> {
+    if asked.path.normal == "/"
+        && let Some(url) = routes.app_root(&asked.host.name).and_then(|root| asked.beside(root))
+    {
+        return Ok(Some(Found::Root(url)));
+    }
+    match routes.find(&asked.host.name, &asked.path) {
+        Ok(rule) => Ok(Some(Found::Ingress(rule))),
+        Err(Miss::NoRule) => Ok(None),
+        Err(Miss::Closed) => Err(CLOSED),
+        Err(Miss::Ambiguous) => Err(AMBIGUOUS),
+        Err(Miss::TooCostly) => Err(TOO_LONG),
+    }
+}
+
+pub async fn serve(
+    forwarder: &Forwarder,
+    rule: &Rule<Arc<Backend>>,
+    mut call: Call,
+) -> Result<Response, Refusal> {
+    let (asked, settings) = (&call.asked, &rule.settings);
+    // Before the password is asked for, which would travel in the clear.
+    if rule.needs_https && asked.scheme == "http" {
+        let url = asked.over_https(forwarder.bound_port(crate::edge::HTTPS));
+        return redirect(StatusCode::PERMANENT_REDIRECT, &url);
+    }
+    let access = settings.access.as_ref().ok_or(CLOSED)?;
+    match access.admit(network::egress::origin(call.from, Protocol::Tcp)) {
+        Admission::Granted => {}
+        Admission::Refused => return Err(NOT_ALLOWED),
+        Admission::WithPassword(login) => {
+            if !forwarder.passwords.accepts(&login.users, &call.head.headers).await {
+                let mut answer = NO_PASSWORD.into_response();
+                answer.headers_mut().insert(WWW_AUTHENTICATE, login.challenge.clone());
+                return Ok(answer);
+            }
+        }
+    }
+    if access.has_login() {
+        call.head.headers.remove(AUTHORIZATION);
+    }
+    let target = match asked.step(rule).ok_or(BAD_REQUEST)? {
+        Step::Redirect(code, url) => return redirect(code, &url),
+        Step::Forward(target) => target,
+    };
+    call.upload.set_limit(settings.max_body);
+    let backend = choose_backend(rule, &call.head.headers);
+    call.prepare();
+    for (name, value) in &settings.headers {
+        call.head.headers.insert(*name, value.clone());
+    }
+    call.set_target(target)?;
+    let way = Way::new(settings.scheme, backend);
+    forwarder.forward(call, Order::new(backend, &way, settings.timeouts)).await
+}
+
+/// As in ingress-nginx, a canary without endpoints leaves its requests to the main backend.
+fn choose_backend<'a>(rule: &'a Rule<Arc<Backend>>, headers: &HeaderMap) -> &'a Backend {
+    let Some(canary) = rule.canary.get() else { return &rule.backend };
+    let is_up = canary.backend.external.is_some() || !canary.backend.endpoints().is_empty();
+    if is_up && canary.split.takes(headers, rand::random()) {
+        &canary.backend
+    } else {
+        &rule.backend
+    }
+}
