@@ -3,8 +3,8 @@
 import re
 from collections.abc import Sequence
 
-# By profile: how many core and extended tests must pass.
-NEEDED = {"GATEWAY-HTTP": (37, 40), "GATEWAY-GRPC": (15, 0), "GATEWAY-TLS": (20, 0), "GATEWAY-TCP": (0, 0)}
+# By profile: how many core and extended tests must pass. The core tests are all that the suite has.
+NEEDED = {"GATEWAY-HTTP": (36, 56), "GATEWAY-GRPC": (14, 10), "GATEWAY-TLS": (19, 15), "GATEWAY-TCP": (18, 10)}
 
 
 def of_tests(output: str, wanted: Sequence[str]) -> list[str]:

@@ -60,12 +60,16 @@ pub fn rewrite(headers: &mut HeaderMap, scheme: &'static str, host: &Host, clien
     headers.insert(const { HeaderName::from_static("x-real-ip") }, client);
 }
 
-/// CGI and its heirs do not tell `X_Real_IP` from `X-Real-IP`.
 fn is_of_proxies(name: &HeaderName) -> bool {
+    OF_PROXIES.iter().any(|start| begins_like(name, start))
+}
+
+/// CGI and its heirs do not tell `X_Real_IP` from `X-Real-IP`.
+pub fn begins_like(name: &HeaderName, start: &str) -> bool {
     let name = name.as_str().as_bytes();
     let is_like =
         |(own, other): (u8, &u8)| own == *other || own == b'-' && !other.is_ascii_alphanumeric();
-    OF_PROXIES.iter().any(|start| start.len() <= name.len() && start.bytes().zip(name).all(is_like))
+    start.len() <= name.len() && start.bytes().zip(name).all(is_like)
 }
 
 /// True for the headers that frame a message or belong to its connection.

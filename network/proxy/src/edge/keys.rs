@@ -20,7 +20,7 @@ use super::memo::Memo;
 const DEFAULT_NAME: &str = "ingress.coracle.invalid";
 
 pub type Key = Arc<CertifiedKey>;
-type Checksum = [u8; 32];
+pub type Checksum = [u8; 32];
 
 /// Errors quote nothing of a Secret, and continue a sentence about it.
 pub struct Keys {

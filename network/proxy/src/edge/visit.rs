@@ -1,14 +1,15 @@
 //! One client's connection.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures::future::BoxFuture;
+use http::HeaderValue;
 use http_server::Client;
 use tokio::sync::OnceCell;
 
 use super::config::{HTTP, HTTPS};
+use super::keys::Checksum;
 
 /// Finds the pod behind a client, where another process relays the pods' connections. `None` refuses the client.
 pub type Origins = Arc<dyn Fn(SocketAddr) -> BoxFuture<'static, Option<SocketAddr>> + Send + Sync>;
@@ -31,18 +32,29 @@ impl Door {
 pub struct Visit {
     pub door: Door,
     pub client: Client,
-    /// The digest of the authorities by which the client's certificate was last found valid.
-    pub verified_by: AtomicU64,
+    /// The latest verdict on the client's certificate, with the authorities that it is of.
+    verdict: Mutex<Option<(Checksum, Option<HeaderValue>)>>,
     origin: OnceCell<Option<SocketAddr>>,
 }
 
 impl Visit {
     pub fn new(door: Door, client: Client) -> Self {
-        Self { door, client, verified_by: AtomicU64::default(), origin: OnceCell::new() }
+        Self { door, client, verdict: Mutex::default(), origin: OnceCell::new() }
     }
 
     pub fn scheme(&self) -> &'static str {
         if self.client.server_name.is_some() { "https" } else { "http" }
+    }
+
+    /// Calls `judge` unless these authorities have judged last.
+    pub fn verdict(
+        &self,
+        authorities: Checksum,
+        judge: impl FnOnce() -> Option<HeaderValue>,
+    ) -> Option<HeaderValue> {
+        let mut latest = self.verdict.lock().unwrap_or_else(PoisonError::into_inner);
+        latest.take_if(|(known, _)| *known != authorities);
+        latest.get_or_insert_with(|| (authorities, judge())).1.clone()
     }
 
     /// The address that policies and backends see.

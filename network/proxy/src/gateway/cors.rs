@@ -74,8 +74,10 @@ impl Cors {
             answer.insert(ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true"));
         }
         // With credentials, browsers take the star for the name of a header.
-        let exposed = self.exposed.clone().filter(|all| all != "*" || !self.allows_credentials);
-        answer.extend(exposed.map(|all| (ACCESS_CONTROL_EXPOSE_HEADERS, all)));
+        if let Some(all) = self.exposed.clone().filter(|all| all != "*" || !self.allows_credentials)
+        {
+            answer.insert(ACCESS_CONTROL_EXPOSE_HEADERS, all);
+        }
         true
     }
 

@@ -53,13 +53,17 @@ fn way(
             through(listener.stream(&asked.host.name)?, steps, |_| None)
         }
         Mode::Http | Mode::Https(..) => {
-            if let Mode::Https(_, Some(_)) = listener.mode {
+            if matches!(&listener.mode, Mode::Https(_, Some(clients)) if clients.is_required) {
                 steps.push("only for clients with a certificate of its authorities".to_owned());
             }
             match listener.find(asked, head).transpose()? {
                 Err(refusal) => Way::refused(steps, refusal),
                 Ok(matched) => {
-                    let hit = Hit { listener: listener.clone(), matched: matched.clone() };
+                    let hit = Hit {
+                        listener: listener.clone(),
+                        matched: matched.clone(),
+                        client_certificate: None,
+                    };
                     through(&matched.rule, steps, |filter| match filter {
                         Filter::Redirect(to) => Some(format!(
                             "{} to {}",

@@ -11,7 +11,7 @@ use super::build::Context;
 use super::caches::Kind;
 use super::conditions::{Condition, Flaw, flaw, settle};
 use super::grants::{Need, Referrer};
-use super::listeners::{Draft, INSECURE_FALLBACK};
+use super::listeners::Draft;
 use super::placement::Placement;
 use super::ports::Family;
 use super::views::{Class, Gateway, GatewayStatus, List, ListenerStatus};
@@ -89,22 +89,21 @@ impl<'a> Assembly<'a> {
         let new = |spec| Draft::new(context, self.gateway, from, spec);
         let mut listeners = Vec::from_iter(object.spec.listeners.iter().map(new));
         let place = |it: &Draft<'a>| Some((it.served.port, it.family?, it.host()));
-        let places = Vec::from_iter(listeners.iter().map(place));
-        for (at, listener) in listeners.iter_mut().enumerate() {
-            let Some((port, family, host)) = places[at] else { continue };
-            let others = places.iter().enumerate().filter(|(other, _)| *other != at);
-            let others = others.filter_map(|(_, place)| place.filter(|it| it.0 == port));
-            let mut families =
-                others.clone().map(|it| it.1).chain(self.families.get(&port).copied());
-            if families.any(|other| other != family) {
-                let message =
-                    format!("another listener has port {port} with another protocol; change one");
-                listener.conflict = Some(flaw("ProtocolConflict", message));
-            } else if self.hosts.contains(&(port, host)) || others.clone().any(|it| it.2 == host) {
-                let message =
-                    format!("another listener has port {port} with the same hostname; change one");
-                listener.conflict = Some(flaw("HostnameConflict", message));
-            }
+        for listener in &mut listeners {
+            let Some((port, family, host)) = place(listener) else { continue };
+            let has_other_protocol = self.families.get(&port).is_some_and(|other| *other != family);
+            listener.conflict =
+                conflict(port, [has_other_protocol, self.hosts.contains(&(port, host))]);
+        }
+        // One that has lost already takes no other with it.
+        let places = Vec::from_iter(listeners.iter().filter(|it| it.has_place()).filter_map(place));
+        for listener in listeners.iter_mut().filter(|it| it.has_place()) {
+            let Some(own @ (port, family, _)) = place(listener) else { continue };
+            let has_other_protocol = places.iter().any(|it| it.0 == port && it.1 != family);
+            listener.conflict = conflict(
+                port,
+                [has_other_protocol, places.iter().filter(|it| **it == own).count() > 1],
+            );
         }
         for (port, family, host) in listeners.iter().filter(|it| it.has_place()).filter_map(place) {
             self.families.insert(port, family);
@@ -129,8 +128,7 @@ impl<'a> Assembly<'a> {
         };
         let clients = &self.gateway.spec.tls.frontend;
         let validations = clients.per_port.iter().map(|it| &it.tls).chain([&clients.default]);
-        let is_lenient =
-            validations.flat_map(|it| &it.validation).any(|it| &*it.mode == INSECURE_FALLBACK);
+        let is_lenient = validations.flat_map(|it| &it.validation).any(|it| it.is_lenient());
         let lenience =
             is_lenient.then(|| flaw("ConfigurationChanged", "clients need no valid certificate"));
         let mut conditions =
@@ -174,6 +172,15 @@ impl Owner<'_> {
         let listeners = self.listener_statuses(obstacle);
         GatewayStatus { listeners, ..set_status(self.object, self.set_flaw(obstacle).as_ref()) }
     }
+}
+
+fn conflict(port: u16, [of_protocols, of_hosts]: [bool; 2]) -> Option<Flaw> {
+    let (reason, what) = match (of_protocols, of_hosts) {
+        (true, _) => ("ProtocolConflict", "another protocol"),
+        (false, true) => ("HostnameConflict", "the same hostname"),
+        (false, false) => return None,
+    };
+    Some(flaw(reason, format!("another listener has port {port} with {what}; change one")))
 }
 
 /// The status of a ListenerSet, without its listeners.

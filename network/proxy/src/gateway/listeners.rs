@@ -15,8 +15,6 @@ use super::termination::Partial;
 use super::views::{self, ClientValidation, Gateway, GroupKind, ListenerStatus};
 use crate::objects::{namespace, port_number};
 
-pub const INSECURE_FALLBACK: &str = "AllowInsecureFallback";
-
 pub struct Draft<'a> {
     pub spec: &'a views::Listener,
     /// `None` for a protocol that is not served.
@@ -103,7 +101,7 @@ impl<'a> Draft<'a> {
                 let message = "spec.tls.frontend has no usable authority for this port";
                 self.refusal = Some(flaw("NoValidCACertificate", message));
             }
-            clients = usable.filter(|_| &*validation.mode != INSECURE_FALLBACK);
+            clients = usable;
         }
         let certificates = (owner, &*self.spec.tls.certificate_refs);
         let Partial { usable, flaw: first } = context.server(certificates, clients.as_ref(), needs);

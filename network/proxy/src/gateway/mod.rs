@@ -15,6 +15,7 @@ pub mod build;
 #[cfg(test)]
 mod build_test;
 pub mod caches;
+mod clients;
 mod conditions;
 mod cors;
 pub mod explain;

@@ -4,15 +4,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use client::ObjectKey;
-use http::StatusCode;
 use http::request::Parts;
+use http::{HeaderValue, StatusCode};
 use rustls::ServerConfig;
 
+use super::clients::Clients;
 use super::grants::Need;
 use super::hosts::{ByHost, entries};
 use super::matches::{Match, Question, Site};
 use super::rules::Rule;
-use super::termination::Clients;
 use crate::edge::asked::Asked;
 use crate::edge::expression::Steps;
 use crate::edge::refusal::{AMBIGUOUS, Refusal, TOO_LONG};
@@ -63,6 +63,8 @@ pub enum Mode {
 pub struct Hit {
     pub listener: Arc<Listener>,
     pub matched: Arc<Match>,
+    /// As the backend gets it.
+    pub client_certificate: Option<HeaderValue>,
 }
 
 impl Port {
@@ -81,18 +83,26 @@ impl Port {
             let greeted = self.listener(name.trim_end_matches('.'));
             greeted.is_some_and(|greeted| Arc::ptr_eq(greeted, listener))
         };
+        let mut client_certificate = None;
         match (&listener.mode, server_name) {
             (Mode::Http, None) => {}
             (Mode::Broken, _) => return Err(BROKEN),
             (Mode::Https(_, clients), Some(name)) if is_its_own(name) => {
-                if clients.as_ref().is_some_and(|clients| !clients.accept(visit)) {
+                client_certificate =
+                    clients.as_ref().and_then(|clients| clients.certificate(visit));
+                if client_certificate.is_none() && clients.as_ref().is_some_and(|it| it.is_required)
+                {
                     return Err(NO_CERTIFICATE);
                 }
             }
             _ => return Err(MISDIRECTED),
         }
         let matched = listener.find(asked, head)?;
-        Ok(matched.map(|it| Hit { listener: listener.clone(), matched: it.clone() }))
+        Ok(matched.map(|it| Hit {
+            listener: listener.clone(),
+            matched: it.clone(),
+            client_certificate,
+        }))
     }
 }
 

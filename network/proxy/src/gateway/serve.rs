@@ -19,6 +19,7 @@ use super::ports::Hit;
 use super::rules::Target;
 use crate::edge::asked::{Asked, redirect};
 use crate::edge::forward::{Call, Forwarder, Order};
+use crate::edge::headers::begins_like;
 use crate::edge::refusal::Refusal;
 use crate::edge::transport::Timeouts;
 use crate::edge::visit::Door;
@@ -31,6 +32,8 @@ const CLOSED: Refusal = (
 );
 const NO_BACKEND: Refusal =
     (StatusCode::INTERNAL_SERVER_ERROR, "the rule has no usable backend; see the route's status\n");
+/// RFC 9440.
+const CLIENT_CERT: &str = "client-cert";
 const MIRROR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Running requests to all mirrors. Further ones are not sent.
@@ -82,6 +85,12 @@ async fn pass_on<'a>(
     mut call: Call,
 ) -> Result<Response, Refusal> {
     call.prepare();
+    let claims =
+        Vec::from_iter(call.head.headers.keys().filter(|it| begins_like(it, CLIENT_CERT)).cloned());
+    claims.iter().for_each(|name| _ = call.head.headers.remove(name));
+    if let Some(certificate) = &hit.client_certificate {
+        call.head.headers.insert(CLIENT_CERT, certificate.clone());
+    }
     let (mut path, mut mirrors) = (None, Vec::new());
     for filter in filters {
         match filter {
@@ -92,7 +101,9 @@ async fn pass_on<'a>(
                 return redirect(to.code, &location(to, hit, &call.asked, on_node));
             }
             Filter::Rewrite { host, path: new } => {
-                call.head.headers.extend(host.clone().map(|host| (HOST, host)));
+                if let Some(host) = host {
+                    call.head.headers.insert(HOST, host.clone());
+                }
                 let new = new
                     .as_ref()
                     .map(|it| it.apply(&call.asked.path.normal, hit.matched.prefix_segments()));

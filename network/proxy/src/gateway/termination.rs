@@ -1,48 +1,21 @@
 //! The certificates and authorities that Gateways, listeners and policies name.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 use client::light::Secret;
 use rustls::ServerConfig;
-use rustls::pki_types::UnixTime;
-use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{ClientHello, ResolvesServerCert};
 
 use super::build::Context;
+use super::clients::Clients;
 use super::conditions::{Flaw, flaw};
 use super::grants::{Need, Referrer};
 use super::hosts::{self, covers};
 use super::views::{ClientValidation, Ref};
 use crate::edge::keys::{self, Key};
-use crate::edge::visit::Visit;
 
 /// The key of a ConfigMap or Secret.
 const AUTHORITIES: &str = "ca.crt";
-
-/// The check of clients' certificates.
-#[derive(Clone)]
-pub struct Clients {
-    verifier: Arc<dyn ClientCertVerifier>,
-    /// Of the authorities; never 0.
-    digest: u64,
-}
-
-impl Clients {
-    /// A connection outlives the listener that has greeted it, so each request asks. That costs a verification
-    /// only when the authorities have changed.
-    pub fn accept(&self, visit: &Visit) -> bool {
-        if visit.verified_by.load(Relaxed) == self.digest {
-            return true;
-        }
-        let chain = visit.client.certificates.as_ref().and_then(|chain| chain.0.split_first());
-        let is_valid = chain.is_some_and(|(leaf, rest)| {
-            self.verifier.verify_client_cert(leaf, rest, UnixTime::now()).is_ok()
-        });
-        visit.verified_by.store(if is_valid { self.digest } else { 0 }, Relaxed);
-        is_valid
-    }
-}
 
 /// The certificates of one listener, each with the keys of its hosts.
 #[derive(Debug)]
@@ -113,7 +86,7 @@ impl Context<'_, '_> {
         let named =
             |(key, _): (Key, _)| (key.clone(), if has_choice { keys::names(&key) } else { vec![] });
         let choice = Arc::new(Choice(found.into_iter().map(named).collect()));
-        let config = self.pass.keys.server(choice, clients.map(|it| it.verifier.clone()));
+        let config = self.pass.keys.server(choice, clients.map(|it| Arc::new(it.clone()) as _));
         Partial { usable: Some(config), flaw: first }
     }
 
@@ -162,11 +135,7 @@ impl Context<'_, '_> {
         let references = (from, &*validation.ca_certificate_refs);
         let Partial { usable, flaw } =
             self.authorities(references, "InvalidCACertificateKind", needs);
-        let usable = usable.and_then(|pem| {
-            let verifier = certs::chain_verifier(certs::roots(&pem).ok()?).ok()?;
-            let digest = u64::from_be_bytes(*keys::checksum([pem.as_bytes()]).first_chunk()?);
-            Some(Clients { verifier, digest: digest | 1 })
-        });
+        let usable = usable.and_then(|pem| Clients::new(&pem, !validation.is_lenient()));
         Partial { usable, flaw }
     }
 }

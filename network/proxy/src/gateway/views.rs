@@ -338,6 +338,12 @@ read! {
     }
 }
 
+impl ClientValidation {
+    pub fn is_lenient(&self) -> bool {
+        &*self.mode == "AllowInsecureFallback"
+    }
+}
+
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
 pub enum Method {
