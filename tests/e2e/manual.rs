@@ -142,7 +142,8 @@ fn follow(page: &str, results: &[(&str, &str)]) {
     install(&path("home/bin"));
     write_example_image(&path("home/app.tar"));
     fs::write(path("home/bin/docker"), DOCKER).expect("written");
-    fs::write(path("home/definitions.yaml"), include_str!("gateway/definitions.yaml")).expect("written");
+    fs::write(path("home/definitions.yaml"), include_str!("gateway/definitions.yaml"))
+        .expect("written");
     for name in ["", "home/definitions.yaml", "home/app.tar", "home/bin/docker"] {
         fs::set_permissions(path(name), fs::Permissions::from_mode(0o755)).expect("our own");
     }
@@ -173,7 +174,12 @@ fn the_readme_leads_from_a_clone_to_an_application() {
 #[test]
 fn the_quick_start_runs_an_application_on_three_nodes() {
     let nodes = [("kubectl get nodes", "coracle-worker2"), ("kubectl get pods", "coracle-worker")];
-    let results = [&FIRST_APPLICATION[..], &nodes[..], &[("coracle explain", "Service default/app, 3 endpoints")]].concat();
+    let results = [
+        &FIRST_APPLICATION[..],
+        &nodes[..],
+        &[("coracle explain", "Service default/app, 3 endpoints")],
+    ]
+    .concat();
     follow(include_str!("../../docs/start/quick-start.md"), &results);
 }
 

@@ -18,7 +18,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::{Nodes, Refusal};
 use crate::checkpoint::blocking;
 use crate::volume::bin::Bin;
-use crate::volume::transfer::{self, Content, Directory};
+use crate::volume::transfer::{self, Archive, Content, Directory, Owner, VOLUME};
 
 const PIECE_BYTES: usize = 256 << 10;
 /// A client that is silent for so long has gone, and would keep others from their turn.
@@ -77,7 +77,13 @@ pub(super) async fn save_from_bin(
     let volume = name.clone();
     let found = blocking(move || Ok(bin.latest(&volume)?.map(|kept| bin.path(&kept))));
     let path = found.await.map_err(failure)?.ok_or_else(|| refusal("the bin does not have it"))?;
-    stream(name, move |output| transfer::save(&path, output))
+    stream(name, move |output| {
+        let mut archive = Archive::new(output);
+        let added = archive.add(&path, VOLUME.as_ref(), Owner::Pods);
+        // A removal begins with a rename, and the files that it takes are missed in silence.
+        let left = || io::Error::other("the volume has left the bin meanwhile");
+        transfer::end(archive, added.and_then(|()| path.is_dir().then_some(()).ok_or_else(left)))
+    })
 }
 
 fn stream(

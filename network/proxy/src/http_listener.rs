@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use http_server::budget::Room;
 use http_server::{Client, Limits, Listener, Security};
 use tokio_util::sync::CancellationToken;
 
@@ -21,11 +22,20 @@ pub async fn serve(
     handler: Handler,
     stop: CancellationToken,
 ) {
-    serve_each(listener.into(), security, limits, Box::new(move |_| handler.clone()), stop).await;
+    serve_each(
+        limits.room(),
+        listener.into(),
+        security,
+        limits,
+        Box::new(move |_| handler.clone()),
+        stop,
+    )
+    .await;
 }
 
 /// Makes a handler for each connection.
 pub async fn serve_each(
+    room: Room,
     listener: Listener,
     security: Security,
     limits: Limits,
@@ -39,5 +49,5 @@ pub async fn serve_each(
             async move { Ok::<_, Infallible>(answer.await) }
         })
     };
-    http_server::serve(listener, security, limits, service, stop).await;
+    http_server::serve_within(room, listener, security, limits, service, stop).await;
 }

@@ -77,7 +77,15 @@ impl IngressPorts {
                     && ports.iter().any(|one| one.wanted(all).port() == held.port())
             })
         };
-        if ports.iter().any(is_in_the_way) {
+        // A socket that was for another purpose, such as a former --gateway-port.
+        let is_left_over = |(name, socket): (&String, &Arc<OwnedFd>)| {
+            let is_wanted =
+                |held: SocketAddr| ports.iter().any(|one| one.wanted(all).port() == held.port());
+            name.starts_with("port ")
+                && ports.iter().all(|one| NodePort::socket_name(one.usual) != *name)
+                && local_address(socket).is_some_and(is_wanted)
+        };
+        if ports.iter().any(is_in_the_way) || legacy.sockets.iter().any(is_left_over) {
             data_plane::end(runtime_dir).await;
             *legacy = Legacy::default();
         }
@@ -120,8 +128,7 @@ impl Port {
 
     fn inherited(&self, legacy: &Legacy) -> Option<Socket> {
         let socket = legacy.sockets.get(&NodePort::socket_name(self.usual))?;
-        let address = std::net::TcpListener::from(socket.try_clone().ok()?).local_addr().ok()?;
-        Some((socket.clone(), address))
+        Some((socket.clone(), local_address(socket)?))
     }
 
     async fn bind(
@@ -156,6 +163,10 @@ impl Port {
         notes.push(format!("port {port} {cause}: {users} have port {} ({flag})", socket.1.port()));
         Ok(socket)
     }
+}
+
+fn local_address(socket: &OwnedFd) -> Option<SocketAddr> {
+    std::net::TcpListener::from(socket.try_clone().ok()?).local_addr().ok()
 }
 
 /// A hint at the stopped nodes that may have the port.

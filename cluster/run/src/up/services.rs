@@ -171,6 +171,13 @@ impl Services {
         } else if pool.is_none() {
             tasks.job("load-balancer", controller.clone(), load_balancer::release_nodes);
         }
+        if self.is_server && !self.options.gateway {
+            tasks.job(
+                "ingress-endpoints",
+                (controller.clone(), cluster.name.clone()),
+                |(client, node), _| proxy::edge::withdraw_from_gateways(client, node),
+            );
+        }
         let mut announces = false;
         if let Some(pool) = pool {
             if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {

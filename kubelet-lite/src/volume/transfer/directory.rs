@@ -37,12 +37,24 @@ impl Directory {
     }
 
     pub fn content(&self) -> io::Result<Content> {
-        content(&self.path)
+        match optional(self.path.symlink_metadata())? {
+            None => Ok(Content::Missing),
+            Some(found) if !found.is_dir() => Err(io::ErrorKind::NotADirectory.into()),
+            Some(_) if fs::read_dir(&self.path)?.next().is_none() => Ok(Content::Empty),
+            Some(_) => Ok(Content::Files),
+        }
     }
 
     /// Writes the volume's stream.
     pub fn save(&self, output: &mut dyn Write) -> io::Result<()> {
-        save(&self.path, output)
+        let mut archive = Archive::new(output);
+        let outcome = self.content().and_then(|content| match content {
+            Content::Missing => Err(io::Error::other("the volume has no directory")),
+            Content::Empty | Content::Files => {
+                archive.add(&self.path, Path::new(VOLUME), Owner::Pods)
+            }
+        });
+        stream::end(archive, outcome)
     }
 
     /// Makes the directory from a stream, whole or not at all. Fails with `DirectoryNotEmpty` if it has files.
@@ -67,25 +79,6 @@ impl Directory {
         }
         fs::rename(unpacked, &self.path)
     }
-}
-
-fn content(path: &Path) -> io::Result<Content> {
-    match optional(path.symlink_metadata())? {
-        None => Ok(Content::Missing),
-        Some(found) if !found.is_dir() => Err(io::ErrorKind::NotADirectory.into()),
-        Some(_) if fs::read_dir(path)?.next().is_none() => Ok(Content::Empty),
-        Some(_) => Ok(Content::Files),
-    }
-}
-
-/// Writes the stream of the volume at `path`.
-pub fn save(path: &Path, output: &mut dyn Write) -> io::Result<()> {
-    let mut archive = Archive::new(output);
-    let outcome = content(path).and_then(|content| match content {
-        Content::Missing => Err(io::Error::other("the volume has no directory")),
-        Content::Empty | Content::Files => archive.add(path, Path::new(VOLUME), Owner::Pods),
-    });
-    stream::end(archive, outcome)
 }
 
 /// Makes the directory [`VOLUME`] in `root` from a stream.

@@ -32,5 +32,5 @@ pub use listener::{Listener, Socket};
 pub use log_limit::LogLimit;
 pub use reception::{Choice, Named, Reception, Receptionist, Relay};
 pub use security::{Checked, Client, PeerCertificates, PeerCheck, Security};
-pub use server::serve;
+pub use server::{serve, serve_within};
 pub use upgrade::Upgrade;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::budget::Purpose;
+use crate::budget::{Purpose, Room};
 
 /// Timeout of the first bytes and of request heads when more than half of the possible connections
 /// are in use, so that silent clients do not keep out others.
@@ -72,6 +72,10 @@ pub enum Execution {
 }
 
 impl Limits {
+    pub fn room(&self) -> Room {
+        Room::new(self.purpose, self.descriptors, self.connections)
+    }
+
     /// Requests that a client may cancel before the server has looked at them. When a server stalls, all
     /// running ones time out together; with h2's default of 20 that would end the connection's watches too.
     pub(crate) fn early_resets(&self) -> usize {

@@ -64,6 +64,23 @@ pub async fn serve<S, B>(
     S::Future: Send + 'static,
     B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
 {
+    serve_within(limits.room(), listener, security, limits, service, stop).await;
+}
+
+/// As [`serve`], for listeners whose connections count together in one `room`.
+pub async fn serve_within<S, B>(
+    room: Room,
+    listener: impl Into<Listener>,
+    security: impl Into<Security>,
+    limits: Limits,
+    service: impl Fn(&Client) -> S + Send + Sync + 'static,
+    stop: CancellationToken,
+) where
+    S: Service<Request<Incoming>, Response = Response<B>, Error = Infallible>,
+    S: Clone + Send + 'static,
+    S::Future: Send + 'static,
+    B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static,
+{
     let listener = listener.into();
     let server = Arc::new(Server {
         name: listener.to_string(),
@@ -74,7 +91,7 @@ pub async fn serve<S, B>(
         stop: stop.clone(),
         retired: listener.retirement(),
     });
-    let room = Room::new(limits.purpose, limits.descriptors, limits.connections);
+
     let possible = room.possible();
     let mut connections = JoinSet::new();
     loop {

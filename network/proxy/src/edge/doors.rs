@@ -10,6 +10,7 @@ use http_server::budget::{Purpose, Room};
 use http_server::{Client, Limits, Listener, Named, Reception, Receptionist, Security};
 use network::Protocol;
 use network::handover::Handover;
+use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
@@ -23,10 +24,13 @@ use crate::gateway::ports::{Family, Mode};
 use crate::http_listener::{Handler, serve_each};
 use crate::model::Frontend;
 
-/// The clients of two doors leave a third of the descriptors for connections to endpoints.
+const KEEPALIVE_SECONDS: u32 = 300;
+const OF_GATEWAY: &str = "of gateway";
+
+/// The clients of all doors leave a third of the descriptors for connections to endpoints.
 pub fn limits() -> Limits {
     let purpose = Purpose::Services;
-    Limits { connections: Room::most_descriptors(purpose) / 3, purpose, ..Limits::DEFAULT }
+    Limits { connections: Room::most_descriptors(purpose) / 3 * 2, purpose, ..Limits::DEFAULT }
 }
 
 pub struct Doors {
@@ -62,6 +66,11 @@ impl Doors {
         self.open.len() == wanted.len()
     }
 
+    /// True if a predecessor has passed on sockets of Gateways.
+    pub fn has_inherited_gateways(&self) -> bool {
+        self.open.is_empty() && self.handover.sockets().keys().any(|name| name.contains(OF_GATEWAY))
+    }
+
     fn start(&self, door: &Door, bridge: SocketAddr) -> io::Result<Open> {
         let socket = match (self.handover.find(&name(door)), door) {
             (Some(socket), _) => socket,
@@ -72,6 +81,9 @@ impl Doors {
             }
         };
         self.handover.offer(&name(door), &socket);
+        // Connections inherit it. Nothing else finds a relayed client that has vanished.
+        setsockopt(&*socket, sockopt::KeepAlive, &true)?;
+        setsockopt(&*socket, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
         let listener = TcpListener::from_std(socket.try_clone()?.into())?;
         let (port, retired) = (listener.local_addr()?.port(), self.handover.retired.child_token());
         let listener = Listener::Shared(listener, retired.clone());
@@ -89,7 +101,7 @@ impl Doors {
 fn name(door: &Door) -> String {
     match door {
         Door::Node(usual) => NodePort::socket_name(*usual),
-        Door::Own(uid, port) => format!("port {port} of gateway {uid}"),
+        Door::Own(uid, port) => format!("port {port} {OF_GATEWAY} {uid}"),
     }
 }
 
@@ -99,14 +111,14 @@ pub async fn serve(
     listener: Listener,
     stop: CancellationToken,
 ) {
-    let with = (forwarder.clone(), door.clone());
+    let (with, room) = ((forwarder.clone(), door.clone()), forwarder.clients.clone());
     let security = Security::Chosen(Receptionist(Arc::new(move || receive(&with.0, &with.1))));
     let handler = move |client: &Client| -> Handler {
         let (forwarder, visit) =
             (forwarder.clone(), Arc::new(Visit::new(door.clone(), client.clone())));
         Arc::new(move |request, _| Box::pin(forwarder.clone().answer(request, visit.clone())))
     };
-    serve_each(listener, security, limits(), Box::new(handler), stop).await;
+    serve_each(room, listener, security, limits(), Box::new(handler), stop).await;
 }
 
 fn receive(forwarder: &Arc<Forwarder>, door: &Door) -> Reception {

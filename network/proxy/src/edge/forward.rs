@@ -53,6 +53,8 @@ pub struct Forwarder {
     pub passwords: Checker,
     /// Connections to endpoints: one for each running request, of which a client of HTTP/2 has many.
     pub room: Room,
+    /// The connections of all doors.
+    pub clients: Room,
 }
 
 /// A request on its way.
@@ -104,7 +106,17 @@ impl Forwarder {
         let (transport, passwords) = (Transport::default(), Checker::default());
         let (grants, room) =
             (watch::channel(Grants::default()).1, Room::new(Purpose::Services, 1, usize::MAX));
-        Self { table, grants, gate, origins: None, ports, transport, passwords, room }
+        Self {
+            table,
+            grants,
+            gate,
+            origins: None,
+            ports,
+            transport,
+            passwords,
+            room,
+            clients: super::doors::limits().room(),
+        }
     }
 
     /// The node's port that stands for this one.

@@ -39,8 +39,8 @@ pub struct Objects {
     /// Those of the type kubernetes.io/tls.
     pub secrets: Cache<Secret>,
     pub sources: Arc<Sources>,
-    /// `None` if Gateways are not served, or not all kinds could be read.
-    pub gateways: Option<gateway::caches::Objects>,
+    /// `None` if Gateways are not served, or have never been read.
+    pub gateways: Option<Arc<gateway::caches::Objects>>,
 }
 
 impl Inputs {
@@ -96,6 +96,11 @@ impl Inputs {
             sources: self.sources.clone(),
             gateways,
         }
+    }
+
+    /// True if the latest [`Self::read`] has returned earlier Gateways.
+    pub fn is_behind(&self) -> bool {
+        self.gateways.as_ref().is_some_and(|caches| caches.is_behind)
     }
 
     /// The Ingresses that nobody serves, with the reasons.

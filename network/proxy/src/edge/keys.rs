@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use certs::{AlternativeNames, Authority, Leaf, Pair, ServerTrust, Usage};
 use client::light::Secret;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -29,12 +30,33 @@ pub struct Keys {
     server: ServerConfig,
     parsed: Memo<Checksum, Result<Key, &'static str>>,
     clients: Memo<Checksum, Result<BackendTls, String>>,
+    /// By the UID and the version of their object.
+    authorities: Memo<[Option<String>; 2], Option<Authorities>>,
+    verifiers: Memo<Checksum, Option<Arc<dyn ClientCertVerifier>>>,
+}
+
+/// Texts of PEM, each of which has a certificate.
+#[derive(Clone)]
+pub struct Authorities {
+    texts: Vec<Arc<str>>,
+    pub checksum: Checksum,
+}
+
+impl Authorities {
+    pub fn join(all: &[Self]) -> Self {
+        let texts = all.iter().flat_map(|it| it.texts.clone()).collect();
+        Self { texts, checksum: checksum(all.iter().map(|it| &it.checksum[..])) }
+    }
+
+    fn pem(&self) -> String {
+        self.texts.join("\n")
+    }
 }
 
 /// The demands on a backend's certificate.
 pub struct Trust {
     /// `None` for those of the system.
-    pub authorities: Option<String>,
+    pub authorities: Option<Authorities>,
     /// Sent in the handshake. The certificate needs it unless there are `names`.
     pub host: Arc<str>,
     pub names: AlternativeNames,
@@ -66,7 +88,14 @@ impl Default for Keys {
         let default = default_certificate()
             .inspect_err(|error| tracing::error!(%error, "cannot create the default certificate"));
         let server = server(WebPkiClientVerifier::no_client_auth());
-        Self { default: default.ok(), server, parsed: Memo::default(), clients: Memo::default() }
+        Self {
+            default: default.ok(),
+            server,
+            parsed: Memo::default(),
+            clients: Memo::default(),
+            authorities: Memo::default(),
+            verifiers: Memo::default(),
+        }
     }
 }
 
@@ -74,12 +103,28 @@ impl Keys {
     pub fn end_pass(&mut self) {
         self.parsed.end_pass();
         self.clients.end_pass();
+        self.authorities.end_pass();
+        self.verifiers.end_pass();
     }
 
     pub fn read(&mut self, secret: Option<&Secret>) -> Result<Key, &'static str> {
         let secret = secret.ok_or("is missing, or not of the type kubernetes.io/tls")?;
         let [chain, key] = halves(secret);
         self.parsed.get(checksum([chain, key]), || parse(chain, key))
+    }
+
+    /// `pem` is a value of the `object`.
+    pub fn authorities(&mut self, object: &ObjectMeta, pem: &[u8]) -> Option<Authorities> {
+        self.authorities.get([object.uid.clone(), object.resource_version.clone()], || {
+            let text = str::from_utf8(pem).ok()?;
+            certs::roots(text).ok().filter(|roots| !roots.is_empty())?;
+            Some(Authorities { texts: vec![text.into()], checksum: checksum([pem]) })
+        })
+    }
+
+    pub fn verifier(&mut self, authorities: &Authorities) -> Option<Arc<dyn ClientCertVerifier>> {
+        let new = || certs::chain_verifier(certs::roots(&authorities.pem()).ok()?).ok();
+        self.verifiers.get(authorities.checksum, new)
     }
 
     /// Offers HTTP/2 and HTTP/1.1. With a `verifier`, clients need a certificate.
@@ -100,7 +145,10 @@ impl Keys {
         identity: Option<&Secret>,
     ) -> Result<BackendTls, String> {
         let [chain, key] = identity.map(halves).unwrap_or_default();
-        let demands = format!("{:?}", trust.map(|it| (&it.authorities, &it.names)));
+        let demands = format!(
+            "{:?}",
+            trust.map(|it| (it.authorities.as_ref().map(|all| all.checksum), &it.names))
+        );
         let checksum = checksum([demands.as_bytes(), chain, key]);
         self.clients.get(checksum, || {
             let [certificate, key] = [chain, key].map(|pem| String::from_utf8_lossy(pem).into());
@@ -115,7 +163,8 @@ fn client(trust: Option<&Trust>, pair: Option<&Pair>) -> Result<ClientConfig, ce
     let Some(Trust { authorities, names, .. }) = trust else {
         return certs::client_config_trusting(ServerTrust::Anyone, pair);
     };
-    let trust = authorities.as_deref().map_or(ServerTrust::System, ServerTrust::Pem);
+    let pem = authorities.as_ref().map(Authorities::pem);
+    let trust = pem.as_deref().map_or(ServerTrust::System, ServerTrust::Pem);
     match *names == AlternativeNames::default() {
         true => certs::client_config_trusting(trust, pair),
         false => certs::client_config_naming(trust, pair, names.clone()),
@@ -138,7 +187,7 @@ fn server(verifier: Arc<dyn ClientCertVerifier>) -> ServerConfig {
     config
 }
 
-pub fn checksum<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Checksum {
+fn checksum<'a>(parts: impl IntoIterator<Item = &'a [u8]>) -> Checksum {
     let add =
         |sum: Sha256, part: &[u8]| sum.chain_update(part.len().to_be_bytes()).chain_update(part);
     parts.into_iter().fold(Sha256::new(), add).finalize().into()

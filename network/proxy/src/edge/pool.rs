@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use http_server::budget::{Purpose, Room};
 use hyper::client::conn::{http1, http2};
 use tokio::time::Instant;
 
@@ -21,7 +22,10 @@ use super::upload::Upload;
 /// With the sweep's period, below the five seconds after which common servers close an idle connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 const SWEEP_PERIOD: Duration = Duration::from_secs(1);
-const MAX_IDLE_PER_ENDPOINT: usize = 256;
+/// Of all endpoints. They count in no budget of descriptors, so a small one lowers this.
+const MAX_IDLE: usize = 1024;
+/// Time for a connection that is not needed any more to send what it has buffered.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub enum Link {
     /// The future is `None` once the connection has ended.
@@ -44,6 +48,13 @@ impl Link {
         }
     }
 
+    /// A backend may have answered before it has read the whole request.
+    fn close(self) {
+        if let Self::Http1(_, Some(connection)) = self {
+            tokio::spawn(tokio::time::timeout(CLOSE_TIMEOUT, connection));
+        }
+    }
+
     fn is_ready(&mut self) -> bool {
         self.drive(&mut Context::from_waker(Waker::noop()));
         match self {
@@ -59,7 +70,9 @@ pub type Place = (Way, SocketAddr);
 struct Idle {
     /// The latest last. A place stays until a sweep finds it empty.
     links: HashMap<Place, Vec<(Instant, Link)>>,
-    is_swept: bool,
+    count: usize,
+    /// The most that may wait; 0 while no sweep runs.
+    limit: usize,
 }
 
 #[derive(Clone, Default)]
@@ -72,23 +85,29 @@ impl Pool {
 
     pub fn take(&self, place: &Place) -> Option<Link> {
         loop {
-            let (_, mut link) = self.idle().links.get_mut(place)?.pop()?;
+            let mut idle = self.idle();
+            let (_, mut link) = idle.links.get_mut(place)?.pop()?;
+            idle.count -= 1;
+            drop(idle);
             if link.is_ready() {
                 return Some(link);
             }
+            link.close();
         }
     }
 
     pub fn put(&self, place: Place, link: Link) {
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         let mut idle = self.idle();
-        if !std::mem::replace(&mut idle.is_swept, true) {
+        if idle.limit == 0 {
+            idle.limit = (Room::most_descriptors(Purpose::Services) / 8).clamp(1, MAX_IDLE);
             runtime.spawn(sweep(Arc::downgrade(&self.0)));
         }
-        let links = idle.links.entry(place).or_default();
-        if links.len() < MAX_IDLE_PER_ENDPOINT {
-            links.push((Instant::now(), link));
+        if idle.count == idle.limit {
+            return link.close();
         }
+        idle.count += 1;
+        idle.links.entry(place).or_default().push((Instant::now(), link));
     }
 }
 
@@ -99,10 +118,13 @@ async fn sweep(idle: Weak<Mutex<Idle>>) {
         let Some(pool) = idle.upgrade().map(Pool) else { return };
         let mut idle = pool.idle();
         idle.links.retain(|_, links| {
-            links.retain(|(since, _)| since.elapsed() < IDLE_TIMEOUT);
+            links
+                .extract_if(.., |(since, _)| since.elapsed() >= IDLE_TIMEOUT)
+                .for_each(|(_, link)| link.close());
             !links.is_empty()
         });
-        if idle.links.is_empty() {
+        idle.count = idle.links.values().map(Vec::len).sum();
+        if idle.count == 0 {
             *idle = Idle::default();
             return;
         }

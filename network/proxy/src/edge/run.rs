@@ -93,6 +93,11 @@ impl Controller {
         loop {
             let (objects, started) =
                 (Arc::new(self.inputs.read().await), std::time::Instant::now());
+            let is_complete = objects.gateways.is_some() == self.config.has_gateways;
+            if !is_complete && self.doors.has_inherited_gateways() {
+                tokio::time::sleep(RETRY_PAUSE).await; // The predecessor serves them meanwhile.
+                continue;
+            }
             let Some((built, kept)) = build(builder, self.config.clone(), objects.clone()).await
             else {
                 return;
@@ -108,7 +113,7 @@ impl Controller {
             let mut writes = self.publish(&objects, &report.fronts);
             writes.append(&mut report.writes);
             self.writes.send_replace(writes);
-            let is_done = is_open && objects.gateways.is_some() == self.config.has_gateways;
+            let is_done = is_open && is_complete && !self.inputs.is_behind();
             let (sources, took) = (objects.sources.clone(), started.elapsed());
             drop((objects, report));
             let next_pass = async {

@@ -1,7 +1,7 @@
 //! All routes of the node, and the choice between an Ingress and a Gateway.
 //!
 //! On a port that both use, an Ingress that names the host comes first, so a new Gateway takes nothing from it.
-//! Then come the Gateways, and last the Ingresses' rules for any host.
+//! Then come the Gateways, and last, unless a listener names the host, the Ingresses' rules for any host.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::backend::Backend;
 use super::config::{HTTP, HTTPS};
 use super::refusal::{NO_INGRESS, NO_ROUTE, Refusal};
 use super::visit::{Door, Visit};
-use crate::gateway::ports::{Family, Hit, Listener, Port};
+use crate::gateway::ports::{Family, Hit, Listener, Mode, Port};
 use crate::ingress::certificates::ByName;
 use crate::ingress::routes::{Routes, Rule};
 
@@ -45,6 +45,17 @@ pub enum Greeter<'a> {
     Gateway(&'a Arc<Listener>),
 }
 
+impl Ingresses {
+    /// True if they answer a ClientHello for this name, and not the listener.
+    fn keep_from(&self, listener: &Listener, name: &str) -> bool {
+        // After such a handshake the Ingresses still get their requests.
+        let is_open_to_all = matches!(listener.mode, Mode::Https(_, None));
+        let has_use = self.certificates.names(name) || !is_open_to_all && self.routes.names(name);
+        !name.is_empty() && self.certificates.certificates.contains_key(name)
+            || has_use && *listener.host != *name
+    }
+}
+
 impl Table {
     fn ingresses_at(&self, door: &Door) -> Option<&Ingresses> {
         self.ingresses.as_ref().filter(|_| door.is_for_ingresses())
@@ -57,8 +68,8 @@ impl Table {
 
     pub fn greeter(&self, door: &Door, name: &str) -> Option<Greeter<'_>> {
         let ingresses = self.ingresses_at(door);
-        let is_theirs = ingresses.is_some_and(|all| all.certificates.names(name));
-        let listener = self.ports.get(door).filter(|_| !is_theirs).and_then(|it| it.listener(name));
+        let listener = self.ports.get(door).and_then(|port| port.listener(name));
+        let listener = listener.filter(|it| !ingresses.is_some_and(|all| all.keep_from(it, name)));
         listener.map(Greeter::Gateway).or(ingresses.map(|all| Greeter::Ingresses(&all.tls)))
     }
 
@@ -71,7 +82,11 @@ impl Table {
         {
             return Ok(Found::Gateway(hit));
         }
-        let Some(routes) = routes else { return Err(NO_ROUTE) };
+        let is_named =
+            |port: &Port| port.listener(&asked.host.name).is_some_and(|it| !it.host.is_empty());
+        let Some(routes) = routes.filter(|_| !port.is_some_and(is_named)) else {
+            return Err(NO_ROUTE);
+        };
         crate::ingress::serve::find(routes, asked)?.ok_or(port.map_or(NO_INGRESS, |_| NO_ROUTE))
     }
 }

@@ -34,7 +34,7 @@ pub struct Visit {
     pub client: Client,
     /// The latest verdict on the client's certificate, with the authorities that it is of.
     verdict: Mutex<Option<(Checksum, Option<HeaderValue>)>>,
-    origin: OnceCell<Option<SocketAddr>>,
+    origin: OnceCell<SocketAddr>,
 }
 
 impl Visit {
@@ -62,6 +62,6 @@ impl Visit {
         let (address, Some(origins)) = (self.client.address?, origins) else {
             return self.client.address;
         };
-        *self.origin.get_or_init(|| origins(address)).await
+        self.origin.get_or_try_init(async || origins(address).await.ok_or(())).await.ok().copied()
     }
 }

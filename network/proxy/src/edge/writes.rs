@@ -40,7 +40,7 @@ impl Write {
         Self { method: Method::DELETE, path: path(object, &()), body }
     }
 
-    /// The error is `None` if the cache lags, so that another pass follows anyway.
+    /// The error is `None` if the object has changed or is gone, which the next pass knows.
     async fn send(&self, client: &kube::Client) -> Result<(), Option<String>> {
         let form = if self.method == Method::PATCH { "merge-patch+json" } else { "json" };
         let request = http::Request::builder().method(&self.method).uri(&self.path);
@@ -48,7 +48,10 @@ impl Write {
         let request = request.body(self.body.clone().into_bytes());
         match client.request_text(request.map_err(|error| error.to_string())?).await {
             Ok(_) => Ok(()),
-            Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Err(None),
+            Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => {
+                tracing::debug!(status.message, "cannot write {}", self.path);
+                Err(None)
+            }
             Err(error) => Err(Some(error.to_string())),
         }
     }
@@ -66,7 +69,11 @@ pub async fn send(client: &kube::Client, mut latest: watch::Receiver<Vec<Write>>
     loop {
         tokio::select! {
             changed = latest.changed() => if changed.is_err() { return },
-            () = tokio::time::sleep(RETRY_PAUSE), if has_failed => wake.notify_one(),
+            () = tokio::time::sleep(RETRY_PAUSE), if has_failed => {
+                wake.notify_one();
+                has_failed = false;
+                continue;
+            }
         }
         has_failed = false;
         let mut left = latest.borrow_and_update().len();

@@ -11,7 +11,7 @@ use super::caches::Kind;
 use super::conditions::{Condition, Flaw, flaw, settle};
 use super::front::Assembly;
 use super::grants::Referrer;
-use super::hosts::{self, intersection};
+use super::hosts::{self, overlap};
 use super::listeners::Draft;
 use super::policies::Policies;
 use super::ports::Mode;
@@ -39,8 +39,8 @@ struct Candidate<'a> {
     kind: Kind,
     route: &'a Route,
     expressions: &'a Expressions,
-    /// By assembly, and by whether the bytes are opaque.
-    compiled: HashMap<(usize, bool), Rc<Compiled>>,
+    /// By the assembly if that has a certificate for backends, and by whether the bytes are opaque.
+    compiled: HashMap<(Option<usize>, bool), Rc<Compiled>>,
     /// Several references may name one listener.
     joined: HashSet<[usize; 3]>,
 }
@@ -107,26 +107,44 @@ impl<'a> Attacher<'a> {
             Some(owner) => choose(context, &self.assemblies[at], owner, candidate, reference),
             None => Err(flaw("NoMatchingParent", "the Gateway does not allow this ListenerSet")),
         };
-        let (mut refusal, mut last) = (chosen.as_ref().err().cloned(), None);
-        for (owner, listener) in chosen.unwrap_or_default() {
+        let (mut refusal, chosen) = (chosen.as_ref().err().cloned(), chosen.unwrap_or_default());
+        let mut joins = Vec::new();
+        for (owner, listener) in chosen {
             let draft = &self.assemblies[at].owners[owner].listeners[listener];
-            let is_opaque = matches!(draft.served.mode, Mode::Passthrough);
-            let compiled = last.insert(self.compile(context, candidate, (at, is_opaque)));
-            let draft = &mut self.assemblies[at].owners[owner].listeners[listener];
-            let hosts = hosts_at(candidate.route, draft);
-            let used = self.entries.entry(namespace(candidate.route)).or_default();
-            if *used + hosts.len() * compiled.matches.len() > MAX_ENTRIES {
-                let message = format!(
-                    "the routes of this namespace have more than {MAX_ENTRIES} matches, counted for each host and listener"
-                );
-                refusal = Some(flaw("TooManyMatches", message));
-            } else if candidate.joined.insert([at, owner, listener]) {
-                *used += hosts.len() * compiled.matches.len();
-                join(draft, candidate.kind, &hosts, compiled);
+            let (hosts, is_opaque) =
+                (hosts_at(candidate.route, draft), matches!(draft.served.mode, Mode::Passthrough));
+            joins.push((
+                [at, owner, listener],
+                hosts,
+                self.compile(context, candidate, (at, is_opaque)),
+            ));
+        }
+        let compiled = match joins.first() {
+            Some((.., compiled)) => compiled.clone(),
+            None => self.compile(context, candidate, (at, candidate.kind == Kind::Tls)),
+        };
+        joins.retain(|(place, ..)| !candidate.joined.contains(place));
+        let cost: usize = joins.iter().map(|(_, hosts, it)| hosts.len() * it.matches.len()).sum();
+        let used = self.entries.entry(namespace(candidate.route)).or_default();
+        let mut note = compiled.note;
+        if *used + cost > MAX_ENTRIES {
+            let message = format!(
+                "the routes of this namespace have more than {MAX_ENTRIES} matches, counted for each host and listener"
+            );
+            refusal = Some(flaw("TooManyMatches", message));
+        } else {
+            *used += cost;
+            for (place @ [_, owner, listener], hosts, compiled) in joins {
+                candidate.joined.insert(place);
+                let draft = &mut self.assemblies[at].owners[owner].listeners[listener];
+                if hosts.iter().any(|host| draft.served.streams.contains_key(*host)) {
+                    note = Some(
+                        "an older route has the same hosts at this listener, and gets their connections",
+                    );
+                }
+                join(draft, candidate.kind, &hosts, &compiled);
             }
         }
-        let compiled = last
-            .unwrap_or_else(|| self.compile(context, candidate, (at, candidate.kind == Kind::Tls)));
         let (useless, partly) = if compiled.is_of_use {
             (None, &compiled.dropped)
         } else {
@@ -134,7 +152,7 @@ impl<'a> Attacher<'a> {
         };
         let refusal = refusal.or(useless);
         let mut conditions = vec![
-            Condition::unless("Accepted", refusal.as_ref()).noting(compiled.note),
+            Condition::unless("Accepted", refusal.as_ref()).noting(note),
             Condition::unless("ResolvedRefs", compiled.unresolved.as_ref()),
         ];
         conditions.extend(Condition::given(
@@ -154,15 +172,21 @@ impl<'a> Attacher<'a> {
         let new = || {
             let resolver = Resolver {
                 context,
-                policies: &mut self.policies,
+                policies: &self.policies,
                 from: Referrer { kind: *kind, namespace: namespace(*route) },
-                gateway: (&ObjectKey::of(&**assembly.gateway), &assembly.identity),
+                identity: &assembly.identity,
+                services: Vec::new(),
                 is_opaque,
                 unresolved: None,
             };
             Rc::new(compile(resolver, route, expressions))
         };
-        compiled.entry((at, is_opaque)).or_insert_with(new).clone()
+        let has_identity = !matches!(assembly.identity, Ok(None));
+        let compiled =
+            compiled.entry((has_identity.then_some(at), is_opaque)).or_insert_with(new).clone();
+        let gateway = ObjectKey::of(&**assembly.gateway);
+        compiled.services.iter().for_each(|service| self.policies.note_use(&gateway, service));
+        compiled
     }
 }
 
@@ -206,18 +230,18 @@ fn choose(
     Ok(all.into_iter().map(|(listener, _)| (at, listener)).collect())
 }
 
-/// The keys of the hosts that a route has at a listener.
+/// The keys of a route's hosts that a listener has any part of. They stay the route's own, which decide its rank.
 fn hosts_at<'a>(route: &'a Route, listener: &Draft<'a>) -> Vec<&'a str> {
     let own = route.spec.hostnames.iter().map(|name| hosts::key(name));
     let own = own.chain(route.spec.hostnames.is_empty().then_some(""));
-    let mut all = Vec::from_iter(own.filter_map(|key| intersection(key, listener.host())));
+    let mut all = Vec::from_iter(own.filter(|key| overlap(key, listener.host())));
     all.sort_unstable();
     all.dedup();
     all
 }
 
 fn join(draft: &mut Draft<'_>, kind: Kind, hosts: &[&str], compiled: &Compiled) {
-    draft.routes += usize::from(compiled.is_of_use || compiled.dropped.is_none());
+    draft.routes += i64::from(compiled.is_of_use || compiled.dropped.is_none());
     for host in hosts {
         if matches!(kind, Kind::Http | Kind::Grpc) {
             let site = draft.served.sites.entry((*host).into()).or_default();

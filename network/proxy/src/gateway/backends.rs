@@ -10,6 +10,7 @@ use super::conditions::{Flaw, flaw};
 use super::front::Identity;
 use super::grants::{Need, Referrer};
 use super::policies::Policies;
+use super::publish::is_of_gateway;
 use super::views::Ref;
 use crate::edge::backend::Backend;
 use crate::edge::transport::{Scheme, Way};
@@ -23,13 +24,15 @@ pub struct Reach {
 /// Resolves the references of one route for one Gateway.
 pub struct Resolver<'a, 'b, 'c> {
     pub context: &'a mut Context<'b, 'c>,
-    pub policies: &'a mut Policies,
+    pub policies: &'a Policies,
     pub from: Referrer<'a>,
-    pub gateway: (&'a ObjectKey, &'a Identity),
+    pub identity: &'a Identity,
     /// True if the bytes are the client's own, to which no TLS is added.
     pub is_opaque: bool,
     /// The first flaw of a reference.
     pub unresolved: Option<Flaw>,
+    /// Those that were found.
+    pub services: Vec<ObjectKey>,
 }
 
 impl Resolver<'_, '_, '_> {
@@ -49,9 +52,8 @@ impl Resolver<'_, '_, '_> {
         let is_http = matches!(self.from.kind, Kind::Http | Kind::Grpc);
         let is_http2 = self.from.kind == Kind::Grpc
             || is_http && matches!(&*protocol, "kubernetes.io/h2c" | "grpc");
-        let (gateway, identity) = self.gateway;
-        let trust = match self.policies.apply(gateway, &key, &port.name).filter(|_| !self.is_opaque)
-        {
+        self.services.push(key.clone());
+        let trust = match self.policies.of(&key, &port.name).filter(|_| !self.is_opaque) {
             Some(None) => {
                 return Err(format!("the BackendTLSPolicy of Service {key} is not valid").into());
             }
@@ -66,9 +68,10 @@ impl Resolver<'_, '_, '_> {
             (true, true) => Scheme::Grpcs,
         };
         let mut way = Way::new(scheme, &backend);
-        if has_tls {
+        // Without a policy the server is not verified, and must not see who the Gateway is.
+        if trust.is_some() {
             let identity =
-                identity.as_ref().map_err(|it| format!("the Gateway's {}", it.message))?;
+                self.identity.as_ref().map_err(|it| format!("the Gateway's {}", it.message))?;
             needs.extend(identity.iter().flat_map(|(_, needs)| needs.clone()));
             way.tls =
                 Some(self.context.pass.keys.client(trust, identity.as_ref().map(|it| &*it.0))?);
@@ -87,6 +90,14 @@ impl Resolver<'_, '_, '_> {
         }
         let key = reference.key(self.from.namespace);
         self.context.objects.grants.check(self.from, ("Service", &key), needs)?;
+        if self.context.pass.objects.sources.services.get(&key).is_some_and(|it| is_of_gateway(&it))
+        {
+            // Requests could go round in a circle, and would pass network policies as the node's.
+            return Err(flaw(
+                "InvalidKind",
+                format!("Service {key} is a Gateway's; name the Services of its routes"),
+            ));
+        }
         let found = self.context.pass.finder.find_port(&key, reference.port.unwrap_or_default());
         let (backend, port) = found.map_err(|why| flaw("BackendNotFound", why))?;
         Ok((key, backend, port))

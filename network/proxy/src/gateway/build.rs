@@ -1,6 +1,7 @@
 //! The Gateways' part of a pass.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use client::ObjectKey;
@@ -14,22 +15,24 @@ use super::caches::{Kind, Objects};
 use super::conditions::{Condition, flaw, settle};
 use super::features::FEATURES;
 use super::front::{Assembly, Front, set_status};
-use super::placement::Placer;
+use super::placement::{Placer, PortBudget};
 use super::policies::Policies;
 use super::ports::Port;
 use super::views::{
     Class, ClassStatus, Gateway, GatewayStatus, List, Namespaces, ParentStatus, Route,
 };
 use super::{CLASS, CONTROLLER, GROUP};
+use crate::edge::Config;
 use crate::edge::budget::Expressions;
 use crate::edge::build::Pass;
 use crate::edge::visit::Door;
 use crate::edge::writes::Write;
-use crate::objects::{label, name, namespace};
+use crate::objects::{internal_addresses, label, name, namespace};
 
 pub struct Context<'a, 'b> {
     pub pass: &'a mut Pass<'b>,
     pub objects: &'a Objects,
+    pub ports: PortBudget,
 }
 
 /// The results of a pass for the API.
@@ -75,6 +78,11 @@ impl Context<'_, '_> {
 }
 
 impl Objects {
+    pub fn is_of_node(&self, config: &Config, address: &IpAddr) -> bool {
+        *address == config.address
+            || self.nodes.list().iter().any(|node| internal_addresses(node).contains(address))
+    }
+
     /// `None` if the class does not exist.
     pub fn class_of(&self, gateway: &Gateway) -> Option<&Class> {
         self.classes
@@ -94,7 +102,7 @@ pub fn build(
     objects: &Objects,
     expressions: &[Expressions],
 ) -> (HashMap<Door, Port>, Report) {
-    let context = &mut Context { pass, objects };
+    let context = &mut Context { pass, objects, ports: PortBudget::default() };
     let mut report = Report { writes: class_writes(context), ..Report::default() };
     let mut attacher = assemble(context, &mut report.writes);
     for ((kind, route), expressions) in objects.routes.iter().zip(expressions) {
@@ -112,7 +120,8 @@ pub fn build(
         }
     }
     report.writes.extend(attacher.policies.writes(context));
-    let mut placer = Placer::default();
+    let (mut placer, config) = (Placer::default(), context.pass.config);
+    let is_of_node = |address: &_| objects.is_of_node(config, address);
     for assembly in attacher.assemblies {
         let sets = assembly.owners.iter().filter(|owner| owner.kind == Kind::Set);
         report.writes.extend(
@@ -123,7 +132,7 @@ pub fn build(
         let front = assembly.front();
         report
             .fronts
-            .push(Front { placement: placer.place(context.pass.config, assembly), ..front });
+            .push(Front { placement: placer.place(config, is_of_node, assembly), ..front });
     }
     (placer.ports, report)
 }
@@ -188,10 +197,8 @@ fn class_writes(context: &Context<'_, '_>) -> Vec<Write> {
             conditions: settle(wanted, &class.status.conditions, class.metadata.generation),
             supported_features: FEATURES.iter().map(|name| json!({"name": name})).collect(),
         };
-        // Definitions before 1.4 drop the features.
-        let has_features = class.status.supported_features.is_empty()
-            || class.status.supported_features == status.supported_features;
-        if status.conditions != class.status.conditions || !has_features {
+        // Definitions before 1.4 drop the features. The write then changes nothing, and causes no pass.
+        if status != class.status {
             writes.push(context.status(Kind::Class, &**class, json!({"status": status})));
         }
     }

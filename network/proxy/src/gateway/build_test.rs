@@ -15,26 +15,26 @@ use super::publish::Publisher;
 use crate::edge::asked::Asked;
 use crate::edge::build::{Builder, Built};
 use crate::edge::inputs::Objects;
-use crate::edge::table::Found;
+use crate::edge::table::{Found, Greeter};
 use crate::edge::visit::{Door, Visit};
 use crate::edge::writes::Write;
 use crate::edge::{Config, NodePort};
 use crate::objects::of;
 use crate::sources::Sources;
 
-pub const WEB: &str = "Gateway n/web {listeners: [{name: l, port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}}]}";
-pub const GRANT: &str = "ReferenceGrant other/g {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: n}], to: [{group: '', kind: Service}]}";
+pub const WEB: &str = "Gateway ns/web {listeners: [{name: l, port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}}]}";
+pub const GRANT: &str = "ReferenceGrant other/g {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: ns}], to: [{group: '', kind: Service}]}";
 
 /// Objects from the oldest on. Each is named by its UID.
 #[derive(Clone)]
 pub struct World(pub Vec<Value>);
 
 impl World {
-    /// Each line has a kind, a key and a spec. There are the Services `n/a`, `n/b` and `other/a`.
+    /// Each line has a kind, a key and a spec. There are the Services `ns/a`, `ns/b` and `other/a`.
     pub fn of(lines: &[&str]) -> Self {
         let mut world = Self(Vec::new());
         world.add("GatewayClass /coracle {controllerName: coracle.io/gateway}");
-        for key in ["n/a", "n/b", "other/a"] {
+        for key in ["ns/a", "ns/b", "other/a"] {
             world.add(&format!("Service {key} {{ports: [{{port: 80}}]}}"));
         }
         lines.iter().for_each(|line| _ = world.add(line));
@@ -112,7 +112,7 @@ impl World {
             users: Default::default(),
             secrets: Cache::of(self.all("Secret")),
             sources: Arc::new(sources),
-            gateways: Some(gateways),
+            gateways: Some(Arc::new(gateways)),
         }
     }
 
@@ -229,13 +229,13 @@ fn flaws(status: &Value) -> String {
 fn matches_have_the_order_of_the_api() {
     let built = World::of(&[
         WEB,
-        "HTTPRoute n/old {rules: [{matches: [{path: {value: /api}}], backendRefs: [{name: a, port: 80}]}, {matches: [{path: {value: /}}]}]}",
-        "HTTPRoute n/new {rules: [{matches: [{path: {value: /api/}}]}, {matches: [{path: {type: Exact, value: /api/x}}]}, \
+        "HTTPRoute ns/old {rules: [{matches: [{path: {value: /api}}], backendRefs: [{name: a, port: 80}]}, {matches: [{path: {value: /}}]}]}",
+        "HTTPRoute ns/new {rules: [{matches: [{path: {value: /api/}}]}, {matches: [{path: {type: Exact, value: /api/x}}]}, \
          {matches: [{path: {value: /api}, queryParams: [{name: q, value: a b}]}]}, \
          {matches: [{path: {value: /api}, headers: [{name: V, type: RegularExpression, value: '[12]'}]}]}, \
          {matches: [{path: {value: /api}, method: PUT}]}, {matches: [{path: {type: RegularExpression, value: '/api/[0-9]+'}}]}]}",
-        "HTTPRoute n/wild {hostnames: ['*.test'], rules: [{matches: [{path: {value: /w}}]}]}",
-        "GRPCRoute n/rpc {rules: [{matches: [{method: {method: Get}}]}, {matches: [{method: {service: p.S}}]}]}",
+        "HTTPRoute ns/wild {hostnames: ['*.test'], rules: [{matches: [{path: {value: /w}}]}]}",
+        "GRPCRoute ns/rpc {rules: [{matches: [{method: {method: Get}}]}, {matches: [{method: {service: p.S}}]}]}",
     ])
     .build();
     for (request, expected) in [
@@ -268,15 +268,15 @@ fn a_port_of_the_node_is_shared_by_ingresses_and_by_gateways_with_other_hosts() 
     for (name, host) in
         [("first", "*.a.test"), ("second", "b.test"), ("thief", "x.a.test"), ("any", "")]
     {
-        world.add(&format!("Gateway n/{name} {{listeners: [{{name: l, port: 80, protocol: HTTP, hostname: '{host}'}}]}}"));
-        world.add(&format!("HTTPRoute n/{name} {{parentRefs: [{{name: {name}}}]}}"));
+        world.add(&format!("Gateway ns/{name} {{listeners: [{{name: l, port: 80, protocol: HTTP, hostname: '{host}'}}]}}"));
+        world.add(&format!("HTTPRoute ns/{name} {{parentRefs: [{{name: {name}}}]}}"));
     }
     for (name, host, path) in [("named", "b.test", "/old"), ("nameless", "", "/")] {
         let path = format!(
             "{{path: {path}, pathType: Prefix, backend: {{service: {{name: a, port: {{number: 80}}}}}}}}"
         );
         world.add(&format!(
-            "Ingress n/{name} {{rules: [{{host: '{host}', http: {{paths: [{path}]}}}}]}}"
+            "Ingress ns/{name} {{rules: [{{host: '{host}', http: {{paths: [{path}]}}}}]}}"
         ));
     }
     let built = world.build();
@@ -330,8 +330,9 @@ fn the_status_of_a_route_names_its_flaw() {
         ),
         ("{parentRefs: [{name: web, sectionName: other}]}".to_owned(), "Accepted=NoMatchingParent"),
     ] {
-        let alias = "Service n/alias {type: ExternalName, externalName: a.other.svc.cluster.local}";
-        let mut world = World::of(&[WEB, alias, &format!("HTTPRoute n/r {spec}")]);
+        let alias =
+            "Service ns/alias {type: ExternalName, externalName: a.other.svc.cluster.local}";
+        let mut world = World::of(&[WEB, alias, &format!("HTTPRoute ns/r {spec}")]);
         world.settle("one");
         assert_eq!(flaws(&world.get("HTTPRoute", "r")["status"]["parents"][0]), expected, "{spec}");
     }
@@ -342,15 +343,15 @@ fn the_classes_and_entries_of_other_controllers_stay_as_they_are() {
     let mut world = World::of(&[
         WEB,
         "GatewayClass /theirs {controllerName: example.com/other}",
-        "Gateway n/theirs {gatewayClassName: theirs, listeners: [{name: l, port: 80, protocol: HTTP}]}",
-        "Service n/web-coracle {ports: [{port: 1}]}",
+        "Gateway ns/theirs {gatewayClassName: theirs, listeners: [{name: l, port: 80, protocol: HTTP}]}",
+        "Service ns/web-coracle {ports: [{port: 1}]}",
     ]);
     let entry = |name: &str, controller: &str| {
         let reference = json!({"group": super::GROUP, "kind": "Gateway", "name": name});
         json!({"parentRef": reference, "controllerName": controller, "conditions": []})
     };
     let (before, theirs) = (world.clone(), entry("theirs", "example.com/other"));
-    world.add("HTTPRoute n/r {parentRefs: [{name: web}, {name: theirs}]}")["status"] =
+    world.add("HTTPRoute ns/r {parentRefs: [{name: web}, {name: theirs}]}")["status"] =
         json!({"parents": [entry("gone", super::CONTROLLER), theirs]});
     world.settle("one");
     let parents = world.get("HTTPRoute", "r")["status"]["parents"].as_array().unwrap();
@@ -409,13 +410,85 @@ fn a_namespace_has_a_limit_of_matches_that_spares_the_others() {
     let hosts = Vec::from_iter((0..500).map(|number| format!("h{number}")));
     let matches =
         Vec::from_iter((0..401).map(|number| json!({"path": {"value": format!("/{number}")}})));
-    let spec = &mut world.add("HTTPRoute n/large {}")["spec"];
+    let spec = &mut world.add("HTTPRoute ns/large {}")["spec"];
     (spec["hostnames"], spec["rules"]) = (json!(hosts), json!([{"matches": matches}]));
-    world.add("HTTPRoute other/small {parentRefs: [{name: web, namespace: n}]}");
+    world.add("HTTPRoute other/small {parentRefs: [{name: web, namespace: ns}]}");
     world.settle("one");
     assert_eq!(
         flaws(&world.get("HTTPRoute", "large")["status"]["parents"][0]),
         "Accepted=TooManyMatches"
     );
     assert_eq!(taker(&world.build(), Door::Node(80), "GET h1/1"), "small0");
+}
+
+#[test]
+fn a_route_that_names_the_host_comes_before_an_older_one_that_does_not() {
+    let gateway =
+        "Gateway ns/web {listeners: [{name: l, port: 80, protocol: HTTP, hostname: a.test}]}";
+    let built =
+        World::of(&[gateway, "HTTPRoute ns/any {}", "HTTPRoute ns/named {hostnames: [a.test]}"])
+            .build();
+    assert_eq!(taker(&built, Door::Node(80), "GET a.test/"), "named0");
+}
+
+#[test]
+fn a_closed_rule_keeps_its_paths_although_its_expression_is_refused() {
+    let guard = "HTTPRoute ns/guard {rules: [{matches: [{path: {type: RegularExpression, value: '/admin/(?!x).*'}}], \
+                 filters: [{type: ExternalAuth}]}]}";
+    let built = World::of(&[WEB, "HTTPRoute ns/any {}", guard]).build();
+    assert_eq!(
+        ["GET h/admin/y", "GET h/other"].map(|it| taker(&built, Door::Node(80), it)),
+        ["guard0", "any0"]
+    );
+}
+
+#[test]
+fn a_passthrough_for_all_hosts_leaves_those_of_ingresses_alone() {
+    let built = World::of(&[
+        "Gateway ns/web {listeners: [{name: l, port: 443, protocol: TLS, tls: {mode: Passthrough}}]}",
+        "Ingress ns/shop {rules: [{host: shop.test, http: {paths: []}}]}",
+    ])
+    .build();
+    let is_passed =
+        |name| matches!(built.table.greeter(&Door::Node(443), name), Some(Greeter::Gateway(_)));
+    assert_eq!(["shop.test", "other.test"].map(is_passed), [false, true]);
+}
+
+#[test]
+fn listeners_past_the_limit_of_ports_take_no_others_with_them() {
+    let mut world = World::of(&[]);
+    world.add(WEB)["spec"]["allowedListeners"] = json!({"namespaces": {"from": "All"}});
+    let listener = |port: u16| json!({"name": format!("p{port}"), "port": port, "protocol": "TCP"});
+    world.add("ListenerSet other/many {parentRef: {name: web, namespace: ns}}")["spec"]["listeners"] =
+        (1000..1101).map(listener).collect();
+    world.settle("one");
+    let listeners = &world.get("ListenerSet", "many")["status"]["listeners"];
+    assert_eq!(
+        [99, 100].map(|at| flaws(&listeners[at])),
+        ["", "Accepted=PortUnavailable Programmed=Invalid"]
+    );
+    assert!(world.build().table.ports.contains_key(&Door::Own("web".into(), 80)));
+}
+
+#[test]
+fn a_gateway_is_no_backend_and_says_when_its_class_is_gone() {
+    let mut world = World::of(&[
+        WEB,
+        "HTTPRoute ns/r {rules: [{backendRefs: [{name: web-coracle, port: 80}]}]}",
+    ]);
+    world.settle("one");
+    assert_eq!(
+        flaws(&world.get("HTTPRoute", "r")["status"]["parents"][0]),
+        "ResolvedRefs=InvalidKind"
+    );
+    world
+        .0
+        .iter_mut()
+        .filter(|it| it["kind"] == "Gateway")
+        .for_each(|it| it["spec"]["gatewayClassName"] = json!("gone"));
+    world.settle("one");
+    assert_eq!(
+        flaws(&world.get("Gateway", "web")["status"]),
+        "Accepted=Pending Programmed=Pending"
+    );
 }

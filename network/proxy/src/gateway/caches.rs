@@ -14,15 +14,16 @@ use tokio::sync::{Notify, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::GROUP;
-use super::grants::Grants;
-use super::views::{Class, Definition, Gateway, Grant, Policy, Ref, Route};
+use super::build::is_ours;
+use super::grants::{Grants, Referrer};
+use super::views::{Class, Definition, Gateway, Grant, Policy, Route};
 use crate::edge::named::Named;
 use crate::objects::{self, age, by_age, namespace};
 
-/// Wait for the lists of kinds that were just defined. Ingresses are served without them after it.
-const SYNC_TIMEOUT: Duration = Duration::from_secs(30);
-/// Each has a watch. Further ones count as missing.
-const MAX_CONFIG_MAPS: usize = 1000;
+/// Wait for the lists of kinds that were just defined. After it the passes go on without them.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
+/// For the objects of one namespace. Each has a watch, and further ones count as missing.
+const MAX_CONFIG_MAPS: usize = 100;
 /// The versions whose fields mean the same, the best first.
 const VERSIONS: [&str; 4] = ["v1", "v1beta1", "v1alpha3", "v1alpha2"];
 
@@ -105,6 +106,9 @@ pub struct Caches {
     nodes: Cache<Node>,
     config_maps: Named<ConfigMap>,
     current_grants: watch::Sender<Grants>,
+    latest: Option<Arc<Objects>>,
+    /// True while `latest` stands in for objects that cannot be listed.
+    pub is_behind: bool,
 }
 
 struct Feeds {
@@ -152,9 +156,7 @@ impl Feeds {
             defined.cache =
                 objects::waking(Cache::start(api, Selectors::default(), stop.clone()), &self.wake);
             defined.feed = Some((version, stop.drop_guard()));
-            if tokio::time::timeout(SYNC_TIMEOUT, defined.cache.synced()).await.is_err() {
-                tracing::warn!("no Gateway is served while {} cannot be listed", kind.definition());
-            }
+            tokio::time::timeout(SYNC_TIMEOUT, defined.cache.synced()).await.ok()?;
         }
         defined.cache.is_synced().then_some(())
     }
@@ -194,14 +196,31 @@ impl Caches {
             nodes,
             config_maps: Named::default(),
             current_grants: grants,
+            latest: None,
+            is_behind: false,
         }
     }
 
-    /// `None` while a kind that is defined cannot be listed: the missing objects may be those that restrict.
-    pub async fn read(&mut self) -> Option<Objects> {
+    /// While a kind cannot be listed, the objects stay as they were: the missing ones may be those that restrict.
+    pub async fn read(&mut self) -> Option<Arc<Objects>> {
+        let current = self.read_all().await.map(Arc::new);
+        if current.is_none() && !self.is_behind {
+            tracing::warn!(
+                "Gateways do not follow their objects while a kind of those cannot be listed"
+            );
+        }
+        self.is_behind = current.is_none();
+        self.latest = current.or(self.latest.take());
+        self.latest.clone()
+    }
+
+    async fn read_all(&mut self) -> Option<Objects> {
+        let patience = if self.is_behind { Duration::ZERO } else { SYNC_TIMEOUT };
         let Self { feeds, classes, gateways, routes, grants, policies, namespaces, nodes, .. } =
             self;
-        tokio::join!(feeds.definitions.synced(), namespaces.synced(), nodes.synced());
+        let synced =
+            async { tokio::join!(feeds.definitions.synced(), namespaces.synced(), nodes.synced()) };
+        tokio::time::timeout(patience, synced).await.ok()?;
         let mut all =
             Objects { namespaces: namespaces.clone(), nodes: nodes.clone(), ..Objects::default() };
         let former = grants.version();
@@ -235,27 +254,30 @@ impl Caches {
 }
 
 impl Objects {
+    /// Those that our Gateways and the policies name, and may read.
     fn named_config_maps(&self) -> BTreeSet<ObjectKey> {
-        let keys = |home: &str, all: &[Ref]| {
-            let maps = all.iter().filter(|it| it.kind_in("", "") == Some("ConfigMap"));
-            Vec::from_iter(maps.map(|it| it.key(home)))
-        };
-        let of_gateways = self.gateways.iter().flat_map(|gateway| {
-            let clients = &gateway.spec.tls.frontend;
-            let all = clients.per_port.iter().map(|it| &it.tls).chain([&clients.default]);
-            let all = all.filter_map(|tls| tls.validation.as_ref());
-            all.flat_map(|it| keys(namespace(&**gateway), &it.ca_certificate_refs))
+        let mut named = HashMap::<&str, BTreeSet<ObjectKey>>::new();
+        let ours = self.gateways.iter().filter(|it| self.class_of(it).is_some_and(is_ours));
+        let of_gateways = ours.flat_map(|gateway| {
+            let from = Referrer { kind: Kind::Gateway, namespace: namespace(&**gateway) };
+            gateway.spec.tls.frontend.validations().map(move |it| (from, &it.ca_certificate_refs))
         });
-        let of_policies = self
-            .policies
-            .iter()
-            .flat_map(|it| keys(namespace(&**it), &it.spec.validation.ca_certificate_refs));
-        let mut named = BTreeSet::new();
-        for key in of_gateways.chain(of_policies) {
-            if named.len() < MAX_CONFIG_MAPS {
-                named.insert(key);
+        let of_policies = self.policies.iter().map(|policy| {
+            let from = Referrer { kind: Kind::Policy, namespace: namespace(&**policy) };
+            (from, &policy.spec.validation.ca_certificate_refs)
+        });
+        for (from, references) in of_gateways.chain(of_policies) {
+            let own = named.entry(from.namespace).or_default();
+            for reference in references.iter().filter(|it| it.kind_in("", "") == Some("ConfigMap"))
+            {
+                let key = reference.key(from.namespace);
+                if own.len() < MAX_CONFIG_MAPS
+                    && self.grants.check(from, ("ConfigMap", &key), &mut Vec::new()).is_ok()
+                {
+                    own.insert(key);
+                }
             }
         }
-        named
+        named.into_values().flatten().collect()
     }
 }

@@ -9,7 +9,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
 
-use crate::edge::keys::{Checksum, checksum};
+use crate::edge::keys::{Authorities, Checksum, Keys};
 use crate::edge::visit::Visit;
 
 #[derive(Clone, Debug)]
@@ -21,9 +21,12 @@ pub struct Clients {
 }
 
 impl Clients {
-    pub fn new(authorities: &str, is_required: bool) -> Option<Self> {
-        let verifier = certs::chain_verifier(certs::roots(authorities).ok()?).ok()?;
-        Some(Self { verifier, authorities: checksum([authorities.as_bytes()]), is_required })
+    pub fn new(keys: &mut Keys, authorities: &Authorities, is_required: bool) -> Option<Self> {
+        Some(Self {
+            verifier: keys.verifier(authorities)?,
+            authorities: authorities.checksum,
+            is_required,
+        })
     }
 
     /// The client's certificate in the form of RFC 9440, if it is valid. A connection outlives the listener that

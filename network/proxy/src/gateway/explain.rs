@@ -18,17 +18,35 @@ use crate::edge::explain::{Inquiry, Way};
 use crate::edge::visit::Door;
 use crate::objects::namespace;
 
-/// One for each Gateway that has a rule for the request, the oldest first.
+/// The Gateway that has the request's host on the node's port.
+fn holder<'a>(Inquiry { asked, port, built, .. }: &Inquiry<'a>) -> Option<&'a ObjectKey> {
+    Some(&built.table.ports.get(&Door::Node(*port))?.listener(&asked.host.name)?.gateway)
+}
+
+/// One for each Gateway that has a rule for the request. That with the node's port comes first.
 pub fn ways(inquiry: &Inquiry<'_>) -> Vec<Way> {
-    let Inquiry { asked, port, built, .. } = inquiry;
+    let (Inquiry { asked, port, built, .. }, holder) = (inquiry, holder(inquiry));
     let family = if asked.scheme == "https" { Family::Tls } else { Family::Http };
     let way_through = |front: &Front| {
         let door = Door::Own(front.gateway.metadata.uid.as_deref()?.into(), *port);
         let own =
             built.table.ports.get(&door).filter(|it| [family, Family::Tcp].contains(&it.family))?;
-        way(inquiry, &front.gateway, own.listener(&asked.host.name)?)
+        let listener = own.listener(&asked.host.name)?;
+        let mut way = way(inquiry, &front.gateway, listener)?;
+        let rival = holder.filter(|holder| **holder != listener.gateway);
+        if let Some(rival) = rival {
+            way.steps.insert(
+                1,
+                format!(
+                    "only at that address: on the nodes, Gateway {rival} has this host and port"
+                ),
+            );
+        }
+        Some((rival.is_some(), way))
     };
-    built.report.fronts.iter().filter_map(way_through).collect()
+    let mut all = Vec::from_iter(built.report.fronts.iter().filter_map(way_through));
+    all.sort_by_key(|(has_rival, _)| *has_rival);
+    all.into_iter().map(|(_, way)| way).collect()
 }
 
 fn way(
@@ -101,7 +119,7 @@ fn through(
         steps.push(format!("500: {cause}"));
         return Way { steps, works: false };
     }
-    steps.extend(rule.filters.iter().filter_map(describe));
+    steps.extend(rule.filters.iter().filter_map(&describe));
     if rule.filters.iter().any(|filter| matches!(filter, Filter::Redirect(_))) {
         return Way { steps, works: true };
     }
@@ -115,7 +133,8 @@ fn through(
         };
         let share = 100.0 * f64::from(target.weight) / total;
         steps.push(if rule.targets.len() == 1 { line } else { format!("{share:.0}%: {line}") });
-        works &= is_up;
+        steps.extend(target.filters.iter().filter_map(&describe).map(|line| format!("  {line}")));
+        works &= is_up || target.filters.iter().any(|filter| matches!(filter, Filter::Redirect(_)));
     }
     Way { steps, works }
 }
@@ -169,6 +188,16 @@ pub fn faults(Inquiry { asked, built, objects, port, .. }: &Inquiry<'_>) -> Vec<
                 .into_iter()
                 .for_each(|it| tell(format!("listener {}: {}", spec.name, it.message)));
         }
+    }
+    for set in
+        objects.sets.iter().filter(|it| it.spec.listeners.iter().any(|one| has_host(&one.hostname)))
+    {
+        let all =
+            set.status.listeners.iter().flat_map(|it| &it.conditions).chain(&set.status.conditions);
+        let failed = all.into_iter().find(|it| !it.is_true() && !it.message.is_empty());
+        faults.extend(
+            failed.map(|it| format!("ListenerSet {}: {}", ObjectKey::of(&**set), it.message)),
+        );
     }
     let named = |kind: &Kind, route: &Route| format!("{} {}", kind.name(), ObjectKey::of(route));
     for (kind, route, parents) in

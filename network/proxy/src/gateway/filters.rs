@@ -124,8 +124,14 @@ impl Edits {
             parsed => parsed.map_err(|_| format!("{text:?} is no header")),
         };
         let pairs = |all: &[Header]| {
+            // Of names that differ only in case, the first counts.
+            let is_first = |(at, it): &(usize, &Header)| {
+                all[..*at].iter().all(|other| !other.name.eq_ignore_ascii_case(&it.name))
+            };
             all.iter()
-                .map(|it| Ok((name(&it.name)?, value(&it.value)?)))
+                .enumerate()
+                .filter(is_first)
+                .map(|(_, it)| Ok((name(&it.name)?, value(&it.value)?)))
                 .collect::<Result<_, String>>()
         };
         let remove = remove.iter().map(|text| name(text)).collect::<Result<_, _>>()?;

@@ -11,6 +11,7 @@ use super::build::Context;
 use super::caches::Kind;
 use super::conditions::{Condition, Flaw, flaw, settle};
 use super::grants::{Need, Referrer};
+use super::hosts;
 use super::listeners::Draft;
 use super::placement::Placement;
 use super::ports::Family;
@@ -48,7 +49,7 @@ pub struct Front {
     pub conditions: Vec<Condition>,
     pub obstacle: Option<Flaw>,
     pub listeners: List<ListenerStatus>,
-    pub sets: usize,
+    pub sets: i64,
     pub wishes: Vec<IpAddr>,
     pub placement: Placement,
 }
@@ -105,7 +106,19 @@ impl<'a> Assembly<'a> {
                 [has_other_protocol, places.iter().filter(|it| **it == own).count() > 1],
             );
         }
-        for (port, family, host) in listeners.iter().filter(|it| it.has_place()).filter_map(place) {
+        for listener in listeners.iter_mut().filter(|it| it.has_place()) {
+            let Some((port, family, host)) = place(listener) else { continue };
+            if !self.families.contains_key(&port)
+                && let Err(refusal) = context.ports.take(from.namespace)
+            {
+                (listener.refusal, listener.family) = (Some(refusal), None);
+                continue;
+            }
+            let overlaps = |it: &(u16, Family, &str)| {
+                it.0 == port && it.2 != host && hosts::overlap(it.2, host)
+            };
+            listener.has_overlap =
+                &*listener.spec.protocol == "HTTPS" && places.iter().any(overlaps);
             self.families.insert(port, family);
             self.hosts.insert((port, host));
         }
@@ -126,13 +139,19 @@ impl<'a> Assembly<'a> {
             (None, Some(it)) => Condition::new("Accepted", is_accepted, it.reason, &it.message),
             (None, None) => Condition::unless("Accepted", None),
         };
-        let clients = &self.gateway.spec.tls.frontend;
-        let validations = clients.per_port.iter().map(|it| &it.tls).chain([&clients.default]);
-        let is_lenient = validations.flat_map(|it| &it.validation).any(|it| it.is_lenient());
+        let is_lenient = self.gateway.spec.tls.frontend.validations().any(|it| it.is_lenient());
         let lenience =
             is_lenient.then(|| flaw("ConfigurationChanged", "clients need no valid certificate"));
-        let mut conditions =
-            vec![accepted, Condition::unless("ResolvedRefs", self.identity.as_ref().err())];
+        let of_listener = own.listeners.iter().find(|it| it.unresolved.is_some());
+        let of_listener = of_listener
+            .map(|it| flaw("ListenersNotResolved", format!("see the listener {}", it.spec.name)));
+        let mut conditions = vec![
+            accepted,
+            Condition::unless(
+                "ResolvedRefs",
+                self.identity.as_ref().err().or(of_listener.as_ref()),
+            ),
+        ];
         conditions.extend(Condition::given("InsecureFrontendValidationMode", lenience.as_ref()));
         let idle = (!all().any(Draft::works))
             .then(|| "no listener works; see their conditions".to_owned());
@@ -142,7 +161,11 @@ impl<'a> Assembly<'a> {
             conditions,
             obstacle: obstacle.map(|message| flaw("Invalid", message)),
             listeners: own.listener_statuses(self.refusal.as_ref()),
-            sets: sets.iter().filter(|set| set.set_flaw(self.refusal.as_ref()).is_none()).count(),
+            sets: sets
+                .iter()
+                .filter(|set| set.set_flaw(self.refusal.as_ref()).is_none())
+                .map(|_| 1)
+                .sum(),
             wishes: self.wishes.clone(),
             placement: Placement::default(),
         }

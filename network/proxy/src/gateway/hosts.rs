@@ -18,9 +18,8 @@ pub fn covers(wider: &str, other: &str) -> bool {
     wider.is_empty() || wider == other || wider.starts_with('.') && other.ends_with(wider)
 }
 
-/// The hosts that both keys cover.
-pub fn intersection<'a>(one: &'a str, other: &'a str) -> Option<&'a str> {
-    covers(one, other).then_some(other).or(covers(other, one).then_some(one))
+pub fn overlap(one: &str, other: &str) -> bool {
+    covers(one, other) || covers(other, one)
 }
 
 /// The keys that cover a host, the most specific first.
@@ -41,14 +40,14 @@ mod tests {
     #[test]
     fn a_wildcard_covers_several_labels_and_not_its_own_domain() {
         for (one, other, both) in [
-            ("*.a.test", "x.y.a.test", Some("x.y.a.test")),
-            ("*.y.a.test", "*.a.test", Some(".y.a.test")),
-            ("*.a.test", "a.test", None),
-            ("*.a.test", "xa.test", None),
-            ("", "*.test", Some(".test")),
-            ("a.test", "b.test", None),
+            ("*.a.test", "x.y.a.test", true),
+            ("*.y.a.test", "*.a.test", true),
+            ("*.a.test", "a.test", false),
+            ("*.a.test", "xa.test", false),
+            ("", "*.test", true),
+            ("a.test", "b.test", false),
         ] {
-            assert_eq!(intersection(key(one), key(other)), both, "{one} {other}");
+            assert_eq!(overlap(key(one), key(other)), both, "{one} {other}");
         }
         assert_eq!(Vec::from_iter(covering("x.a.test")), ["x.a.test", ".a.test", ".test", ""]);
     }

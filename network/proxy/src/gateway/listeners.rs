@@ -22,8 +22,10 @@ pub struct Draft<'a> {
     pub kinds: Vec<Kind>,
     pub refusal: Option<Flaw>,
     pub conflict: Option<Flaw>,
-    unresolved: Option<Flaw>,
-    pub routes: usize,
+    pub unresolved: Option<Flaw>,
+    /// True if a client may take its connection for one to another listener.
+    pub has_overlap: bool,
+    pub routes: i64,
     pub served: Listener,
 }
 
@@ -52,6 +54,7 @@ impl<'a> Draft<'a> {
         let served = Listener {
             gateway: ObjectKey::of(gateway),
             name: spec.name.clone(),
+            host: hosts::key(&spec.hostname).into(),
             port: port.unwrap_or_default(),
             mode: Mode::Broken,
             needs: Vec::new(),
@@ -66,6 +69,7 @@ impl<'a> Draft<'a> {
             refusal: None,
             conflict: None,
             unresolved,
+            has_overlap: false,
             routes: 0,
             served,
         };
@@ -150,6 +154,9 @@ impl<'a> Draft<'a> {
             Condition::unless("ResolvedRefs", self.unresolved.as_ref()),
             conflicted.unwrap_or_else(|| Condition::new("Conflicted", false, "NoConflicts", "")),
         ];
+        let overlap = self.has_overlap.then(|| {
+            flaw("OverlappingHostnames", "another listener of this port covers some of its hosts")
+        });
         let stored = owner.status.listeners.iter().find(|it| it.name == self.spec.name);
         let group_kind = |kind: &Kind| GroupKind { group: GROUP.into(), kind: kind.name().into() };
         ListenerStatus {
@@ -157,7 +164,9 @@ impl<'a> Draft<'a> {
             supported_kinds: self.kinds.iter().map(group_kind).collect(),
             attached_routes: self.routes,
             conditions: settle(
-                wanted,
+                wanted
+                    .into_iter()
+                    .chain(Condition::given("OverlappingTLSConfig", overlap.as_ref())),
                 stored.map_or(&[], |it| &it.conditions),
                 owner.metadata.generation,
             ),

@@ -20,6 +20,7 @@ use crate::edge::asked::Asked;
 use crate::edge::budget::{Expressions, Texts};
 use crate::edge::expression::{Expression, Steps};
 use crate::edge::path::comparable;
+use crate::ingress::pattern::stem;
 use crate::objects::namespace;
 
 const EXPRESSION: &str = "RegularExpression";
@@ -162,6 +163,17 @@ impl Match {
             tests: tests.into(),
             rank: rank.map(|it| it.try_into().unwrap_or(u8::MAX)),
         })
+    }
+
+    /// In place of one that cannot be read: all requests that it may have meant.
+    pub fn widened(view: &views::Match, rule: Arc<Rule>) -> Self {
+        let text = view.path.as_ref().and_then(|it| it.value.as_deref()).unwrap_or_default();
+        let is_expression =
+            view.path.as_ref().is_some_and(|it| it.type_.as_deref() == Some(EXPRESSION));
+        let known =
+            if is_expression { stem(text).rsplit_once('/').unwrap_or_default().0 } else { text };
+        let path = PathTest::Prefix(comparable(known).trim_end_matches('/').into());
+        Self { rule, path, tests: Box::default(), rank: [u8::MAX; 3] }
     }
 
     /// The segments of a path that its prefix covers.

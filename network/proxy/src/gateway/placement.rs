@@ -4,8 +4,10 @@
 //! an older Gateway has another protocol there, or any of the same hosts.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 
+use super::conditions::{Flaw, flaw};
 use super::front::Assembly;
 use super::hosts::covering;
 use super::ports::{Family, Listener, Port};
@@ -13,14 +15,33 @@ use crate::edge::Config;
 use crate::edge::visit::Door;
 
 /// Ports of all Gateways' Services. With the node's, their sockets fit into the message to a successor.
-pub const MAX_OWN_PORTS: usize = 200;
+const MAX_PORTS: usize = 200;
+const MAX_PORTS_OF_NAMESPACE: usize = 100;
+
+/// The ports that the Gateways and ListenerSets of each namespace have.
+#[derive(Default)]
+pub struct PortBudget(HashMap<Box<str>, usize>);
+
+impl PortBudget {
+    pub fn take(&mut self, namespace: &str) -> Result<(), Flaw> {
+        let all: usize = self.0.values().sum();
+        let own = self.0.entry(namespace.into()).or_default();
+        if all == MAX_PORTS || *own == MAX_PORTS_OF_NAMESPACE {
+            let message = format!(
+                "the Gateways of a namespace may have {MAX_PORTS_OF_NAMESPACE} ports, and all together {MAX_PORTS}; merge some"
+            );
+            return Err(flaw("PortUnavailable", message));
+        }
+        *own += 1;
+        Ok(())
+    }
+}
 
 #[derive(Default)]
 pub struct Placement {
     /// The ports of its Service.
     pub ports: BTreeSet<u16>,
-    /// False if those are past the limit.
-    pub has_own_doors: bool,
+
     /// Each port that has listeners on the node, with its number there.
     pub on_node: BTreeMap<u16, u16>,
     /// Ports that the node has given to others, for some listener.
@@ -50,21 +71,22 @@ impl Taken {
 pub struct Placer {
     pub ports: HashMap<Door, Port>,
     taken: HashMap<Door, Taken>,
-    own_ports: usize,
 }
 
 impl Placer {
     /// To be called from the oldest Gateway to the youngest.
-    pub fn place(&mut self, config: &Config, assembly: Assembly<'_>) -> Placement {
+    pub fn place(
+        &mut self,
+        config: &Config,
+        is_of_node: impl Fn(&IpAddr) -> bool,
+        assembly: Assembly<'_>,
+    ) -> Placement {
         if assembly.refusal.is_some() {
             return Placement::default();
         }
-        let ports = assembly.ports();
-        let has_own_doors = self.own_ports + ports.len() <= MAX_OWN_PORTS;
-        self.own_ports += if has_own_doors { ports.len() } else { 0 };
-        let mut placement = Placement { ports, has_own_doors, ..Placement::default() };
+        let mut placement = Placement { ports: assembly.ports(), ..Placement::default() };
         // One that asks for other addresses may mean to stay off the node's.
-        let wants_node = assembly.wishes.is_empty() || assembly.wishes.contains(&config.address);
+        let wants_node = assembly.wishes.is_empty() || assembly.wishes.iter().any(is_of_node);
         let uid: Arc<str> = assembly.gateway.metadata.uid.as_deref().unwrap_or_default().into();
         let mut won = Vec::new();
         for draft in
@@ -75,9 +97,7 @@ impl Placer {
                 continue;
             };
             let listener = Arc::new(draft.served);
-            if has_own_doors {
-                self.add(Door::Own(uid.clone(), number), family, host, &listener);
-            }
+            self.add(Door::Own(uid.clone(), number), family, host, &listener);
             let Some(port) = config.node_port(number).filter(|_| wants_node) else { continue };
             let door = Door::Node(port.usual);
             if self.is_free(config, &door, family, host) {

@@ -48,7 +48,7 @@ fn services(policy: &Policy) -> impl Iterator<Item = (ObjectKey, &str)> {
 }
 
 impl Policies {
-    pub fn read(context: &Context<'_, '_>) -> Self {
+    pub fn read(context: &mut Context<'_, '_>) -> Self {
         let mut all = Self::default();
         for (at, policy) in context.objects.policies.iter().enumerate() {
             let mut judged = judge(context, policy);
@@ -72,14 +72,13 @@ impl Policies {
         all
     }
 
-    /// Notes that the Gateway leads to this port. `Some(None)` if its policy cannot be met.
-    pub fn apply(
-        &mut self,
-        gateway: &ObjectKey,
-        service: &ObjectKey,
-        port: &str,
-    ) -> Option<Option<&Trust>> {
-        self.users.get_mut(service)?.insert(gateway.clone());
+    pub fn note_use(&mut self, gateway: &ObjectKey, service: &ObjectKey) {
+        self.users.get_mut(service).into_iter().for_each(|users| _ = users.insert(gateway.clone()));
+    }
+
+    /// The demands on this port. `Some(None)` if its policy cannot be met.
+    pub fn of(&self, service: &ObjectKey, port: &str) -> Option<Option<&Trust>> {
+        self.users.get(service)?;
         let winner = [port, ""]
             .into_iter()
             .find_map(|it| self.winners.get(&(service.clone(), it.into())))?;
@@ -128,7 +127,7 @@ impl Policies {
     }
 }
 
-fn judge(context: &Context<'_, '_>, policy: &Policy) -> Judged {
+fn judge(context: &mut Context<'_, '_>, policy: &Policy) -> Judged {
     let validation = &policy.spec.validation;
     let references = (
         Referrer { kind: Kind::Policy, namespace: namespace(policy) },

@@ -41,6 +41,8 @@ pub struct Port {
 pub struct Listener {
     pub gateway: ObjectKey,
     pub name: Box<str>,
+    /// The key of its hosts.
+    pub host: Box<str>,
     pub port: u16,
     pub mode: Mode,
     /// For its certificates and authorities.

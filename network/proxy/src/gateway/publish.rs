@@ -1,13 +1,14 @@
 //! The addresses of Gateways: their Services, the endpoints of those, and the statuses that name them.
 //!
 //! Each server writes an EndpointSlice with its own sockets. The first of those by name writes the Gateway's
-//! status, because servers may differ in their ports and would undo each other's writes.
+//! Service and status, because servers may differ in their ports and would undo each other's writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use kube::Resource;
+use kube::api::ListParams;
+use kube::{Api, Resource};
 use serde_json::{Value, json};
 
 use super::GROUP;
@@ -15,7 +16,7 @@ use super::build::is_ours;
 use super::caches::{Kind, Objects};
 use super::conditions::{Condition, Flaw, flaw, settle};
 use super::front::{Front, service_key};
-use super::placement::{MAX_OWN_PORTS, Placement};
+use super::placement::Placement;
 use super::views::{Address, Gateway, GatewayStatus};
 use crate::edge::Config;
 use crate::edge::visit::Door;
@@ -47,10 +48,29 @@ fn annotation<'a>(object: &'a impl Resource, key: &str) -> Option<&'a str> {
     object.meta().annotations.as_ref()?.get(key).map(String::as_str)
 }
 
+pub fn is_of_gateway(service: &Service) -> bool {
+    annotation(service, INHERITED).is_some()
+}
+
+fn is_our_slice(slice: &EndpointSlice) -> bool {
+    label(slice, MANAGED_BY.0) == Some(MANAGED_BY.1)
+}
+
+/// For a server that serves no Gateways: removes the endpoints that it had when it did.
+pub async fn withdraw(client: kube::Client, node: String) -> kube::Result<()> {
+    let ours = ListParams::default().labels(&format!("{}={}", MANAGED_BY.0, MANAGED_BY.1));
+    for slice in Api::<EndpointSlice>::all(client.clone()).list(&ours).await? {
+        if server_of(&slice) == node {
+            let api = Api::<EndpointSlice>::namespaced(client.clone(), namespace(&slice));
+            api.delete(name(&slice), &Default::default()).await?;
+        }
+    }
+    Ok(())
+}
+
 fn belongs_to(service: &Service, gateway: &Gateway) -> bool {
     let mut owners = service.metadata.owner_references.iter().flatten();
-    annotation(service, INHERITED).is_some()
-        && owners.any(|it| Some(&it.uid) == gateway.metadata.uid.as_ref())
+    is_of_gateway(service) && owners.any(|it| Some(&it.uid) == gateway.metadata.uid.as_ref())
 }
 
 fn server_of(slice: &EndpointSlice) -> &str {
@@ -64,40 +84,58 @@ fn owner(api_version: &str, kind: &str, object: &impl Resource) -> Value {
 
 impl Publisher<'_> {
     pub fn writes(&self, fronts: &[Front]) -> Vec<Write> {
-        let mut writes = Vec::new();
-        for front in fronts {
-            let found = self.sources.services.get(&front.service_key());
-            let service = found.as_deref().filter(|it| belongs_to(it, &front.gateway));
-            let mut slices =
-                service.map(|_| self.sources.slices_of(&front.service_key())).unwrap_or_default();
-            slices.retain(|slice| label(&**slice, MANAGED_BY.0) == Some(MANAGED_BY.1));
-            if front.gateway.metadata.deletion_timestamp.is_none()
-                && found.is_some() == service.is_some()
-            {
-                writes.extend(self.service(front, service));
-                writes.extend(service.and_then(|service| self.slice(front, service, &slices)));
-            }
-            let is_gone = |it: &mut Arc<EndpointSlice>| {
-                server_of(it) != self.config.node && !self.is_up(server_of(it))
-            };
-            writes.extend(slices.extract_if(.., is_gone).map(|slice| Write::delete(&*slice)));
-            let first = slices.iter().map(|slice| server_of(slice)).min();
-            if first.map_or_else(|| self.is_first_server(), |first| first == self.config.node) {
-                writes.extend(self.status(front, (service, found.is_some()), &slices));
-            }
-        }
-        // A Gateway that has moved to another controller.
-        for gateway in self
-            .objects
-            .gateways
-            .iter()
-            .filter(|it| self.objects.class_of(it).is_some_and(|class| !is_ours(class)))
-        {
+        let mut writes = Vec::from_iter(fronts.iter().flat_map(|front| self.writes_for(front)));
+        // Gateways that were ours, as their Service shows.
+        for gateway in &self.objects.gateways {
             let service = self.sources.services.get(&service_key(gateway));
-            writes
-                .extend(service.filter(|it| belongs_to(it, gateway)).map(|it| Write::delete(&*it)));
+            let Some(service) = service.filter(|it| belongs_to(it, gateway)) else { continue };
+            match self.objects.class_of(gateway) {
+                Some(class) => writes.extend((!is_ours(class)).then(|| Write::delete(&*service))),
+                None => writes.extend(self.status_without_class(gateway)),
+            }
         }
         writes
+    }
+
+    fn writes_for(&self, front: &Front) -> Vec<Write> {
+        let (found, node) = (self.sources.services.get(&front.service_key()), &*self.config.node);
+        let service = found.as_deref().filter(|it| belongs_to(it, &front.gateway));
+        let mut slices =
+            service.map(|_| self.sources.slices_of(&front.service_key())).unwrap_or_default();
+        slices.retain(|slice| is_our_slice(slice));
+        let is_gone =
+            |it: &mut Arc<EndpointSlice>| server_of(it) != node && !self.is_up(server_of(it));
+        let mut writes =
+            Vec::from_iter(slices.extract_if(.., is_gone).map(|it| Write::delete(&*it)));
+        let first = slices.iter().map(|slice| server_of(slice)).min();
+        let is_first = first.map_or_else(|| self.is_first_server(), |first| first == node);
+        if front.gateway.metadata.deletion_timestamp.is_none()
+            && found.is_some() == service.is_some()
+        {
+            writes.extend(self.service(front, service).filter(|_| is_first));
+            writes.extend(service.and_then(|service| self.slice(front, service, &slices)));
+        }
+        writes.extend(
+            is_first.then(|| self.status(front, (service, found.is_some()), &slices)).flatten(),
+        );
+        writes
+    }
+
+    /// Its Service stays, with its addresses, for when the class is back.
+    fn status_without_class(&self, gateway: &Gateway) -> Option<Write> {
+        let lack = flaw(
+            "Pending",
+            format!("there is no GatewayClass {}", gateway.spec.gateway_class_name),
+        );
+        let wanted = ["Accepted", "Programmed"].map(|name| Condition::unless(name, Some(&lack)));
+        let conditions = settle(wanted, &gateway.status.conditions, gateway.metadata.generation);
+        self.status_write(gateway, &GatewayStatus { conditions, ..GatewayStatus::default() })
+    }
+
+    fn status_write(&self, gateway: &Gateway, status: &GatewayStatus) -> Option<Write> {
+        let resource = &self.objects.resources[&Kind::Gateway];
+        (*status != gateway.status)
+            .then(|| Write::status(gateway, resource, json!({"status": status})))
     }
 
     fn is_up(&self, node: &str) -> bool {
@@ -108,7 +146,7 @@ impl Publisher<'_> {
     fn is_first_server(&self) -> bool {
         let slices =
             self.objects.gateways.iter().flat_map(|it| self.sources.slices_of(&service_key(it)));
-        let mut ours = slices.filter(|slice| label(&**slice, MANAGED_BY.0) == Some(MANAGED_BY.1));
+        let mut ours = slices.filter(|slice| is_our_slice(slice));
         ours.all(|slice| {
             server_of(&slice) >= self.config.node.as_str() || !self.is_up(server_of(&slice))
         })
@@ -121,10 +159,9 @@ impl Publisher<'_> {
             return None;
         }
         let infrastructure = &gateway.spec.infrastructure;
-        let wish = front
-            .wishes
-            .first()
-            .filter(|wish| self.config.has_pool && **wish != self.config.address);
+        let is_of_pool =
+            |wish: &&IpAddr| self.config.has_pool && !self.objects.is_of_node(self.config, wish);
+        let wish = front.wishes.iter().find(is_of_pool);
         let mut inherited = json!({
             "metadata": {"labels": infrastructure.labels, "annotations": infrastructure.annotations},
             "spec": BTreeMap::from_iter(wish.map(|wish| ("loadBalancerIP", wish))),
@@ -221,7 +258,12 @@ impl Publisher<'_> {
             slices.iter().filter_map(|it| annotation(&**it, NODE_ADDRESS)),
         ));
         nodes.insert(self.config.address);
-        let mut all = reached_at(&front.placement, service.0.filter(|_| !slices.is_empty()), nodes);
+        if slices.is_empty() {
+            // Each server may take itself for the first, and must not remove the others.
+            let stored = addresses(gateway.status.addresses.iter().map(|it| &it.value));
+            nodes.extend(stored.into_iter().filter(|it| self.objects.is_of_node(self.config, it)));
+        }
+        let mut all = reached_at(front, service.0.filter(|_| !slices.is_empty()), nodes);
         let unusable = front.wishes.iter().find(|wish| !all.contains(wish)).map(|wish| {
             flaw(
                 "AddressNotUsable",
@@ -249,9 +291,7 @@ impl Publisher<'_> {
                 .contains_key(&Kind::Set)
                 .then_some(front.sets),
         };
-        let resource = &self.objects.resources[&Kind::Gateway];
-        (status != gateway.status)
-            .then(|| Write::status(gateway, resource, json!({"status": status})))
+        self.status_write(gateway, &status)
     }
 }
 
@@ -259,16 +299,13 @@ fn port_name(number: u16) -> String {
     format!("tcp-{number}")
 }
 
-/// The load balancer's addresses. Without one, those of the nodes, unless a listener has lost its port there; and
-/// the cluster IP, unless the nodes have all ports.
-fn reached_at(
-    placement: &Placement,
-    service: Option<&Service>,
-    nodes: BTreeSet<IpAddr>,
-) -> Vec<IpAddr> {
-    let service = service.filter(|_| placement.has_own_doors && !placement.ports.is_empty());
+/// The load balancer's addresses. Without one, or if it asks for some: those of the nodes, unless a listener has lost
+/// its port there; and the cluster IP, unless the nodes have all ports.
+fn reached_at(front: &Front, service: Option<&Service>, nodes: BTreeSet<IpAddr>) -> Vec<IpAddr> {
+    let placement = &front.placement;
+    let service = service.filter(|_| !placement.ports.is_empty());
     let mut all = service.map(|it| it.status.published()).unwrap_or_default();
-    if !all.is_empty() {
+    if !all.is_empty() && front.wishes.is_empty() {
         return all;
     }
     if placement.lost.is_empty() && !placement.on_node.is_empty() {
@@ -285,11 +322,6 @@ fn reached_at(
 fn no_address(front: &Front, (service, exists): (Option<&Service>, bool)) -> Flaw {
     let key = front.service_key();
     let message = match service {
-        _ if !front.placement.has_own_doors => {
-            format!(
-                "all Gateways together may have {MAX_OWN_PORTS} ports; merge some, or remove one"
-            )
-        }
         None if exists => format!("Service {key} is another's; remove it, or rename the Gateway"),
         _ => format!("Service {key} is not ready; if that lasts, see `coracle logs ingress`"),
     };

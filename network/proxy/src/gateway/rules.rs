@@ -36,6 +36,7 @@ pub struct Target {
 pub struct Compiled {
     pub rules: Vec<Arc<Rule>>,
     pub matches: Vec<Arc<Match>>,
+    pub services: Vec<ObjectKey>,
     pub unresolved: Option<Flaw>,
     /// The first part that is not served.
     pub dropped: Option<Flaw>,
@@ -92,6 +93,9 @@ pub fn compile(
             });
         };
         rule.closure.iter().for_each(|cause| note_drop(cause));
+        if index > 0 && matches!(kind, Kind::Tls | Kind::Tcp) {
+            note_drop("only the first rule of such a route is served");
+        }
         let mut has_match = false;
         let matches = if view.matches.is_empty() { &any_match[..] } else { &view.matches };
         for (at, one) in matches.iter().enumerate() {
@@ -100,7 +104,13 @@ pub fn compile(
                     all.matches.push(Arc::new(read));
                     has_match = true;
                 }
-                Err(cause) => note_drop(&format!("matches[{at}]: {cause}")),
+                Err(cause) => {
+                    note_drop(&format!("matches[{at}]: {cause}"));
+                    // Its filter may be a guard, whose requests no wider rule must get.
+                    all.matches.extend(
+                        rule.closure.as_ref().map(|_| Arc::new(Match::widened(one, rule.clone()))),
+                    );
+                }
             }
         }
         all.is_of_use |= has_match && rule.closure.is_none();
@@ -109,7 +119,7 @@ pub fn compile(
         }
         all.rules.push(rule);
     }
-    Compiled { unresolved: resolver.unresolved, ..all }
+    Compiled { services: resolver.services, unresolved: resolver.unresolved, ..all }
 }
 
 fn rule(

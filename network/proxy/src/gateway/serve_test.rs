@@ -20,8 +20,8 @@ use crate::edge::visit::Door;
 use crate::policy::Gate;
 
 const GET: &str = "GET / HTTP/1.1\r\nhost: h.test\r\n\r\n";
-const TO_A: &str = "HTTPRoute n/r {rules: [{backendRefs: [{name: a, port: 80}]}]}";
-const SECURE: &str = "Gateway n/web {listeners: [{name: l, port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: key}]}}]}";
+const TO_A: &str = "HTTPRoute ns/r {rules: [{backendRefs: [{name: a, port: 80}]}]}";
+const SECURE: &str = "Gateway ns/web {listeners: [{name: l, port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: key}]}}]}";
 
 struct Proxied {
     world: World,
@@ -98,7 +98,7 @@ fn new_certificate(world: &mut World) -> Authority {
     let pair = authority.issue(&leaf).unwrap();
     let [certificate, key] = [pair.certificate, pair.key].map(|pem| BASE64.encode(pem.as_bytes()));
     remove("Secret")(world);
-    world.add("Secret n/key {}")["data"] = json!({"tls.crt": certificate, "tls.key": key});
+    world.add("Secret ns/key {}")["data"] = json!({"tls.crt": certificate, "tls.key": key});
     authority
 }
 
@@ -150,10 +150,10 @@ async fn a_withdrawn_grant_counts_before_the_next_pass() {
 
 #[tokio::test]
 async fn an_unknown_filter_closes_its_rule_and_no_wider_one_takes_over() {
-    let guarded = "HTTPRoute n/g {rules: [{matches: [{path: {value: /admin}}], filters: [{type: ExternalAuth}], \
+    let guarded = "HTTPRoute ns/g {rules: [{matches: [{path: {value: /admin}}], filters: [{type: ExternalAuth}], \
                    backendRefs: [{name: a, port: 80}]}]}";
     let mut world = World::of(&[WEB, TO_A, guarded]);
-    let _back = backend(&mut world, "n/a").await;
+    let _back = backend(&mut world, "ns/a").await;
     let proxy = Proxied::start(world, 80).await;
     for (path, code) in
         [("/admin", 500), ("/x/../admin/y", 500), ("/admin;x", 400), ("/admin%2Fy", 400)]
@@ -167,7 +167,7 @@ async fn an_unknown_filter_closes_its_rule_and_no_wider_one_takes_over() {
 async fn a_mirror_gets_the_body_and_holds_nobody_up() {
     let filter = "filters: [{type: RequestMirror, requestMirror: {backendRef: {name: b, port: 80}}}], backendRefs";
     let mut world = World::of(&[WEB, &TO_A.replace("backendRefs", filter)]);
-    let (main, mirror) = (backend(&mut world, "n/a").await, backend(&mut world, "n/b").await);
+    let (main, mirror) = (backend(&mut world, "ns/a").await, backend(&mut world, "ns/b").await);
     let proxy = Proxied::start(world, 80).await;
     let mut client = proxy.send("PUT /p HTTP/1.1\r\nhost: h\r\ncontent-length: 1\r\n\r\nx").await;
     let (mut server, _) = accept(&main).await;
@@ -202,7 +202,7 @@ async fn a_connection_from_before_a_demand_for_certificates_has_to_meet_it() {
         let pem = authority.certificate_pem().to_owned();
         move |world: &mut World| {
             world.0.retain(|it| it["kind"] != "ConfigMap" && it["kind"] != "Gateway");
-            world.add("ConfigMap n/ca {}")["data"] = json!({"ca.crt": pem});
+            world.add("ConfigMap ns/ca {}")["data"] = json!({"ca.crt": pem});
             let validation = json!({"caCertificateRefs": [{"kind": "ConfigMap", "name": "ca"}]});
             world.add(SECURE)["spec"]["tls"] =
                 json!({"frontend": {"default": {"validation": validation}}});
@@ -220,9 +220,9 @@ async fn a_connection_from_before_a_demand_for_certificates_has_to_meet_it() {
 
 #[tokio::test]
 async fn the_server_of_a_tcp_route_may_speak_first() {
-    let gateway = "Gateway n/web {listeners: [{name: l, port: 25, protocol: TCP}]}";
+    let gateway = "Gateway ns/web {listeners: [{name: l, port: 25, protocol: TCP}]}";
     let mut world = World::of(&[gateway, &TO_A.replace("HTTP", "TCP")]);
-    let back = backend(&mut world, "n/a").await;
+    let back = backend(&mut world, "ns/a").await;
     let proxy = Proxied::start(world, 25).await;
     let mut client = proxy.send("").await;
     back.accept().await.unwrap().0.write_all(b"2").await.unwrap();

@@ -10,24 +10,29 @@ use super::build::Context;
 use super::clients::Clients;
 use super::conditions::{Flaw, flaw};
 use super::grants::{Need, Referrer};
-use super::hosts::{self, covers};
 use super::views::{ClientValidation, Ref};
-use crate::edge::keys::{self, Key};
+use crate::edge::host::wildcard;
+use crate::edge::keys::{self, Authorities, Key};
 
 /// The key of a ConfigMap or Secret.
 const AUTHORITIES: &str = "ca.crt";
 
-/// The certificates of one listener, each with the keys of its hosts.
+/// The certificates of one listener, each with its hosts.
 #[derive(Debug)]
 struct Choice(Vec<(Key, Vec<String>)>);
 
 impl ResolvesServerCert for Choice {
-    /// The first that has the name and that the client can verify, or else the nearest to that.
+    /// Among those that the client can verify: the first with the name, or else with its wildcard.
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Key> {
         let name = hello.server_name().unwrap_or_default();
+        let wider = wildcard(name);
         let faults = |(key, names): &&(Key, Vec<String>)| {
-            let has_name = names.iter().any(|own| covers(hosts::key(own), name));
-            (key.key.choose_scheme(hello.signature_schemes()).is_none(), !has_name)
+            let lacks = |wanted: Option<&str>| names.iter().all(|own| Some(&**own) != wanted);
+            (
+                key.key.choose_scheme(hello.signature_schemes()).is_none(),
+                lacks(Some(name)),
+                lacks(wider.as_deref()),
+            )
         };
         match &self.0[..] {
             [(only, _)] => Some(only.clone()),
@@ -90,44 +95,42 @@ impl Context<'_, '_> {
         Partial { usable: Some(config), flaw: first }
     }
 
-    /// The PEM of all references. `wrong_kind` is the reason for one that is no ConfigMap or Secret.
+    /// `wrong_kind` is the reason for a reference that is no ConfigMap or Secret.
     pub fn authorities(
-        &self,
+        &mut self,
         (from, references): (Referrer<'_>, &[Ref]),
         wrong_kind: &'static str,
         needs: &mut Vec<Need>,
-    ) -> Partial<String> {
+    ) -> Partial<Authorities> {
         let read = |reference: &Ref| {
             let key = reference.key(from.namespace);
-            let (kind, text) = match reference.kind_in("", "") {
-                Some("ConfigMap") => {
-                    let found = self.objects.config_maps.get(&key);
-                    ("ConfigMap", found.and_then(|it| it.data.get(AUTHORITIES).cloned()))
-                }
-                Some("Secret") => {
-                    let found = self.pass.objects.secrets.get(&key);
-                    let bytes = found.and_then(|it| it.data.get(AUTHORITIES).cloned());
-                    ("Secret", bytes.and_then(|it| String::from_utf8(it.0).ok()))
-                }
-                _ => {
-                    return Err(flaw(
-                        wrong_kind,
-                        "use a ConfigMap, or a Secret of the type kubernetes.io/tls",
-                    ));
-                }
-            };
+            let kind = ["ConfigMap", "Secret"]
+                .into_iter()
+                .find(|it| reference.kind_in("", "") == Some(it));
+            let kind = kind.ok_or_else(|| {
+                flaw(wrong_kind, "use a ConfigMap, or a Secret of the type kubernetes.io/tls")
+            })?;
             self.objects.grants.check(from, (kind, &key), needs)?;
-            let text = text.filter(|text| certs::roots(text).is_ok_and(|roots| !roots.is_empty()));
+            let keys = &mut *self.pass.keys;
+            let found = if kind == "ConfigMap" {
+                let map = self.objects.config_maps.get(&key);
+                map.and_then(|it| {
+                    keys.authorities(&it.metadata, it.data.get(AUTHORITIES)?.as_bytes())
+                })
+            } else {
+                let secret = self.pass.objects.secrets.get(&key);
+                secret.and_then(|it| keys.authorities(&it.metadata, &it.data.get(AUTHORITIES)?.0))
+            };
             let why =
                 || format!("{kind} {key} is missing, or has no PEM certificate in {AUTHORITIES}");
-            text.ok_or_else(|| flaw("InvalidCACertificateRef", why()))
+            found.ok_or_else(|| flaw("InvalidCACertificateRef", why()))
         };
         let (found, flaw) = sift("caCertificateRefs", references.iter().map(read));
-        Partial { usable: (!found.is_empty()).then(|| found.join("\n")), flaw }
+        Partial { usable: (!found.is_empty()).then(|| Authorities::join(&found)), flaw }
     }
 
     pub fn clients(
-        &self,
+        &mut self,
         from: Referrer<'_>,
         validation: &ClientValidation,
         needs: &mut Vec<Need>,
@@ -135,7 +138,8 @@ impl Context<'_, '_> {
         let references = (from, &*validation.ca_certificate_refs);
         let Partial { usable, flaw } =
             self.authorities(references, "InvalidCACertificateKind", needs);
-        let usable = usable.and_then(|pem| Clients::new(&pem, !validation.is_lenient()));
+        let usable =
+            usable.and_then(|all| Clients::new(self.pass.keys, &all, !validation.is_lenient()));
         Partial { usable, flaw }
     }
 }

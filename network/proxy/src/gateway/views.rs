@@ -338,6 +338,12 @@ read! {
     }
 }
 
+impl TowardsClients {
+    pub fn validations(&self) -> impl Iterator<Item = &ClientValidation> {
+        self.per_port.iter().map(|it| &it.tls).chain([&self.default]).flat_map(|it| &it.validation)
+    }
+}
+
 impl ClientValidation {
     pub fn is_lenient(&self) -> bool {
         &*self.mode == "AllowInsecureFallback"
@@ -361,7 +367,7 @@ read_and_written! {
         pub conditions: List<Condition>,
         pub listeners: List<ListenerStatus>,
         pub addresses: List<Address>,
-        pub attached_listener_sets: Option<usize>,
+        pub attached_listener_sets: Option<i64>,
     }
 
     pub struct Address {
@@ -373,7 +379,7 @@ read_and_written! {
     pub struct ListenerStatus {
         pub name: Text,
         pub supported_kinds: List<GroupKind>,
-        pub attached_routes: usize,
+        pub attached_routes: i64,
         pub conditions: List<Condition>,
     }
 

@@ -141,7 +141,10 @@ mod tests {
         let shown =
             ["a.test", "b.test", "c.test"].map(|host| for_host(&keys, host).next().copied());
         assert_eq!(shown, ["a.test", "*.test", "a.test"].map(Some));
-        assert_eq!(default_certificate().unwrap().names(), [DEFAULT_NAME]);
+        assert_eq!(
+            crate::edge::keys::Keys::default().default.unwrap().names(),
+            ["ingress.coracle.invalid"]
+        );
     }
 
     #[test]

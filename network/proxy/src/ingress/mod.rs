@@ -13,7 +13,7 @@ pub mod explain;
 #[cfg(test)]
 mod nginx_test;
 pub mod passwords;
-mod pattern;
+pub mod pattern;
 mod rewrite;
 pub mod routes;
 #[cfg(test)]

@@ -157,7 +157,7 @@ fn has_operators(path: &str) -> bool {
 }
 
 /// The text with which every match of a regular expression begins.
-fn stem(expression: &str) -> &str {
+pub fn stem(expression: &str) -> &str {
     if may_have_alternatives(expression) {
         return "";
     }

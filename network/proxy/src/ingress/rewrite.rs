@@ -149,6 +149,7 @@ fn variable(text: &str) -> Option<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::edge::host::Host;
     use crate::ingress::routes::Routes;
     use crate::ingress::routes_test::{ingress, spec};
 

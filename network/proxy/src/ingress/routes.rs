@@ -193,7 +193,12 @@ impl<B: Default + PartialEq> Routes<B> {
         is_clear.then(|| Arc::clone(rule)).ok_or(Miss::Ambiguous)
     }
 
-    /// True if a rule for this host in particular covers the path, however a backend reads that.
+    /// True if there is a rule for this host in particular.
+    pub fn names(&self, host: &str) -> bool {
+        for_named_host(&self.hosts, host).next().is_some()
+    }
+
+    /// True if such a rule covers the path, however a backend reads that.
     pub fn claims(&self, host: &str, path: &Path) -> bool {
         let mut steps = Steps::default();
         let is_covered = for_named_host(&self.hosts, host).any(|site| {

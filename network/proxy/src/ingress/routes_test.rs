@@ -257,7 +257,7 @@ fn a_restricted_expression_past_a_limit_stays_closed() {
         table.add("one", "use-regex=true", spec(rule));
     }
     let warnings = table.add("two", &format!("{LOGIN}|use-regex=true"), paths(all));
-    assert!(warnings.contains("/a/(y) is not served: the regular expressions of this Ingress"));
+    assert!(warnings.contains("/a/(y) is not served: the regular expressions of this object"));
     assert_eq!(table.find("h/a/y"), Err(Miss::Closed));
     for (url, rule) in [("h/a/x", "h/a/(x)"), ("h/plain", "/plain"), ("h/b", "h/")] {
         assert_eq!(table.find(url), Ok(rule.to_owned()), "{url}");

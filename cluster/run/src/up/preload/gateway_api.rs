@@ -16,6 +16,8 @@ use serde_json::Value;
 use settings::documents::decode_all;
 use settings::manifests::Manifest;
 
+use tokio_util::sync::CancellationToken;
+
 use super::faults::Reporter;
 use crate::endpoint::Fault;
 use crate::manifests::{DEFINITIONS, until_served};
@@ -31,6 +33,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(30);
 pub struct GatewayApi {
     /// `None` for the release.
     pub file: Option<PathBuf>,
+    pub is_first_start: bool,
 }
 
 fn main_definition() -> String {
@@ -43,24 +46,36 @@ pub fn is_among(manifests: &[Manifest]) -> bool {
 }
 
 impl GatewayApi {
-    /// For a first start, which fails on a bad file.
+    /// A first start fails on a bad file.
     pub fn check(&self) -> anyhow::Result<()> {
-        self.file.as_deref().map_or(Ok(()), |file| read(file).map(drop))
+        self.file
+            .as_deref()
+            .filter(|_| self.is_first_start)
+            .map_or(Ok(()), |file| read(file).map(drop))
     }
 
-    /// After a failure it reports the fault, and tries again in the background.
+    /// Waits for the first attempt. After a failure it reports the fault, and tries again in the background.
     pub async fn install(self, client: kube::Client, stage: &Stage, reporter: Reporter) {
-        if self.attempt(&client, &reporter).await {
-            return;
-        }
-        stage.job(PART, (self, client, reporter), |(this, client, reporter), stop| {
-            stop.run_until_cancelled_owned(async move {
-                tokio::time::sleep(RETRY_PAUSE).await;
-                while !this.attempt(&client, &reporter).await {
-                    tokio::time::sleep(RETRY_PAUSE).await;
-                }
-            })
-        });
+        let (tried, patience) = (CancellationToken::new(), self.patience());
+        stage.job(
+            PART,
+            (self, client, reporter, tried.clone()),
+            |(this, client, reporter, tried), stop| {
+                stop.run_until_cancelled_owned(async move {
+                    while !this.attempt(&client, &reporter).await {
+                        tried.cancel();
+                        tokio::time::sleep(RETRY_PAUSE).await;
+                    }
+                    tried.cancel();
+                })
+            },
+        );
+        let _ = tokio::time::timeout(patience, tried.cancelled()).await;
+    }
+
+    /// A cluster that has run does not wait long for a network that drops packets.
+    fn patience(&self) -> Duration {
+        Duration::from_secs(if self.is_first_start || self.file.is_some() { 120 } else { 8 })
     }
 
     async fn attempt(&self, client: &kube::Client, reporter: &Reporter) -> bool {

@@ -87,9 +87,12 @@ impl Preload {
         let services = &options.services;
         let is_brought = required.as_deref().is_some_and(gateway_api::is_among);
         // The machine's process installs them for isolated nodes.
-        let gateway_api = (services.gateway && !is_brought && !inside::is_inside())
-            .then(|| GatewayApi { file: settings::kinds::owned(&services.gateway_definitions) });
-        gateway_api.iter().filter(|_| is_first).try_for_each(GatewayApi::check)?;
+        let gateway_api =
+            (services.gateway && !is_brought && !inside::is_inside()).then(|| GatewayApi {
+                file: settings::kinds::owned(&services.gateway_definitions),
+                is_first_start: is_first,
+            });
+        gateway_api.iter().try_for_each(GatewayApi::check)?;
         Ok(Self { data_dir, tracker, required, failed_images, wants_helm, runs_pods, gateway_api })
     }
 
