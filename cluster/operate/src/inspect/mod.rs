@@ -12,6 +12,7 @@
 
 pub mod bundle;
 mod disk;
+mod gateways;
 mod log_source;
 pub mod logs;
 pub(crate) mod objects;

@@ -18,6 +18,7 @@ use store::AlarmKind;
 use time::OffsetDateTime;
 
 use super::disk::{self, Disk};
+use super::gateways;
 use super::objects::{self, condition, full_name, since};
 use super::pods::{Case, Verdict, is_probe_stop, tells_cause};
 use super::problem::{Commands, Problem, excerpt, roughly};
@@ -315,7 +316,23 @@ impl Survey<'_, '_> {
         }
         self.each(api, "/apis/networking.k8s.io/v1/ingresses", |survey, ingress| {
             survey.ingress(&ingress, events.get(text(&ingress, "/metadata/uid")));
-        })
+        })?;
+        for kind in gateways::KINDS {
+            let listed = self.each(api, &gateways::path(kind), |survey, object| {
+                if let Some(failed) = gateways::failure(&object, survey.now) {
+                    let (subject, command) =
+                        (format!("{kind} {}", full_name(&object)), survey.describe(kind, &object));
+                    survey.add(
+                        &subject,
+                        text(failed, "/reason"),
+                        text(failed, "/message"),
+                        &command,
+                    );
+                }
+            });
+            listed.or_else(gateways::unless_undefined)?;
+        }
+        Ok(())
     }
 
     fn api_service(&mut self, service: &Value) {

@@ -18,6 +18,7 @@ use crate::supervisor::Supervisor;
 #[derive(Clone, Default, PartialEq)]
 pub struct Report {
     pub ports: Vec<Port>,
+    pub annotations: Vec<(&'static str, String)>,
     /// If it does not listen on the node's.
     pub address: Option<IpAddr>,
     /// `None` for a part that is ready whenever it runs. A value holds for the present run only.
@@ -97,6 +98,7 @@ impl Parts for Board {
                 labels: kind.labels,
                 address: report.address,
                 ports: report.ports,
+                annotations: report.annotations,
                 is_ready: condition.is_running && report.is_ready.is_none_or(|is| is && is_current),
                 run: Run { process: self.process, ..condition.run },
                 log: log.clone(),

@@ -76,6 +76,15 @@ pub const DNS: Kind = Kind {
     ..UPSTREAM
 };
 
+pub const EDGE: Kind = Kind {
+    name: "coracle-ingress",
+    part: "ingress",
+    crates: &["proxy::edge", "proxy::gateway", "proxy::ingress"],
+    labels: &[("k8s-app", "coracle-ingress")],
+    restarts: false,
+    ..OWN
+};
+
 pub static KINDS: [Kind; 11] = [
     ETCD,
     APISERVER,
@@ -103,14 +112,7 @@ pub static KINDS: [Kind; 11] = [
         restarts: false,
         ..OWN
     },
-    Kind {
-        name: "coracle-ingress",
-        part: "ingress",
-        crates: &["proxy::edge", "proxy::gateway", "proxy::ingress"],
-        labels: &[("k8s-app", "coracle-ingress")],
-        restarts: false,
-        ..OWN
-    },
+    EDGE,
     Kind {
         name: "coracle-vip",
         part: "coracle-vip",

@@ -17,4 +17,4 @@ pub mod service_proxy;
 pub mod workloads;
 
 pub use self::board::{Board, Report};
-pub use self::catalog::{APISERVER, CONTROLLERS, DNS, ETCD, KINDS, Kind, PROXY, SCHEDULER};
+pub use self::catalog::{APISERVER, CONTROLLERS, DNS, EDGE, ETCD, KINDS, Kind, PROXY, SCHEDULER};

@@ -182,6 +182,7 @@ mod tests {
                     has_gateways: false,
                     node: String::new(),
                     address: address.into(),
+                    server_address: address.into(),
                     bridge_address: address,
                     ports: Vec::new(),
                     has_pool: false,

@@ -14,7 +14,7 @@ use super::keeper::{Keeper, PART};
 use super::messages::{DnsOrders, Orders, User};
 use super::peers::Legacy;
 use super::relay::Relay;
-use crate::built_in::{Board, DNS, Report};
+use crate::built_in::{Board, DNS, EDGE, Report};
 use crate::supervisor::Stage;
 
 /// The work of a node's data plane.
@@ -44,6 +44,12 @@ impl Plan {
     pub fn start(self, stage: &Stage, legacy: &Legacy) {
         let Self { node_name, embedding, clients, board, is_due, dns, edge, announces } = self;
         let address = network::ipam::gateway(embedding.pod_range);
+        if let Some((config, _)) = &edge {
+            board.report(
+                &EDGE,
+                Report { annotations: vec![config.annotation()], ..Report::default() },
+            );
+        }
         let (has_edge, (edge, listeners)) = (edge.is_some(), edge.unzip());
         let orders = Orders {
             node_name,
@@ -143,5 +149,6 @@ fn report(state: State, address: Ipv4Addr, is_published: bool) -> Report {
         address: Some(address.into()),
         is_ready: Some(is_published),
         is_replaced: state.is_handed_over,
+        ..Report::default()
     }
 }

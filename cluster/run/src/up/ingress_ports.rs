@@ -1,12 +1,12 @@
 //! The node's listeners for Ingresses and Gateways: those of the running data plane if they fit, or new ones.
 
+use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroU16;
 use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::Context;
 use network::handover::Sockets;
 use proxy::edge::{HTTP, HTTPS, NodePort};
 use settings::cluster::Settings;
@@ -142,11 +142,19 @@ impl Port {
             return Ok(socket);
         }
         let (address, port) = (wanted.ip(), wanted.port());
-        let failure = || format!("cannot listen on port {port} (choose with {flag}{})", holders());
+        let failure = |error: std::io::Error| {
+            let hint = match error.kind() {
+                ErrorKind::AddrInUse => holders(),
+                ErrorKind::PermissionDenied => "; it needs root".to_owned(),
+                _ => String::new(),
+            };
+            anyhow::Error::new(error)
+                .context(format!("cannot listen on port {port} (choose with {flag}{hint})"))
+        };
         let error = match listen(address, port).await {
             // Clients of servers count on the same port at each.
             Err(error) if self.given.is_none() && !all.host.is_server => error,
-            bound => return bound.with_context(failure),
+            bound => return bound.map_err(failure),
         };
         let is_published = all.per_node.publish.iter().any(|one| one.host_port == self.other)
             || all.services.gateway_port.iter().any(|port| port.get() == self.other);
@@ -154,10 +162,10 @@ impl Port {
             Some(socket) => socket,
             None => match listen(address, if is_published { 0 } else { self.other }).await {
                 Ok(socket) => socket,
-                Err(_) => listen(address, 0).await.with_context(failure)?,
+                Err(_) => listen(address, 0).await.map_err(failure)?,
             },
         };
-        let is_denied = error.kind() == std::io::ErrorKind::PermissionDenied;
+        let is_denied = error.kind() == ErrorKind::PermissionDenied;
         let cause = if is_denied { "needs root" } else { "is in use" };
         let users = if all.services.ingress { "Ingresses" } else { "Gateways" };
         notes.push(format!("port {port} {cause}: {users} have port {} ({flag})", socket.1.port()));

@@ -196,6 +196,7 @@ impl Services {
                 has_gateways: self.options.gateway,
                 node: cluster.name.clone(),
                 address: ports.address,
+                server_address: cluster.node_address,
                 bridge_address: network::ipam::gateway(embedding.pod_range),
                 ports: ports.numbers,
                 has_pool: announces,

@@ -34,9 +34,14 @@ pub fn pod(part: &Part, node: &str) -> Value {
             "containers": [{"name": part.name, "image": image(part.name), "ports": ports}],
         },
     });
+    for (name, value) in &part.annotations {
+        pod["metadata"]["annotations"][name] = value.as_str().into();
+    }
     let digest = Sha256::digest(pod.to_string());
     let hash = data_encoding::HEXLOWER.encode(&digest[..16]);
-    pod["metadata"]["annotations"] = json!({MIRROR: hash, "kubernetes.io/config.hash": hash});
+    for name in [MIRROR, "kubernetes.io/config.hash"] {
+        pod["metadata"]["annotations"][name] = hash.as_str().into();
+    }
     pod
 }
 

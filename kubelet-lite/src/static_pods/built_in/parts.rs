@@ -36,6 +36,7 @@ pub struct Part {
     /// The address at which it listens, if that is not the node's.
     pub address: Option<IpAddr>,
     pub ports: Vec<Port>,
+    pub annotations: Vec<(&'static str, String)>,
     pub is_ready: bool,
     pub run: Run,
     pub log: Log,

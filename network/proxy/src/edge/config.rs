@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 pub const HTTP: u16 = 80;
 pub const HTTPS: u16 = 443;
+pub const ANNOTATION: &str = "coracle.io/proxy";
 
 #[derive(Clone, Deserialize, Serialize)]
 pub struct Config {
@@ -14,6 +15,8 @@ pub struct Config {
     pub node: String,
     /// The node's, for statuses.
     pub address: IpAddr,
+    /// The node's among the endpoints of the API, which differs from a virtual address.
+    pub server_address: IpAddr,
     /// The address on which the Services of Gateways reach this node.
     pub bridge_address: Ipv4Addr,
     pub ports: Vec<NodePort>,
@@ -41,6 +44,16 @@ impl NodePort {
 }
 
 impl Config {
+    /// For the pod that stands for the proxy, where `explain` finds it.
+    pub fn annotation(&self) -> (&'static str, String) {
+        (ANNOTATION, serde_json::to_string(self).unwrap_or_default())
+    }
+
+    /// The node's port that stands for this one.
+    pub(crate) fn bound_port(ports: &[NodePort], usual: u16) -> u16 {
+        ports.iter().find(|port| port.usual == usual).map_or(usual, |port| port.bound)
+    }
+
     /// The node's port for a listener.
     pub(crate) fn node_port(&self, listed: u16) -> Option<NodePort> {
         let find = |key: fn(&NodePort) -> u16| self.ports.iter().find(|port| key(port) == listed);

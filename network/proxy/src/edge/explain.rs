@@ -1,28 +1,34 @@
 //! The way of one request through the table that a node would make of the present objects.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 
 use client::ObjectKey;
+use client::light::Pod;
+use http::header::HOST;
 use http::request::Parts;
+use http_server::Client;
+use kube::Api;
+use kube::api::ListParams;
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
 
 use super::asked::Asked;
 use super::backend::Backend;
 use super::build::{Builder, Built};
-use super::config::{Config, HTTP, HTTPS, NodePort};
+use super::config::{ANNOTATION, Config, HTTP, HTTPS};
 use super::host::wildcard;
 use super::inputs::{Inputs, Objects};
 use super::refusal::Refusal;
-use super::table::Found;
-use super::visit::Door;
+use super::table::{Found, Greeter};
+use super::visit::{Door, Visit};
 use crate::gateway::explain as of_gateways;
+use crate::gateway::ports::{Family, Mode, NO_CERTIFICATE};
 use crate::ingress::{self, Ingress};
 
 /// The text of a line may come from objects.
-#[derive(Default, Serialize)]
+#[derive(Serialize)]
 pub struct Explanation {
-    /// Each Ingress and Gateway that would take the request. The first is the one that gets it at a node's port.
+    /// The way of the request, and then those that it would take at the addresses of other Gateways.
     pub ways: Vec<Way>,
     /// The faults of the objects that name its host.
     pub faults: Vec<String>,
@@ -32,14 +38,18 @@ pub struct Explanation {
 pub struct Way {
     /// From the entrance to the backends.
     pub steps: Vec<String>,
-    /// False if the proxy answers with an error.
+    /// False if the client gets an error.
     pub works: bool,
 }
 
 impl Way {
-    pub(crate) fn refused(mut steps: Vec<String>, (code, text): Refusal) -> Self {
-        steps.push(format!("{}: {}", code.as_u16(), text.trim_end()));
+    pub(crate) fn failed(mut steps: Vec<String>, last: impl Into<String>) -> Self {
+        steps.push(last.into());
         Self { steps, works: false }
+    }
+
+    pub(crate) fn refused(steps: Vec<String>, (code, text): Refusal) -> Self {
+        Self::failed(steps, format!("{}: {}", code.as_u16(), text.trim_end()))
     }
 }
 
@@ -47,57 +57,161 @@ impl Way {
 pub(crate) struct Inquiry<'a> {
     pub asked: &'a Asked,
     pub head: &'a Parts,
-    /// The port of a listener.
+    /// Those of the URL, which may have a name in place of an address.
+    pub address: Option<IpAddr>,
     pub port: u16,
+    pub config: &'a Config,
     pub built: &'a Built,
     pub objects: &'a Objects,
 }
 
-/// `request` has a whole URL. It waits until the user may list all that the controller reads.
-pub async fn explain(client: &kube::Client, request: http::Request<()>) -> Explanation {
+/// `request` has a whole URL. As with curl, that names the server, and a `Host` header the site. It waits until the
+/// user may list all that the controller reads.
+pub async fn explain(
+    client: &kube::Client,
+    mut request: http::Request<()>,
+) -> kube::Result<Explanation> {
+    let url = request.uri().clone();
     let (scheme, usual) =
-        if request.uri().scheme_str() == Some("https") { ("https", HTTPS) } else { ("http", HTTP) };
+        if url.scheme_str() == Some("https") { ("https", HTTPS) } else { ("http", HTTP) };
+    let address = url.host().and_then(|host| host.trim_matches(['[', ']']).parse().ok());
+    if let Some(target) = url.path_and_query().filter(|_| request.headers().contains_key(HOST)) {
+        *request.uri_mut() = target.clone().into();
+    }
     let asked = match Asked::of(&request, scheme) {
         Ok(asked) => asked,
         Err(refusal) => {
-            return Explanation { ways: vec![Way::refused(vec![], refusal)], faults: vec![] };
+            return Ok(Explanation { ways: vec![Way::refused(vec![], refusal)], faults: vec![] });
         }
     };
-    let (head, stop) = (request.into_parts().0, CancellationToken::new());
-    let (_caches, named) = (stop.clone().drop_guard(), head.uri.port_u16().unwrap_or(usual));
-    let config = Config {
-        has_ingresses: true,
-        has_gateways: true,
+    let (config, stop) = (config_of_node(client, address).await?, CancellationToken::new());
+    let _caches = stop.clone().drop_guard();
+    let mut inputs = Inputs::start(
+        client,
+        &Config { has_ingresses: true, has_gateways: true, ..config.clone() },
+        &stop,
+    );
+    let mut objects = inputs.read().await;
+    let mut faults = Vec::from_iter(of_gateways::obstacle(&config, &objects, &asked));
+    objects.gateways.take_if(|_| !config.has_gateways);
+    let built = Builder::default().build(&config, &objects);
+    let (head, port) = (&request.into_parts().0, url.port_u16().unwrap_or(usual));
+    let inquiry = Inquiry {
+        asked: &asked,
+        head,
+        address,
+        port,
+        config: &config,
+        built: &built,
+        objects: &objects,
+    };
+    let door = door(&inquiry);
+    let first = door.as_ref().map_or_else(|| closed(&inquiry), |door| way(&inquiry, door));
+    faults.extend(of_gateways::faults(&inquiry, door.as_ref(), first.works));
+    let unserved = inputs.unserved_ingresses(config.has_ingresses);
+    let of_ingresses = built.faults.iter().map(|it| (&it.object, &it.message));
+    let of_ingresses = of_ingresses.chain(unserved.iter().map(|(ingress, why)| (ingress, why)));
+    let of_ingresses = of_ingresses.filter(|(ingress, _)| names(ingress, &asked.host.name));
+    faults.extend(of_ingresses.map(|(it, why)| format!("Ingress {}: {why}", ObjectKey::of(&**it))));
+    let mut others = of_gateways::other_ways(&inquiry, door.as_ref());
+    others.retain(|way| way.steps != first.steps);
+    Ok(Explanation { ways: [first].into_iter().chain(others).collect(), faults })
+}
+
+/// The settings of the node with this address, or else of the first. They serve nothing if no node does.
+async fn config_of_node(client: &kube::Client, address: Option<IpAddr>) -> kube::Result<Config> {
+    let (pods, ours) = (
+        Api::<Pod>::namespaced(client.clone(), client::built_in::NAMESPACE),
+        ListParams::default(),
+    );
+    let pods = pods.list(&ours.labels("k8s-app=coracle-ingress")).await?;
+    let read = |pod: &Pod| {
+        serde_json::from_str::<Config>(pod.metadata.annotations.as_ref()?.get(ANNOTATION)?).ok()
+    };
+    let found = pods.iter().filter_map(read).min_by_key(|it| Some(it.server_address) != address);
+    Ok(found.unwrap_or(Config {
+        has_ingresses: false,
+        has_gateways: false,
         node: String::new(),
         address: Ipv4Addr::UNSPECIFIED.into(),
+        server_address: Ipv4Addr::UNSPECIFIED.into(),
         bridge_address: Ipv4Addr::UNSPECIFIED,
-        ports: [HTTP, HTTPS, named].map(|port| NodePort { usual: port, bound: port }).into(),
+        ports: Vec::new(),
         has_pool: false,
+    }))
+}
+
+fn door(inquiry: &Inquiry<'_>) -> Option<Door> {
+    let of_node = || {
+        inquiry
+            .config
+            .ports
+            .iter()
+            .find(|port| port.bound == inquiry.port)
+            .map(|it| Door::Node(it.usual))
     };
-    let mut inputs = Inputs::start(client, &config, &stop);
-    let mut objects = inputs.read().await;
-    let unserved = inputs.unserved_ingresses();
-    objects
-        .ingresses
-        .retain(|one| unserved.iter().all(|(other, _)| one.metadata.uid != other.metadata.uid));
-    let config = Config { has_ingresses: !objects.ingresses.is_empty(), ..config };
-    let built = Builder::default().build(&config, &objects);
-    // A port that no listener has may stand for the usual one, as 8080 does without root.
-    let is_listed = built.report.fronts.iter().any(|front| front.placement.ports.contains(&named));
-    let port = if is_listed { named } else { usual };
-    let inquiry = Inquiry { asked: &asked, head: &head, port, built: &built, objects: &objects };
-    let mut explanation =
-        Explanation { ways: of_gateways::ways(&inquiry), faults: of_gateways::faults(&inquiry) };
-    if let Some((is_first, way)) = way_of_ingresses(&inquiry) {
-        explanation.ways.insert(if is_first { 0 } else { explanation.ways.len() }, way);
+    of_gateways::door_at_address(inquiry)
+        .or_else(of_node)
+        .or_else(|| of_gateways::door_behind_name(inquiry))
+}
+
+fn closed(Inquiry { config, port, .. }: &Inquiry<'_>) -> Way {
+    let open = Vec::from_iter(config.ports.iter().map(|port| port.bound.to_string()));
+    Way::failed(
+        Vec::new(),
+        match open.join(", ") {
+            open if open.is_empty() => "no node serves Ingresses or Gateways; start the cluster with --ingress or --gateway".to_owned(),
+            open => format!("the node has the ports {open} for Ingresses and Gateways, and not {port}"),
+        },
+    )
+}
+
+/// Takes the steps of a connection and of its request.
+fn way(inquiry: &Inquiry<'_>, door: &Door) -> Way {
+    let (Inquiry { asked, head, port, .. }, table) = (inquiry, &inquiry.built.table);
+    let (host, has_tls) = (&*asked.host.name, asked.scheme == "https");
+    let greeter = match (table.family(door), has_tls) {
+        (None, _) => return Way::failed(vec![], format!("no listener has port {port} there")),
+        (Some(Family::Http), true) => {
+            return Way::failed(vec![], format!("port {port} is for http://"));
+        }
+        (Some(Family::Tls), false) => {
+            return Way::failed(vec![], format!("port {port} is for https://"));
+        }
+        (Some(Family::Http), false) => None,
+        (Some(Family::Tls | Family::Tcp), _) => match table.greeter(door, host) {
+            None => {
+                return Way::failed(
+                    vec![],
+                    "no listener has this host, so the connection is closed",
+                );
+            }
+            greeter => greeter,
+        },
+    };
+    if let Some(Greeter::Gateway(listener)) = greeter
+        && !matches!(listener.mode, Mode::Https(..))
+    {
+        return of_gateways::way(inquiry, door, listener);
     }
-    let faults = built.faults.iter().map(|it| (&it.object, &it.message));
-    let faults = faults.chain(unserved.iter().map(|(ingress, why)| (ingress, why)));
-    let faults = faults.filter(|(ingress, _)| names(ingress, &asked.host.name));
-    explanation
-        .faults
-        .extend(faults.map(|(it, why)| format!("Ingress {}: {why}", ObjectKey::of(&**it))));
-    explanation
+    let client =
+        Client { address: None, certificates: None, server_name: has_tls.then(|| host.into()) };
+    let listener = table.ports.get(door).and_then(|port| port.listener(host));
+    let is_claimed = table
+        .ingresses
+        .as_ref()
+        .is_some_and(|all| door.is_for_ingresses() && all.routes.claims(host, &asked.path));
+    match (table.find(&Visit::new(door.clone(), client), asked, head), listener) {
+        (Ok(Found::Ingress(rule)), _) => ingress::explain::way(&rule, asked),
+        (Ok(Found::Root(url)), _) => {
+            Way { steps: vec![format!("an Ingress's app-root redirects to {url}")], works: true }
+        }
+        (Ok(Found::Gateway(hit)), _) => of_gateways::way(inquiry, door, &hit.listener),
+        (Err(refusal), Some(listener)) if !is_claimed || refusal == NO_CERTIFICATE => {
+            of_gateways::way(inquiry, door, listener)
+        }
+        (Err(refusal), _) => Way::refused(vec![], refusal),
+    }
 }
 
 fn names(ingress: &Ingress, host: &str) -> bool {
@@ -105,21 +219,6 @@ fn names(ingress: &Ingress, host: &str) -> bool {
         |own: &String| own.is_empty() || own == host || Some(own) == wildcard(host).as_ref();
     ingress.spec.default_backend.is_some()
         || ingress.spec.rules.iter().any(|rule| is_for_host(&rule.host))
-}
-
-/// With the way, whether it comes before those of Gateways.
-fn way_of_ingresses(Inquiry { asked, port, built, .. }: &Inquiry<'_>) -> Option<(bool, Way)> {
-    let routes =
-        &built.table.ingresses.as_ref().filter(|_| Door::Node(*port).is_for_ingresses())?.routes;
-    let way = match ingress::serve::find(routes, asked).transpose()? {
-        Ok(Found::Ingress(rule)) => ingress::explain::way(&rule, asked),
-        Ok(Found::Root(url)) => {
-            Way { steps: vec![format!("an Ingress's app-root redirects to {url}")], works: true }
-        }
-        Ok(Found::Gateway(_)) => return None,
-        Err(refusal) => Way::refused(vec!["an Ingress".to_owned()], refusal),
-    };
-    Some((routes.claims(&asked.host.name, &asked.path), way))
 }
 
 impl Backend {

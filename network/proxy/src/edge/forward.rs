@@ -21,7 +21,7 @@ use tokio::sync::watch;
 
 use super::asked::{Asked, redirect};
 use super::backend::Backend;
-use super::config::NodePort;
+use super::config::{Config, NodePort};
 use super::download::{Cutoff, Download};
 use super::external::Unusable;
 use super::headers::{remove_hop_by_hop, rewrite};
@@ -121,7 +121,7 @@ impl Forwarder {
 
     /// The node's port that stands for this one.
     pub fn bound_port(&self, usual: u16) -> u16 {
-        self.ports.iter().find(|port| port.usual == usual).map_or(usual, |port| port.bound)
+        Config::bound_port(&self.ports, usual)
     }
 
     pub async fn answer(self: Arc<Self>, request: Request, visit: Arc<Visit>) -> Response {

@@ -104,9 +104,9 @@ impl Inputs {
     }
 
     /// The Ingresses that nobody serves, with the reasons.
-    pub fn unserved_ingresses(&self) -> Vec<(Arc<Ingress>, String)> {
+    pub fn unserved_ingresses(&self, is_on: bool) -> Vec<(Arc<Ingress>, String)> {
         let Some((all, classes)) = &self.ingresses else { return Vec::new() };
-        let is_on = classes.find("", ingress::classes::CLASS).is_some();
+
         let with_reason =
             |one: Arc<Ingress>| Some((one.clone(), ingress::unserved(&one, classes, is_on)?));
         all.list().into_iter().filter_map(with_reason).collect()

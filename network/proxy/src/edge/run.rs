@@ -158,8 +158,13 @@ impl Controller {
         let mut writes = Vec::new();
         if let Some(objects) = gateways {
             let port_of = |door: &_| self.doors.open.get(door).map(|open| open.port);
-            let publisher =
-                gateway::publish::Publisher { config, objects, sources, port_of: &port_of };
+            let publisher = gateway::publish::Publisher {
+                config,
+                objects,
+                sources,
+                servers: &servers,
+                port_of: &port_of,
+            };
             writes = publisher.writes(fronts);
         }
         let status = |one: &Arc<_>| ingress::build::status(one, config.address, &servers);

@@ -138,7 +138,17 @@ impl World {
         let (objects, config) = (self.objects(), config(server));
         let Built { report, .. } = Builder::default().build(&config, &objects);
         let (sources, objects) = (&objects.sources, objects.gateways.as_ref().unwrap());
-        let publisher = Publisher { config: &config, objects, sources, port_of: &|_| Some(40_000) };
+        let is_listed = |it: &&Value| it["kind"] == "Node" && it["spec"]["unschedulable"] != true;
+        let address =
+            |it: &Value| self::config(it["metadata"]["name"].as_str().unwrap()).server_address;
+        let servers = Vec::from_iter(self.0.iter().filter(is_listed).map(address));
+        let publisher = Publisher {
+            config: &config,
+            objects,
+            sources,
+            servers: &servers,
+            port_of: &|_| Some(40_000),
+        };
         [publisher.writes(&report.fronts), report.writes].concat()
     }
 
@@ -189,6 +199,7 @@ fn config(server: &str) -> Config {
         has_gateways: true,
         node: server.to_owned(),
         address: [192, 0, 2, number].into(),
+        server_address: [192, 0, 2, number].into(),
         bridge_address: Ipv4Addr::new(10, 244, number, 1),
         ports: [(80, 8080), (443, 443)].map(|(usual, bound)| NodePort { usual, bound }).into(),
         has_pool: false,
@@ -379,8 +390,14 @@ fn servers_agree_on_the_addresses_and_forget_one_that_is_gone() {
         world.get("Gateway", "web")["status"]["addresses"].as_array().unwrap().len()
     };
     assert_eq!(addresses(&world), 2);
-    world.0.retain(|it| it["metadata"]["name"] != "one");
+    // Its Node is still ready, but it has left the endpoints of the API.
+    world
+        .0
+        .iter_mut()
+        .filter(|it| it["metadata"]["name"] == "one")
+        .for_each(|it| it["spec"]["unschedulable"] = json!(true));
     world.settle("three");
+    assert!(world.writes("one").is_empty());
     assert_eq!(addresses(&world), 1);
 }
 

@@ -5,108 +5,132 @@ use std::sync::Arc;
 use client::ObjectKey;
 
 use super::GROUP;
-use super::caches::Kind;
+use super::caches::{Kind, Objects};
 use super::conditions::Condition;
 use super::filters::Filter;
 use super::front::Front;
 use super::hosts::{self, covers};
-use super::ports::{Family, Hit, Listener, Mode};
+use super::ports::{Hit, Listener, Mode};
 use super::rules::Rule;
 use super::serve::location;
-use super::views::{Gateway, Ref, Route};
+use super::views::{self, Gateway, Ref, Route};
+use crate::edge::asked::Asked;
 use crate::edge::explain::{Inquiry, Way};
+use crate::edge::host::wildcard;
 use crate::edge::visit::Door;
-use crate::objects::namespace;
+use crate::edge::{Config, inputs, keys};
+use crate::objects::{addresses, namespace};
 
-/// The Gateway that has the request's host on the node's port.
-fn holder<'a>(Inquiry { asked, port, built, .. }: &Inquiry<'a>) -> Option<&'a ObjectKey> {
-    Some(&built.table.ports.get(&Door::Node(*port))?.listener(&asked.host.name)?.gateway)
+fn own_door(front: &Front, port: u16) -> Door {
+    Door::Own(front.gateway.metadata.uid.as_deref().unwrap_or_default().into(), port)
 }
 
-/// One for each Gateway that has a rule for the request. That with the node's port comes first.
-pub fn ways(inquiry: &Inquiry<'_>) -> Vec<Way> {
-    let (Inquiry { asked, port, built, .. }, holder) = (inquiry, holder(inquiry));
-    let family = if asked.scheme == "https" { Family::Tls } else { Family::Http };
-    let way_through = |front: &Front| {
-        let door = Door::Own(front.gateway.metadata.uid.as_deref()?.into(), *port);
-        let own =
-            built.table.ports.get(&door).filter(|it| [family, Family::Tcp].contains(&it.family))?;
-        let listener = own.listener(&asked.host.name)?;
-        let mut way = way(inquiry, &front.gateway, listener)?;
-        let rival = holder.filter(|holder| **holder != listener.gateway);
-        if let Some(rival) = rival {
-            way.steps.insert(
-                1,
-                format!(
-                    "only at that address: on the nodes, Gateway {rival} has this host and port"
-                ),
-            );
-        }
-        Some((rival.is_some(), way))
+/// The port that a listener would name for the request.
+fn listed_port(inquiry: &Inquiry<'_>, door: Option<&Door>) -> u16 {
+    if let Some(Door::Node(usual)) = door { *usual } else { inquiry.port }
+}
+
+/// If the URL has the address of a Gateway's Service.
+pub fn door_at_address(
+    Inquiry { address, port, built, objects, .. }: &Inquiry<'_>,
+) -> Option<Door> {
+    let is_at_address = |front: &&Front| {
+        objects.sources.services.get(&front.service_key()).is_some_and(|service| {
+            let mut all =
+                addresses(&service.spec.cluster_ips).into_iter().chain(service.status.published());
+            all.any(|own| Some(own) == *address)
+        })
     };
-    let mut all = Vec::from_iter(built.report.fronts.iter().filter_map(way_through));
-    all.sort_by_key(|(has_rival, _)| *has_rival);
-    all.into_iter().map(|(_, way)| way).collect()
+    built.report.fronts.iter().find(is_at_address).map(|front| own_door(front, *port))
 }
 
-fn way(
-    Inquiry { asked, head, .. }: &Inquiry<'_>,
-    gateway: &Gateway,
-    listener: &Arc<Listener>,
-) -> Option<Way> {
-    let addresses = Vec::from_iter(gateway.status.addresses.iter().map(|it| &*it.value));
-    let place = if addresses.is_empty() { "no address".to_owned() } else { addresses.join(", ") };
-    let (Listener { name, port, .. }, programmed) = (&**listener, programmed(gateway));
-    let mut steps =
-        vec![format!("Gateway {} at {place}, listener {name} on port {port}", listener.gateway)];
-    steps.extend(programmed.map(|it| it.message.to_string()).filter(|message| !message.is_empty()));
-    let mut way = match &listener.mode {
+/// A name that leads to no port of the node may lead to a load balancer.
+pub fn door_behind_name(
+    Inquiry { asked, address, port, built, objects, .. }: &Inquiry<'_>,
+) -> Option<Door> {
+    let is_balanced = |front: &&Front| {
+        objects
+            .sources
+            .services
+            .get(&front.service_key())
+            .is_some_and(|it| !it.status.published().is_empty())
+    };
+    let mut doors =
+        built.report.fronts.iter().filter(is_balanced).map(|front| own_door(front, *port));
+    let has_host = |door: &Door| {
+        built.table.ports.get(door).is_some_and(|it| it.listener(&asked.host.name).is_some())
+    };
+    doors.find(has_host).filter(|_| address.is_none())
+}
+
+/// The ways that work at the Gateways' own addresses, but for that of the Gateway behind `taken`.
+pub fn other_ways(inquiry: &Inquiry<'_>, taken: Option<&Door>) -> Vec<Way> {
+    let (built, port) = (inquiry.built, listed_port(inquiry, taken));
+    let listener_at = |door: &Door| built.table.ports.get(door)?.listener(&inquiry.asked.host.name);
+    let holder = taken.and_then(listener_at).map(|listener| &listener.gateway);
+    let way_through = |front: &Front| {
+        let door = own_door(front, port);
+        Some(way(inquiry, &door, listener_at(&door).filter(|it| Some(&it.gateway) != holder)?))
+    };
+    built.report.fronts.iter().filter_map(way_through).filter(|way| way.works).collect()
+}
+
+pub fn way(inquiry: &Inquiry<'_>, door: &Door, listener: &Arc<Listener>) -> Way {
+    let (Inquiry { asked, head, config, built, .. }, Listener { gateway, name, port, .. }) =
+        (inquiry, &**listener);
+    let front = built.report.fronts.iter().find(|it| ObjectKey::of(&*it.gateway) == *gateway);
+    let all = Vec::from_iter(
+        front.into_iter().flat_map(|it| &it.gateway.status.addresses).map(|it| &*it.value),
+    );
+    let place = match door {
+        Door::Own(..) if !all.is_empty() => format!(" at {}", all.join(", ")),
+        Door::Own(..) | Door::Node(_) => String::new(),
+    };
+    let mut steps = vec![format!("Gateway {gateway}{place}, listener {name} on port {port}")];
+    match &listener.mode {
         Mode::Broken => {
-            steps.push(
-                "the listener has no usable certificate, and closes the connection".to_owned(),
+            return Way::failed(
+                steps,
+                "the listener has no usable certificate, and closes the connection",
             );
-            Way { steps, works: false }
         }
         Mode::Terminate(_) | Mode::Passthrough => {
-            through(listener.stream(&asked.host.name)?, steps, |_| None)
+            return match listener.stream(&asked.host.name) {
+                Some(rule) => through(rule, steps, |_| None),
+                None => Way::failed(steps, "no route has this host, so the connection is closed"),
+            };
         }
-        Mode::Http | Mode::Https(..) => {
-            if matches!(&listener.mode, Mode::Https(_, Some(clients)) if clients.is_required) {
-                steps.push("only for clients with a certificate of its authorities".to_owned());
-            }
-            match listener.find(asked, head).transpose()? {
-                Err(refusal) => Way::refused(steps, refusal),
-                Ok(matched) => {
-                    let hit = Hit {
-                        listener: listener.clone(),
-                        matched: matched.clone(),
-                        client_certificate: None,
-                    };
-                    through(&matched.rule, steps, |filter| match filter {
-                        Filter::Redirect(to) => Some(format!(
-                            "{} to {}",
-                            to.code.as_u16(),
-                            location(to, &hit, asked, |it| it)
-                        )),
-                        Filter::Rewrite { path: Some(new), .. } => Some(format!(
-                            "rewritten to {}",
-                            new.apply(&asked.path.normal, matched.prefix_segments())
-                        )),
-                        Filter::Mirror(to, _) => {
-                            Some(format!("a copy goes to {}", to.backend.name))
-                        }
-                        _ => None,
-                    })
-                }
-            }
+        Mode::Https(_, Some(clients)) if clients.is_required => {
+            steps.push("only for clients with a certificate of its authorities".to_owned());
         }
+        Mode::Http | Mode::Https(..) => {}
+    }
+    let matched = match listener.find(asked, head) {
+        Ok(Some(matched)) => matched,
+        Ok(None) if hosts::entries(&listener.sites, &asked.host.name).next().is_some() => {
+            return Way::failed(
+                steps,
+                "404: its routes for this host do not match the path, method, headers or query",
+            );
+        }
+        Ok(None) => return Way::failed(steps, "404: it has no route for this host"),
+        Err(refusal) => return Way::refused(steps, refusal),
     };
-    way.works &= programmed.is_some_and(Condition::is_true);
-    Some(way)
-}
-
-fn programmed(gateway: &Gateway) -> Option<&Condition> {
-    gateway.status.conditions.iter().find(|it| &*it.type_ == "Programmed")
+    let hit =
+        Hit { listener: listener.clone(), matched: matched.clone(), client_certificate: None };
+    through(&matched.rule, steps, |filter| match filter {
+        Filter::Redirect(to) => Some(format!(
+            "{} to {}",
+            to.code.as_u16(),
+            location(to, &hit, asked, (door, &config.ports))
+        )),
+        Filter::Rewrite { path: Some(new), .. } => Some(format!(
+            "rewritten to {}",
+            new.apply(&asked.path.normal, matched.prefix_segments())
+        )),
+        Filter::Mirror(to, _) => Some(format!("a copy goes to {}", to.backend.name)),
+        _ => None,
+    })
 }
 
 fn through(
@@ -139,67 +163,110 @@ fn through(
     Way { steps, works }
 }
 
-pub fn faults(Inquiry { asked, built, objects, port, .. }: &Inquiry<'_>) -> Vec<String> {
-    let Some(objects) = &objects.gateways else {
-        return vec!["the objects of Gateway API cannot be listed".to_owned()];
+fn has_host(name: &str, asked: &Asked) -> bool {
+    covers(hosts::key(name), &asked.host.name)
+}
+
+/// The reason why no Gateway is served at all, if that may concern the request.
+pub fn obstacle(config: &Config, objects: &inputs::Objects, asked: &Asked) -> Option<String> {
+    let Some(all) = &objects.gateways else {
+        return Some("the objects of Gateway API cannot be listed".to_owned());
     };
-    let has_host = |name: &str| covers(hosts::key(name), &asked.host.name);
-    let is_for_host = |it: &Route| {
-        it.spec.hostnames.is_empty() || it.spec.hostnames.iter().any(|name| has_host(name))
-    };
-    let mut faults = Vec::new();
-    for gateway in objects
-        .gateways
-        .iter()
-        .filter(|it| it.spec.listeners.iter().any(|one| has_host(&one.hostname)))
-    {
-        let mut tell =
-            |fault: String| faults.push(format!("Gateway {}: {fault}", ObjectKey::of(&**gateway)));
-        let class = &gateway.spec.gateway_class_name;
-        let Some(front) = built.report.fronts.iter().find(|it| Arc::ptr_eq(&it.gateway, gateway))
-        else {
-            tell(match objects.class_of(gateway) {
-                Some(_) => format!("its class {class} is another controller's"),
-                None => format!(
-                    "there is no GatewayClass {class}; start the cluster with --gateway, and use the class coracle"
-                ),
-            });
-            continue;
-        };
-        if programmed(gateway)
-            .is_none_or(|it| it.observed_generation != gateway.metadata.generation)
-        {
-            tell("no controller has seen it as it is; start the cluster with --gateway".to_owned());
-        }
-        front.obstacle.iter().for_each(|flaw| tell(flaw.message.clone()));
-        if front.obstacle.is_none() && !front.placement.ports.contains(port) {
-            tell(format!("it has no listener on port {port}"));
-        }
-        for (spec, status) in gateway
-            .spec
-            .listeners
-            .iter()
-            .zip(&front.listeners)
-            .filter(|(it, _)| has_host(&it.hostname))
-        {
-            let failed =
-                status.conditions.iter().find(|it| !it.is_true() && !it.message.is_empty());
-            failed
-                .into_iter()
-                .for_each(|it| tell(format!("listener {}: {}", spec.name, it.message)));
-        }
+    if config.has_gateways {
+        let is_defined = all.resources.contains_key(&Kind::Gateway);
+        return (!is_defined).then(|| {
+            "the definitions of Gateway API are missing; see `coracle status`".to_owned()
+        });
     }
-    for set in
-        objects.sets.iter().filter(|it| it.spec.listeners.iter().any(|one| has_host(&one.hostname)))
-    {
-        let all =
-            set.status.listeners.iter().flat_map(|it| &it.conditions).chain(&set.status.conditions);
-        let failed = all.into_iter().find(|it| !it.is_true() && !it.message.is_empty());
+    let mut ours =
+        all.gateways.iter().filter(|it| all.class_of(it).is_none_or(super::build::is_ours));
+    let gateway =
+        ours.find(|it| it.spec.listeners.iter().any(|one| has_host(&one.hostname, asked)))?;
+    Some(format!("Gateway {}: the node runs without --gateway", ObjectKey::of(&**gateway)))
+}
+
+/// Gateways that this controller does not serve are named only if the request fails.
+pub fn faults(inquiry: &Inquiry<'_>, door: Option<&Door>, works: bool) -> Vec<String> {
+    let Some(objects) = &inquiry.objects.gateways else { return Vec::new() };
+    let port = i32::from(listed_port(inquiry, door));
+    let is_meant = |it: &views::Listener| it.port == port && has_host(&it.hostname, inquiry.asked);
+    let mut faults = Vec::new();
+    for gateway in objects.gateways.iter().filter(|it| it.spec.listeners.iter().any(is_meant)) {
+        let class = &gateway.spec.gateway_class_name;
+        let own =
+            match inquiry.built.report.fronts.iter().find(|it| Arc::ptr_eq(&it.gateway, gateway)) {
+                Some(front) => faults_of_front(inquiry, front, is_meant),
+                None if works => continue,
+                None if objects.class_of(gateway).is_some() => {
+                    vec![format!("its class {class} is another controller's")]
+                }
+                None => vec![format!("there is no GatewayClass {class}; use the class coracle")],
+            };
         faults.extend(
-            failed.map(|it| format!("ListenerSet {}: {}", ObjectKey::of(&**set), it.message)),
+            own.into_iter().map(|fault| format!("Gateway {}: {fault}", ObjectKey::of(&**gateway))),
         );
     }
+    for set in objects.sets.iter().filter(|it| it.spec.listeners.iter().any(is_meant)) {
+        let failed = first_failure(
+            set.status.listeners.iter().flat_map(|it| &it.conditions).chain(&set.status.conditions),
+        );
+        faults.extend(
+            failed.map(|message| format!("ListenerSet {}: {message}", ObjectKey::of(&**set))),
+        );
+    }
+    faults.extend(faults_of_routes(inquiry, objects));
+    faults
+}
+
+fn first_failure<'a>(all: impl IntoIterator<Item = &'a Condition>) -> Option<&'a str> {
+    all.into_iter().find(|it| !it.is_true() && !it.message.is_empty()).map(|it| &*it.message)
+}
+
+fn faults_of_front(
+    inquiry: &Inquiry<'_>,
+    front: &Front,
+    is_meant: impl Fn(&views::Listener) -> bool,
+) -> Vec<String> {
+    let mut faults = Vec::new();
+    for (spec, status) in
+        front.gateway.spec.listeners.iter().zip(&front.listeners).filter(|(it, _)| is_meant(it))
+    {
+        let failure = first_failure(&status.conditions);
+        let failure = failure.or_else(|| {
+            lacks_name(inquiry, &front.gateway, spec).then_some("no certificate has this host")
+        });
+        faults.extend(failure.map(|message| format!("listener {}: {message}", spec.name)));
+    }
+    faults
+}
+
+/// True if a listener has certificates, and clients would reject all of them for the host.
+fn lacks_name(
+    Inquiry { asked, objects, .. }: &Inquiry<'_>,
+    gateway: &Gateway,
+    listener: &views::Listener,
+) -> bool {
+    let mut reader = keys::Keys::default();
+    let secrets = listener
+        .tls
+        .certificate_refs
+        .iter()
+        .map(|it| objects.secrets.get(&it.key(namespace(gateway))));
+    let all = Vec::from_iter(secrets.filter_map(|secret| reader.read(secret.as_deref()).ok()));
+    let (host, wider) = (&asked.host.name, wildcard(&asked.host.name));
+    !all.is_empty()
+        && !all
+            .iter()
+            .flat_map(keys::names)
+            .any(|name| name == *host || Some(&name) == wider.as_ref())
+}
+
+fn faults_of_routes(Inquiry { asked, built, .. }: &Inquiry<'_>, objects: &Objects) -> Vec<String> {
+    let is_for_host = |it: &Route| {
+        it.spec.hostnames.is_empty() || it.spec.hostnames.iter().any(|name| has_host(name, asked))
+    };
     let named = |kind: &Kind, route: &Route| format!("{} {}", kind.name(), ObjectKey::of(route));
+    let mut faults = Vec::new();
     for (kind, route, parents) in
         built.report.flawed.iter().filter(|(_, route, _)| is_for_host(route))
     {

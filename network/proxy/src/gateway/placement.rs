@@ -48,6 +48,13 @@ pub struct Placement {
     pub lost: BTreeSet<u16>,
 }
 
+impl Placement {
+    /// True if no request for the Gateway that comes to the node's ports goes to another.
+    pub fn is_on_node(&self) -> bool {
+        self.lost.is_empty() && !self.on_node.is_empty()
+    }
+}
+
 /// The hosts that older Gateways have on a port of the node.
 #[derive(Default)]
 struct Taken {

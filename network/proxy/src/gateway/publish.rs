@@ -27,7 +27,9 @@ use crate::sources::{SERVICE_NAME, Sources};
 use crate::views::{EndpointSlice, Service};
 
 const MANAGED_BY: (&str, &str) = ("endpointslice.kubernetes.io/managed-by", "gateway.coracle.io");
-/// Annotation of a slice with the address at which its node's own ports are reached.
+/// Annotation of a slice with its server's address among the endpoints of the API.
+const SERVER_ADDRESS: &str = "coracle.io/server-address";
+/// Annotation of a slice with the address of its node's own ports. Empty if those do not serve the Gateway.
 const NODE_ADDRESS: &str = "coracle.io/node-address";
 /// Annotation of a Service with the labels, annotations and address that it has from its Gateway, so that those
 /// of others stay.
@@ -40,6 +42,8 @@ pub struct Publisher<'a> {
     pub config: &'a Config,
     pub objects: &'a Objects,
     pub sources: &'a Sources,
+    /// The endpoints of the API, which a server leaves within seconds of its loss.
+    pub servers: &'a [IpAddr],
     /// The number of this server's socket.
     pub port_of: &'a dyn Fn(&Door) -> Option<u16>,
 }
@@ -103,8 +107,7 @@ impl Publisher<'_> {
         let mut slices =
             service.map(|_| self.sources.slices_of(&front.service_key())).unwrap_or_default();
         slices.retain(|slice| is_our_slice(slice));
-        let is_gone =
-            |it: &mut Arc<EndpointSlice>| server_of(it) != node && !self.is_up(server_of(it));
+        let is_gone = |it: &mut Arc<EndpointSlice>| server_of(it) != node && self.is_gone(it);
         let mut writes =
             Vec::from_iter(slices.extract_if(.., is_gone).map(|it| Write::delete(&*it)));
         let first = slices.iter().map(|slice| server_of(slice)).min();
@@ -138,6 +141,14 @@ impl Publisher<'_> {
             .then(|| Write::status(gateway, resource, json!({"status": status})))
     }
 
+    /// Only a server that is among the API's endpoints itself judges another by those.
+    fn is_gone(&self, slice: &EndpointSlice) -> bool {
+        let address = annotation(slice, SERVER_ADDRESS).and_then(|text| text.parse().ok());
+        let has_left = address.is_some_and(|it| !self.servers.contains(&it));
+        !self.is_up(server_of(slice))
+            || has_left && self.servers.contains(&self.config.server_address)
+    }
+
     fn is_up(&self, node: &str) -> bool {
         self.objects.nodes.find("", node).is_some_and(|node| node.is_ready())
     }
@@ -147,9 +158,7 @@ impl Publisher<'_> {
         let slices =
             self.objects.gateways.iter().flat_map(|it| self.sources.slices_of(&service_key(it)));
         let mut ours = slices.filter(|slice| is_our_slice(slice));
-        ours.all(|slice| {
-            server_of(&slice) >= self.config.node.as_str() || !self.is_up(server_of(&slice))
-        })
+        ours.all(|slice| server_of(&slice) >= self.config.node.as_str() || self.is_gone(&slice))
     }
 
     /// Its type is only chosen at its creation, and is then the user's.
@@ -208,21 +217,23 @@ impl Publisher<'_> {
     }
 
     fn slice(&self, front: &Front, service: &Service, all: &[Arc<EndpointSlice>]) -> Option<Write> {
-        let Config { node, address, bridge_address, .. } = self.config;
+        let Config { node, address, server_address, bridge_address, .. } = self.config;
         let uid: Arc<str> = front.gateway.metadata.uid.as_deref()?.into();
         let socket = |port: &u16| {
             Some((port_name(*port), i32::from((self.port_of)(&Door::Own(uid.clone(), *port))?)))
         };
         let ports = Vec::from_iter(front.placement.ports.iter().filter_map(socket));
         let own = format!("{}-{}", name(service), digest(node).to_ascii_lowercase());
-        let (address, bridge_address) = (address.to_string(), bridge_address.to_string());
+        let address =
+            if front.placement.is_on_node() { address.to_string() } else { String::new() };
+        let bridge_address = bridge_address.to_string();
         let object = json!({
             "apiVersion": "discovery.k8s.io/v1",
             "kind": "EndpointSlice",
             "metadata": {
                 "name": own,
                 "labels": {SERVICE_NAME: name(service), MANAGED_BY.0: MANAGED_BY.1},
-                "annotations": {NODE_ADDRESS: address},
+                "annotations": {NODE_ADDRESS: address, SERVER_ADDRESS: server_address},
                 "ownerReferences": owner("v1", "Service", service),
             },
             "addressType": "IPv4",
@@ -230,12 +241,14 @@ impl Publisher<'_> {
             "ports": Vec::from_iter(ports.iter().map(|(name, port)| json!({"name": name, "port": port}))),
         });
         let Some(stored) = all.iter().find(|slice| name(&***slice) == own) else {
-            // The other servers would delete it again.
+            // Not if another server would delete it again.
             let list = EndpointSlice::url_path(&(), Some(namespace(service)));
-            return self.is_up(node).then(|| Write::create(list, &object));
+            let may_stay = self.servers.contains(server_address) || all.is_empty();
+            return (self.is_up(node) && may_stay).then(|| Write::create(list, &object));
         };
         let is_current = stored.ports.iter().map(|it| (it.name.to_string(), it.port)).eq(ports)
             && annotation(&**stored, NODE_ADDRESS) == Some(&address)
+            && annotation(&**stored, SERVER_ADDRESS) == Some(&server_address.to_string())
             && server_of(stored) == node
             && stored
                 .endpoints
@@ -257,8 +270,8 @@ impl Publisher<'_> {
         let mut nodes = BTreeSet::from_iter(addresses(
             slices.iter().filter_map(|it| annotation(&**it, NODE_ADDRESS)),
         ));
-        nodes.insert(self.config.address);
-        if slices.is_empty() {
+        nodes.extend(front.placement.is_on_node().then_some(self.config.address));
+        if slices.is_empty() && front.placement.is_on_node() {
             // Each server may take itself for the first, and must not remove the others.
             let stored = addresses(gateway.status.addresses.iter().map(|it| &it.value));
             nodes.extend(stored.into_iter().filter(|it| self.objects.is_of_node(self.config, it)));
@@ -275,8 +288,8 @@ impl Publisher<'_> {
         all.retain(|address| front.wishes.is_empty() || front.wishes.contains(address));
         let unassigned = all.is_empty().then(|| no_address(front, service));
         let obstacle = front.obstacle.clone().or(unusable).or(unassigned);
-        let programmed =
-            Condition::unless("Programmed", obstacle.as_ref()).noting(remark(front).as_deref());
+        let programmed = Condition::unless("Programmed", obstacle.as_ref())
+            .noting(remark(front, service.0).as_deref());
         let wanted = front.conditions.iter().cloned().chain([programmed]);
         let address =
             |ip: &IpAddr| Address { type_: Some("IPAddress".into()), value: ip.to_string().into() };
@@ -308,9 +321,7 @@ fn reached_at(front: &Front, service: Option<&Service>, nodes: BTreeSet<IpAddr>)
     if !all.is_empty() && front.wishes.is_empty() {
         return all;
     }
-    if placement.lost.is_empty() && !placement.on_node.is_empty() {
-        all.extend(nodes);
-    }
+    all.extend(nodes);
     if all.is_empty() || placement.on_node.len() < placement.ports.len() {
         all.extend(addresses::<IpAddr>(
             service.into_iter().flat_map(|it| it.spec.cluster_ips.first()),
@@ -329,11 +340,11 @@ fn no_address(front: &Front, (service, exists): (Option<&Service>, bool)) -> Fla
 }
 
 /// Tells of each port that is not at the same number on the nodes.
-fn remark(front: &Front) -> Option<String> {
+fn remark(front: &Front, service: Option<&Service>) -> Option<String> {
     let Placement { ports, on_node, lost, .. } = &front.placement;
     let of_port = |port: &u16| match on_node.get(port) {
         _ if lost.contains(port) => Some(format!(
-            "on the nodes, port {port} has these hosts or another protocol for an older Gateway or for Ingresses"
+            "on the nodes, port {port} is taken: by an older listener with some of these hosts, or by another protocol"
         )),
         Some(bound) if bound == port => None,
         Some(bound) => Some(format!("port {port} is port {bound} of the nodes")),
@@ -343,6 +354,11 @@ fn remark(front: &Front) -> Option<String> {
         )),
         None => None,
     };
-    let all = Vec::from_iter(ports.iter().filter_map(of_port));
+    let is_pending = service
+        .is_some_and(|it| &*it.spec.type_ == "LoadBalancer" && it.status.published().is_empty());
+    let pending = is_pending.then(|| {
+        format!("Service {} waits for an address; see its events", front.service_key().name)
+    });
+    let all = Vec::from_iter(pending.into_iter().chain(ports.iter().filter_map(of_port)));
     (!all.is_empty()).then(|| all.join("; "))
 }

@@ -23,7 +23,7 @@ use crate::edge::headers::begins_like;
 use crate::edge::refusal::Refusal;
 use crate::edge::transport::Timeouts;
 use crate::edge::visit::Door;
-use crate::edge::{HTTP, HTTPS};
+use crate::edge::{Config, HTTP, HTTPS, NodePort};
 use crate::http_listener::Response;
 
 const CLOSED: Refusal = (
@@ -96,9 +96,10 @@ async fn pass_on<'a>(
         match filter {
             Filter::Request(edits) => edits.apply(&mut call.head.headers),
             Filter::Redirect(to) => {
-                let on_node =
-                    |port| if let Door::Node(_) = door { forwarder.bound_port(port) } else { port };
-                return redirect(to.code, &location(to, hit, &call.asked, on_node));
+                return redirect(
+                    to.code,
+                    &location(to, hit, &call.asked, (door, &forwarder.ports)),
+                );
             }
             Filter::Rewrite { host, path: new } => {
                 if let Some(host) = host {
@@ -127,13 +128,22 @@ async fn pass_on<'a>(
     forwarder.forward(call, order).await
 }
 
-/// `on_node` gives the port at which this client reaches one of the Gateway's.
-pub fn location(to: &Redirect, hit: &Hit, asked: &Asked, on_node: impl Fn(u16) -> u16) -> String {
+/// A client that has come to a port of the node is sent to another of those.
+pub fn location(
+    to: &Redirect,
+    hit: &Hit,
+    asked: &Asked,
+    (door, of_node): (&Door, &[NodePort]),
+) -> String {
     let usual = |scheme: &str| if scheme == "https" { HTTPS } else { HTTP };
     let (scheme, host) =
         (to.scheme.unwrap_or(asked.scheme), to.host.as_deref().unwrap_or(&asked.host.name));
     let listed = to.port.or(to.scheme.map(usual)).unwrap_or(hit.listener.port);
-    let port = if to.host.is_none() { on_node(listed) } else { listed };
+    let port = if to.host.is_none() && matches!(door, Door::Node(_)) {
+        Config::bound_port(of_node, listed)
+    } else {
+        listed
+    };
     let port = if port == usual(scheme) { String::new() } else { format!(":{port}") };
     let path = &asked.path.normal;
     let path = to

@@ -1,0 +1,63 @@
+//! The problems of Gateways and their routes.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use local::kubernetes::{Refused, elements};
+use serde_json::Value;
+
+use super::objects::since;
+
+pub const KINDS: [&str; 3] = ["gateway", "httproute", "grpcroute"];
+/// Time for the other objects of a manifest to arrive, and for a certificate to be issued.
+const GRACE: Duration = Duration::from_secs(10);
+
+pub fn path(kind: &str) -> String {
+    format!("/apis/gateway.networking.k8s.io/v1/{kind}s")
+}
+
+pub fn unless_undefined(error: anyhow::Error) -> anyhow::Result<()> {
+    if error.downcast_ref::<Refused>().is_some_and(|it| it.code == 404) {
+        Ok(())
+    } else {
+        Err(error)
+    }
+}
+
+/// The first condition that has been bad for a while. Those of listeners come first, because they name the cause.
+pub fn failure(object: &Value, now: Timestamp) -> Option<&Value> {
+    let status = &object["status"];
+    let holders =
+        elements(&status["listeners"]).iter().chain(elements(&status["parents"])).chain([status]);
+    holders.flat_map(|holder| elements(&holder["conditions"])).find(|condition| {
+        let bad = match condition["type"].as_str() {
+            Some("Accepted" | "Programmed" | "ResolvedRefs") => "False",
+            Some("PartiallyInvalid") => "True",
+            _ => return false,
+        };
+        condition["status"] == bad && since(condition, "/lastTransitionTime", now) > Some(GRACE)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_condition_is_a_problem_once_it_has_been_bad_for_a_while() {
+        let now = "2026-01-01T00:01:00Z".parse().unwrap();
+        for (kind, status, second, expected) in [
+            ("ResolvedRefs", "False", 0, true),
+            ("ResolvedRefs", "False", 59, false),
+            ("PartiallyInvalid", "True", 0, true),
+            ("Conflicted", "False", 0, false),
+        ] {
+            let time = format!("2026-01-01T00:00:{second:02}Z");
+            let conditions = json!([{"type": kind, "status": status, "lastTransitionTime": time}]);
+            let route = json!({"status": {"parents": [{"conditions": conditions}]}});
+            assert_eq!(failure(&route, now).is_some(), expected, "{kind} {second}");
+        }
+    }
+}
