@@ -8,7 +8,8 @@ use serde_json::Value;
 
 use super::objects::since;
 
-pub const KINDS: [&str; 3] = ["gateway", "httproute", "grpcroute"];
+pub const KINDS: [&str; 6] =
+    ["gateway", "listenerset", "httproute", "grpcroute", "tlsroute", "tcproute"];
 /// Time for the other objects of a manifest to arrive, and for a certificate to be issued.
 const GRACE: Duration = Duration::from_secs(10);
 
@@ -26,16 +27,18 @@ pub fn unless_undefined(error: anyhow::Error) -> anyhow::Result<()> {
 
 /// The first condition that has been bad for a while. Those of listeners come first, because they name the cause.
 pub fn failure(object: &Value, now: Timestamp) -> Option<&Value> {
+    // The conditions of a new object are the defaults of its definition, with a time in 1970.
+    since(object, "/metadata/creationTimestamp", now).filter(|age| *age > GRACE)?;
     let status = &object["status"];
     let holders =
         elements(&status["listeners"]).iter().chain(elements(&status["parents"])).chain([status]);
     holders.flat_map(|holder| elements(&holder["conditions"])).find(|condition| {
-        let bad = match condition["type"].as_str() {
-            Some("Accepted" | "Programmed" | "ResolvedRefs") => "False",
-            Some("PartiallyInvalid") => "True",
+        let good = match condition["type"].as_str() {
+            Some("Accepted" | "Programmed" | "ResolvedRefs") => "True",
+            Some("PartiallyInvalid") => "False",
             _ => return false,
         };
-        condition["status"] == bad && since(condition, "/lastTransitionTime", now) > Some(GRACE)
+        condition["status"] != good && since(condition, "/lastTransitionTime", now) > Some(GRACE)
     })
 }
 
@@ -52,11 +55,12 @@ mod tests {
             ("ResolvedRefs", "False", 0, true),
             ("ResolvedRefs", "False", 59, false),
             ("PartiallyInvalid", "True", 0, true),
+            ("Accepted", "Unknown", 0, true),
             ("Conflicted", "False", 0, false),
         ] {
             let time = format!("2026-01-01T00:00:{second:02}Z");
             let conditions = json!([{"type": kind, "status": status, "lastTransitionTime": time}]);
-            let route = json!({"status": {"parents": [{"conditions": conditions}]}});
+            let route = json!({"metadata": {"creationTimestamp": "2026-01-01T00:00:00Z"}, "status": {"parents": [{"conditions": conditions}]}});
             assert_eq!(failure(&route, now).is_some(), expected, "{kind} {second}");
         }
     }

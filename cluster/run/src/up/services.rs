@@ -4,6 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use local::exit::Usage;
 use network::node_netns;
 use objects::Identity;
@@ -13,6 +14,7 @@ use settings::cluster::Settings;
 use settings::cluster::kept_ranges::RangeOption;
 use settings::cluster::services::ServiceOptions;
 use tokio::net::TcpListener;
+use tokio_util::sync::CancellationToken;
 
 use super::control_plane::ControlPlane;
 use super::ingress_ports::IngressPorts;
@@ -172,11 +174,13 @@ impl Services {
             tasks.job("load-balancer", controller.clone(), load_balancer::release_nodes);
         }
         if self.is_server && !self.options.gateway {
-            tasks.job(
-                "ingress-endpoints",
-                (controller.clone(), cluster.name.clone()),
-                |(client, node), _| proxy::edge::withdraw_from_gateways(client, node),
+            let with = (
+                controller.clone(),
+                cluster.name.clone(),
+                self.runtime_dir.clone(),
+                Timestamp::now(),
             );
+            tasks.job("gateway-endpoints", with, withdraw_from_gateways);
         }
         let mut announces = false;
         if let Some(pool) = pool {
@@ -248,6 +252,17 @@ impl Services {
         {
             tracing::error!(%error, "rules of Services stay on this host");
         }
+    }
+}
+
+/// Waits for the data planes from before `start`, which would write the endpoints again.
+async fn withdraw_from_gateways(
+    (client, node, runtime_dir, start): (kube::Client, String, PathBuf, Timestamp),
+    stop: CancellationToken,
+) -> kube::Result<()> {
+    match stop.run_until_cancelled(data_plane::until_retired(&runtime_dir, start)).await {
+        Some(()) => proxy::edge::withdraw_from_gateways(client, node).await,
+        None => Ok(()),
     }
 }
 

@@ -59,7 +59,7 @@ impl Backend {
     /// The servers for one request, in the order in which it tries them. Nothing else is dialled.
     pub async fn candidates(&self) -> Lookup {
         let (all, turn) = match &self.external {
-            Some(external) => (external.addresses().await?.into(), 0),
+            Some(external) => (Box::pin(external.addresses()).await?.into(), 0),
             None => (self.endpoints(), self.turn.fetch_add(1, Ordering::Relaxed)),
         };
         let (before, rest) = all.split_at(turn.checked_rem(all.len()).unwrap_or_default());
@@ -130,8 +130,7 @@ impl<'a> Finder<'a> {
             target.service.as_ref().ok_or("only Services are supported as backends")?;
         let (mut key, mut wanted) = (ObjectKey::new(namespace, name), port.clone());
         for _ in 0..=MAX_ALIASES {
-            let (service, name) = (self.sources.services.get(&key), key.name.clone());
-            let service = service.ok_or_else(|| format!("Service {name} does not exist"))?;
+            let (service, name) = (self.service(&key, &key.name)?, key.name.clone());
             let all = service.spec.ports.iter();
             let mut ports = all.filter(|port| protocol(&port.protocol) == Protocol::Tcp);
             let port = ports.find(|port| match wanted.name.as_str() {
@@ -159,8 +158,7 @@ impl<'a> Finder<'a> {
         key: &ObjectKey,
         number: i32,
     ) -> Result<(Arc<Backend>, views::Port), String> {
-        let service = self.sources.services.get(key);
-        let service = service.ok_or_else(|| format!("Service {key} does not exist"))?;
+        let service = self.service(key, key)?;
         let is_wanted =
             |it: &&views::Port| it.port == number && protocol(&it.protocol) == Protocol::Tcp;
         let port = service.spec.ports.iter().find(is_wanted).cloned();
@@ -176,6 +174,20 @@ impl<'a> Finder<'a> {
         }
         let number = port_number(port.target_port).or(port_number(number)).ok_or_else(no_port)?;
         Ok((self.external(host, number)?, port))
+    }
+
+    fn service(
+        &self,
+        key: &ObjectKey,
+        name: impl std::fmt::Display,
+    ) -> Result<Arc<views::Service>, String> {
+        let service = self.sources.services.get(key);
+        let service = service.ok_or_else(|| format!("Service {name} does not exist"))?;
+        // Requests could go round in a circle, and would pass network policies as the node's.
+        match crate::gateway::publish::leads_to_gateway(self.sources, &service) {
+            true => Err(format!("Service {name} is a Gateway's; name the Services of its routes")),
+            false => Ok(service),
+        }
     }
 
     fn pods(&mut self, service: &ObjectKey, port: &str) -> Arc<Backend> {

@@ -22,7 +22,7 @@ use super::refusal::Refusal;
 use super::table::{Found, Greeter};
 use super::visit::{Door, Visit};
 use crate::gateway::explain as of_gateways;
-use crate::gateway::ports::{Family, Mode, NO_CERTIFICATE};
+use crate::gateway::ports::{Family, Mode};
 use crate::ingress::{self, Ingress};
 
 /// The text of a line may come from objects.
@@ -65,7 +65,7 @@ pub(crate) struct Inquiry<'a> {
     pub objects: &'a Objects,
 }
 
-/// `request` has a whole URL. As with curl, that names the server, and a `Host` header the site. It waits until the
+/// `request` has a whole URL. That names the server, and a `Host` header the site, also for TLS. It waits until the
 /// user may list all that the controller reads.
 pub async fn explain(
     client: &kube::Client,
@@ -196,7 +196,11 @@ fn way(inquiry: &Inquiry<'_>, door: &Door) -> Way {
     }
     let client =
         Client { address: None, certificates: None, server_name: has_tls.then(|| host.into()) };
+    // A listener that has not made the handshake has no part in the answer.
     let listener = table.ports.get(door).and_then(|port| port.listener(host));
+    let listener = listener.filter(|it| {
+        !matches!(greeter, Some(Greeter::Ingresses(_))) || matches!(it.mode, Mode::Https(_, None))
+    });
     let is_claimed = table
         .ingresses
         .as_ref()
@@ -207,9 +211,7 @@ fn way(inquiry: &Inquiry<'_>, door: &Door) -> Way {
             Way { steps: vec![format!("an Ingress's app-root redirects to {url}")], works: true }
         }
         (Ok(Found::Gateway(hit)), _) => of_gateways::way(inquiry, door, &hit.listener),
-        (Err(refusal), Some(listener)) if !is_claimed || refusal == NO_CERTIFICATE => {
-            of_gateways::way(inquiry, door, listener)
-        }
+        (Err(_), Some(listener)) if !is_claimed => of_gateways::way(inquiry, door, listener),
         (Err(refusal), _) => Way::refused(vec![], refusal),
     }
 }

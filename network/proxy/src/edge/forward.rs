@@ -141,7 +141,7 @@ impl Forwarder {
         let upload = Upload::new((!body.is_end_stream()).then(|| Body::new(body)), &head.headers);
         let from = visit.origin(self.origins.as_ref()).await.ok_or(DENIED)?;
         let found = self.table.borrow().find(visit, &asked, &head)?;
-        let call = Call { asked, from, head, upload, upgrade: None };
+        let call = &mut Call { asked, from, head, upload, upgrade: None };
         match found {
             Found::Root(url) => redirect(StatusCode::FOUND, &url),
             Found::Ingress(rule) => ingress::serve::serve(self, &rule, call).await,
@@ -152,11 +152,17 @@ impl Forwarder {
     pub async fn slot(&self) -> Result<Slot, Refusal> {
         match self.room.try_take() {
             Some(slot) => Ok(slot),
-            None => tokio::time::timeout(ROOM_TIMEOUT, self.room.take()).await.map_err(|_| NO_ROOM),
+            None => Box::pin(tokio::time::timeout(ROOM_TIMEOUT, self.room.take()))
+                .await
+                .map_err(|_| NO_ROOM),
         }
     }
 
-    pub async fn forward(&self, mut call: Call, mut order: Order<'_>) -> Result<Response, Refusal> {
+    pub async fn forward(
+        &self,
+        call: &mut Call,
+        mut order: Order<'_>,
+    ) -> Result<Response, Refusal> {
         if call.upload.is_too_large() {
             return Err(TOO_LARGE);
         }

@@ -29,6 +29,8 @@ use crate::{Notices, gateway, ingress};
 /// Least time between two passes, each of which reads all objects.
 const PASS_PAUSE: Duration = Duration::from_millis(50);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time for which a predecessor keeps its work while this proxy cannot list the Gateways.
+const MAX_HANDOVER_DELAY: Duration = Duration::from_secs(60);
 
 struct Controller {
     config: Arc<Config>,
@@ -90,11 +92,15 @@ impl Controller {
     async fn follow(&mut self) {
         let (mut reported, mut builder) = (Reported::default(), Builder::default());
         self.doors.forwarder.gate.known().await;
+        let begun = std::time::Instant::now();
         loop {
             let (objects, started) =
                 (Arc::new(self.inputs.read().await), std::time::Instant::now());
             let is_complete = objects.gateways.is_some() == self.config.has_gateways;
-            if !is_complete && self.doors.has_inherited_gateways() {
+            if !is_complete
+                && self.doors.has_inherited_gateways()
+                && begun.elapsed() < MAX_HANDOVER_DELAY
+            {
                 tokio::time::sleep(RETRY_PAUSE).await; // The predecessor serves them meanwhile.
                 continue;
             }

@@ -52,7 +52,7 @@ impl Ingresses {
         let is_open_to_all = matches!(listener.mode, Mode::Https(_, None));
         let has_use = self.certificates.names(name) || !is_open_to_all && self.routes.names(name);
         !name.is_empty() && self.certificates.certificates.contains_key(name)
-            || has_use && *listener.host != *name
+            || has_use && (*listener.host != *name || self.routes.names(name))
     }
 }
 

@@ -1,12 +1,11 @@
 //! One client's connection.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use futures::future::BoxFuture;
 use http::HeaderValue;
 use http_server::Client;
-use tokio::sync::OnceCell;
 
 use super::config::{HTTP, HTTPS};
 use super::keys::Checksum;
@@ -34,12 +33,12 @@ pub struct Visit {
     pub client: Client,
     /// The latest verdict on the client's certificate, with the authorities that it is of.
     verdict: Mutex<Option<(Checksum, Option<HeaderValue>)>>,
-    origin: OnceCell<SocketAddr>,
+    origin: OnceLock<SocketAddr>,
 }
 
 impl Visit {
     pub fn new(door: Door, client: Client) -> Self {
-        Self { door, client, verdict: Mutex::default(), origin: OnceCell::new() }
+        Self { door, client, verdict: Mutex::default(), origin: OnceLock::new() }
     }
 
     pub fn scheme(&self) -> &'static str {
@@ -62,6 +61,10 @@ impl Visit {
         let (address, Some(origins)) = (self.client.address?, origins) else {
             return self.client.address;
         };
-        self.origin.get_or_try_init(async || origins(address).await.ok_or(())).await.ok().copied()
+        if let Some(known) = self.origin.get() {
+            return Some(*known);
+        }
+        let found = origins(address).await?;
+        Some(*self.origin.get_or_init(|| found))
     }
 }

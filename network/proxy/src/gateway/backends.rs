@@ -10,7 +10,6 @@ use super::conditions::{Flaw, flaw};
 use super::front::Identity;
 use super::grants::{Need, Referrer};
 use super::policies::Policies;
-use super::publish::is_of_gateway;
 use super::views::Ref;
 use crate::edge::backend::Backend;
 use crate::edge::transport::{Scheme, Way};
@@ -90,14 +89,6 @@ impl Resolver<'_, '_, '_> {
         }
         let key = reference.key(self.from.namespace);
         self.context.objects.grants.check(self.from, ("Service", &key), needs)?;
-        if self.context.pass.objects.sources.services.get(&key).is_some_and(|it| is_of_gateway(&it))
-        {
-            // Requests could go round in a circle, and would pass network policies as the node's.
-            return Err(flaw(
-                "InvalidKind",
-                format!("Service {key} is a Gateway's; name the Services of its routes"),
-            ));
-        }
         let found = self.context.pass.finder.find_port(&key, reference.port.unwrap_or_default());
         let (backend, port) = found.map_err(|why| flaw("BackendNotFound", why))?;
         Ok((key, backend, port))

@@ -29,6 +29,9 @@ use crate::edge::visit::Door;
 use crate::edge::writes::Write;
 use crate::objects::{internal_addresses, label, name, namespace};
 
+/// The label of the nodes of servers.
+const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+
 pub struct Context<'a, 'b> {
     pub pass: &'a mut Pass<'b>,
     pub objects: &'a Objects,
@@ -78,9 +81,12 @@ impl Context<'_, '_> {
 }
 
 impl Objects {
-    pub fn is_of_node(&self, config: &Config, address: &IpAddr) -> bool {
+    pub fn is_of_server(&self, config: &Config, address: &IpAddr) -> bool {
         *address == config.address
-            || self.nodes.list().iter().any(|node| internal_addresses(node).contains(address))
+            || self.nodes.list().iter().any(|node| {
+                label(&**node, CONTROL_PLANE).is_some()
+                    && internal_addresses(node).contains(address)
+            })
     }
 
     /// `None` if the class does not exist.
@@ -121,7 +127,7 @@ pub fn build(
     }
     report.writes.extend(attacher.policies.writes(context));
     let (mut placer, config) = (Placer::default(), context.pass.config);
-    let is_of_node = |address: &_| objects.is_of_node(config, address);
+    let is_of_server = |address: &_| objects.is_of_server(config, address);
     for assembly in attacher.assemblies {
         let sets = assembly.owners.iter().filter(|owner| owner.kind == Kind::Set);
         report.writes.extend(
@@ -132,7 +138,7 @@ pub fn build(
         let front = assembly.front();
         report
             .fronts
-            .push(Front { placement: placer.place(config, is_of_node, assembly), ..front });
+            .push(Front { placement: placer.place(config, is_of_server, assembly), ..front });
     }
     (placer.ports, report)
 }

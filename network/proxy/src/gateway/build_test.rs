@@ -450,11 +450,16 @@ fn a_route_that_names_the_host_comes_before_an_older_one_that_does_not() {
 
 #[test]
 fn a_closed_rule_keeps_its_paths_although_its_expression_is_refused() {
-    let guard = "HTTPRoute ns/guard {rules: [{matches: [{path: {type: RegularExpression, value: '/admin/(?!x).*'}}], \
+    let guard = "HTTPRoute ns/guard {rules: [{matches: [{path: {type: RegularExpression, value: '/admin/v(?!x).*'}}], \
                  filters: [{type: ExternalAuth}]}]}";
-    let built = World::of(&[WEB, "HTTPRoute ns/any {}", guard]).build();
+    let built = World::of(&[
+        WEB,
+        "HTTPRoute ns/any {rules: [{}, {matches: [{path: {value: /admin/v1}}]}]}",
+        guard,
+    ])
+    .build();
     assert_eq!(
-        ["GET h/admin/y", "GET h/other"].map(|it| taker(&built, Door::Node(80), it)),
+        ["GET h/admin/v1/y", "GET h/other"].map(|it| taker(&built, Door::Node(80), it)),
         ["guard0", "any0"]
     );
 }
@@ -496,7 +501,7 @@ fn a_gateway_is_no_backend_and_says_when_its_class_is_gone() {
     world.settle("one");
     assert_eq!(
         flaws(&world.get("HTTPRoute", "r")["status"]["parents"][0]),
-        "ResolvedRefs=InvalidKind"
+        "ResolvedRefs=BackendNotFound"
     );
     world
         .0

@@ -24,6 +24,7 @@ use crate::objects::{self, age, by_age, namespace};
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 /// For the objects of one namespace. Each has a watch, and further ones count as missing.
 const MAX_CONFIG_MAPS: usize = 100;
+const MAX_OF_ALL: usize = 2000;
 /// The versions whose fields mean the same, the best first.
 const VERSIONS: [&str; 4] = ["v1", "v1beta1", "v1alpha3", "v1alpha2"];
 
@@ -257,6 +258,7 @@ impl Objects {
     /// Those that our Gateways and the policies name, and may read.
     fn named_config_maps(&self) -> BTreeSet<ObjectKey> {
         let mut named = HashMap::<&str, BTreeSet<ObjectKey>>::new();
+        let mut count = 0;
         let ours = self.gateways.iter().filter(|it| self.class_of(it).is_some_and(is_ours));
         let of_gateways = ours.flat_map(|gateway| {
             let from = Referrer { kind: Kind::Gateway, namespace: namespace(&**gateway) };
@@ -271,10 +273,11 @@ impl Objects {
             for reference in references.iter().filter(|it| it.kind_in("", "") == Some("ConfigMap"))
             {
                 let key = reference.key(from.namespace);
-                if own.len() < MAX_CONFIG_MAPS
+                if count < MAX_OF_ALL
+                    && own.len() < MAX_CONFIG_MAPS
                     && self.grants.check(from, ("ConfigMap", &key), &mut Vec::new()).is_ok()
                 {
-                    own.insert(key);
+                    count += usize::from(own.insert(key));
                 }
             }
         }

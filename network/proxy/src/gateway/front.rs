@@ -19,6 +19,8 @@ use super::views::{Class, Gateway, GatewayStatus, List, ListenerStatus};
 use crate::model::digest;
 use crate::objects::{name, namespace};
 
+pub const SERVICE_ENDING: &str = "-coracle";
+
 /// A Gateway or a ListenerSet.
 pub struct Owner<'a> {
     pub kind: Kind,
@@ -108,7 +110,8 @@ impl<'a> Assembly<'a> {
         }
         for listener in listeners.iter_mut().filter(|it| it.has_place()) {
             let Some((port, family, host)) = place(listener) else { continue };
-            if !self.families.contains_key(&port)
+            if self.refusal.is_none()
+                && !self.families.contains_key(&port)
                 && let Err(refusal) = context.ports.take(from.namespace)
             {
                 (listener.refusal, listener.family) = (Some(refusal), None);
@@ -238,8 +241,8 @@ impl Front {
 pub fn service_key(gateway: &Gateway) -> ObjectKey {
     let own = name(gateway);
     let name = match own.len() <= 55 && !own.contains('.') && own.starts_with(char::is_alphabetic) {
-        true => format!("{own}-coracle"),
-        false => format!("gateway-{}-coracle", digest(own).to_ascii_lowercase()),
+        true => format!("{own}{SERVICE_ENDING}"),
+        false => format!("gateway-{}{SERVICE_ENDING}", digest(own).to_ascii_lowercase()),
     };
     ObjectKey::new(namespace(gateway), &name)
 }

@@ -15,7 +15,7 @@ use percent_encoding::percent_decode_str;
 
 use super::caches::Kind;
 use super::rules::Rule;
-use super::views::{self, Comparison, Route};
+use super::views::{self, Comparison, GrpcMethod, Route};
 use crate::edge::asked::Asked;
 use crate::edge::budget::{Expressions, Texts};
 use crate::edge::expression::{Expression, Steps};
@@ -38,6 +38,8 @@ pub enum PathTest {
     /// Without a slash at its end.
     Prefix(Arc<str>),
     Expression(Arc<Expression>),
+    /// In place of an expression that is refused: the text with which its matches begin.
+    Start(Box<str>),
 }
 
 enum Test {
@@ -75,14 +77,6 @@ pub fn texts(route: &Route) -> Texts<'_> {
 }
 
 impl Value {
-    fn read(kind: Option<&str>, text: &str, expressions: &Expressions) -> Result<Self, String> {
-        match kind.unwrap_or("Exact") {
-            "Exact" => Ok(Self::Exact(text.into())),
-            EXPRESSION => expression(text, expressions).map(Self::Expression),
-            other => Err(format!("the type {other:?} is unknown")),
-        }
-    }
-
     fn is_met_by(&self, text: &[u8], steps: &mut Steps) -> bool {
         match self {
             Self::Exact(own) => own.as_bytes() == text,
@@ -91,89 +85,99 @@ impl Value {
     }
 }
 
-fn expression(text: &str, expressions: &Expressions) -> Result<Arc<Expression>, String> {
-    expressions.get(&source(text)).map_err(|refusal| refusal.explain().to_owned())
+/// The parts of a match that can be read, and the cause for the first that cannot.
+struct Reader<'a> {
+    expressions: &'a Expressions,
+    tests: Vec<Test>,
+    fault: Option<String>,
 }
 
-impl PathTest {
-    fn read(path: Option<&Comparison>, expressions: &Expressions) -> Result<Self, String> {
+impl Reader<'_> {
+    fn keep<T>(&mut self, part: Result<T, String>) -> Option<T> {
+        part.map_err(|cause| _ = self.fault.get_or_insert(cause)).ok()
+    }
+
+    fn value(&mut self, kind: Option<&str>, text: Option<&str>) -> Option<Value> {
+        let text = text.unwrap_or_default();
+        self.keep(match kind.unwrap_or("Exact") {
+            "Exact" => Ok(Value::Exact(text.into())),
+            EXPRESSION => {
+                let compiled = self.expressions.get(&source(text));
+                compiled.map(Value::Expression).map_err(|refusal| refusal.explain().to_owned())
+            }
+            other => Err(format!("the type {other:?} is unknown")),
+        })
+    }
+
+    fn path(&mut self, path: Option<&Comparison>) -> PathTest {
         let text = path.and_then(|it| it.value.as_deref()).unwrap_or("/");
         match path.and_then(|it| it.type_.as_deref()).unwrap_or("PathPrefix") {
-            "Exact" => Ok(Self::Exact(comparable(text).into())),
-            "PathPrefix" => Ok(Self::Prefix(comparable(text).trim_end_matches('/').into())),
-            EXPRESSION => expression(text, expressions).map(Self::Expression),
-            other => Err(format!("the type {other:?} is unknown")),
+            "PathPrefix" => PathTest::Prefix(comparable(text).trim_end_matches('/').into()),
+            kind => match self.value(Some(kind), Some(text)) {
+                Some(Value::Exact(_)) => PathTest::Exact(comparable(text).into()),
+                Some(Value::Expression(expression)) => PathTest::Expression(expression),
+                None => PathTest::Start(stem(text.trim_start_matches('^')).into()),
+            },
         }
+    }
+
+    /// Returns the path, if the call stands for one.
+    fn call(&mut self, GrpcMethod { type_, service, method }: &GrpcMethod) -> Option<PathTest> {
+        if let (None | Some("Exact"), Some(service)) = (type_.as_deref(), service) {
+            return Some(match method {
+                Some(method) => PathTest::Exact(format!("/{service}/{method}").into()),
+                None => PathTest::Prefix(format!("/{service}").into()),
+            });
+        }
+        for (at, text) in [(1, service), (2, method)] {
+            let value = text.as_deref().and_then(|text| self.value(type_.as_deref(), Some(text)));
+            self.tests.extend(value.map(|value| Test::Segment(at, value)));
+        }
+        None
+    }
+
+    fn header(&mut self, Comparison { type_, name, value }: &Comparison) -> Option<Test> {
+        let name: HeaderName =
+            self.keep(name.parse().map_err(|_| format!("{name:?} is no header")))?;
+        // Of names that differ only in case, the first counts.
+        if self.tests.iter().any(|test| matches!(test, Test::Header(known, _) if *known == name)) {
+            return None;
+        }
+        Some(Test::Header(name, self.value(type_.as_deref(), value.as_deref())?))
     }
 }
 
 impl Match {
+    /// If a part cannot be read, the match covers all that the part may have meant, and comes with the cause.
     pub fn read(
         kind: Kind,
         view: &views::Match,
         rule: Arc<Rule>,
         expressions: &Expressions,
-    ) -> Result<Self, String> {
-        let mut path = PathTest::read(view.path.as_ref(), expressions)?;
-        let mut tests = Vec::from_iter((kind == Kind::Grpc).then_some(Test::Grpc));
+    ) -> (Self, Option<String>) {
+        let tests = Vec::from_iter((kind == Kind::Grpc).then_some(Test::Grpc));
+        let mut reader = Reader { expressions, tests, fault: None };
+        let mut path = reader.path(view.path.as_ref());
         match &view.method {
             None => {}
             Some(views::Method::Http(name)) => {
-                tests.push(Test::Method(
-                    name.parse().map_err(|_| format!("{name:?} is no method"))?,
-                ));
+                let method =
+                    reader.keep(name.parse().map_err(|_| format!("{name:?} is no method")));
+                reader.tests.extend(method.map(Test::Method));
             }
-            Some(views::Method::Grpc(call)) => {
-                match (call.type_.as_deref(), &call.service, &call.method) {
-                    (None | Some("Exact"), Some(service), Some(method)) => {
-                        path = PathTest::Exact(format!("/{service}/{method}").into());
-                    }
-                    (None | Some("Exact"), Some(service), None) => {
-                        path = PathTest::Prefix(format!("/{service}").into());
-                    }
-                    (kind, service, method) => {
-                        for (at, text) in [(1, service), (2, method)] {
-                            let value =
-                                text.as_ref().map(|text| Value::read(kind, text, expressions));
-                            tests.extend(value.transpose()?.map(|value| Test::Segment(at, value)));
-                        }
-                    }
-                }
-            }
+            Some(views::Method::Grpc(call)) => path = reader.call(call).unwrap_or(path),
         }
-        let value = |it: &Comparison| {
-            Value::read(it.type_.as_deref(), it.value.as_deref().unwrap_or_default(), expressions)
-        };
-        let of_method = tests.len();
+        let rank = [reader.tests.len(), view.headers.len(), view.query_params.len()];
         for header in &view.headers {
-            let name: HeaderName =
-                header.name.parse().map_err(|_| format!("{:?} is no header", header.name))?;
-            // Of names that differ only in case, the first counts.
-            if !tests.iter().any(|test| matches!(test, Test::Header(known, _) if *known == name)) {
-                tests.push(Test::Header(name, value(header)?));
-            }
+            let test = reader.header(header);
+            reader.tests.extend(test);
         }
-        let rank = [of_method, tests.len() - of_method, view.query_params.len()];
-        for parameter in &view.query_params {
-            tests.push(Test::Query(parameter.name.clone(), value(parameter)?));
+        for Comparison { type_, name, value } in &view.query_params {
+            let value = reader.value(type_.as_deref(), value.as_deref());
+            reader.tests.extend(value.map(|value| Test::Query(name.clone(), value)));
         }
-        Ok(Self {
-            rule,
-            path,
-            tests: tests.into(),
-            rank: rank.map(|it| it.try_into().unwrap_or(u8::MAX)),
-        })
-    }
-
-    /// In place of one that cannot be read: all requests that it may have meant.
-    pub fn widened(view: &views::Match, rule: Arc<Rule>) -> Self {
-        let text = view.path.as_ref().and_then(|it| it.value.as_deref()).unwrap_or_default();
-        let is_expression =
-            view.path.as_ref().is_some_and(|it| it.type_.as_deref() == Some(EXPRESSION));
-        let known =
-            if is_expression { stem(text).rsplit_once('/').unwrap_or_default().0 } else { text };
-        let path = PathTest::Prefix(comparable(known).trim_end_matches('/').into());
-        Self { rule, path, tests: Box::default(), rank: [u8::MAX; 3] }
+        let rank = rank.map(|count| count.try_into().unwrap_or(u8::MAX));
+        (Self { rule, path, tests: reader.tests.into(), rank }, reader.fault)
     }
 
     /// The segments of a path that its prefix covers.
@@ -254,7 +258,7 @@ impl Site {
                 self.longest = self.longest.max(text.len());
                 self.paths.entry(text.clone()).or_insert_with(|| Vec::with_capacity(1))
             }
-            PathTest::Expression(_) => &mut self.expressions,
+            PathTest::Expression(_) | PathTest::Start(_) => &mut self.expressions,
         };
         let at = entries.partition_point(|it| Reverse(it.rank) <= Reverse(new.rank));
         entries.insert(at, new.clone());
@@ -276,6 +280,7 @@ impl Site {
         all.into_iter().find(|one| {
             let has_path = match &one.path {
                 PathTest::Expression(expression) => expression.is_match(path.as_bytes(), steps),
+                PathTest::Start(text) => path.starts_with(&**text),
                 PathTest::Exact(_) | PathTest::Prefix(_) => true,
             };
             has_path && one.tests.iter().all(|test| test.is_met_by(question, steps))

@@ -85,7 +85,7 @@ impl Placer {
     pub fn place(
         &mut self,
         config: &Config,
-        is_of_node: impl Fn(&IpAddr) -> bool,
+        is_of_server: impl Fn(&IpAddr) -> bool,
         assembly: Assembly<'_>,
     ) -> Placement {
         if assembly.refusal.is_some() {
@@ -93,7 +93,7 @@ impl Placer {
         }
         let mut placement = Placement { ports: assembly.ports(), ..Placement::default() };
         // One that asks for other addresses may mean to stay off the node's.
-        let wants_node = assembly.wishes.is_empty() || assembly.wishes.iter().any(is_of_node);
+        let wants_node = assembly.wishes.is_empty() || assembly.wishes.iter().any(is_of_server);
         let uid: Arc<str> = assembly.gateway.metadata.uid.as_deref().unwrap_or_default().into();
         let mut won = Vec::new();
         for draft in

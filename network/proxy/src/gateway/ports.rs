@@ -20,7 +20,7 @@ use crate::edge::visit::Visit;
 
 const MISDIRECTED: Refusal =
     (StatusCode::MISDIRECTED_REQUEST, "the connection was made for another listener\n");
-pub const NO_CERTIFICATE: Refusal =
+const NO_CERTIFICATE: Refusal =
     (StatusCode::MISDIRECTED_REQUEST, "the listener needs a valid certificate of the client\n");
 const BROKEN: Refusal =
     (StatusCode::SERVICE_UNAVAILABLE, "the listener is not programmed; see the Gateway's status\n");

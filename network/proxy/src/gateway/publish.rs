@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use client::ObjectKey;
 use kube::api::ListParams;
 use kube::{Api, Resource};
 use serde_json::{Value, json};
@@ -15,7 +16,7 @@ use super::GROUP;
 use super::build::is_ours;
 use super::caches::{Kind, Objects};
 use super::conditions::{Condition, Flaw, flaw, settle};
-use super::front::{Front, service_key};
+use super::front::{Front, SERVICE_ENDING, service_key};
 use super::placement::Placement;
 use super::views::{Address, Gateway, GatewayStatus};
 use crate::edge::Config;
@@ -52,8 +53,12 @@ fn annotation<'a>(object: &'a impl Resource, key: &str) -> Option<&'a str> {
     object.meta().annotations.as_ref()?.get(key).map(String::as_str)
 }
 
-pub fn is_of_gateway(service: &Service) -> bool {
-    annotation(service, INHERITED).is_some()
+/// True for the Service of a Gateway, also if somebody has removed its owner.
+pub fn leads_to_gateway(sources: &Sources, service: &Service) -> bool {
+    let mut owners = service.metadata.owner_references.iter().flatten();
+    name(service).ends_with(SERVICE_ENDING)
+        && (owners.any(|it| it.kind == Kind::Gateway.name())
+            || sources.slices_of(&ObjectKey::of(service)).iter().any(|slice| is_our_slice(slice)))
 }
 
 fn is_our_slice(slice: &EndpointSlice) -> bool {
@@ -74,7 +79,7 @@ pub async fn withdraw(client: kube::Client, node: String) -> kube::Result<()> {
 
 fn belongs_to(service: &Service, gateway: &Gateway) -> bool {
     let mut owners = service.metadata.owner_references.iter().flatten();
-    is_of_gateway(service) && owners.any(|it| Some(&it.uid) == gateway.metadata.uid.as_ref())
+    owners.any(|it| Some(&it.uid) == gateway.metadata.uid.as_ref())
 }
 
 fn server_of(slice: &EndpointSlice) -> &str {
@@ -169,7 +174,7 @@ impl Publisher<'_> {
         }
         let infrastructure = &gateway.spec.infrastructure;
         let is_of_pool =
-            |wish: &&IpAddr| self.config.has_pool && !self.objects.is_of_node(self.config, wish);
+            |wish: &&IpAddr| self.config.has_pool && !self.objects.is_of_server(self.config, wish);
         let wish = front.wishes.iter().find(is_of_pool);
         let mut inherited = json!({
             "metadata": {"labels": infrastructure.labels, "annotations": infrastructure.annotations},
@@ -274,7 +279,8 @@ impl Publisher<'_> {
         if slices.is_empty() && front.placement.is_on_node() {
             // Each server may take itself for the first, and must not remove the others.
             let stored = addresses(gateway.status.addresses.iter().map(|it| &it.value));
-            nodes.extend(stored.into_iter().filter(|it| self.objects.is_of_node(self.config, it)));
+            nodes
+                .extend(stored.into_iter().filter(|it| self.objects.is_of_server(self.config, it)));
         }
         let mut all = reached_at(front, service.0.filter(|_| !slices.is_empty()), nodes);
         let unusable = front.wishes.iter().find(|wish| !all.contains(wish)).map(|wish| {

@@ -99,19 +99,11 @@ pub fn compile(
         let mut has_match = false;
         let matches = if view.matches.is_empty() { &any_match[..] } else { &view.matches };
         for (at, one) in matches.iter().enumerate() {
-            match Match::read(kind, one, rule.clone(), expressions) {
-                Ok(read) => {
-                    all.matches.push(Arc::new(read));
-                    has_match = true;
-                }
-                Err(cause) => {
-                    note_drop(&format!("matches[{at}]: {cause}"));
-                    // Its filter may be a guard, whose requests no wider rule must get.
-                    all.matches.extend(
-                        rule.closure.as_ref().map(|_| Arc::new(Match::widened(one, rule.clone()))),
-                    );
-                }
-            }
+            let (read, fault) = Match::read(kind, one, rule.clone(), expressions);
+            fault.iter().for_each(|cause| note_drop(&format!("matches[{at}]: {cause}")));
+            has_match |= fault.is_none();
+            // The filter of a closed rule may be a guard, whose requests no wider rule must get.
+            all.matches.extend((fault.is_none() || rule.closure.is_some()).then(|| Arc::new(read)));
         }
         all.is_of_use |= has_match && rule.closure.is_none();
         if view.retry.is_some() || view.session_persistence.is_some() {

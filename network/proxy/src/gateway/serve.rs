@@ -43,7 +43,7 @@ pub async fn serve(
     forwarder: &Arc<Forwarder>,
     hit: &Hit,
     door: &Door,
-    call: Call,
+    call: &mut Call,
 ) -> Result<Response, Refusal> {
     let rule = &hit.matched.rule;
     let (target, is_grpc) = (rule.choose(), is_grpc(&call.head));
@@ -82,7 +82,7 @@ async fn pass_on<'a>(
     forwarder: &Arc<Forwarder>,
     (hit, door): (&Hit, &Door),
     (target, filters): (Option<&Target>, impl Iterator<Item = &'a Filter>),
-    mut call: Call,
+    call: &mut Call,
 ) -> Result<Response, Refusal> {
     call.prepare();
     let claims =
@@ -118,7 +118,7 @@ async fn pass_on<'a>(
     }
     let reach = target.and_then(|it| it.reach.as_ref().ok()).ok_or(NO_BACKEND)?;
     call.set_target(call.asked.with_query(path.unwrap_or_else(|| call.asked.path.normal.clone())))?;
-    mirrors.into_iter().for_each(|to| mirror(forwarder.clone(), to.clone(), &call));
+    mirrors.into_iter().for_each(|to| mirror(forwarder.clone(), to.clone(), call));
     let mut order = Order::new(&reach.backend, &reach.way, Timeouts::USUAL);
     if let Some(timeout) = hit.matched.rule.timeout {
         (order.timeouts.send, order.timeouts.read) = (base::time::FOREVER, base::time::FOREVER);

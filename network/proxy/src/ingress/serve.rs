@@ -43,7 +43,7 @@ pub fn find(routes: &Routes<Arc<Backend>>, asked: &Asked) -> Result<Option<Found
 pub async fn serve(
     forwarder: &Forwarder,
     rule: &Rule<Arc<Backend>>,
-    mut call: Call,
+    call: &mut Call,
 ) -> Result<Response, Refusal> {
     let (asked, settings) = (&call.asked, &rule.settings);
     // Before the password is asked for, which would travel in the clear.
@@ -56,7 +56,7 @@ pub async fn serve(
         Admission::Granted => {}
         Admission::Refused => return Err(NOT_ALLOWED),
         Admission::WithPassword(login) => {
-            if !forwarder.passwords.accepts(&login.users, &call.head.headers).await {
+            if !Box::pin(forwarder.passwords.accepts(&login.users, &call.head.headers)).await {
                 let mut answer = NO_PASSWORD.into_response();
                 answer.headers_mut().insert(WWW_AUTHENTICATE, login.challenge.clone());
                 return Ok(answer);
