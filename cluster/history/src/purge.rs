@@ -96,7 +96,8 @@ pub fn run(arguments: &Arguments, access: &Access) -> anyhow::Result<()> {
         println!("erased {}", summary(erased.values));
         if erased.values > 0 {
             eprintln!(
-                "note: the servers now rewrite their files, and log when those hold the values no more"
+                "note: the servers now rewrite their files, and log when those hold the values no more; \
+                 an external etcd keeps the values until you compact and defragment it"
             );
         }
     }

@@ -36,7 +36,11 @@ async fn relieve_pressure(shared: &Shared) {
     loop {
         // Before the measurement, which must show the effect of each eviction that counts as done.
         leaving.update(unfinished_evictions(shared).await, Instant::now());
-        let (available, threshold) = disk_space(shared);
+        let (mut available, threshold) = disk_space(shared);
+        // A shortage that the bin can end must not count as pressure, which lasts for minutes.
+        if available < pace::near(threshold) && crate::volume::local::free_bin(shared).await {
+            available = disk_space(shared).0;
+        }
         let shortages = tracker.update(policy, &measure, Instant::now());
         let pressure = tracker.pressure();
         if shared.observe(|node| node.pressure = pressure) {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use local::kubernetes::{Refused, elements};
+use local::kubernetes::{Refused, elements, text};
 use serde_json::Value;
 
 use super::objects::since;
@@ -25,21 +25,28 @@ pub fn unless_undefined(error: anyhow::Error) -> anyhow::Result<()> {
     }
 }
 
-/// The first condition that has been bad for a while. Those of listeners come first, because they name the cause.
-pub fn failure(object: &Value, now: Timestamp) -> Option<&Value> {
+/// The reason and the message of the first condition that has been bad for a while. Those of listeners come first,
+/// because they name the cause.
+pub fn failure(object: &Value, now: Timestamp) -> Option<(&str, &str)> {
     // The conditions of a new object are the defaults of its definition, with a time in 1970.
     since(object, "/metadata/creationTimestamp", now).filter(|age| *age > GRACE)?;
-    let status = &object["status"];
-    let holders =
-        elements(&status["listeners"]).iter().chain(elements(&status["parents"])).chain([status]);
-    holders.flat_map(|holder| elements(&holder["conditions"])).find(|condition| {
+    let (status, parents) = (&object["status"], elements(&object["status"]["parents"]));
+    if parents.is_empty() && !elements(&object["spec"]["parentRefs"]).is_empty() {
+        return Some((
+            "NoParent",
+            "no controller has taken it; check the names in spec.parentRefs",
+        ));
+    }
+    let holders = elements(&status["listeners"]).iter().chain(parents).chain([status]);
+    let failed = holders.flat_map(|holder| elements(&holder["conditions"])).find(|condition| {
         let good = match condition["type"].as_str() {
             Some("Accepted" | "Programmed" | "ResolvedRefs") => "True",
             Some("PartiallyInvalid") => "False",
             _ => return false,
         };
         condition["status"] != good && since(condition, "/lastTransitionTime", now) > Some(GRACE)
-    })
+    })?;
+    Some((text(failed, "/reason"), text(failed, "/message")))
 }
 
 #[cfg(test)]

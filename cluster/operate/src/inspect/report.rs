@@ -319,15 +319,10 @@ impl Survey<'_, '_> {
         })?;
         for kind in gateways::KINDS {
             let listed = self.each(api, &gateways::path(kind), |survey, object| {
-                if let Some(failed) = gateways::failure(&object, survey.now) {
+                if let Some((reason, message)) = gateways::failure(&object, survey.now) {
                     let (subject, command) =
                         (format!("{kind} {}", full_name(&object)), survey.describe(kind, &object));
-                    survey.add(
-                        &subject,
-                        text(failed, "/reason"),
-                        text(failed, "/message"),
-                        &command,
-                    );
+                    survey.add(&subject, reason, message, &command);
                 }
             });
             listed.or_else(gateways::unless_undefined)?;

@@ -32,6 +32,7 @@ use crate::supervisor::Stage;
 /// The user of all that kube-proxy's role does not allow.
 const CONTROLLER: &str = User::Ingress.name();
 const INGRESS: &str = "the built-in Ingress (k3s's `disable: traefik` turns it off)";
+const RETRY_PAUSE: std::time::Duration = std::time::Duration::from_secs(10);
 
 pub struct Services {
     options: ServiceOptions,
@@ -259,11 +260,16 @@ impl Services {
 async fn withdraw_from_gateways(
     (client, node, runtime_dir, start): (kube::Client, String, PathBuf, Timestamp),
     stop: CancellationToken,
-) -> kube::Result<()> {
-    match stop.run_until_cancelled(data_plane::until_retired(&runtime_dir, start)).await {
-        Some(()) => proxy::edge::withdraw_from_gateways(client, node).await,
-        None => Ok(()),
-    }
+) {
+    let withdrawing = async {
+        data_plane::until_retired(&runtime_dir, start).await;
+        // No failure of the part, which a store without a quorum would repeat until the process ends.
+        while let Err(error) = proxy::edge::withdraw_from_gateways(&client, &node).await {
+            tracing::debug!(%error, "cannot remove this server's endpoints of Gateways");
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    };
+    stop.run_until_cancelled(withdrawing).await;
 }
 
 fn check(all: &Settings) -> Result<(), &'static str> {

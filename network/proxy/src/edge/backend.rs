@@ -184,7 +184,7 @@ impl<'a> Finder<'a> {
         let service = self.sources.services.get(key);
         let service = service.ok_or_else(|| format!("Service {name} does not exist"))?;
         // Requests could go round in a circle, and would pass network policies as the node's.
-        match crate::gateway::publish::leads_to_gateway(self.sources, &service) {
+        match crate::gateway::service::leads_to_gateway(self.sources, &service) {
             true => Err(format!("Service {name} is a Gateway's; name the Services of its routes")),
             false => Ok(service),
         }

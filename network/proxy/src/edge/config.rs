@@ -49,6 +49,10 @@ impl Config {
         (ANNOTATION, serde_json::to_string(self).unwrap_or_default())
     }
 
+    pub(crate) fn has(&self, address: IpAddr) -> bool {
+        address.is_loopback() || [self.address, self.server_address].contains(&address)
+    }
+
     /// The node's port that stands for this one.
     pub(crate) fn bound_port(ports: &[NodePort], usual: u16) -> u16 {
         ports.iter().find(|port| port.usual == usual).map_or(usual, |port| port.bound)

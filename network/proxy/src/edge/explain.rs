@@ -74,6 +74,7 @@ pub async fn explain(
     let url = request.uri().clone();
     let (scheme, usual) =
         if url.scheme_str() == Some("https") { ("https", HTTPS) } else { ("http", HTTP) };
+    let port = url.port_u16().unwrap_or(usual);
     let address = url.host().and_then(|host| host.trim_matches(['[', ']']).parse().ok());
     if let Some(target) = url.path_and_query().filter(|_| request.headers().contains_key(HOST)) {
         *request.uri_mut() = target.clone().into();
@@ -84,7 +85,7 @@ pub async fn explain(
             return Ok(Explanation { ways: vec![Way::refused(vec![], refusal)], faults: vec![] });
         }
     };
-    let (config, stop) = (config_of_node(client, address).await?, CancellationToken::new());
+    let (config, stop) = (config_of_node(client, address, port).await?, CancellationToken::new());
     let _caches = stop.clone().drop_guard();
     let mut inputs = Inputs::start(
         client,
@@ -95,7 +96,7 @@ pub async fn explain(
     let mut faults = Vec::from_iter(of_gateways::obstacle(&config, &objects, &asked));
     objects.gateways.take_if(|_| !config.has_gateways);
     let built = Builder::default().build(&config, &objects);
-    let (head, port) = (&request.into_parts().0, url.port_u16().unwrap_or(usual));
+    let head = &request.into_parts().0;
     let inquiry = Inquiry {
         asked: &asked,
         head,
@@ -118,8 +119,12 @@ pub async fn explain(
     Ok(Explanation { ways: [first].into_iter().chain(others).collect(), faults })
 }
 
-/// The settings of the node with this address, or else of the first. They serve nothing if no node does.
-async fn config_of_node(client: &kube::Client, address: Option<IpAddr>) -> kube::Result<Config> {
+/// The settings of the node with this address, or else of one with the port. They serve nothing if no node does.
+async fn config_of_node(
+    client: &kube::Client,
+    address: Option<IpAddr>,
+    port: u16,
+) -> kube::Result<Config> {
     let (pods, ours) = (
         Api::<Pod>::namespaced(client.clone(), client::built_in::NAMESPACE),
         ListParams::default(),
@@ -128,7 +133,11 @@ async fn config_of_node(client: &kube::Client, address: Option<IpAddr>) -> kube:
     let read = |pod: &Pod| {
         serde_json::from_str::<Config>(pod.metadata.annotations.as_ref()?.get(ANNOTATION)?).ok()
     };
-    let found = pods.iter().filter_map(read).min_by_key(|it| Some(it.server_address) != address);
+    let lacks_port = |it: &Config| it.ports.iter().all(|own| own.bound != port);
+    let found = pods
+        .iter()
+        .filter_map(read)
+        .min_by_key(|it| (!address.is_some_and(|own| it.has(own)), lacks_port(it)));
     Ok(found.unwrap_or(Config {
         has_ingresses: false,
         has_gateways: false,
@@ -142,28 +151,29 @@ async fn config_of_node(client: &kube::Client, address: Option<IpAddr>) -> kube:
 }
 
 fn door(inquiry: &Inquiry<'_>) -> Option<Door> {
+    let Inquiry { config, address, port, .. } = inquiry;
     let of_node = || {
-        inquiry
-            .config
-            .ports
-            .iter()
-            .find(|port| port.bound == inquiry.port)
-            .map(|it| Door::Node(it.usual))
+        let found = config.ports.iter().find(|own| own.bound == *port);
+        found.filter(|_| address.is_none_or(|it| config.has(it))).map(|it| Door::Node(it.usual))
     };
     of_gateways::door_at_address(inquiry)
         .or_else(of_node)
         .or_else(|| of_gateways::door_behind_name(inquiry))
 }
 
-fn closed(Inquiry { config, port, .. }: &Inquiry<'_>) -> Way {
-    let open = Vec::from_iter(config.ports.iter().map(|port| port.bound.to_string()));
-    Way::failed(
-        Vec::new(),
-        match open.join(", ") {
-            open if open.is_empty() => "no node serves Ingresses or Gateways; start the cluster with --ingress or --gateway".to_owned(),
-            open => format!("the node has the ports {open} for Ingresses and Gateways, and not {port}"),
-        },
-    )
+fn closed(Inquiry { config, address, port, .. }: &Inquiry<'_>) -> Way {
+    let open = Vec::from_iter(config.ports.iter().map(|port| port.bound.to_string())).join(", ");
+    let cause = match address.filter(|it| !config.has(*it)) {
+        _ if open.is_empty() => {
+            "no node serves Ingresses or Gateways; start the cluster with --ingress or --gateway"
+                .to_owned()
+        }
+        Some(address) => format!(
+            "neither a Gateway nor a node that serves any is known by {address}; if it leads to such a node, write localhost"
+        ),
+        None => format!("the node has the ports {open} for Ingresses and Gateways, and not {port}"),
+    };
+    Way::failed(Vec::new(), cause)
 }
 
 /// Takes the steps of a connection and of its request.

@@ -47,4 +47,4 @@ pub use run::run;
 pub use visit::Origins;
 
 pub use crate::gateway::GROUP as GATEWAY_GROUP;
-pub use crate::gateway::publish::withdraw as withdraw_from_gateways;
+pub use crate::gateway::service::withdraw as withdraw_from_gateways;

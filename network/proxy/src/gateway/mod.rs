@@ -3,12 +3,13 @@
 //! ```text
 //! caches ──► build ──► front: listeners, termination ──► placement ──► ports ──► serve
 //!              │         ▲ attachment                        │
-//!              └───────► rules: matches, filters, backends   └─► publish: Services, statuses
+//!              └───────► rules: matches, filters, backends   └─► publish: service, addresses
 //! ```
 //!
 //! All that `build` calls is pure. A reference into another namespace needs one of the `grants`, and a backend may
 //! have one of the `policies` for TLS.
 
+mod addresses;
 mod attachment;
 pub mod backends;
 pub mod build;
@@ -34,6 +35,7 @@ pub mod rules;
 pub mod serve;
 #[cfg(test)]
 mod serve_test;
+pub mod service;
 mod termination;
 pub mod views;
 
