@@ -36,11 +36,8 @@ async fn relieve_pressure(shared: &Shared) {
     loop {
         // Before the measurement, which must show the effect of each eviction that counts as done.
         leaving.update(unfinished_evictions(shared).await, Instant::now());
-        let (mut available, threshold) = disk_space(shared);
-        // A shortage that the bin can end must not count as pressure, which lasts for minutes.
-        if available < pace::near(threshold) && crate::volume::local::free_bin(shared).await {
-            available = disk_space(shared).0;
-        }
+        empty_bin_early(shared).await;
+        let (available, threshold) = disk_space(shared);
         let shortages = tracker.update(policy, &measure, Instant::now());
         let pressure = tracker.pressure();
         if shared.observe(|node| node.pressure = pressure) {
@@ -89,6 +86,21 @@ async fn relieve_pressure(shared: &Shared) {
         let falls = fall_below(shared, pace::mark(available, threshold));
         // Either ends the pause.
         let _ = tokio::time::timeout(policy.interval, falls).await;
+    }
+}
+
+/// A shortage that the bin can end must not count as pressure, which lasts for minutes.
+async fn empty_bin_early(shared: &Shared) {
+    /// A longer removal goes on beside the loop, which also watches the memory.
+    const PATIENCE: Duration = Duration::from_secs(1);
+    let is_near = |signal: Signal| {
+        let threshold = |capacity| shared.config.eviction.threshold(signal, capacity);
+        signal
+            .measure(shared.layout.root())
+            .is_some_and(|it| it.available < pace::near(threshold(it.capacity)))
+    };
+    if [Signal::Disk, Signal::Inodes].into_iter().any(is_near) {
+        let _ = tokio::time::timeout(PATIENCE, crate::volume::local::free_bin(shared)).await;
     }
 }
 

@@ -40,6 +40,8 @@ pub struct Keeper {
     pub addresses: watch::Sender<BTreeSet<IpAddr>>,
     /// The cause of the latest end of a data plane.
     pub failure: watch::Sender<String>,
+    /// Cancelled once all predecessors are retired.
+    pub has_taken_over: CancellationToken,
 }
 
 struct Started {
@@ -150,6 +152,9 @@ impl Keeper {
         for predecessor in superseded {
             tracing::info!("a new data plane has taken over");
             predecessor.retire();
+        }
+        if legacy.predecessors.is_empty() {
+            self.has_taken_over.cancel();
         }
         self.show_dns(state.dns.or_else(|| legacy.dns()));
         self.addresses.send_replace(state.addresses);

@@ -26,7 +26,5 @@ pub use self::log::TARGET as LOG_TARGET;
 pub use self::messages::User;
 pub use self::parts::{Dns, Plan};
 pub use self::paths::sockets;
-pub use self::peers::{
-    Legacy, await_orphans, end, end_unless_known_to, of_stopped_nodes, until_retired,
-};
+pub use self::peers::{Legacy, await_orphans, end, end_unless_known_to, of_stopped_nodes};
 pub use self::process::{COMMAND, run};

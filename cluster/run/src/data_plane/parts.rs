@@ -41,7 +41,8 @@ pub struct Dns {
 
 impl Plan {
     /// To be called before the proxy starts, whose first rules have to lead to the DNS server of the `legacy`.
-    pub fn start(self, stage: &Stage, legacy: &Legacy) {
+    /// The token is cancelled once no former data plane takes new work.
+    pub fn start(self, stage: &Stage, legacy: &Legacy) -> CancellationToken {
         let Self { node_name, embedding, clients, board, is_due, dns, edge, announces } = self;
         let address = network::ipam::gateway(embedding.pod_range);
         if let Some((config, _)) = &edge {
@@ -75,6 +76,7 @@ impl Plan {
             dns: watch::Sender::default(),
             addresses: watch::Sender::default(),
             failure: watch::Sender::default(),
+            has_taken_over: CancellationToken::new(),
         };
         keeper.inherit(legacy);
         for (name, is_served) in [("ingress", has_edge), ("load-balancer", announces)] {
@@ -87,7 +89,9 @@ impl Plan {
         if let Some(dns) = dns {
             start_dns(stage, keeper.clone(), dns, board, address);
         }
+        let has_taken_over = keeper.has_taken_over.clone();
         stage.part(PART, keeper, Keeper::run);
+        has_taken_over
     }
 }
 

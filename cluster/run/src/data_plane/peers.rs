@@ -106,14 +106,6 @@ pub fn end_unless_known_to(binary: &Path, runtime_dir: &Path) {
     }
 }
 
-/// Returns once no data plane that has started before this time takes new work.
-pub async fn until_retired(runtime_dir: &Path, time: jiff::Timestamp) {
-    let is_at_work = |state: &State| !state.is_retired && state.started < time.as_millisecond();
-    while Legacy::find(runtime_dir).await.states().any(is_at_work) {
-        tokio::time::sleep(super::link::PAUSE).await;
-    }
-}
-
 /// Waits for data planes whose sockets were deleted, which end by themselves. They are not signalled, because one
 /// in a container may have the same command line.
 pub async fn await_orphans(runtime_dir: &Path) {

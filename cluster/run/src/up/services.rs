@@ -4,7 +4,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use jiff::Timestamp;
 use local::exit::Usage;
 use network::node_netns;
 use objects::Identity;
@@ -174,15 +173,6 @@ impl Services {
         } else if pool.is_none() {
             tasks.job("load-balancer", controller.clone(), load_balancer::release_nodes);
         }
-        if self.is_server && !self.options.gateway {
-            let with = (
-                controller.clone(),
-                cluster.name.clone(),
-                self.runtime_dir.clone(),
-                Timestamp::now(),
-            );
-            tasks.job("gateway-endpoints", with, withdraw_from_gateways);
-        }
         let mut announces = false;
         if let Some(pool) = pool {
             if let Some(pods) = embedding.cluster_ranges.iter().find(|pods| pool.overlaps(**pods)) {
@@ -230,7 +220,11 @@ impl Services {
             edge,
             announces,
         };
-        plan.start(tasks, &legacy);
+        let has_taken_over = plan.start(tasks, &legacy);
+        if self.is_server && !self.options.gateway {
+            let with = (controller.clone(), cluster.name.clone(), has_taken_over);
+            tasks.job("gateway-endpoints", with, withdraw_from_gateways);
+        }
         ways.start_policies(tasks, controller.clone());
         if !self.options.no_proxy {
             let ports = ProxyPorts { board: cluster.board.clone(), exposure: exposure.clone() };
@@ -256,13 +250,13 @@ impl Services {
     }
 }
 
-/// Waits for the data planes from before `start`, which would write the endpoints again.
+/// Waits for the former data planes to retire, which would write the endpoints again.
 async fn withdraw_from_gateways(
-    (client, node, runtime_dir, start): (kube::Client, String, PathBuf, Timestamp),
+    (client, node, has_taken_over): (kube::Client, String, CancellationToken),
     stop: CancellationToken,
 ) {
     let withdrawing = async {
-        data_plane::until_retired(&runtime_dir, start).await;
+        has_taken_over.cancelled().await;
         // No failure of the part, which a store without a quorum would repeat until the process ends.
         while let Err(error) = proxy::edge::withdraw_from_gateways(&client, &node).await {
             tracing::debug!(%error, "cannot remove this server's endpoints of Gateways");

@@ -48,11 +48,16 @@ pub enum Greeter<'a> {
 impl Ingresses {
     /// True if they answer a ClientHello for this name, and not the listener.
     fn keep_from(&self, listener: &Listener, name: &str) -> bool {
+        let (has_certificate, has_rule) = (self.certificates.names(name), self.routes.names(name));
         // After such a handshake the Ingresses still get their requests.
         let is_open_to_all = matches!(listener.mode, Mode::Https(_, None));
-        let has_use = self.certificates.names(name) || !is_open_to_all && self.routes.names(name);
-        !name.is_empty() && self.certificates.certificates.contains_key(name)
-            || has_use && (*listener.host != *name || self.routes.names(name))
+        if *listener.host != *name {
+            return has_certificate || has_rule && !is_open_to_all;
+        }
+        // A wildcard alone does not outrank a listener for this very host.
+        has_certificate && has_rule
+            || !name.is_empty() && self.certificates.certificates.contains_key(name)
+            || self.routes.has_host(name) && !is_open_to_all
     }
 }
 

@@ -514,3 +514,11 @@ fn a_gateway_is_no_backend_and_says_when_its_class_is_gone() {
         "Accepted=Pending Programmed=Pending"
     );
 }
+
+#[test]
+fn a_closed_call_keeps_its_rank_although_its_expression_is_refused() {
+    let guard = "{matches: [{method: {type: RegularExpression, method: '(?!Get).*'}}], filters: [{type: ExternalAuth}]}";
+    let built = World::of(&[WEB, &format!("GRPCRoute ns/r {{rules: [{{}}, {guard}]}}")]).build();
+    assert_eq!(taker(&built, Door::Node(80), "POST h/p.S/Put content-type:application/grpc"), "r1");
+    assert_eq!(taker(&built, Door::Node(80), "GET h/"), "404");
+}

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use http::header::{CONTENT_TYPE, HOST};
@@ -147,6 +147,19 @@ impl Reader<'_> {
     }
 }
 
+/// Counts what is written, so that a part which cannot be read does not lower it.
+fn rank(kind: Kind, view: &views::Match) -> [u8; 3] {
+    let of_method = match &view.method {
+        None => 0,
+        Some(views::Method::Http(_)) => 1,
+        Some(views::Method::Grpc(call)) => call.service.iter().chain(&call.method).count(),
+    };
+    let headers: HashSet<_> = view.headers.iter().map(|it| it.name.to_ascii_lowercase()).collect();
+    let counts =
+        [usize::from(kind == Kind::Grpc) + of_method, headers.len(), view.query_params.len()];
+    counts.map(|count| count.try_into().unwrap_or(u8::MAX))
+}
+
 impl Match {
     /// If a part cannot be read, the match covers all that the part may have meant, and comes with the cause.
     pub fn read(
@@ -167,7 +180,7 @@ impl Match {
             }
             Some(views::Method::Grpc(call)) => path = reader.call(call).unwrap_or(path),
         }
-        let rank = [reader.tests.len(), view.headers.len(), view.query_params.len()];
+
         for header in &view.headers {
             let test = reader.header(header);
             reader.tests.extend(test);
@@ -176,7 +189,7 @@ impl Match {
             let value = reader.value(type_.as_deref(), value.as_deref());
             reader.tests.extend(value.map(|value| Test::Query(name.clone(), value)));
         }
-        let rank = rank.map(|count| count.try_into().unwrap_or(u8::MAX));
+        let rank = rank(kind, view);
         (Self { rule, path, tests: reader.tests.into(), rank }, reader.fault)
     }
 

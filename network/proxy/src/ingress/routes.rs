@@ -193,7 +193,11 @@ impl<B: Default + PartialEq> Routes<B> {
         is_clear.then(|| Arc::clone(rule)).ok_or(Miss::Ambiguous)
     }
 
-    /// True if there is a rule for this host in particular.
+    pub fn has_host(&self, host: &str) -> bool {
+        !host.is_empty() && self.hosts.contains_key(host)
+    }
+
+    /// True if there is a rule for this host or for its wildcard.
     pub fn names(&self, host: &str) -> bool {
         for_named_host(&self.hosts, host).next().is_some()
     }
