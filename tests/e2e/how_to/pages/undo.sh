@@ -30,7 +30,9 @@ run '--dry-run'
 printed 'reverted 1 object'
 prints 2 'kubectl get deployment web -o jsonpath={.spec.replicas}'
 
-uids() { kubectl get pv,pvc,deployment,replicaset,secret,sa -o jsonpath='{..uid}'; }
+# Each field by name: kubectl gives the matches of `..uid` in a random order.
+fields='{.kind} {.metadata.name} {.metadata.uid} {.metadata.ownerReferences[*].uid} {.spec.claimRef.uid}'
+uids() { kubectl get pv,pvc,deployment,replicaset,secret,sa -o "jsonpath={range .items[*]}$fields{'\n'}{end}"; }
 former=$(uids)
 # Neither the history nor the bin is lost with the process.
 before 'coracle undo' 'prints shop/data "coracle history volumes"; prints Bin "coracle status"; pkill -9 -f "coracle up"; prints "" "coracle start"'
@@ -39,7 +41,7 @@ run 'kubectl delete namespace'
 printed 'its data returns from the bin'
 available web
 kubectl exec deployment/web -- cat /data/kept
-[ "$(uids)" = "$former" ] || fail 'other UIDs or owners'
+diff <(echo "$former") <(uids) || fail 'other UIDs or owners'
 run 'history volumes'
 
 # Helm's writes, without Helm: its record of the release before and after the objects.
