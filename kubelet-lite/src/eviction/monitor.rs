@@ -89,9 +89,9 @@ async fn relieve_pressure(shared: &Shared) {
     }
 }
 
-/// A shortage that the bin can end must not count as pressure, which lasts for minutes.
+/// Keeps a shortage that the bin ends quickly from counting as pressure, which lasts for minutes.
 async fn empty_bin_early(shared: &Shared) {
-    /// A longer removal goes on beside the loop, which also watches the memory.
+    /// The loop also watches the memory, and there is no shortage of the disk yet to justify a long wait.
     const PATIENCE: Duration = Duration::from_secs(1);
     let is_near = |signal: Signal| {
         let threshold = |capacity| shared.config.eviction.threshold(signal, capacity);
